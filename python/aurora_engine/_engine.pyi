@@ -1604,8 +1604,14 @@ class Cluster:
             SqlError: The statement is invalid or not supported, or it failed on a value.
             AuroraError: Other errors, such as ``DuplicateKey``, keep their classes. All have a ``sqlstate``.
         """
-    def sql_session(self, *, autocommit: bool = True, database: str | None = None) -> SqlSession:
-        """Opens a SQL session, which has its own transaction and settings. The default database is ``aurora``."""
+    def sql_session(
+        self, *, autocommit: bool = True, database: str | None = None, user: str | None = None
+    ) -> SqlSession:
+        """Opens a SQL session, which has its own transaction and settings. The default database is ``aurora``.
+
+        It acts as the superuser ``admin``. With ``user``, it is like a connection of that role to a server, but needs
+        no password.
+        """
     def view(self, *, at: Commit | int | dt.datetime | None = None, after: Commit | int | None = None) -> View:
         """Opens a consistent, read-only view. By default it shows the latest durable state.
 

@@ -11,7 +11,7 @@ FORMAT_2 = Path(__file__).parents[1] / "data" / "formats" / "2"
 # A cluster and its backup of format version 3, which stores loaded rows in column runs.
 FORMAT_3 = FORMAT_2.with_name("3")
 # Clusters of format version 4, which has SQL's declarations and objects: `create_pets` of tests/sql/test_schema.py, and
-# `create_sample` of tests/sql/test_objects.py.
+# `create_sample` of tests/sql/test_objects.py and of tests/sql/test_privileges.py.
 FORMAT_4 = FORMAT_2.with_name("4")
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 

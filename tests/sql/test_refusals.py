@@ -29,7 +29,7 @@ REFUSED = [
     "CREATE TEMPORARY SEQUENCE s",
     "ALTER SEQUENCE t_id_seq INCREMENT 2",
     "CREATE TYPE pair AS (a int, b int)",
-    "CREATE SCHEMA s AUTHORIZATION someone",
+    "CREATE SCHEMA s CREATE TABLE u ()",
     "CREATE DATABASE d TEMPLATE aurora",
     "ALTER DATABASE aurora SET lock_timeout = 1",
     "COMMENT ON FUNCTION now IS 'x'",

@@ -237,7 +237,7 @@ def test_columns_are_widened_in_place(db):
         "CREATE TABLE u (a int PRIMARY KEY DEFERRABLE)",
         "CREATE TABLE u (a date CHECK (a < now()))",
         "CREATE INDEX ON t USING gin (s)",
-        "ALTER TABLE t OWNER TO someone",
+        "ALTER TABLE t ENABLE ROW LEVEL SECURITY",
     ],
 )
 def test_what_is_not_supported_is_refused(db, statement):

@@ -12,8 +12,9 @@
 //! | module | contents |
 //! |---|---|
 //! | `error` | the SQLSTATE of each error of the engine |
+//! | `password` | what is stored of a password |
 //! | `syntax` | the parser, its limits, and statements that control a session |
-//! | `catalog` | tables and other objects as SQL sees them, their names, and values as the engine stores them |
+//! | `catalog` | tables and other objects as SQL sees them, their names, who may use them, and values as the engine stores them |
 //! | `plan` | bound expressions and operators |
 //! | `lower` | expressions in the form that the storage nodes evaluate |
 //! | `settings` | session variables |
@@ -30,6 +31,7 @@ mod error;
 mod execute;
 mod lower;
 mod optimize;
+mod password;
 mod plan;
 mod schema;
 mod session;
@@ -37,12 +39,13 @@ mod settings;
 mod syntax;
 mod system;
 
-pub use catalog::kind_of_object;
+pub use catalog::{DEFAULT_DATABASE, kind_of_object};
 pub use execute::Host;
+pub use password::Verifier;
 pub use plan::OutputColumn;
 pub use schema::{ComputedDefault, computed_default};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
-pub use syntax::split;
+pub use syntax::{may_hold_password, split};
 
 /// Runs one level of a recursion over a tree, on an additional stack if little of the current one is left.
 #[inline]

@@ -9,7 +9,7 @@ use aurora_runtime::PqMode;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-use crate::catalog::SearchPath;
+use crate::catalog::{Identity, SearchPath};
 
 /// The settings that `SET` can change.
 const VARIABLE: [&str; 12] = [
@@ -26,6 +26,9 @@ const VARIABLE: [&str; 12] = [
     "transaction_isolation",
     "transaction_read_only",
 ];
+
+/// The settings that say who a session is. Changing them needs the catalog, and RESET ALL leaves them alone.
+pub const IDENTITY: [&str; 2] = ["role", "session_authorization"];
 
 /// The settings that have one value, with other spellings of it. Clients set them when they connect.
 const FIXED: [(&str, &str, &[&str]); 11] = [
@@ -75,6 +78,8 @@ pub struct Settings {
     /// The modes with which a transaction begins.
     pub default_modes: Modes,
     pub path: Arc<SearchPath>,
+    /// Change it with [`Settings::set_identity`].
+    pub identity: Identity,
     /// The past state that transactions read: an LSN, a time or a snapshot's name. Empty for the present.
     pub read_at: String,
     /// Only a session has them. Its copies of the settings share them, so no rollback takes them back.
@@ -117,6 +122,7 @@ impl Default for Settings {
             modes,
             default_modes: modes,
             path: DEFAULT_PATH.clone(),
+            identity: Identity::default(),
             read_at: String::new(),
             last_values: None,
         }
@@ -125,7 +131,10 @@ impl Default for Settings {
 
 /// The name of a setting as PostgreSQL spells it.
 pub fn canonical_name(name: &str) -> Result<&'static str> {
-    let mut names = VARIABLE.into_iter().chain(FIXED.map(|(name, ..)| name));
+    let mut names = VARIABLE
+        .into_iter()
+        .chain(IDENTITY)
+        .chain(FIXED.map(|(name, ..)| name));
     names
         .find(|known| known.eq_ignore_ascii_case(name))
         .ok_or_else(|| {
@@ -137,6 +146,12 @@ pub fn canonical_name(name: &str) -> Result<&'static str> {
 }
 
 impl Settings {
+    /// The search path follows the current user.
+    pub fn set_identity(&mut self, identity: Identity) {
+        self.path = Arc::new(self.path.for_user(identity.current()));
+        self.identity = identity;
+    }
+
     /// Records the value that a sequence has given or was set to.
     pub fn note_value(&self, counter: u64, value: i64, is_next: bool) {
         if let Some(values) = &self.last_values {
@@ -161,6 +176,12 @@ impl Settings {
             "aurora_query_memory" => return Ok(format_quantity(self.memory_bytes as u64, BYTES)),
             "TimeZone" => self.zone.name(),
             "search_path" => &self.path.text,
+            "role" => self
+                .identity
+                .role
+                .as_ref()
+                .map_or("none", |role| &role.name),
+            "session_authorization" => self.identity.session_user(),
             "aurora_read_at" => &self.read_at,
             "application_name" => &self.application_name,
             "aurora_parallel_query" => match self.parallel_query {
@@ -251,6 +272,11 @@ impl Settings {
             "default_transaction_read_only" => self.default_modes.read_only = boolean()?,
             "transaction_isolation" => set_level(&mut self.modes)?,
             "transaction_read_only" => self.modes.read_only = boolean()?,
+            _ if IDENTITY.contains(&name) => {
+                return Err(Error::unsupported(format!(
+                    "changing {name} other than with SET"
+                )));
+            }
             _ => check_fixed(name, value)?,
         }
         Ok(())

@@ -363,15 +363,16 @@ impl Cluster {
     }
 
     /// A SQL session, with its own transaction and settings.
-    #[pyo3(signature = (*, autocommit=true, database=None))]
+    #[pyo3(signature = (*, autocommit=true, database=None, user=None))]
     fn sql_session(
         &self,
         py: Python<'_>,
         autocommit: bool,
         database: Option<&str>,
+        user: Option<&str>,
     ) -> PyResult<SqlSession> {
         self.db.cluster(py)?;
-        SqlSession::new(py, &self.db, autocommit, database)
+        SqlSession::new(py, &self.db, autocommit, database, user)
     }
 
     /// The commit that used a token within the last 24 hours, or None.

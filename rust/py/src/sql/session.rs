@@ -61,10 +61,21 @@ impl SqlSession {
         db: &Db,
         autocommit: bool,
         database: Option<&str>,
+        user: Option<&str>,
     ) -> PyResult<SqlSession> {
-        let mut session = match database {
-            Some(name) => with_host(py, |host| Session::connect(db.sql.clone(), name, host))?,
-            None => Session::new(db.sql.clone()),
+        let mut session = match (database, user) {
+            (name, Some(user)) => with_host(py, |host| {
+                Session::login(
+                    db.sql.clone(),
+                    name.unwrap_or(aurora_sql::DEFAULT_DATABASE),
+                    user,
+                    host,
+                )
+            })?,
+            (Some(name), None) => {
+                with_host(py, |host| Session::connect(db.sql.clone(), name, host))?
+            }
+            (None, None) => Session::new(db.sql.clone()),
         };
         session.autocommit = autocommit;
         Ok(SqlSession(Mutex::new(Some(session))))

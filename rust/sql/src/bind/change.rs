@@ -166,15 +166,14 @@ impl Binder<'_> {
             plan: source,
             slots: Vec::new(),
         };
-        Ok((
-            Action::Change(Box::new(Change {
-                target,
-                source,
-                kind,
-                returning,
-            })),
-            columns,
-        ))
+        let mut change = Change {
+            target,
+            source,
+            kind,
+            returning,
+        };
+        self.need_for_change(&mut change);
+        Ok((Action::Change(Box::new(change)), columns))
     }
 
     /// The default of a column; `None` for the next number of the auto-increment column.

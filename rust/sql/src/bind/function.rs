@@ -13,7 +13,6 @@ use crate::bind::expr::record;
 use crate::bind::literal::{array_of, integer_constant, text_constant};
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, syntax_error, unsupported};
-use crate::catalog::USER;
 use crate::error::fail;
 use crate::execute::resolve_external;
 use crate::plan::{Comparison, Expr, ExprKind, SetCall};
@@ -326,9 +325,6 @@ impl Binder<'_> {
                 Expr::new(ExprKind::Setting(Box::new(name)), Type::Text)
             }
             ("current_timestamp", []) => self.call("now", Vec::new())?,
-            ("current_user" | "session_user" | "current_role" | "user", []) => {
-                Expr::constant(Datum::text(USER), Type::Name)
-            }
             ("version", []) => text_constant(concat!(
                 "PostgreSQL 15.0 (aurora-engine ",
                 env!("CARGO_PKG_VERSION"),
@@ -348,8 +344,9 @@ impl Binder<'_> {
     /// The value of a keyword that the parser takes for a column.
     pub(super) fn keyword_value(&mut self, word: &ast::Ident) -> Result<Option<Expr>> {
         match (word.quote_style, name_of(word).as_str()) {
-            (None, "current_schema") => self.call("current_schema", Vec::new()).map(Some),
-            (None, "current_role") => self.construct("current_role", &[]),
+            (None, name @ ("current_schema" | "current_role")) => {
+                self.call(name, Vec::new()).map(Some)
+            }
             (None, "default") => syntax_error("DEFAULT is not allowed in this context"),
             _ => Ok(None),
         }

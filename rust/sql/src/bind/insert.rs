@@ -10,10 +10,10 @@ use crate::bind::query::rows_of;
 use crate::bind::scope::{Clause, Relation, Scope};
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::bind::{Namespace, bind_on_row, covers};
-use crate::catalog::{FullName, SqlColumn, SqlTable};
+use crate::catalog::{FullName, Guarded, SqlColumn, SqlTable};
 use crate::error::fail;
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target, UniqueKey};
-use crate::syntax::{name_of, name_parts, refuse};
+use crate::syntax::{Privileges, name_of, name_parts, refuse};
 
 /// The source of an insert, and the value that it gives each listed column. `None` stands for the default.
 type Inserted = (Plan, Vec<Option<Expr>>);
@@ -336,6 +336,9 @@ impl Binder<'_> {
             action,
         } = clause;
         let keys = conflict_keys((self.text, self.names), table, conflict_target.as_ref())?;
+        if conflict_target.is_some() {
+            self.need(Guarded::Table(table.table().clone()), Privileges::SELECT);
+        }
         let ast::OnConflictAction::DoUpdate(ast::DoUpdate {
             assignments,
             selection,

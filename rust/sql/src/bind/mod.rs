@@ -14,6 +14,7 @@ mod group;
 mod insert;
 mod literal;
 mod names;
+mod needs;
 mod order;
 mod partial_index;
 mod query;
@@ -31,7 +32,7 @@ use sqlparser::ast::{self, Spanned};
 
 use crate::bind::scope::{Clause, Column, Level, Relation, Scope};
 use crate::bind::with::CommonTable;
-use crate::catalog::{Object, SqlColumn, SqlTable, Use, short_name};
+use crate::catalog::{Needs, Object, SqlColumn, SqlTable, Use, short_name};
 use crate::error::fail;
 use crate::plan::{Action, Expr, OutputColumn, Plan, Query, Slot, SlotSet, Statement};
 use crate::syntax::{position, refuse};
@@ -68,6 +69,7 @@ struct Binder<'a> {
     tables: Vec<Arc<SqlTable>>,
     assumed: Vec<(String, Option<Arc<Table>>)>,
     writes: bool,
+    needs: Needs,
     /// The views that are being expanded, innermost last, and the number of all so far.
     views: Vec<Arc<Object>>,
     view_count: usize,
@@ -188,6 +190,7 @@ impl<'a> Binder<'a> {
             shared: Vec::new(),
             tables: Vec::new(),
             writes: false,
+            needs: Needs::default(),
             level: Level::default(),
             outer: Vec::new(),
             common_tables: Vec::new(),
@@ -226,6 +229,10 @@ impl<'a> Binder<'a> {
             tables: self.tables,
             assumed: self.assumed,
             writes: self.writes,
+            needs: Needs {
+                objects: self.names.map(|names| names.objects.clone()),
+                ..self.needs
+            },
         }
     }
 

@@ -11,12 +11,12 @@ use crate::bind::literal::text_constant;
 use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows};
 use crate::catalog::{
-    Catalog, FullName, OBJECTS_TABLE, Object, Objects, SearchPath, Serial, SqlTable, Use, Used,
-    UsedColumn, View, is_system_schema, missing, no_relation,
+    Catalog, FullName, Guarded, OBJECTS_TABLE, Object, Objects, SearchPath, Serial, SqlTable, Use,
+    Used, UsedColumn, View, is_system_schema, missing, no_relation,
 };
 use crate::error::fail;
 use crate::plan::{Access, Expr, Plan, Scan, SetCall, Slot};
-use crate::syntax::{self, ObjectKind, name_parts, parse_query};
+use crate::syntax::{self, ObjectKind, Privileges, name_parts, parse_query};
 use crate::system;
 
 /// Each view is bound again wherever it is used, so a few definitions could make a huge plan.
@@ -135,6 +135,7 @@ impl<'a> Binder<'a> {
                 names.objects.named(name).cloned().map(Found::Object)
             };
             if let Some(found) = found {
+                self.need_schema_of(name);
                 return Ok((name.clone(), found));
             }
         }
@@ -146,7 +147,10 @@ impl<'a> Binder<'a> {
             })
             .collect();
         match candidates.into_iter().find(|name| serials.contains(name)) {
-            Some(name) => Ok((name, Found::Serial)),
+            Some(name) => {
+                self.need_schema_of(&name);
+                Ok((name, Found::Serial))
+            }
             None => Err(no_relation(&parts.join("."))),
         }
     }
@@ -199,6 +203,20 @@ impl<'a> Binder<'a> {
         table.map_err(|error| self.locate(error, name))
     }
 
+    /// A sequence is checked by the function that reads it.
+    fn need_to_read(&mut self, found: &Found) {
+        match found {
+            Found::Table(table) => {
+                self.need(Guarded::Table(table.table().clone()), Privileges::SELECT)
+            }
+            Found::Object(view) if view.as_view().is_some() => {
+                self.need(Guarded::Object(view.clone()), Privileges::SELECT)
+            }
+            Found::System(function) if function.name == system::PASSWORDS => self.need_passwords(),
+            _ => {}
+        }
+    }
+
     /// The rows of a relation. `alias` names its columns in a plan.
     pub(super) fn relation_rows(&mut self, parts: &[String], alias: &str) -> Result<Named> {
         let recorded = self.recorded(parts, false);
@@ -206,6 +224,7 @@ impl<'a> Binder<'a> {
             Some(used) => (used.name.clone(), self.find_used(used)?),
             None => self.find(parts)?,
         };
+        self.need_to_read(&found);
         let (mut table, serial) = (None, || {
             format!("{}.{}", quoted(&name.schema), quoted(&name.name))
         });

@@ -10,9 +10,10 @@ use crate::bind::literal::integer_constant;
 use crate::bind::scope::Clause;
 use crate::bind::select::Output;
 use crate::bind::{Binder, syntax_error, unsupported};
+use crate::catalog::Guarded;
 use crate::error::fail;
 use crate::plan::{Expr, Plan, RowLock, Slot, SortKey};
-use crate::syntax::{name_of, name_parts, refuse};
+use crate::syntax::{Privileges, name_of, name_parts, refuse};
 
 /// The clauses that follow the body of a query.
 #[derive(Clone, Copy, Default)]
@@ -266,6 +267,12 @@ impl Binder<'_> {
                     waiting,
                 });
             }
+        }
+        for lock in &locks {
+            self.need(
+                Guarded::Table(lock.table.table().clone()),
+                Privileges::UPDATE,
+            );
         }
         self.writes |= !locks.is_empty();
         Ok(locks)

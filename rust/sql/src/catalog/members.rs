@@ -26,6 +26,9 @@ pub mod note {
     /// The name of the auto-increment column's sequence.
     pub const SEQUENCE: &str = "sequence";
     pub const SEQUENCE_COMMENT: &str = "sequence comment";
+    /// The owner of the table and its grants, as JSON. The next is for the auto-increment column's sequence.
+    pub const RIGHTS: &str = "rights";
+    pub const SEQUENCE_RIGHTS: &str = "sequence rights";
 
     pub const EXPRESSION: &str = "expression";
 

@@ -1,9 +1,15 @@
 //! Tables and other objects as SQL sees them, their names, and values as the engine stores them.
 
+mod authority;
 mod column;
+mod guarded;
+mod identity;
 mod members;
+mod membership;
 mod names;
 mod objects;
+mod rights;
+mod role;
 mod sequence;
 mod storage;
 
@@ -15,19 +21,24 @@ use aurora_engine::{Attempt, Table};
 use aurora_page::Lsn;
 use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
+pub use authority::{Authority, INVALID_AUTHORIZATION, living_role, present_objects};
 pub use column::{ColumnDefault, SqlColumn, visible_column};
+pub use guarded::{Guarded, Need, Needs};
+pub use identity::Identity;
 pub use members::{
     Serial, column_subject, has_key, is_unique_constraint, key_name, member_relations, note,
     visible_indexes,
 };
 pub use names::{
-    DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, PG_CATALOG, PUBLIC, SearchPath, USER,
-    generated_name, is_system_schema, short_name,
+    ADMIN, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, PG_CATALOG, PUBLIC, SearchPath, USER,
+    User, generated_name, is_system_schema, short_name,
 };
 pub use objects::{
-    OBJECTS_TABLE, Object, ObjectBody, Objects, Use, Used, UsedColumn, View, ViewColumn,
+    OBJECTS_TABLE, Object, ObjectBody, Objects, Use, Used, UsedColumn, View, ViewColumn, denied,
     internal_name, missing, no_relation,
 };
+pub use rights::{EVERYONE, Grant, Rights};
+pub use role::{Membership, Role};
 pub use sequence::Sequence;
 pub use storage::{declared_type, type_declaration};
 

@@ -1,5 +1,7 @@
 //! The full names of objects, and the schemas in which a session looks for a short one.
 
+use std::borrow::Cow;
+
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::QUALIFIED_PREFIX;
 use serde::{Deserialize, Serialize};
@@ -12,14 +14,31 @@ pub const DEFAULT_DATABASE: &str = "aurora";
 pub const PUBLIC: &str = "public";
 pub const PG_CATALOG: &str = "pg_catalog";
 pub const INFORMATION_SCHEMA: &str = "information_schema";
-/// The only user.
+/// The name and the OID of the built-in superuser.
 pub const USER: &str = "admin";
+pub const ADMIN: u32 = 10;
+
+/// A role that a session acts as. The default is the built-in superuser.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct User {
+    pub oid: u32,
+    pub name: Cow<'static, str>,
+}
+
+impl Default for User {
+    fn default() -> User {
+        User {
+            oid: ADMIN,
+            name: Cow::Borrowed(USER),
+        }
+    }
+}
 
 pub fn is_system_schema(schema: &str) -> bool {
     schema == PG_CATALOG || schema == INFORMATION_SCHEMA
 }
 
-/// A schema has an empty `name`, and a database an empty `schema` too.
+/// A schema has an empty `name`, and a database an empty `schema` too. A role has only a `name`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct FullName {
     pub database: String,
@@ -34,6 +53,10 @@ impl FullName {
             schema: schema.to_owned(),
             name: name.to_owned(),
         }
+    }
+
+    pub fn of_role(name: &str) -> FullName {
+        FullName::new("", "", name)
     }
 
     /// Another name in the same schema. The empty one names the schema.
@@ -92,6 +115,8 @@ pub fn short_name(stored: &str) -> &str {
 /// A session's database, and its setting `search_path`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct SearchPath {
+    /// The current user. It is what `$user` stands for, and the search skips the schemas that it may not use.
+    pub user: User,
     pub database: String,
     pub text: String,
     /// They need not exist.
@@ -101,6 +126,7 @@ pub struct SearchPath {
 impl Default for SearchPath {
     fn default() -> SearchPath {
         SearchPath {
+            user: User::default(),
             database: DEFAULT_DATABASE.to_owned(),
             text: "\"$user\", public".to_owned(),
             schemas: vec![USER.to_owned(), PUBLIC.to_owned()],
@@ -113,16 +139,26 @@ impl SearchPath {
     pub fn with_text(&self, text: &str) -> Option<SearchPath> {
         let named = |schema: String| {
             if schema == "$user" {
-                USER.to_owned()
+                self.user.name.to_string()
             } else {
                 schema
             }
         };
         Some(SearchPath {
+            user: self.user.clone(),
             database: self.database.clone(),
             text: text.to_owned(),
             schemas: split_names(text, ',')?.into_iter().map(named).collect(),
         })
+    }
+
+    /// The same setting for another user.
+    pub fn for_user(&self, user: &User) -> SearchPath {
+        let path = SearchPath {
+            user: user.clone(),
+            ..self.clone()
+        };
+        path.with_text(&self.text).unwrap_or(path)
     }
 
     pub fn name(&self, schema: &str, name: &str) -> FullName {

@@ -1,4 +1,4 @@
-//! Databases, schemas, views, sequences and enums. Each is a row of one internal table.
+//! Databases, schemas, views, sequences, enums and roles. Each is a row of one internal table.
 //!
 //! Every change of a row also changes that table's definition. So a definition stands for one set of objects, which is
 //! decoded once, and plans depend on it as they do on any table.
@@ -14,10 +14,14 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
-use super::names::{DEFAULT_DATABASE, FullName, PG_CATALOG, PUBLIC, SearchPath, is_system_schema};
+use super::names::{
+    ADMIN, DEFAULT_DATABASE, FullName, PG_CATALOG, PUBLIC, SearchPath, USER, User, is_system_schema,
+};
+use super::rights::Rights;
+use super::role::Role;
 use super::sequence::Sequence;
 use crate::error::OrSql;
-use crate::syntax::ObjectKind;
+use crate::syntax::{ObjectKind, Privileges, Securable};
 
 /// Its columns are the OID and the object as JSON. It is created with the first object.
 pub const OBJECTS_TABLE: &str = "aurora.internal.objects";
@@ -28,6 +32,8 @@ pub struct Object {
     pub name: FullName,
     pub comment: Option<String>,
     pub body: ObjectBody,
+    #[serde(default, skip_serializing_if = "Rights::is_default")]
+    pub rights: Rights,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -38,6 +44,7 @@ pub enum ObjectBody {
     /// With the stable id of the table and the id of the column that own it.
     Sequence(Sequence, Option<(u64, u16)>),
     Enum(Vec<String>),
+    Role(Role),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -91,6 +98,40 @@ impl Object {
             ObjectBody::View(_) => ObjectKind::View,
             ObjectBody::Sequence(..) => ObjectKind::Sequence,
             ObjectBody::Enum(_) => ObjectKind::Type,
+            ObjectBody::Role(_) => ObjectKind::Role,
+        }
+    }
+
+    /// Which privileges it has. Nothing can be granted on a role, nor on a type.
+    pub fn securable(&self) -> Securable {
+        match self.body {
+            ObjectBody::Database => Securable::Database,
+            ObjectBody::Schema => Securable::Schema,
+            ObjectBody::View(_) => Securable::Table,
+            ObjectBody::Sequence(..) => Securable::Sequence,
+            ObjectBody::Enum(_) | ObjectBody::Role(_) => Securable::Type,
+        }
+    }
+
+    /// Whether it is a schema `public` without grants of its own. Everyone may use such a schema.
+    pub fn is_plain_public(&self) -> bool {
+        self.kind() == ObjectKind::Schema
+            && self.name.schema == PUBLIC
+            && self.rights.grants.is_none()
+    }
+
+    pub fn as_role(&self) -> Option<&Role> {
+        if let ObjectBody::Role(role) = &self.body {
+            Some(role)
+        } else {
+            None
+        }
+    }
+
+    pub fn as_user(&self) -> User {
+        User {
+            oid: self.oid,
+            name: self.name.name.clone().into(),
         }
     }
 
@@ -126,6 +167,7 @@ pub fn internal_name(oid: u32) -> String {
 }
 
 /// All objects of a cluster in one state.
+#[derive(Debug)]
 pub struct Objects {
     by_oid: BTreeMap<u32, Arc<Object>>,
     /// Types have their own names.
@@ -139,6 +181,7 @@ static INITIAL: LazyLock<Arc<Objects>> = LazyLock::new(|| {
         name: FullName::new(DEFAULT_DATABASE, schema, ""),
         comment: None,
         body,
+        rights: Rights::default(),
     };
     Arc::new(Objects::new(vec![
         object(5, "", ObjectBody::Database),
@@ -156,7 +199,18 @@ impl Objects {
             by_oid: BTreeMap::new(),
             by_name: Default::default(),
         };
-        for object in objects {
+        // It is stored only once it has been changed, and then replaces this one.
+        let admin = Object {
+            oid: ADMIN,
+            name: FullName::of_role(USER),
+            comment: None,
+            body: ObjectBody::Role(Role::admin()),
+            rights: Rights::default(),
+        };
+        for mut object in [admin].into_iter().chain(objects) {
+            if object.is_plain_public() {
+                object.rights = object.rights.shared(Securable::Schema, Privileges::USAGE);
+            }
             all.by_name[usize::from(object.kind() == ObjectKind::Type)]
                 .insert(object.name.clone(), object.oid);
             all.by_oid.insert(object.oid, Arc::new(object));
@@ -246,12 +300,26 @@ impl Objects {
             || !schema.is_empty() && self.named(&path.name(schema, "")).is_some()
     }
 
-    /// The schemas of a path that exist. `pg_catalog` is searched first unless the path lists it.
+    fn may_use(&self, path: &SearchPath, schema: &str) -> bool {
+        path.user.oid == ADMIN
+            || self.named(&path.name(schema, "")).is_none_or(|schema| {
+                self.allows(
+                    path.user.oid,
+                    (Securable::Schema, &schema.rights),
+                    Privileges::USAGE,
+                )
+            })
+    }
+
+    /// The schemas of a path that exist, and that its user may use. `pg_catalog` is searched first unless the path lists it.
     pub fn schemas(&self, path: &SearchPath, with_implicit: bool) -> Vec<String> {
         let is_added = with_implicit && path.schemas.iter().all(|schema| schema != PG_CATALOG);
         let mut schemas = Vec::from_iter(is_added.then(|| PG_CATALOG.to_owned()));
         for schema in &path.schemas {
-            if !schemas.contains(schema) && self.has_schema(path, schema) {
+            if !schemas.contains(schema)
+                && self.has_schema(path, schema)
+                && self.may_use(path, schema)
+            {
                 schemas.push(schema.clone());
             }
         }
@@ -274,11 +342,14 @@ impl Objects {
             .collect())
     }
 
-    /// Refuses a name whose schema is given and does not exist.
+    /// Refuses a name whose schema is given, and does not exist or may not be used.
     pub fn check_schema(&self, path: &SearchPath, parts: &[String]) -> Result<()> {
         match path.split(parts)?.0 {
             Some(schema) if !self.has_schema(path, schema) => {
                 Err(missing(ObjectKind::Schema, schema))
+            }
+            Some(schema) if !self.may_use(path, schema) => {
+                Err(denied(&format_args!("schema {schema}"), Privileges::USAGE))
             }
             _ => Ok(()),
         }
@@ -299,10 +370,19 @@ pub fn missing(kind: ObjectKind, name: &str) -> Error {
     let state = match kind {
         ObjectKind::Database => SqlState::INVALID_CATALOG_NAME,
         ObjectKind::Schema => SqlState::INVALID_SCHEMA_NAME,
-        ObjectKind::Type | ObjectKind::Index => SqlState::UNDEFINED_OBJECT,
+        ObjectKind::Type | ObjectKind::Index | ObjectKind::Role => SqlState::UNDEFINED_OBJECT,
         ObjectKind::Table | ObjectKind::View | ObjectKind::Sequence => SqlState::UNDEFINED_TABLE,
     };
     Error::new(state, format!("{kind} \"{name}\" does not exist"))
+}
+
+/// The error for a role that has none of these privileges.
+pub fn denied(on: &dyn std::fmt::Display, any_of: Privileges) -> Error {
+    let message = format!(
+        "permission denied for {on}; its owner can grant {}",
+        any_of.keywords()
+    );
+    Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
 }
 
 pub fn no_relation(name: &str) -> Error {

@@ -19,6 +19,7 @@ use crate::catalog::{Objects, Sequence, SqlColumn, SqlTable};
 use crate::error::OrSql;
 use crate::plan::Slot;
 use crate::recurse;
+use crate::syntax::Privileges;
 use crate::system::{self, Directory};
 
 /// Units of work between two checks for interrupts and timeouts.
@@ -92,8 +93,8 @@ pub(super) struct CatalogCaches {
     pub directory: Option<Arc<Directory>>,
     /// The rows of the catalog's own relations, by their number.
     pub relations: FxHashMap<usize, Arc<system::Rows>>,
-    /// The sequences that it has locked, by the argument that names them, with the tables of their counters.
-    pub sequences: FxHashMap<Datum, (Sequence, Arc<Table>)>,
+    /// The sequences that it has locked, with the tables of their counters, by their argument and the check that passed.
+    pub sequences: FxHashMap<(Datum, Privileges), (Sequence, Arc<Table>)>,
 }
 
 impl Caches<'_> {

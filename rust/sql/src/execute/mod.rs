@@ -61,6 +61,7 @@ pub use host::{Host, Timed, Via};
 pub use scan_method::SMALL_TABLE_ROWS;
 pub use write::stored_value;
 
+use crate::catalog::Needs;
 use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};
 use crate::recurse;
 use crate::settings::Settings;
@@ -155,7 +156,10 @@ pub fn explain(inputs: Inputs, host: &dyn Host) -> Result<Vec<String>> {
         analyze: false,
         ..inputs
     });
-    State::new(&run).enter(host, |env, _| explain::statement(env))
+    State::new(&run).enter(host, |env, _| {
+        env.check_privileges()?;
+        explain::statement(env)
+    })
 }
 
 /// The value of an expression without tables, parameters or subqueries.
@@ -185,6 +189,7 @@ pub fn evaluating<'e, T>(
         tables: Vec::new(),
         assumed: Vec::new(),
         writes: false,
+        needs: Needs::default(),
     };
     let run = Run::new(Inputs {
         statement: Arc::new(statement),
@@ -222,6 +227,7 @@ impl<'p> State<'p> {
             if run.statement.writes {
                 env.check_writable()?;
             }
+            env.check_privileges()?;
             let query = match &run.statement.action {
                 Action::Query(query) => query,
                 Action::Change(change) => {

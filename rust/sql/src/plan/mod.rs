@@ -22,7 +22,7 @@ pub use operator::{
 };
 pub use slots::{Slot, SlotSet};
 
-use crate::catalog::SqlTable;
+use crate::catalog::{Needs, SqlTable};
 
 /// A column of a result.
 #[derive(Clone, Debug)]
@@ -65,4 +65,5 @@ pub struct Statement {
     pub assumed: Vec<(String, Option<Arc<Table>>)>,
     /// Whether it changes or locks rows.
     pub writes: bool,
+    pub needs: Needs,
 }

@@ -66,6 +66,7 @@ impl Ddl<'_> {
             }
             name => name?,
         };
+        self.check_table(&name, |table| self.require_owner_of(table))?;
         if *if_exists
             && self.try_lock(&name)?.is_none()
             && self.objects()?.named(&FullName::of_stored(&name)).is_none()
@@ -77,7 +78,7 @@ impl Ddl<'_> {
         for action in actions {
             let mut alteration = Alteration {
                 ddl: *self,
-                table: self.lock(&name)?,
+                table: self.lock_owned(&name)?,
             };
             alteration.act(action)?;
         }
@@ -280,18 +281,18 @@ impl Alteration<'_> {
             return Ok(());
         };
         let column = &table.schema.columns()[serial.position];
-        self.ddl.annotate(
-            &table.name,
-            column_subject(table, serial.position),
+        for label in [
             note::SEQUENCE_COMMENT,
-            None,
-        )?;
-        self.ddl.annotate(
-            &table.name,
-            column_subject(table, serial.position),
+            note::SEQUENCE_RIGHTS,
             note::IDENTITY,
-            None,
-        )?;
+        ] {
+            self.ddl.annotate(
+                &table.name,
+                column_subject(table, serial.position),
+                label,
+                None,
+            )?;
+        }
         names.claim_sequence((column.id, &column.name), is_identity)?;
         self.ddl.store_notes(&table.name, names)
     }

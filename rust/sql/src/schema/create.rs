@@ -34,8 +34,9 @@ impl Ddl<'_> {
             return Ok(tag.to_owned());
         }
         names.claim_relation(short_name(&name))?;
+        names.notes = self.owner_notes()?;
         match &create.query {
-            Some(query) => self.create_table_as(&name, create, query),
+            Some(query) => self.create_table_as(&name, create, query, names.notes),
             None => self
                 .create_declared(&name, create, &mut names)
                 .map(|()| tag.to_owned()),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, SqlState};
+use aurora_engine::{Annotations, TableSpec};
 use aurora_page::Value;
 use sqlparser::ast;
 
@@ -25,6 +26,7 @@ impl Ddl<'_> {
         name: &str,
         create: &ast::CreateTable,
         query: &ast::Query,
+        annotations: Annotations,
     ) -> Result<String> {
         let is_name =
             |def: &ast::ColumnDef| def.options.is_empty() && def.data_type.to_string() == "unknown";
@@ -52,7 +54,16 @@ impl Ddl<'_> {
         let spec = spec_of_columns(&mut columns.clone(), Vec::new(), &|position| {
             position as u16
         })?;
-        let mut table = self.edit().new_table(name, spec).or_sql()?;
+        let mut table = self
+            .edit()
+            .new_table(
+                name,
+                TableSpec {
+                    annotations,
+                    ..spec
+                },
+            )
+            .or_sql()?;
         let mut tag = "CREATE TABLE AS".to_owned();
         if create.with_data.is_none_or(|with| with.data) {
             let count = self.each_row(statement, |row| {

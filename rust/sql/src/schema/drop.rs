@@ -2,12 +2,15 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Result, SqlState};
+use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{SchemaChange, Table};
 use sqlparser::ast;
 
+use super::objects::is_owned_by;
 use super::{Ddl, reject};
+use crate::catalog::Serial;
 use crate::error::{OrSql, fail};
+use crate::syntax::Privileges;
 
 impl Ddl<'_> {
     /// Drops locked tables that nothing but foreign keys depends on.
@@ -40,9 +43,26 @@ impl Ddl<'_> {
                 "this option of TRUNCATE",
             ),
         ])?;
+        let restarts = *identity == Some(ast::TruncateIdentityOption::Restart);
+        let check = |table: &Arc<Table>| {
+            self.require_on(table, Privileges::TRUNCATE)?;
+            let has_sequence = || {
+                Ok::<_, Error>(
+                    Serial::of(table).is_some()
+                        || self.objects()?.all().any(|of| is_owned_by(of, table)),
+                )
+            };
+            match restarts && has_sequence()? {
+                true => self.require_owner_of(table),
+                false => Ok(()),
+            }
+        };
         let mut tables: Vec<Arc<Table>> = Vec::new();
         for target in table_names {
-            let table = self.lock(&self.table_name(&target.name)?)?.table().clone();
+            let table = self
+                .lock_checked(&self.table_name(&target.name)?, check)?
+                .table()
+                .clone();
             if tables.iter().all(|other| other.id != table.id) {
                 tables.push(table);
             }
@@ -54,10 +74,9 @@ impl Ddl<'_> {
                 );
                 return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
             }
-            let child = self.lock(child)?;
+            let child = self.lock_checked(child, check)?;
             tables.push(child.table().clone());
         }
-        let restarts = *identity == Some(ast::TruncateIdentityOption::Restart);
         tables
             .iter()
             .filter(|_| restarts)

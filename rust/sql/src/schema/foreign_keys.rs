@@ -12,7 +12,7 @@ use super::constraints::{Constraint, Target, check_indexable};
 use super::names::{Names, index_specs};
 use crate::catalog::{ColumnDefault, SqlColumn, has_key};
 use crate::error::fail;
-use crate::syntax::refuse;
+use crate::syntax::{Privileges, refuse};
 
 impl Ddl<'_> {
     /// `indexes` are those of `table`, for a foreign key to itself.
@@ -25,7 +25,11 @@ impl Ddl<'_> {
     ) -> Result<ReferenceSpec> {
         let parent = self.parent_name(table.name, &key.foreign_table)?;
         let other = (parent != table.name)
-            .then(|| self.lock(&parent))
+            .then(|| {
+                self.lock_checked(&parent, |parent| {
+                    self.require_on(parent, Privileges::REFERENCES)
+                })
+            })
             .transpose()?;
         let (parent_columns, parent_key, indexes) = match &other {
             Some(other) => (

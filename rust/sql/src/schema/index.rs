@@ -56,9 +56,10 @@ impl Ddl<'_> {
         }
         let on = self.table_name(on)?;
         let table = if *concurrently {
+            self.check_table(&on, |table| self.require_owner_of(table))?;
             self.table(&on)?
         } else {
-            self.lock(&on)?
+            self.lock_owned(&on)?
         };
         let filter = predicate.as_ref().map(|tree| {
             self.index_expr(

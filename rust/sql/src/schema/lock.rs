@@ -6,6 +6,7 @@ use sqlparser::ast::{self, LockTableMode};
 
 use super::Ddl;
 use crate::error::{OrSql, fail};
+use crate::syntax::Privileges;
 
 impl Ddl<'_> {
     /// The engine has three modes. Each of PostgreSQL's gets the weakest that excludes all the writers which it excludes.
@@ -32,8 +33,15 @@ impl Ddl<'_> {
         } else {
             LockWaiting::Wait
         };
+        let changes = Privileges::UPDATE | Privileges::DELETE | Privileges::TRUNCATE;
+        let any_of = match lock_mode {
+            Some(AccessShare) => Privileges::SELECT,
+            Some(RowExclusive) => Privileges::INSERT | changes,
+            _ => changes,
+        };
         for target in tables {
             let name = self.table_name(&target.name)?;
+            self.check_table(&name, |table| self.require_on(table, any_of))?;
             // A transaction that only reads keeps its tables through its snapshot.
             if !self.txn.options.read_only {
                 self.txn
@@ -42,7 +50,7 @@ impl Ddl<'_> {
                     })
                     .or_sql()?;
             }
-            self.table(&name)?;
+            self.require_on(self.table(&name)?.table(), any_of)?;
         }
         Ok(())
     }

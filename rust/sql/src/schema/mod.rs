@@ -13,6 +13,7 @@ mod create_as;
 mod defaults;
 mod drop;
 mod foreign_keys;
+mod guard;
 mod index;
 mod lock;
 mod names;
@@ -81,6 +82,7 @@ impl<'a> Ddl<'a> {
     /// Runs a statement, and returns its command tag.
     pub fn run(&self, tree: &Statement) -> Result<String> {
         self.begin(!only_reads(tree))?;
+        self.check_copy(tree)?;
         let tag = match tree {
             Statement::CreateTable(create) => return self.create_table(create),
             Statement::Copy { .. } => return Ok(format!("COPY {}", self.copy(tree)?)),
@@ -278,12 +280,14 @@ impl<'a> Ddl<'a> {
             Some(name) => {
                 let table = self.table(&self.table_name(name)?)?;
                 self.positions(&table.columns, columns)?;
+                self.require_owner_of(table.table())?;
                 vec![table.table().clone()]
             }
             None => self
                 .tables()?
                 .into_iter()
                 .filter(|table| FullName::of_stored(&table.name).database == self.path().database)
+                .filter(|table| self.require_owner_of(table).is_ok())
                 .collect(),
         };
         // Only committed rows and definitions are analyzed.

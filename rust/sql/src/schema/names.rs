@@ -107,6 +107,8 @@ impl<'a> Names<'a> {
     }
 
     pub fn claim_relation(&mut self, name: &str) -> Result<()> {
+        self.ddl
+            .require_create(&FullName::of_stored(&self.stored).sibling(""))?;
         if self.reserve(name)? {
             self.relations.insert(name.to_owned());
             return Ok(());
@@ -257,6 +259,7 @@ impl<'a> Ddl<'a> {
                 format!("schema {schema} cannot be changed; use another schema"),
             );
         }
+        self.require_create(&self.path().name(&schema, ""))?;
         self.share_object(
             objects
                 .named(&self.path().name(&schema, ""))

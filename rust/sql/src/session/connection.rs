@@ -17,7 +17,7 @@ use super::request::Request;
 use crate::catalog::SearchPath;
 use crate::error::OrSql;
 use crate::execute::{Host, Via, target_of};
-use crate::settings::{Modes, Settings};
+use crate::settings::{IDENTITY, Modes, Settings};
 use crate::syntax::{Control, TransactionModes};
 
 /// Whether a session is in a transaction block.
@@ -55,8 +55,8 @@ struct Mark {
 pub struct Session {
     /// If false, any statement begins a transaction block.
     pub autocommit: bool,
-    database: Arc<SqlDatabase>,
-    settings: Arc<Settings>,
+    pub(super) database: Arc<SqlDatabase>,
+    pub(super) settings: Arc<Settings>,
     block: Option<Block>,
     /// The state that `aurora_read_at` named when it was last used, with the setting's text.
     past: Option<(String, Arc<SqlDatabase>)>,
@@ -104,7 +104,10 @@ impl Session {
                 &self.database.context(&self.settings, None)?,
                 &snapshots,
             )?;
-            self.past = Some((text.clone(), Arc::new(self.database.at(host, target)?)));
+            self.past = Some((
+                text.clone(),
+                Arc::new(self.database.at(host, target, &self.settings.identity)?),
+            ));
         }
         Ok(())
     }
@@ -312,7 +315,10 @@ impl Session {
                 "SET"
             }
             Control::Set { name, value, local } => {
-                self.set(local, |settings| settings.set(&name, value.as_deref()))?;
+                match IDENTITY.contains(&name.as_str()) {
+                    true => self.assume(host, (&name, value.as_deref()), local),
+                    false => self.set(local, |settings| settings.set(&name, value.as_deref())),
+                }?;
                 if name == "aurora_read_at"
                     && self.block.as_ref().is_none_or(|block| block.txn.is_none())
                 {
@@ -327,6 +333,7 @@ impl Session {
             }
             Control::ResetAll => {
                 self.set(false, |settings| {
+                    let identity = settings.identity.clone();
                     *settings = Settings {
                         modes: settings.modes,
                         path: Arc::new(SearchPath {
@@ -336,6 +343,7 @@ impl Session {
                         last_values: settings.last_values.clone(),
                         ..Settings::default()
                     };
+                    settings.set_identity(identity);
                     Ok(())
                 })?;
                 "RESET"
@@ -376,6 +384,28 @@ impl Session {
         block.after_commit = mark.after_commit.clone();
         block.is_failed = false;
         Ok(())
+    }
+
+    /// Changes one of the settings that say who the session is.
+    fn assume(
+        &mut self,
+        host: &dyn Host,
+        setting: (&str, Option<&str>),
+        local: bool,
+    ) -> Result<()> {
+        let (database, txn) = (
+            self.database.clone(),
+            self.block.as_ref().and_then(|block| block.txn.clone()),
+        );
+        self.set(local, |settings| {
+            settings.set_identity(database.assumed_identity(
+                &settings.identity,
+                setting,
+                txn.as_deref(),
+                host,
+            )?);
+            Ok(())
+        })
     }
 
     /// Changes the settings. A local change lasts until the end of the transaction.

@@ -16,7 +16,7 @@ use super::prepared::Prepared;
 use super::request::{Explain, Request, Tree, command_name};
 use super::retry::{RETRIES_MAX, retrying};
 use crate::bind::Namespace;
-use crate::catalog::{EngineCatalog, SearchPath};
+use crate::catalog::{EngineCatalog, Identity, SearchPath};
 use crate::error::{OrSql, cluster_cause};
 use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
 use crate::optimize::{SampleCache, Statistics};
@@ -71,7 +71,12 @@ impl SqlDatabase {
     }
 
     /// The database as it was at a point in time.
-    pub(super) fn at(&self, host: &dyn Host, target: Target) -> Result<SqlDatabase> {
+    pub(super) fn at(
+        &self,
+        host: &dyn Host,
+        target: Target,
+        identity: &Identity,
+    ) -> Result<SqlDatabase> {
         let (lsn, _) = self
             .db
             .call(
@@ -82,6 +87,14 @@ impl SqlDatabase {
             )
             .or_sql()?;
         let (db, at) = match self.db.call(Via(host), admin::CheckReadable { lsn }) {
+            // On an abandoned timeline, the id of a table may be that of another in the present, with other privileges.
+            Err(aurora_session::Error::Cluster(ClusterError::OutsideWindow { .. }))
+                if !self.is_superuser(identity, host)? =>
+            {
+                let message =
+                    "permission denied to read outside the backtrack window; it needs a superuser";
+                return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+            }
             // Only a clone can read a snapshot that is older than the window, or an abandoned timeline.
             Err(aurora_session::Error::Cluster(ClusterError::OutsideWindow { .. })) => (
                 self.db
@@ -114,7 +127,7 @@ impl SqlDatabase {
     /// Uses the cache for a path: the same text has another meaning in each.
     #[inline]
     fn with_plans<T>(&self, path: &Arc<SearchPath>, work: impl FnOnce(&PlanCache) -> T) -> T {
-        const PATHS_MAX: usize = 16;
+        const PATHS_MAX: usize = 64;
         if Arc::ptr_eq(path, &self.defaults.path) || *path == self.defaults.path {
             return work(&self.plans);
         }

@@ -14,10 +14,12 @@
 //! | `cache` | the plans of a database |
 //! | `database` | runs single statements |
 //! | `connection` | transaction blocks and settings |
+//! | `login` | the role that a session acts as |
 
 mod cache;
 mod connection;
 mod database;
+mod login;
 mod outcome;
 mod prepared;
 mod request;

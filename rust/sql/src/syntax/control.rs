@@ -4,6 +4,7 @@ use aurora_datum::{Result, quoted};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::reader::Reader;
+use super::tokens::begins_with;
 
 #[derive(Clone, Debug)]
 pub enum Control {
@@ -105,14 +106,10 @@ impl Reader<'_> {
         if self.take("constraints") {
             return self.set_constraints();
         }
-        self.refuse(&["session authorization"])?;
-        let local = !self.take("session") && self.take("local");
-        self.refuse(&[
-            "session authorization",
-            "role",
-            "transaction snapshot",
-            "time zone interval",
-        ])?;
+        let local = !begins_with(self.rest, "session authorization")
+            && !self.take("session")
+            && self.take("local");
+        self.refuse(&["transaction snapshot", "time zone interval"])?;
         if self.take("transaction") {
             return self.some_modes().map(Control::SetTransaction);
         }
@@ -120,6 +117,7 @@ impl Reader<'_> {
             ("time zone", "timezone"),
             ("names", "client_encoding"),
             ("schema", "search_path"),
+            ("session authorization", "session_authorization"),
         ];
         if let Some((_, name)) = forms.into_iter().find(|(words, _)| self.take(words)) {
             let is_default = self.take("default") || self.take("local");
@@ -131,7 +129,7 @@ impl Reader<'_> {
             });
         }
         let name = self.variable()?;
-        if !self.take("to") && !self.take_token(&Token::Eq) {
+        if !self.take("to") && !self.take_token(&Token::Eq) && name != "role" {
             return Err(self.unexpected());
         }
         if self.take("default") {

@@ -5,7 +5,9 @@ mod dialect;
 mod limits;
 mod names;
 mod objects;
+mod privileges;
 mod reader;
+mod roles;
 mod script;
 mod stored;
 mod tokens;
@@ -23,6 +25,8 @@ pub use objects::{
     Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions,
     parse_sequence_options,
 };
+pub use privileges::{Privileges, Securable};
+pub use roles::{GrantTarget, Granting, RoleName, RoleOptions, RoleStatement, may_hold_password};
 pub use script::split;
 pub use stored::{relation_oids, with_column_ids, with_column_names, with_relations};
 pub use types::type_of;
@@ -41,6 +45,13 @@ pub enum Parsed {
 
 /// Parses one statement. Call it, and drop the tree, inside [`with_large_stack`].
 pub fn parse(text: &str) -> Result<Parsed> {
+    parse_statement(text).map_err(|error| match may_hold_password(text) {
+        true => roles::without_token(error),
+        false => error,
+    })
+}
+
+fn parse_statement(text: &str) -> Result<Parsed> {
     let tokens = tokens::of_statement(text)?;
     if tokens.is_empty() {
         return Ok(Parsed::Empty);

@@ -10,6 +10,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::names::is_reserved;
 use super::reader::Reader;
+use super::roles::{RoleName, RoleStatement};
 use super::tokens::{begins_with, of_statement};
 use crate::error::fail;
 
@@ -25,9 +26,10 @@ pub enum ObjectKind {
     Sequence,
     Type,
     Index,
+    Role,
 }
 
-const KINDS: [(&str, ObjectKind); 7] = [
+const KINDS: [(&str, ObjectKind); 8] = [
     ("database", ObjectKind::Database),
     ("schema", ObjectKind::Schema),
     ("table", ObjectKind::Table),
@@ -35,6 +37,7 @@ const KINDS: [(&str, ObjectKind); 7] = [
     ("sequence", ObjectKind::Sequence),
     ("type", ObjectKind::Type),
     ("index", ObjectKind::Index),
+    ("role", ObjectKind::Role),
 ];
 
 impl fmt::Display for ObjectKind {
@@ -70,12 +73,14 @@ pub enum ObjectStatement {
         part: Option<Part>,
         text: Option<String>,
     },
+    Role(RoleStatement),
 }
 
 #[derive(Debug)]
 pub enum Creation {
-    Database,
-    Schema,
+    /// These two may name their owner.
+    Database(Option<RoleName>),
+    Schema(Option<RoleName>),
     Sequence(SequenceOptions),
     Enum(Vec<String>),
 }
@@ -84,6 +89,7 @@ pub enum Creation {
 pub enum ObjectAction {
     Rename(String),
     SetSchema(String),
+    SetOwner(RoleName),
     Sequence(SequenceOptions),
     /// `beside` has a label, and whether the new one follows it.
     AddLabel {
@@ -133,6 +139,7 @@ impl ObjectStatement {
             ObjectStatement::Alter { kind, .. } => ("alter", *kind),
             ObjectStatement::Drop { kind, .. } => ("drop", *kind),
             ObjectStatement::Comment { .. } => return "COMMENT".to_owned(),
+            ObjectStatement::Role(statement) => return statement.tag().to_owned(),
         };
         format!("{verb} {kind}").to_ascii_uppercase()
     }
@@ -141,8 +148,8 @@ impl ObjectStatement {
 impl Creation {
     fn kind(&self) -> ObjectKind {
         match self {
-            Creation::Database => ObjectKind::Database,
-            Creation::Schema => ObjectKind::Schema,
+            Creation::Database(_) => ObjectKind::Database,
+            Creation::Schema(_) => ObjectKind::Schema,
             Creation::Sequence(_) => ObjectKind::Sequence,
             Creation::Enum(_) => ObjectKind::Type,
         }
@@ -152,7 +159,9 @@ impl Creation {
 /// Returns `None` for any other kind of statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<ObjectStatement>> {
     let mut reader = Reader { text, rest: tokens };
-    let statement = if reader.take("create") {
+    let statement = if let Some(statement) = reader.role_statement()? {
+        Some(ObjectStatement::Role(statement))
+    } else if reader.take("create") {
         reader.create()?
     } else if reader.take("alter") {
         reader.alter()?
@@ -192,16 +201,24 @@ impl Reader<'_> {
             return Ok(None);
         };
         let is_optional = matches!(kind, Schema | Sequence) && self.take("if not exists");
-        self.refuse(&["authorization"])?;
-        let name = self.name_of(kind)?;
+        let name = match kind == Schema && begins_with(self.rest, "authorization") {
+            // The schema is named after its owner.
+            true => Vec::new(),
+            false => self.name_of(kind)?,
+        };
         let what = match kind {
             Sequence => Creation::Sequence(self.sequence_options()?),
             Type if self.take("as enum") => Creation::Enum(self.labels()?),
             Type => return Err(Error::unsupported("a new type other than an enum")),
-            Database => self.database_options().map(|()| Creation::Database)?,
-            _ => self
-                .refuse(&["authorization", "create", "grant"])
-                .map(|()| Creation::Schema)?,
+            Database => Creation::Database(self.database_options()?),
+            _ => {
+                let owner = self
+                    .take("authorization")
+                    .then(|| self.role_name())
+                    .transpose()?;
+                self.refuse(&["create", "grant"])?;
+                Creation::Schema(owner)
+            }
         };
         Ok(Some(ObjectStatement::Create {
             name,
@@ -210,12 +227,20 @@ impl Reader<'_> {
         }))
     }
 
-    /// Accepts the options that describe what every new database is.
-    fn database_options(&mut self) -> Result<()> {
+    /// Accepts the options that describe what every new database is. Returns its owner, if one is named.
+    fn database_options(&mut self) -> Result<Option<RoleName>> {
+        let mut owner = None;
         self.take("with");
         while !self.rest.is_empty() {
             let option = self.name()?;
             self.take_token(&Token::Eq);
+            if option == "owner" {
+                owner = (!self.take("default"))
+                    .then(|| self.value())
+                    .transpose()?
+                    .map(RoleName::Named);
+                continue;
+            }
             let value = self.value()?;
             match (option.as_str(), value.to_ascii_lowercase().as_str()) {
                 (_, "default")
@@ -229,7 +254,7 @@ impl Reader<'_> {
                 }
             }
         }
-        Ok(())
+        Ok(owner)
     }
 
     fn labels(&mut self) -> Result<Vec<String>> {
@@ -256,6 +281,12 @@ impl Reader<'_> {
         };
         let action = if self.take("rename to") {
             ObjectAction::Rename(self.identifier()?)
+        } else if self.take("owner to") {
+            let owner = self.role_name()?;
+            if self.take_token(&Token::Comma) {
+                return Err(Error::unsupported("OWNER TO beside another action"));
+            }
+            ObjectAction::SetOwner(owner)
         } else if matches!(kind, Table | View | Sequence | Type) && self.take("set schema") {
             ObjectAction::SetSchema(self.identifier()?)
         } else if kind == Table {
@@ -285,7 +316,7 @@ impl Reader<'_> {
         } else if self.rest.is_empty() {
             return Err(self.unexpected());
         } else if kind == Sequence {
-            self.refuse(&["owner to", "set logged", "set unlogged"])?;
+            self.refuse(&["set logged", "set unlogged"])?;
             ObjectAction::Sequence(self.sequence_options()?)
         } else {
             return Err(Error::unsupported(
@@ -483,12 +514,14 @@ impl Reader<'_> {
 
     fn name_of(&mut self, kind: ObjectKind) -> Result<Path> {
         match kind {
-            ObjectKind::Database | ObjectKind::Schema => Ok(vec![self.identifier()?]),
+            ObjectKind::Database | ObjectKind::Schema | ObjectKind::Role => {
+                Ok(vec![self.identifier()?])
+            }
             _ => self.path(),
         }
     }
 
-    fn path(&mut self) -> Result<Path> {
+    pub(super) fn path(&mut self) -> Result<Path> {
         let mut parts = vec![self.identifier()?];
         while self.take_token(&Token::Period) {
             parts.push(self.name()?);
@@ -497,7 +530,7 @@ impl Reader<'_> {
     }
 
     /// A name that is not a reserved word.
-    fn identifier(&mut self) -> Result<String> {
+    pub(super) fn identifier(&mut self) -> Result<String> {
         match self.rest.first().map(|next| &next.token) {
             Some(Token::Word(word))
                 if word.quote_style.is_none() && is_reserved(&Ident::new(&word.value)) =>
@@ -508,7 +541,7 @@ impl Reader<'_> {
         }
     }
 
-    fn string(&mut self) -> Result<String> {
+    pub(super) fn string(&mut self) -> Result<String> {
         match self.rest.first().map(|next| &next.token) {
             Some(
                 Token::SingleQuotedString(_)
@@ -535,7 +568,7 @@ impl Reader<'_> {
         })
     }
 
-    fn expect_word(&mut self, word: &str) -> Result<()> {
+    pub(super) fn expect_word(&mut self, word: &str) -> Result<()> {
         if self.take(word) {
             Ok(())
         } else {

@@ -11,13 +11,13 @@ const PARSED: &str = "select insert update delete with values table explain crea
     prepare execute deallocate discard copy lock";
 
 /// The first words of PostgreSQL's other statements.
-const REFUSED: &str = "call checkpoint close cluster declare do fetch grant import listen load merge \
-    move notify reassign refresh reindex revoke security unlisten vacuum";
+const REFUSED: &str = "call checkpoint close cluster declare do fetch import listen load merge \
+    move notify reassign refresh reindex security unlisten vacuum";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
 const REFUSED_OBJECTS: &str = "access aggregate cast collation conversion default domain event extension \
-    foreign function group language large materialized operator owned policy procedure publication role routine rule \
-    sequence server statistics subscription system tablespace text transform trigger user";
+    foreign function group language large materialized operator owned policy procedure publication routine rule \
+    sequence server statistics subscription system tablespace text transform trigger";
 
 /// The words that may stand between CREATE and the kind of object.
 const OBJECT_OPTIONS: &str =

@@ -5,12 +5,13 @@
 //! | `directory` | all objects of a database with their OIDs |
 //! | `definitions` | objects as SQL text |
 //! | `rows` | how a relation is declared |
-//! | `pg_catalog`, `information_schema` | the relations |
+//! | `roles`, `pg_catalog`, `information_schema` | the relations |
 
 mod definitions;
 mod directory;
 mod information_schema;
 mod pg_catalog;
+mod roles;
 mod rows;
 
 use std::sync::LazyLock;
@@ -20,6 +21,7 @@ use aurora_datum::{Body, Datum, Function, Result};
 pub use definitions::{constraint_definition, index_definition};
 pub use directory::{Counter, Directory, Relation, RelationKind};
 pub use pg_catalog::descriptions;
+pub use roles::PASSWORDS;
 pub use rows::Rows;
 
 use crate::catalog::{Catalog, INFORMATION_SCHEMA, PG_CATALOG};
@@ -28,7 +30,10 @@ use directory::BuiltIn;
 use rows::Declaration;
 
 fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> {
-    let catalog = pg_catalog::RELATIONS.iter().map(|of| (PG_CATALOG, of));
+    let catalog = pg_catalog::RELATIONS
+        .iter()
+        .chain(roles::RELATIONS)
+        .map(|of| (PG_CATALOG, of));
     catalog.chain(
         information_schema::RELATIONS
             .iter()

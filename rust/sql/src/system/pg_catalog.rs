@@ -8,6 +8,7 @@ use super::definitions::{action_names, index_definition};
 use super::directory::{
     Attribute, ConstraintKind, Directory, FIRST_VIEW, IndexPart, Relation, RelationKind,
 };
+use super::roles::PG_AUTHID;
 use super::rows::{Cell, Declaration, Rows, relation, row};
 use crate::catalog::{ObjectBody, USER};
 
@@ -81,9 +82,9 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| d.counters().map(|(of, counter)| (of, counter.sequence))
             .map(|(of, s)| row![of.oid, s.ty().oid(), s.start, s.increment, s.max, s.min, s.cache, s.cycles]).collect()),
     relation(2609, "pg_description", "objoid:oid classoid:oid objsubid:int4 description:text",
-        |d| descriptions(d).filter(|of| of.class != PG_DATABASE).map(|of| row![of.oid, of.class, of.column, of.text]).collect()),
+        |d| descriptions(d).filter(|of| ![PG_DATABASE, PG_AUTHID].contains(&of.class)).map(|of| row![of.oid, of.class, of.column, of.text]).collect()),
     relation(2396, "pg_shdescription", "objoid:oid classoid:oid description:text",
-        |d| descriptions(d).filter(|of| of.class == PG_DATABASE).map(|of| row![of.oid, of.class, of.text]).collect()),
+        |d| descriptions(d).filter(|of| [PG_DATABASE, PG_AUTHID].contains(&of.class)).map(|of| row![of.oid, of.class, of.text]).collect()),
     // It has only the dependencies of sequences on the columns that own them.
     relation(2608, "pg_depend", "classid:oid objid:oid objsubid:int4 refclassid:oid refobjid:oid refobjsubid:int4 deptype:\"char\"",
         |d| d.counters().filter_map(|(of, counter)| counter.owner.map(|(table, column)| row![
@@ -111,8 +112,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(2620, "pg_trigger", "oid:oid tgrelid:oid tgname:name tgenabled:\"char\" tgisinternal:bool tgconstraint:oid", |_| Vec::new()),
     relation(3079, "pg_extension", "oid:oid extname:name extowner:oid extnamespace:oid extversion:text", |_| Vec::new()),
 
-    relation(FIRST_VIEW, "pg_roles", "rolname:name rolsuper:bool rolcreatedb:bool rolcanlogin:bool oid:oid",
-        |_| vec![row![USER, true, true, true, OWNER]]),
     relation(FIRST_VIEW + 1, "pg_tables", "schemaname:name tablename:name tableowner:name tablespace:name hasindexes:bool", |d| {
         let indexed = indexed_tables(d);
         let tables = d.relations.iter().filter(|of| of.letter() == "r");
@@ -384,6 +383,7 @@ pub struct Described<'d> {
 pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
     let objects = d.objects.all().filter_map(|of| match of.body {
         ObjectBody::Database => Some((of.oid, PG_DATABASE, 0, &of.comment)),
+        ObjectBody::Role(_) => Some((of.oid, PG_AUTHID, 0, &of.comment)),
         _ if of.name.database != d.database() => None,
         ObjectBody::Schema => Some((of.oid, PG_NAMESPACE, 0, &of.comment)),
         ObjectBody::Enum(_) => Some((of.oid, PG_TYPE, 0, &of.comment)),

@@ -14,15 +14,15 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("aurora_version() text stable", |_, _| Ok(Datum::text(env!("CARGO_PKG_VERSION")))),
     ("aurora_lsn() int8 stable", |env, _| env.snapshot().map(lsn)),
     ("aurora_snapshot(text) int8 volatile", |env, a| {
-        env.check_read_write("aurora_snapshot")?;
+        check_control(env, "aurora_snapshot")?;
         Ok(lsn(ask(env, admin::Snapshot { name: text(&a[0]).to_owned() })?.lsn))
     }),
     ("aurora_delete_snapshot(text) text volatile", |env, a| {
-        env.check_read_write("aurora_delete_snapshot")?;
+        check_control(env, "aurora_delete_snapshot")?;
         ask(env, admin::DeleteSnapshot { name: text(&a[0]).to_owned() }).map(|()| a[0].clone())
     }),
     ("aurora_backtrack(T) int8 volatile for text int8 timestamptz", |env, a| {
-        env.check_read_write("aurora_backtrack")?;
+        check_control(env, "aurora_backtrack")?;
         let to = match &a[0] {
             Datum::Int(lsn) => Target::Lsn(Lsn((*lsn).try_into().or_else(|_| fail(SqlState::INVALID_PARAMETER_VALUE, "an LSN cannot be negative"))?)),
             Datum::TimestampTz(us) => Target::Time(*us),
@@ -71,6 +71,12 @@ pub fn target_of(text: &str, context: &Context, snapshots: &[SnapshotInfo]) -> R
     )
 }
 
+/// Only a superuser controls the cluster, and not in a read-only transaction.
+fn check_control(env: &Env<'_, '_>, function: &str) -> Result<()> {
+    env.require_superuser(&format!("function {function}"))?;
+    env.check_read_write(function)
+}
+
 fn lsn(lsn: Lsn) -> Datum {
     Datum::Int(lsn.0.cast_signed())
 }
@@ -81,7 +87,7 @@ fn ask<C: OwnerCall>(env: &Env<'_, '_>, call: C) -> Result<C::Reply> {
 
 /// Returns the name of the new writer.
 fn failover(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
-    env.check_read_write("aurora_failover")?;
+    check_control(env, "aurora_failover")?;
     let (db, to) = (env.catalog()?.db, a.first().map(text));
     let done = match db.is_member() {
         true => db.hand_over(env.waiter, to.map(str::to_owned)),

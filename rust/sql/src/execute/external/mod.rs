@@ -4,11 +4,13 @@
 //! |---|---|
 //! | `call` | what the functions share |
 //! | `reflection` | names and definitions of objects |
+//! | `privileges` | what a role may do |
 //! | `sequences` | `nextval` and its relatives |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
 
 mod call;
 mod cluster;
+mod privileges;
 mod reflection;
 mod sequences;
 
@@ -22,7 +24,8 @@ use super::env::{Env, internal};
 use crate::system::{self, FIRST_RELATION};
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 3] = [
+const SCALARS: [&[(&str, Scalar)]; 4] = [
+    privileges::FUNCTIONS,
     reflection::FUNCTIONS,
     sequences::FUNCTIONS,
     cluster::FUNCTIONS,

@@ -3,7 +3,7 @@
 use aurora_datum::{Array, Datum, Error, Modifier, Result, SqlState, Type, quoted};
 
 use super::call::{Scalar, flag, integer, oid, text};
-use crate::catalog::{ObjectBody, USER, missing, no_relation};
+use crate::catalog::{ObjectBody, missing, no_relation};
 use crate::error::fail;
 use crate::execute::env::Env;
 use crate::syntax::{ObjectKind, parse_type, split_names, type_of};
@@ -41,10 +41,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     }),
     // All collations are in `pg_catalog`, which is always searched.
     ("pg_collation_is_visible(oid) bool stable", |_, _| Ok(Datum::Bool(true))),
-    ("pg_get_userbyid(oid) name stable", |_, a| Ok(match oid(&a[0]) {
-        10 => Datum::text(USER),
-        other => Datum::text(format!("unknown (OID={other})")),
-    })),
+    ("pg_get_userbyid(oid) name stable", |env, a| Ok(Datum::text(env.directory()?.role_name(oid(&a[0]))))),
     ("pg_encoding_to_char(int4) name stable", |_, a| match integer(&a[0]) {
         6 => Ok(Datum::text("UTF8")),
         _ => Err(Error::unsupported("an encoding other than UTF8")),

@@ -11,6 +11,7 @@ use super::reflection::relation_oid;
 use crate::catalog::{Catalog, EngineCatalog, Objects, Sequence, no_relation};
 use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
+use crate::syntax::Privileges;
 use crate::system::{self, Counter, Directory, Relation, RelationKind};
 
 /// A name is taken as text, because making a `regclass` of it needs the names of all relations.
@@ -36,7 +37,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
 pub(super) const SETS: &[(&str, Set)] = &[(
     "aurora_sequence_state(text) last_value:int8 log_cnt:int8 is_called:bool volatile",
     |env, a| {
-        let (sequence, table) = find(env, &a[0], false)?;
+        let (sequence, table) = find(env, &a[0], Privileges::SELECT)?;
         let (last, is_called) = sequence.state(env.step(|engine, _| engine.peek_number(&table))?);
         Ok(vec![vec![
             Datum::Int(last),
@@ -91,9 +92,19 @@ fn newest(env: &Env<'_, '_>, oid: u32) -> Result<(Sequence, Arc<Table>)> {
     )
 }
 
-/// A sequence and the table that has its counter. With `changes`, it stays as it is until the transaction ends.
-fn find(env: &mut Env<'_, '_>, argument: &Datum, changes: bool) -> Result<(Sequence, Arc<Table>)> {
-    if let Some(known) = env.caches.catalog.sequences.get(argument) {
+/// A sequence and the table that has its counter. The session needs one of the privileges.
+///
+/// If UPDATE is among them, the caller changes the counter, and the sequence stays as it is until the transaction ends.
+fn find(
+    env: &mut Env<'_, '_>,
+    argument: &Datum,
+    any_of: Privileges,
+) -> Result<(Sequence, Arc<Table>)> {
+    let (key, changes) = (
+        (argument.clone(), any_of),
+        any_of.intersects(Privileges::UPDATE),
+    );
+    if let Some(known) = env.caches.catalog.sequences.get(&key) {
         return Ok(known.clone());
     }
     let oid = match argument {
@@ -101,6 +112,7 @@ fn find(env: &mut Env<'_, '_>, argument: &Datum, changes: bool) -> Result<(Seque
         _ => oid(argument),
     };
     let counter = counter_of(oid, &*env.objects()?, || env.directory())?;
+    env.require_on_sequence(oid, any_of)?;
     let mut found = with_table(&env.catalog()?, &counter)?;
     if changes {
         // Another process may have set the counter since the transaction began, which ends this one's range.
@@ -114,10 +126,7 @@ fn find(env: &mut Env<'_, '_>, argument: &Datum, changes: bool) -> Result<(Seque
         {
             found = newest(env, oid)?;
         }
-        env.caches
-            .catalog
-            .sequences
-            .insert(argument.clone(), found.clone());
+        env.caches.catalog.sequences.insert(key, found.clone());
     }
     Ok(found)
 }
@@ -132,7 +141,7 @@ fn restart(env: &Env<'_, '_>, table: &Table, next: i64) -> Result<()> {
 }
 
 fn next_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
-    let (sequence, table) = find(env, &a[0], true)?;
+    let (sequence, table) = find(env, &a[0], Privileges::USAGE | Privileges::UPDATE)?;
     let now_us = env
         .run
         .transaction()?
@@ -165,7 +174,7 @@ fn next_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
 
 fn set_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     let ((sequence, table), value, is_taken) = (
-        find(env, &a[0], true)?,
+        find(env, &a[0], Privileges::UPDATE)?,
         integer(&a[1]),
         flag(a.get(2)).unwrap_or(true),
     );
@@ -180,7 +189,10 @@ fn set_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
 }
 
 fn current_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
-    let counter = find(env, &a[0], false)?.1.stable_id().0;
+    let counter = find(env, &a[0], Privileges::USAGE | Privileges::SELECT)?
+        .1
+        .stable_id()
+        .0;
     noted_value(env, Some(counter), "currval of this sequence")
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_datum::{Result, SqlState};
 use aurora_engine::Table;
 
-use super::find::Found;
+use super::find::{Found, Wanted};
 use crate::catalog::{
     ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, Use, Used,
     declared_type, internal_name, is_unique_constraint, short_name,
@@ -187,6 +187,7 @@ fn of_object(directory: &Directory, all: &[Arc<Table>], object: &Object) -> (Vec
     let others = match object.body {
         ObjectBody::Database => return (contents(), Vec::new()),
         ObjectBody::Schema => contents(),
+        ObjectBody::Role(_) => Vec::new(),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => [
             views_that(directory, |used| used.target == Used::Relation(object.oid)),
             naming(directory, object.oid),
@@ -230,10 +231,22 @@ impl Ddl<'_> {
         is_optional: bool,
         cascade: bool,
     ) -> Result<()> {
-        let found = names.iter().filter_map(|name| {
-            self.find_locked((kind, false), name, is_optional)
-                .transpose()
-        });
+        let wanted = Wanted {
+            kind,
+            is_any: false,
+            is_optional,
+        };
+        // The owner of a schema may drop all that it contains.
+        let check = |found: &Found| {
+            let (authority, on) = (self.authority()?, found.guarded());
+            match authority.is_superuser || authority.owns(&self.container(&on.schema())?)? {
+                true => Ok(()),
+                false => authority.require_owner(&on),
+            }
+        };
+        let found = names
+            .iter()
+            .filter_map(|name| self.find_checked(wanted, name, check).transpose());
         let mut items = Vec::new();
         for found in found.collect::<Result<Vec<_>>>()? {
             match found {

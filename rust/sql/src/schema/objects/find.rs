@@ -5,7 +5,9 @@ use std::sync::Arc;
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Table;
 
-use crate::catalog::{FullName, Object, internal_name, is_system_schema, missing, no_relation};
+use crate::catalog::{
+    FullName, Guarded, Object, internal_name, is_system_schema, missing, no_relation,
+};
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::syntax::ObjectKind;
@@ -19,6 +21,15 @@ pub(super) enum Found {
     Index(Arc<Table>, String),
     /// The sequence of a table's serial or identity column.
     Serial(Arc<Table>),
+}
+
+/// What a statement looks for.
+#[derive(Clone, Copy)]
+pub(super) struct Wanted {
+    pub kind: ObjectKind,
+    /// It may be of another kind.
+    pub is_any: bool,
+    pub is_optional: bool,
 }
 
 impl Found {
@@ -66,6 +77,15 @@ impl Found {
         }
     }
 
+    /// What has its owner. For an index, that is its table.
+    pub fn guarded(&self) -> Guarded {
+        match self {
+            Found::Table(table) | Found::Index(table, _) => Guarded::Table(table.clone()),
+            Found::Serial(table) => Guarded::Serial(table.clone()),
+            Found::Object(object) => Guarded::Object(object.clone()),
+        }
+    }
+
     /// The name in the engine whose lock protects it.
     fn lock_name(&self) -> String {
         match self {
@@ -101,6 +121,7 @@ impl Ddl<'_> {
             ObjectKind::Database => objects.named(&FullName::new(&name[0], "", "")),
             ObjectKind::Schema if is_system_schema(&name[0]) => return Err(built_in(&name[0])),
             ObjectKind::Schema => objects.named(&path.name(&name[0], "")),
+            ObjectKind::Role => objects.named(&FullName::of_role(&name[0])),
             ObjectKind::Type => objects.find_type(path, name)?,
             _ => {
                 objects.check_schema(path, name)?;
@@ -114,12 +135,37 @@ impl Ddl<'_> {
         Ok(object.cloned().map(Found::Object))
     }
 
-    /// Locks an object, and returns its newest state. With `is_any`, it may be of another kind.
+    /// Locks an object that the session owns, and returns its newest state. With `is_any`, it may be of another kind.
     pub(super) fn find_locked(
         &self,
         (kind, is_any): (ObjectKind, bool),
         name: &[String],
         is_optional: bool,
+    ) -> Result<Option<Found>> {
+        self.find_checked(
+            Wanted {
+                kind,
+                is_any,
+                is_optional,
+            },
+            name,
+            |found| match found {
+                Found::Object(role) if role.as_role().is_some() => self.require_manager(role),
+                _ => self.authority()?.require_owner(&found.guarded()),
+            },
+        )
+    }
+
+    /// The same for an object that passes a check, before the lock and after it.
+    pub(super) fn find_checked(
+        &self,
+        Wanted {
+            kind,
+            is_any,
+            is_optional,
+        }: Wanted,
+        name: &[String],
+        check: impl Fn(&Found) -> Result<()>,
     ) -> Result<Option<Found>> {
         let (shown, mut locked) = (name.join("."), None);
         loop {
@@ -136,9 +182,12 @@ impl Ddl<'_> {
                         format!("\"{shown}\" is of kind {}, not {kind}", found.kind()),
                     );
                 }
-                Some(found) if locked == Some(found.lock_name()) => return Ok(Some(found)),
+                Some(found) if locked == Some(found.lock_name()) => {
+                    return check(&found).map(|()| Some(found));
+                }
                 // The name may have another meaning once the lock is granted.
                 Some(found) => {
+                    check(&found)?;
                     if let Found::Object(_) = found {
                         self.lock_objects()?;
                     }

@@ -11,8 +11,8 @@ use super::dependents::Item;
 use super::find::Found;
 use super::sequences::no_column;
 use crate::catalog::{
-    ColumnDefault, FullName, Object, ObjectBody, Sequence, Serial, SqlTable, column_subject, note,
-    visible_column,
+    ColumnDefault, FullName, Object, ObjectBody, Rights, Sequence, Serial, SqlTable,
+    column_subject, note, visible_column,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
@@ -163,6 +163,7 @@ impl Ddl<'_> {
             let owner = Some((table.stable_id().0, table.schema.columns()[position].id));
             self.store(&Object {
                 body: ObjectBody::Sequence(*sequence, owner),
+                rights: Rights::owned_by(Rights::of_table(table).owner),
                 ..object.clone()
             })?;
         }

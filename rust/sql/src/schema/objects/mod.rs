@@ -1,4 +1,4 @@
-//! The statements on databases, schemas, views, sequences and enums, and those that drop, move or comment on any object.
+//! The statements on databases, schemas, views, sequences, enums and roles, and those that drop, move or comment on any object.
 //!
 //! A statement that changes one of these objects locks the table that holds them all, so such transactions run one
 //! after another. One that only builds on an object, such as a table in a schema, takes a shared lock on that object.
@@ -7,8 +7,10 @@ mod comment;
 mod dependents;
 mod enums;
 mod find;
+mod grants;
 mod identity;
 mod rename;
+mod roles;
 mod sequences;
 mod store;
 mod views;
@@ -16,11 +18,14 @@ mod views;
 use aurora_datum::{Result, SqlState};
 
 pub(super) use dependents::Item;
+pub(super) use sequences::is_owned_by;
 
 use super::Ddl;
 use crate::catalog::{FullName, ObjectBody, PUBLIC, is_system_schema};
 use crate::error::fail;
-use crate::syntax::{Creation, ObjectAction, ObjectKind, ObjectStatement};
+use crate::syntax::{
+    Creation, ObjectAction, ObjectKind, ObjectStatement, Privileges, RoleName, Securable,
+};
 use find::as_relation;
 
 impl Ddl<'_> {
@@ -33,8 +38,10 @@ impl Ddl<'_> {
                 is_optional,
                 what,
             } => match what {
-                Creation::Database => self.create_database(&name[0]),
-                Creation::Schema => self.create_schema(&name[0], *is_optional),
+                Creation::Database(owner) => self.create_database(&name[0], owner.as_ref()),
+                Creation::Schema(owner) => {
+                    self.create_schema(name.first(), *is_optional, owner.as_ref())
+                }
                 Creation::Sequence(options) => self.create_sequence(name, *is_optional, options),
                 Creation::Enum(labels) => self.create_enum(name, labels),
             },
@@ -61,32 +68,50 @@ impl Ddl<'_> {
                 part,
                 text,
             } => self.comment(*kind, name, part.as_ref(), text.clone()),
+            ObjectStatement::Role(statement) => self.run_on_roles(statement),
         }?;
         Ok(statement.tag())
     }
 
-    fn create_database(&self, name: &str) -> Result<()> {
+    fn create_database(&self, name: &str, owner: Option<&RoleName>) -> Result<()> {
         self.check_alone("CREATE DATABASE")?;
         let name = FullName::new(name, "", "");
         self.claim_container(&name)?;
-        self.create_object(FullName::new(&name.database, PUBLIC, ""), |_| {
+        let rights = self.first_owner(owner)?;
+        let shared = rights.clone().shared(Securable::Schema, Privileges::USAGE);
+        self.create_owned(FullName::new(&name.database, PUBLIC, ""), shared, |_| {
             Ok(ObjectBody::Schema)
         })?;
-        self.create_object(name, |_| Ok(ObjectBody::Database))
+        self.create_owned(name, rights, |_| Ok(ObjectBody::Database))
     }
 
-    fn create_schema(&self, schema: &str, is_optional: bool) -> Result<()> {
-        let name = self.path().name(schema, "");
-        if is_optional && (self.lock_objects()?.named(&name).is_some() || is_system_schema(schema))
+    /// Without a name, it gets that of its owner.
+    fn create_schema(
+        &self,
+        schema: Option<&String>,
+        is_optional: bool,
+        owner: Option<&RoleName>,
+    ) -> Result<()> {
+        let user = self.user(owner.unwrap_or(&RoleName::CurrentUser))?;
+        let name = self
+            .path()
+            .name(schema.map_or(&user.name, String::as_str), "");
+        self.require_create(&self.path().name("", ""))?;
+        if is_optional
+            && (self.lock_objects()?.named(&name).is_some() || is_system_schema(&name.schema))
         {
             return Ok(());
         }
         self.claim_container(&name)?;
-        self.create_object(name, |_| Ok(ObjectBody::Schema))
+        self.create_owned(name, self.first_owner(owner)?, |_| Ok(ObjectBody::Schema))
     }
 
     /// Refuses a name that a new database or schema cannot have.
     fn claim_container(&self, name: &FullName) -> Result<()> {
+        match name.schema.is_empty() {
+            true => self.require_createdb(),
+            false => self.require_create(&self.path().name("", "")),
+        }?;
         let (objects, shown) = (self.lock_objects()?, name.last());
         store::check_length(shown)?;
         if name.schema.starts_with("pg_") {
@@ -118,7 +143,10 @@ impl Ddl<'_> {
     ) -> Result<()> {
         // ALTER TABLE and ALTER INDEX rename any relation.
         let is_any = matches!(kind, ObjectKind::Table | ObjectKind::Index)
-            && matches!(action, ObjectAction::Rename(_) | ObjectAction::SetSchema(_));
+            && matches!(
+                action,
+                ObjectAction::Rename(_) | ObjectAction::SetSchema(_) | ObjectAction::SetOwner(_)
+            );
         let Some(found) = self
             .find_locked((kind, is_any), name, is_optional)
             .map_err(|error| as_relation(error, kind, name))?
@@ -136,6 +164,7 @@ impl Ddl<'_> {
                 options,
             } => self.alter_identity(&found, column, *always, options),
             ObjectAction::SetSchema(schema) => self.set_schema(&found, schema),
+            ObjectAction::SetOwner(to) => self.set_owner(&found, to),
             ObjectAction::Sequence(options) => self.alter_sequence(&found, options),
             ObjectAction::AddLabel {
                 label,

@@ -5,7 +5,7 @@ use aurora_engine::{Alter, SchemaChange, Table};
 
 use super::find::Found;
 use crate::catalog::{
-    FullName, Object, ObjectBody, Sequence, Serial, internal_name, visible_column,
+    FullName, Object, ObjectBody, Rights, Sequence, Serial, internal_name, visible_column,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
@@ -29,7 +29,9 @@ impl Ddl<'_> {
         names.claim_relation(&name.name)?;
         let sequence = Sequence::with(None, options)?;
         let first = number_after(&sequence, options, (sequence.start, false))?;
-        let owner = self.owner(&name, options)?.flatten();
+        let owner = self
+            .owner((&name, self.settings.identity.current().oid), options)?
+            .flatten();
         self.store_sequence(name, sequence, first, owner).map(drop)
     }
 
@@ -55,14 +57,14 @@ impl Ddl<'_> {
         Ok(created)
     }
 
-    /// The owner that OWNED BY gives a sequence, if the clause is there.
+    /// The owner that OWNED BY gives a sequence, if the clause is there. `role` owns the sequence.
     #[expect(
         clippy::option_option,
         reason = "the clause can be absent, or name no owner"
     )]
     fn owner(
         &self,
-        sequence: &FullName,
+        (sequence, role): (&FullName, u32),
         options: &SequenceOptions,
     ) -> Result<Option<Option<(u64, u16)>>> {
         let Some(Some(path)) = &options.owner else {
@@ -77,6 +79,12 @@ impl Ddl<'_> {
         let name = self.stored_name(&path[..=table.len()])?;
         self.share(&name)?;
         let table = self.table(&name)?;
+        if Rights::of_table(table.table()).owner != role {
+            return fail(
+                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                "a sequence must have the same owner as the table that it is linked to",
+            );
+        }
         if FullName::of_stored(&name).schema != sequence.schema {
             return fail(
                 SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
@@ -119,7 +127,9 @@ impl Ddl<'_> {
         if options.owner.is_some() {
             self.check_not_identity(object, SqlState::FEATURE_NOT_SUPPORTED)?;
         }
-        let owner = self.owner(&object.name, options)?.unwrap_or(owner);
+        let owner = self
+            .owner((&object.name, object.rights.owner), options)?
+            .unwrap_or(owner);
         self.store(&Object {
             body: ObjectBody::Sequence(new, owner),
             ..Object::clone(object)
@@ -159,7 +169,13 @@ impl Ddl<'_> {
         ));
         if new != Sequence::counting(column.ty, new.start)
             || self
-                .owner(&FullName::of_stored(&table.name), options)?
+                .owner(
+                    (
+                        &FullName::of_stored(&table.name),
+                        Rights::of_table(table).owner,
+                    ),
+                    options,
+                )?
                 .is_some_and(|owner| owner != own)
         {
             return Err(Error::unsupported(
@@ -208,7 +224,7 @@ impl Ddl<'_> {
     }
 }
 
-pub(super) fn is_owned_by(object: &Object, table: &Table) -> bool {
+pub(in crate::schema) fn is_owned_by(object: &Object, table: &Table) -> bool {
     matches!(object.body, ObjectBody::Sequence(_, Some((owner, _))) if owner == table.stable_id().0)
 }
 

@@ -8,12 +8,13 @@ use aurora_page::Value;
 use aurora_session::Engine;
 
 use crate::catalog::{
-    Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody, Objects, SqlColumn,
-    internal_name, missing,
+    ADMIN, Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody, Objects, Rights,
+    SqlColumn, internal_name, missing,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::create::spec_of_columns;
+use crate::syntax::Securable;
 
 /// PostgreSQL's first OID of an object that is not built in.
 const FIRST_OID: i64 = 16_384;
@@ -79,15 +80,25 @@ impl Ddl<'_> {
         table.start_numbers(FIRST_OID).or_sql()?;
         Objects::initial()
             .all()
+            .filter(|object| object.oid != ADMIN)
             .try_for_each(|object| table.push(object.row()))
             .or_sql()?;
         table.finish().or_sql()
     }
 
-    /// Stores a new object, whose body is made from its OID.
+    /// Stores a new object of the current user, whose body is made from its OID.
     pub(super) fn create_object(
         &self,
         name: FullName,
+        body: impl FnOnce(u32) -> Result<ObjectBody>,
+    ) -> Result<()> {
+        self.create_owned(name, self.new_rights()?, body)
+    }
+
+    pub(super) fn create_owned(
+        &self,
+        name: FullName,
+        rights: Rights,
         body: impl FnOnce(u32) -> Result<ObjectBody>,
     ) -> Result<()> {
         check_length(name.last())?;
@@ -107,10 +118,17 @@ impl Ddl<'_> {
             name,
             comment: None,
             body: body(oid)?,
+            rights,
         })
     }
 
     pub(super) fn store(&self, object: &Object) -> Result<()> {
+        // A schema must not become open to everyone just by getting this name.
+        if object.is_plain_public() {
+            let mut private = object.clone();
+            private.rights.grants = Some(object.rights.all(Securable::Schema).collect());
+            return self.store(&private);
+        }
         let table = self.objects_table()?;
         self.txn
             .step(self.waiter, |engine, txn| {

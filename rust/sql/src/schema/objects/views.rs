@@ -5,10 +5,12 @@ use sqlparser::ast::{self, CreateTableOptions};
 
 use super::sequences::no_column;
 use crate::bind::bind_query;
-use crate::catalog::{Object, ObjectBody, Used, View, ViewColumn, declared_type, type_declaration};
+use crate::catalog::{
+    Guarded, Object, ObjectBody, Used, View, ViewColumn, declared_type, type_declaration,
+};
 use crate::error::{OrSql, fail};
 use crate::schema::{Ddl, reject};
-use crate::syntax::{parse_query, refuse};
+use crate::syntax::{Securable, parse_query, refuse};
 
 impl Ddl<'_> {
     pub(in crate::schema) fn create_view(&self, create: &ast::CreateView) -> Result<()> {
@@ -73,6 +75,8 @@ impl Ddl<'_> {
             .and_then(|old| Some((old, old.as_view()?)))
         {
             Some((object, old)) => {
+                self.authority()?
+                    .require_owner(&Guarded::Object(object.clone()))?;
                 keep_columns(old, &mut view)?;
                 self.store(&Object {
                     body: ObjectBody::View(view),
@@ -96,6 +100,13 @@ impl Ddl<'_> {
 
     fn view_of(&self, query: &ast::Query, names: &[ast::ViewColumnDef]) -> Result<View> {
         let (statement, uses) = self.binding(|names| bind_query(self.text, query, names))?;
+        // Its owner's rights on the relations are checked when it is read, but their names are not looked up again.
+        let mut needs = statement.needs;
+        needs
+            .privileges
+            .retain(|need| need.on.kind() == Securable::Schema);
+        needs.password_reads.clear();
+        self.authority()?.check_all(&needs)?;
         let (results, mut columns) = (
             statement.columns.unwrap_or_default(),
             Vec::<ViewColumn>::new(),

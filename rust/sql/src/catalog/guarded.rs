@@ -1,0 +1,93 @@
+//! The things that have an owner and privileges, and what a statement needs of them.
+
+use std::fmt;
+use std::sync::Arc;
+
+use aurora_engine::Table;
+
+use super::members::Serial;
+use super::names::{FullName, short_name};
+use super::objects::{Object, Objects};
+use super::rights::Rights;
+use crate::syntax::{Privileges, Securable};
+
+#[derive(Clone, Debug)]
+pub enum Guarded {
+    Table(Arc<Table>),
+    /// The sequence of a table's serial or identity column.
+    Serial(Arc<Table>),
+    Object(Arc<Object>),
+}
+
+impl Guarded {
+    pub fn kind(&self) -> Securable {
+        match self {
+            Guarded::Table(_) => Securable::Table,
+            Guarded::Serial(_) => Securable::Sequence,
+            Guarded::Object(object) => object.securable(),
+        }
+    }
+
+    pub fn rights(&self) -> Rights {
+        match self {
+            Guarded::Table(table) => Rights::of_table(table),
+            Guarded::Serial(table) => Rights::of_serial(table),
+            Guarded::Object(object) => object.rights.clone(),
+        }
+    }
+
+    /// The name of its schema.
+    pub fn schema(&self) -> FullName {
+        match self {
+            Guarded::Table(table) | Guarded::Serial(table) => {
+                FullName::of_stored(&table.name).sibling("")
+            }
+            Guarded::Object(object) => object.name.sibling(""),
+        }
+    }
+}
+
+impl fmt::Display for Guarded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Guarded::Table(table) => write!(f, "table {}", short_name(&table.name)),
+            Guarded::Serial(table) => {
+                let name = Serial::of(table).map(|serial| serial.name);
+                write!(f, "sequence {}", name.unwrap_or_default())
+            }
+            Guarded::Object(object) => write!(f, "{} {}", object.kind(), object.name.last()),
+        }
+    }
+}
+
+/// A privilege that a statement needs.
+#[derive(Clone, Debug)]
+pub struct Need {
+    pub on: Guarded,
+    /// Those of `on`, decoded once.
+    pub rights: Rights,
+    pub any_of: Privileges,
+    /// The view whose owner needs it, in place of the current user.
+    pub view: Option<u32>,
+}
+
+impl Need {
+    pub fn new(on: Guarded, any_of: Privileges) -> Need {
+        Need {
+            rights: on.rights(),
+            on,
+            any_of,
+            view: None,
+        }
+    }
+}
+
+/// All that a plan needs. Sessions share plans, so each execution checks it.
+#[derive(Clone, Default, Debug)]
+pub struct Needs {
+    pub privileges: Vec<Need>,
+    /// For each read of the password verifiers, the view that reads them, if any.
+    pub password_reads: Vec<Option<u32>>,
+    /// The roles in the state for which the plan is valid.
+    pub objects: Option<Arc<Objects>>,
+}

@@ -1,0 +1,54 @@
+//! The roles that a session acts as.
+
+use std::fmt;
+
+use aurora_session::Database;
+
+use super::names::{ADMIN, User};
+
+/// The default is the built-in superuser, in process.
+#[derive(Clone, Default)]
+pub struct Identity {
+    /// The role that has logged in.
+    pub login: User,
+    /// What SET SESSION AUTHORIZATION has chosen.
+    pub session: User,
+    /// What SET ROLE has chosen.
+    pub role: Option<User>,
+    pub is_remote: bool,
+    /// The cluster whose roles these are. A statement that reads the past may run in a clone of it.
+    pub home: Option<Database>,
+}
+
+impl Identity {
+    /// The role whose privileges count.
+    #[inline]
+    pub fn current(&self) -> &User {
+        self.role.as_ref().unwrap_or(&self.session)
+    }
+
+    pub fn session_user(&self) -> &str {
+        &self.session.name
+    }
+
+    pub fn current_user(&self) -> &str {
+        &self.current().name
+    }
+
+    /// Whether it has logged in, and so must stay away from the files of this machine.
+    pub fn is_remote(&self) -> bool {
+        self.is_remote
+    }
+
+    /// Whether it acts as the built-in superuser. That role cannot be demoted, so it needs no look at the catalog.
+    #[inline]
+    pub fn is_admin(&self) -> bool {
+        self.current().oid == ADMIN
+    }
+}
+
+impl fmt::Debug for Identity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.current_user())
+    }
+}

@@ -1,0 +1,96 @@
+//! Finds roles, and follows their memberships.
+
+use std::sync::Arc;
+
+use aurora_datum::Result;
+use smallvec::{SmallVec, smallvec};
+
+use super::names::{ADMIN, FullName, User};
+use super::objects::{Object, Objects, missing};
+use super::rights::Rights;
+use super::role::Role;
+use crate::syntax::{ObjectKind, Privileges, Securable};
+
+/// OIDs of roles.
+pub type Roles = SmallVec<[u32; 8]>;
+
+impl Objects {
+    pub fn role(&self, oid: u32) -> Option<&Role> {
+        self.get(oid)?.as_role()
+    }
+
+    /// The object and the attributes of a role that must exist.
+    pub fn named_role(&self, name: &str) -> Result<(&Arc<Object>, &Role)> {
+        self.named(&FullName::of_role(name))
+            .and_then(|object| Some((object, object.as_role()?)))
+            .ok_or_else(|| missing(ObjectKind::Role, name))
+    }
+
+    pub fn roles(&self) -> impl Iterator<Item = (&Arc<Object>, &Role)> {
+        self.all()
+            .filter_map(|object| Some((object, object.as_role()?)))
+    }
+
+    /// The role of a session, unless it was dropped or renamed. After a backtrack, another may have its OID.
+    pub fn role_of(&self, user: &User) -> Option<&Role> {
+        self.get(user.oid)
+            .filter(|object| object.name.name == user.name)?
+            .as_role()
+    }
+
+    pub fn is_superuser(&self, role: u32) -> bool {
+        role == ADMIN || self.role(role).is_some_and(|role| role.is_superuser)
+    }
+
+    fn reach(&self, start: u32, follows: impl Fn(&Role) -> bool) -> Roles {
+        let (mut found, mut next): (Roles, _) = (smallvec![start], 0);
+        while let Some(&oid) = found.get(next) {
+            let role = self.role(oid).filter(|role| follows(role));
+            for membership in role.iter().flat_map(|role| &role.member_of) {
+                if !found.contains(&membership.role) {
+                    found.push(membership.role);
+                }
+            }
+            next += 1;
+        }
+        found
+    }
+
+    /// A role, and all that it is a member of, directly or not.
+    pub fn memberships(&self, role: u32) -> Roles {
+        self.reach(role, |_| true)
+    }
+
+    /// A role, and those whose privileges it has without SET ROLE.
+    pub fn inherited(&self, role: u32) -> Roles {
+        self.reach(role, |role| role.inherits)
+    }
+
+    /// Whether SET ROLE can make `member` into `role`.
+    pub fn can_become(&self, member: u32, role: u32) -> bool {
+        self.is_superuser(member) || self.memberships(member).contains(&role)
+    }
+
+    pub fn has_privileges_of(&self, member: u32, role: u32) -> bool {
+        self.is_superuser(member) || self.inherited(member).contains(&role)
+    }
+
+    pub fn has_admin_option(&self, member: u32, role: u32) -> bool {
+        let own = self.memberships(member);
+        let mut all = own
+            .iter()
+            .filter_map(|oid| self.role(*oid))
+            .flat_map(|of| &of.member_of);
+        self.is_superuser(member) || all.any(|of| of.role == role && of.is_admin)
+    }
+
+    /// Whether a role has at least one of these privileges.
+    pub fn allows(
+        &self,
+        role: u32,
+        (kind, rights): (Securable, &Rights),
+        any_of: Privileges,
+    ) -> bool {
+        self.is_superuser(role) || rights.held(kind, &self.inherited(role)).intersects(any_of)
+    }
+}

@@ -1,0 +1,57 @@
+//! What is stored of a role.
+
+use serde::{Deserialize, Serialize};
+
+use crate::password::Verifier;
+use crate::syntax::RoleOptions;
+
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+pub struct Role {
+    pub is_superuser: bool,
+    pub creates_databases: bool,
+    pub creates_roles: bool,
+    /// Whether it has the privileges of the roles that it is a member of, without SET ROLE.
+    pub inherits: bool,
+    pub can_log_in: bool,
+    pub password: Option<Verifier>,
+    pub member_of: Vec<Membership>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Membership {
+    pub role: u32,
+    pub grantor: u32,
+    /// Whether the member may grant and revoke the role.
+    pub is_admin: bool,
+}
+
+impl Role {
+    /// The built-in superuser before any change.
+    pub(super) fn admin() -> Role {
+        Role {
+            is_superuser: true,
+            creates_databases: true,
+            creates_roles: true,
+            inherits: true,
+            can_log_in: true,
+            ..Role::default()
+        }
+    }
+
+    /// A new role, or `old` with other attributes.
+    pub fn with(old: Option<&Role>, options: &RoleOptions) -> Role {
+        let old = old.cloned().unwrap_or(Role {
+            inherits: true,
+            ..Role::default()
+        });
+        Role {
+            is_superuser: options.is_superuser.unwrap_or(old.is_superuser),
+            creates_databases: options.creates_databases.unwrap_or(old.creates_databases),
+            creates_roles: options.creates_roles.unwrap_or(old.creates_roles),
+            inherits: options.inherits.unwrap_or(old.inherits),
+            can_log_in: options.can_log_in.unwrap_or(old.can_log_in),
+            password: options.password.clone().unwrap_or(old.password),
+            member_of: old.member_of,
+        }
+    }
+}

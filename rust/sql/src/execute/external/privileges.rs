@@ -1,0 +1,219 @@
+//! Checks the privileges of a running statement, and the functions that ask about roles and privileges.
+
+use aurora_datum::{Datum, Error, Result, SqlState};
+
+use super::call::{Scalar, oid, text};
+use super::reflection::relation_oid;
+use crate::catalog::{
+    Authority, EVERYONE, FullName, Guarded, Objects, Rights, is_system_schema, missing,
+};
+use crate::error::fail;
+use crate::execute::env::Env;
+use crate::execute::host::Timed;
+use crate::syntax::{ObjectKind, Privileges, Securable};
+use crate::system::RelationKind;
+
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    ("current_user current_role user() name stable", |env, _| Ok(Datum::text(env.run.settings.identity.current_user()))),
+    ("session_user() name stable", |env, _| Ok(Datum::text(env.run.settings.identity.session_user()))),
+    ("has_table_privilege(T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Table, a)),
+    ("has_table_privilege(name, T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Table, a)),
+    ("has_table_privilege(oid, T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Table, a)),
+    ("has_sequence_privilege(T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Sequence, a)),
+    ("has_sequence_privilege(name, T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Sequence, a)),
+    ("has_sequence_privilege(oid, T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Sequence, a)),
+    ("has_schema_privilege(T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Schema, a)),
+    ("has_schema_privilege(name, T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Schema, a)),
+    ("has_schema_privilege(oid, T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Schema, a)),
+    ("has_database_privilege(T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Database, a)),
+    ("has_database_privilege(name, T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Database, a)),
+    ("has_database_privilege(oid, T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Database, a)),
+    ("pg_has_role(T, text) bool stable for name oid", has_role),
+    ("pg_has_role(name, T, text) bool stable for name oid", has_role),
+    ("pg_has_role(oid, T, text) bool stable for name oid", has_role),
+];
+
+impl<'a, 'p: 'a> Env<'a, 'p> {
+    fn authority(&self) -> Result<Authority<'a, Timed<'a>>> {
+        let (run, identity) = (self.run, &self.run.settings.identity);
+        Authority::of(
+            identity,
+            run.transaction()?,
+            self.waiter,
+            run.statement.needs.objects.as_ref(),
+        )
+    }
+
+    pub(in crate::execute) fn is_superuser(&self) -> Result<bool> {
+        Ok(self.run.settings.identity.is_admin() || self.authority()?.is_superuser)
+    }
+
+    /// `what` completes "permission denied for".
+    pub(in crate::execute) fn require_superuser(&self, what: &str) -> Result<()> {
+        self.authority()?.require_superuser(what)
+    }
+
+    /// Refuses a statement whose plan needs a privilege that the session lacks.
+    #[inline]
+    pub(in crate::execute) fn check_privileges(&self) -> Result<()> {
+        match self.run.settings.identity.is_admin() {
+            true => Ok(()),
+            false => self.authority()?.check_all(&self.run.statement.needs),
+        }
+    }
+
+    /// Refuses a session that has none of these privileges on a sequence.
+    pub(super) fn require_on_sequence(&mut self, sequence: u32, any_of: Privileges) -> Result<()> {
+        if self.is_superuser()? {
+            return Ok(());
+        }
+        let authority = self.authority()?;
+        let on = match self.objects()?.get(sequence) {
+            Some(object) => Some(Guarded::Object(object.clone())),
+            None => self.directory()?.guarded(sequence),
+        };
+        let Some(on) = on else {
+            return authority.require_superuser("this sequence");
+        };
+        let Err(refusal) = authority.require(on, any_of) else {
+            return Ok(());
+        };
+        // The default of an identity column may call `nextval`, and needs only the right to write the table.
+        let directory = self.directory()?;
+        let table = match directory.relation(sequence).map(|of| &of.kind) {
+            Some(RelationKind::Sequence(counter))
+                if counter.is_identity && directory.objects.get(sequence).is_some() =>
+            {
+                counter
+                    .owner
+                    .and_then(|(table, _)| directory.guarded(table))
+            }
+            _ => None,
+        };
+        let is_next = any_of == Privileges::USAGE | Privileges::UPDATE;
+        match table.filter(|_| is_next) {
+            Some(table) => authority
+                .require(table, Privileges::INSERT | Privileges::UPDATE)
+                .map_err(|_| refusal),
+            None => Err(refusal),
+        }
+    }
+}
+
+fn role_oid(objects: &Objects, role: &Datum) -> Result<u32> {
+    match role {
+        Datum::Text(_) => Ok(objects.named_role(text(role))?.0.oid),
+        _ => Ok(oid(role)),
+    }
+}
+
+/// The items of a list such as `SELECT, UPDATE WITH GRANT OPTION`, each with whether it asks for the option.
+fn asked(list: &Datum) -> Vec<(String, bool)> {
+    let list = text(list).to_ascii_lowercase();
+    let item = |item: &str| {
+        let plain = [" with grant option", " with admin option"]
+            .iter()
+            .find_map(|option| item.strip_suffix(option));
+        (plain.unwrap_or(item).to_owned(), plain.is_some())
+    };
+    list.split(',').map(str::trim).map(item).collect()
+}
+
+fn unrecognized(name: &str) -> Error {
+    let message = format!("unrecognized privilege type: \"{name}\"");
+    Error::new(SqlState::INVALID_PARAMETER_VALUE, message)
+}
+
+/// The rights on the object that an argument names. An OID need not stand for one.
+fn rights_on(
+    env: &mut Env<'_, '_>,
+    kind: Securable,
+    object: &Datum,
+) -> Result<Option<(Securable, Rights)>> {
+    let (directory, is_name) = (env.directory()?, matches!(object, Datum::Text(_)));
+    if let Securable::Table | Securable::Sequence = kind {
+        let oid = if is_name {
+            relation_oid(env, text(object))?
+        } else {
+            oid(object)
+        };
+        return match directory.relation(oid).map(|of| (of, directory.rights(of))) {
+            Some((of, (own, _))) if kind == Securable::Sequence && own != kind => fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("\"{}\" is not a sequence", of.name.name),
+            ),
+            found => Ok(found.map(|(_, rights)| rights)),
+        };
+    }
+    let name = match directory
+        .schemas()
+        .find(|(own, _)| !is_name && *own == oid(object))
+    {
+        Some((_, schema)) => schema,
+        None => text(object),
+    };
+    let (wanted, full_name) = match kind {
+        Securable::Database => (ObjectKind::Database, FullName::new(name, "", "")),
+        _ if is_system_schema(name) => {
+            return Ok(Some((
+                kind,
+                Rights::default().shared(kind, Privileges::USAGE),
+            )));
+        }
+        _ => (ObjectKind::Schema, env.run.settings.path.name(name, "")),
+    };
+    let found = if is_name {
+        directory.objects.named(&full_name)
+    } else {
+        directory.objects.get(oid(object))
+    };
+    match found.filter(|found| found.kind() == wanted) {
+        None if is_name => Err(missing(wanted, name)),
+        found => Ok(found.map(|found| (kind, found.rights.clone()))),
+    }
+}
+
+/// The arguments are a role, which is optional, an object and a list of privileges. One of them suffices.
+fn has_privilege(env: &mut Env<'_, '_>, kind: Securable, a: &[Datum]) -> Result<Datum> {
+    let objects = env.objects()?;
+    let (role, a) = match a {
+        [role, rest @ ..] if rest.len() == 2 && text(role) == "public" => (EVERYONE, rest),
+        [role, rest @ ..] if rest.len() == 2 => (role_oid(&objects, role)?, rest),
+        _ => (env.run.settings.identity.current().oid, a),
+    };
+    let Some((own_kind, rights)) = rights_on(env, kind, &a[0])? else {
+        return Ok(Datum::Null);
+    };
+    let (roles, mut holds) = (objects.inherited(role), objects.is_superuser(role));
+    for (name, is_option) in asked(&a[1]) {
+        let privilege = Privileges::named(&name)
+            .filter(|privilege| kind.privileges().intersects(*privilege))
+            .ok_or_else(|| unrecognized(&name))?;
+        holds |= match is_option {
+            true => roles
+                .iter()
+                .any(|role| rights.options(own_kind, *role).intersects(privilege)),
+            false => rights.held(own_kind, &roles).intersects(privilege),
+        };
+    }
+    Ok(Datum::Bool(holds))
+}
+
+fn has_role(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let objects = env.objects()?;
+    let (member, a) = match a {
+        [member, rest @ ..] if rest.len() == 2 => (role_oid(&objects, member)?, rest),
+        _ => (env.run.settings.identity.current().oid, a),
+    };
+    let (role, mut holds) = (role_oid(&objects, &a[0])?, false);
+    for (name, is_option) in asked(&a[1]) {
+        holds |= match (name.as_str(), is_option) {
+            ("member" | "usage", true) => objects.has_admin_option(member, role),
+            ("member", false) => objects.can_become(member, role),
+            ("usage", false) => objects.has_privileges_of(member, role),
+            _ => return Err(unrecognized(&name)),
+        };
+    }
+    Ok(Datum::Bool(holds))
+}

@@ -1,0 +1,112 @@
+//! What is stored of a password: a SCRAM-SHA-256 verifier (RFC 5802 and RFC 7677), in PostgreSQL's text form.
+
+use std::fmt;
+use std::num::NonZeroU32;
+
+use aurora_datum::{Error, Result, SqlState};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use ring::rand::{SecureRandom, SystemRandom};
+use ring::{digest, hmac, pbkdf2};
+use serde::{Deserialize, Serialize};
+
+const PREFIX: &str = "SCRAM-SHA-256$";
+const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).unwrap();
+const SALT_BYTES: usize = 16;
+const KEY_BYTES: usize = digest::SHA256_OUTPUT_LEN;
+
+/// What a server needs to check a password. The password cannot be read from it.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct Verifier {
+    /// The rounds of PBKDF2.
+    pub iterations: u32,
+    /// The salt of PBKDF2.
+    pub salt: Vec<u8>,
+    /// The hash of the key that the client proves to have.
+    pub stored_key: Vec<u8>,
+    /// The key with which the server proves that it has the verifier.
+    pub server_key: Vec<u8>,
+}
+
+impl Verifier {
+    /// The verifier for the text after PASSWORD, which may be one already. The empty text stands for no password.
+    pub(crate) fn of_clause(text: &str) -> Result<Option<Verifier>> {
+        let is_md5 = text.strip_prefix("md5").is_some_and(|hash| {
+            hash.len() == 32 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())
+        });
+        match Verifier::parse(text) {
+            None if is_md5 => Err(Error::unsupported("an MD5 hash as a password")),
+            None if !text.is_empty() => Verifier::derive(text).map(Some),
+            ready => Ok(ready),
+        }
+    }
+
+    fn derive(password: &str) -> Result<Verifier> {
+        let (mut salt, mut salted) = (vec![0; SALT_BYTES], [0; KEY_BYTES]);
+        SystemRandom::new().fill(&mut salt).map_err(|_| {
+            Error::new(
+                SqlState::IO_ERROR,
+                "the operating system gave no random bytes for a salt",
+            )
+        })?;
+        // Clients also use a password as it is if SASLprep refuses it.
+        let prepared = stringprep::saslprep(password).unwrap_or_default();
+        let secret = if prepared.is_empty() {
+            password
+        } else {
+            &prepared
+        };
+        let algorithm = pbkdf2::PBKDF2_HMAC_SHA256;
+        pbkdf2::derive(algorithm, ITERATIONS, &salt, secret.as_bytes(), &mut salted);
+        let key = |name: &[u8]| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &salted), name);
+        let stored_key = digest::digest(&digest::SHA256, key(b"Client Key").as_ref());
+        Ok(Verifier {
+            iterations: ITERATIONS.get(),
+            salt,
+            stored_key: stored_key.as_ref().to_vec(),
+            server_key: key(b"Server Key").as_ref().to_vec(),
+        })
+    }
+
+    fn parse(text: &str) -> Option<Verifier> {
+        let (hashing, keys) = text.strip_prefix(PREFIX)?.split_once('$')?;
+        let ((iterations, salt), (stored, server)) =
+            (hashing.split_once(':')?, keys.split_once(':')?);
+        let key = |text| {
+            STANDARD
+                .decode(text)
+                .ok()
+                .filter(|key| key.len() == KEY_BYTES)
+        };
+        Some(Verifier {
+            iterations: iterations.parse::<NonZeroU32>().ok()?.get(),
+            salt: STANDARD.decode(salt).ok()?,
+            stored_key: key(stored)?,
+            server_key: key(server)?,
+        })
+    }
+}
+
+impl From<Verifier> for String {
+    fn from(verifier: Verifier) -> String {
+        let [salt, stored, server] = [verifier.salt, verifier.stored_key, verifier.server_key]
+            .map(|bytes| STANDARD.encode(bytes));
+        format!("{PREFIX}{}:{salt}${stored}:{server}", verifier.iterations)
+    }
+}
+
+impl TryFrom<String> for Verifier {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Verifier, &'static str> {
+        Verifier::parse(&text).ok_or("invalid SCRAM verifier")
+    }
+}
+
+/// Its keys allow guessing the password offline, so they stay out of logs.
+impl fmt::Debug for Verifier {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Verifier").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,153 @@
+//! Checks the privileges of a schema change.
+//!
+//! A check comes before a lock, so that a role cannot block what it may not touch. It is repeated after the lock,
+//! because the name or the rights may have changed during the wait.
+
+use std::sync::Arc;
+
+use aurora_datum::{Result, SqlState};
+use aurora_engine::{Annotations, Subject, Table};
+use sqlparser::ast::{self, CopySource, CopyTarget};
+
+use super::Ddl;
+use crate::catalog::{
+    ADMIN, Authority, Catalog, FullName, Guarded, Rights, Serial, SqlTable, User, missing, note,
+};
+use crate::error::fail;
+use crate::execute::Via;
+use crate::syntax::{ObjectKind, Privileges};
+
+impl<'a> Ddl<'a> {
+    pub(super) fn authority(&self) -> Result<Authority<'a, Via<'a>>> {
+        Authority::of(&self.settings.identity, self.txn, self.waiter, None)
+    }
+
+    /// `what` completes "permission denied for".
+    pub(crate) fn require_superuser(&self, what: &str) -> Result<()> {
+        self.authority()?.require_superuser(what)
+    }
+
+    pub(super) fn require_on(&self, table: &Arc<Table>, any_of: Privileges) -> Result<()> {
+        self.authority()?
+            .require(Guarded::Table(table.clone()), any_of)
+    }
+
+    pub(super) fn require_owner_of(&self, table: &Arc<Table>) -> Result<()> {
+        self.authority()?
+            .require_owner(&Guarded::Table(table.clone()))
+    }
+
+    /// A schema or a database that must exist.
+    pub(super) fn container(&self, name: &FullName) -> Result<Guarded> {
+        let kind = if name.schema.is_empty() {
+            ObjectKind::Database
+        } else {
+            ObjectKind::Schema
+        };
+        let found = self.objects()?.named(name).cloned();
+        found
+            .map(Guarded::Object)
+            .ok_or_else(|| missing(kind, name.last()))
+    }
+
+    /// Refuses a role that may not create anything in a schema or a database.
+    pub(super) fn require_create(&self, container: &FullName) -> Result<()> {
+        match self.authority()? {
+            authority if authority.is_superuser => Ok(()),
+            authority => authority.require(self.container(container)?, Privileges::CREATE),
+        }
+    }
+
+    /// Runs a check on the table with this name in the engine, if there is one.
+    pub(super) fn check_table(
+        &self,
+        name: &str,
+        check: impl Fn(&Arc<Table>) -> Result<()>,
+    ) -> Result<()> {
+        self.catalog()?
+            .table(name)?
+            .map_or(Ok(()), |table| check(table.table()))
+    }
+
+    /// Locks a table that must exist and pass a check.
+    pub(super) fn lock_checked(
+        &self,
+        name: &str,
+        check: impl Fn(&Arc<Table>) -> Result<()>,
+    ) -> Result<Arc<SqlTable>> {
+        self.check_table(name, &check)?;
+        let table = self.lock(name)?;
+        check(table.table()).map(|()| table)
+    }
+
+    pub(super) fn lock_owned(&self, name: &str) -> Result<Arc<SqlTable>> {
+        self.lock_checked(name, |table| self.require_owner_of(table))
+    }
+
+    /// Keeps a role from being dropped until the transaction ends, because something is about to refer to it.
+    pub(super) fn hold_role(&self, role: &User) -> Result<u32> {
+        match role.oid {
+            ADMIN => Ok(ADMIN),
+            _ => Ok(self
+                .share_object(self.objects()?.named_role(&role.name)?.0)?
+                .oid),
+        }
+    }
+
+    /// The rights on something that the current user creates.
+    pub(super) fn new_rights(&self) -> Result<Rights> {
+        self.hold_role(self.settings.identity.current())
+            .map(Rights::owned_by)
+    }
+
+    /// The same as notes for the definition of a new table.
+    pub(super) fn owner_notes(&self) -> Result<Annotations> {
+        let text = self.new_rights()?.note();
+        Ok(text
+            .map(|text| ((Subject::Table, note::RIGHTS.to_owned()), text))
+            .into_iter()
+            .collect())
+    }
+
+    /// Checks the file of a COPY, and the table that it fills. What it reads is checked as a query.
+    pub(super) fn check_copy(&self, tree: &ast::Statement) -> Result<()> {
+        let ast::Statement::Copy {
+            source, to, target, ..
+        } = tree
+        else {
+            return Ok(());
+        };
+        if let CopyTarget::File { .. } = target {
+            if self.settings.identity.is_remote() {
+                let message = "COPY cannot use the server's files; use STDIN or STDOUT, as psql's \\copy does";
+                return fail(SqlState::INSUFFICIENT_PRIVILEGE, message);
+            }
+            self.require_superuser("COPY with a file")?;
+        }
+        let (
+            CopySource::Table {
+                table_name,
+                columns,
+            },
+            false,
+        ) = (source, to)
+        else {
+            return Ok(());
+        };
+        let table = self.table(&self.table_name(table_name)?)?;
+        self.require_on(table.table(), Privileges::INSERT)?;
+        let listed = self.positions(&table.columns, columns)?;
+        match Serial::of(table.table()) {
+            Some(serial)
+                if !serial.is_identity
+                    && !listed.is_empty()
+                    && !listed.contains(&serial.position) =>
+            {
+                let sequence = Guarded::Serial(table.table().clone());
+                self.authority()?
+                    .require(sequence, Privileges::USAGE | Privileges::UPDATE)
+            }
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,247 @@
+//! GRANT and REVOKE of privileges, and OWNER TO.
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::Subject;
+
+use super::find::{Found, Wanted};
+use super::roles::INVALID_GRANT;
+use super::sequences::is_owned_by;
+use crate::catalog::{
+    EVERYONE, FullName, Grant, Guarded, Object, ObjectBody, PUBLIC, Rights, Serial, User,
+    column_subject, denied, note,
+};
+use crate::error::fail;
+use crate::schema::Ddl;
+use crate::syntax::{GrantTarget, Granting, ObjectKind, Privileges, RoleName, Securable};
+
+impl Ddl<'_> {
+    pub(super) fn change_privileges(
+        &self,
+        listed: Option<Privileges>,
+        target: &GrantTarget,
+        how: &Granting,
+    ) -> Result<()> {
+        let grantee = |name: &RoleName| match name {
+            RoleName::Public if how.is_option && !how.is_revoke => fail(
+                INVALID_GRANT,
+                "a grant option cannot be given to PUBLIC; name a role",
+            ),
+            RoleName::Public => Ok(EVERYONE),
+            name => self.hold_role(&self.user(name)?),
+        };
+        let grantees = how
+            .grantees
+            .iter()
+            .map(grantee)
+            .collect::<Result<Vec<_>>>()?;
+        let kind = match target.kind {
+            Securable::Database => ObjectKind::Database,
+            Securable::Schema => ObjectKind::Schema,
+            Securable::Sequence => ObjectKind::Sequence,
+            Securable::Type => ObjectKind::Type,
+            Securable::Table => ObjectKind::Table,
+        };
+        for name in self.target_names(target)? {
+            let wanted = Wanted {
+                kind,
+                is_any: kind == ObjectKind::Table,
+                is_optional: false,
+            };
+            let Some(found) =
+                self.find_checked(wanted, &name, |found| self.grantor(found, listed).map(drop))?
+            else {
+                continue;
+            };
+            let (on, (grantor, privileges)) = (found.guarded(), self.grantor(&found, listed)?);
+            let (mut rights, only) = (on.rights(), |is_meant| {
+                if is_meant {
+                    privileges
+                } else {
+                    Privileges::NONE
+                }
+            });
+            for &grantee in &grantees {
+                let grant = Grant {
+                    grantee,
+                    grantor,
+                    privileges,
+                    options: privileges,
+                };
+                match how.is_revoke {
+                    true => rights.revoke(
+                        on.kind(),
+                        Grant {
+                            privileges: only(!how.is_option),
+                            ..grant
+                        },
+                        how.cascade,
+                    )?,
+                    false => rights.grant(
+                        on.kind(),
+                        Grant {
+                            options: only(how.is_option),
+                            ..grant
+                        },
+                    ),
+                }
+            }
+            self.store_rights(&on, rights)?;
+        }
+        Ok(())
+    }
+
+    fn target_names(&self, target: &GrantTarget) -> Result<Vec<Vec<String>>> {
+        if !target.is_all_in {
+            return Ok(target.names.clone());
+        }
+        let (directory, mut names) = (self.directory()?, Vec::new());
+        for schema in target.names.iter().flatten() {
+            self.container(&self.path().name(schema, ""))?;
+            let relations = directory.relations.iter().filter(|of| {
+                of.name.schema == *schema
+                    && directory
+                        .guarded(of.oid)
+                        .is_some_and(|of| of.kind() == target.kind)
+            });
+            names.extend(relations.map(|of| vec![schema.clone(), of.name.name.clone()]));
+        }
+        Ok(names)
+    }
+
+    /// The role in whose name the session grants or revokes, and the privileges. ALL means all that it can pass on.
+    fn grantor(&self, found: &Found, listed: Option<Privileges>) -> Result<(u32, Privileges)> {
+        if let Found::Index(_, name) = found {
+            return fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("\"{name}\" is an index, and has no privileges"),
+            );
+        }
+        let (on, authority) = (found.guarded(), self.authority()?);
+        let (rights, wanted) = (on.rights(), listed.unwrap_or(on.kind().privileges()));
+        let invalid = wanted - on.kind().privileges();
+        if !invalid.is_empty() {
+            return fail(
+                INVALID_GRANT,
+                format!("invalid privilege type {} for {on}", invalid.keywords()),
+            );
+        }
+        if authority.owns(&on)? {
+            return Ok((rights.owner, wanted));
+        }
+        let roles = self.objects()?.inherited(authority.role);
+        let mut candidates = roles
+            .iter()
+            .map(|role| (*role, rights.options(on.kind(), *role) & wanted));
+        let found = candidates
+            .find(|(_, options)| *options == wanted || listed.is_none() && !options.is_empty());
+        found.ok_or_else(|| {
+            let message = format!("permission denied for {on}; only its owner, or a role with the grant option, can do this");
+            Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+        })
+    }
+
+    fn store_rights(&self, on: &Guarded, rights: Rights) -> Result<()> {
+        match on {
+            Guarded::Object(object) => self.store(&Object {
+                rights,
+                ..Object::clone(object)
+            }),
+            Guarded::Table(table) => {
+                self.annotate(&table.name, Subject::Table, note::RIGHTS, rights.note())
+            }
+            Guarded::Serial(table) => Serial::of(table).map_or(Ok(()), |serial| {
+                self.annotate(
+                    &table.name,
+                    column_subject(table, serial.position),
+                    note::SEQUENCE_RIGHTS,
+                    rights.note(),
+                )
+            }),
+        }
+    }
+
+    /// The owner that a new database or schema gets.
+    pub(super) fn first_owner(&self, named: Option<&RoleName>) -> Result<Rights> {
+        let owner = self.user(named.unwrap_or(&RoleName::CurrentUser))?;
+        self.authority()?.require_member(&owner)?;
+        self.hold_role(&owner).map(Rights::owned_by)
+    }
+
+    pub(super) fn set_owner(&self, found: &Found, to: &RoleName) -> Result<()> {
+        let (on, owner) = (found.guarded(), self.user(to)?);
+        let old = on.rights().owner;
+        if old == owner.oid {
+            return Ok(());
+        }
+        let is_part = match found {
+            Found::Object(object) => matches!(object.body, ObjectBody::Sequence(_, Some(_))),
+            Found::Index(..) | Found::Serial(_) => true,
+            Found::Table(_) => false,
+        };
+        if is_part {
+            let message = format!(
+                "this {} belongs to a table; change the owner of the table",
+                found.kind()
+            );
+            return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
+        }
+        self.check_new_owner(&on, &owner)?;
+        let (owner, objects) = (self.hold_role(&owner)?, self.objects()?);
+        let mut all = vec![on.clone()];
+        match &on {
+            Guarded::Table(table) => {
+                all.push(Guarded::Serial(table.clone()));
+                if objects.all().any(|of| is_owned_by(of, table)) {
+                    let objects = self.lock_objects()?;
+                    all.extend(
+                        objects
+                            .all()
+                            .filter(|of| is_owned_by(of, table))
+                            .cloned()
+                            .map(Guarded::Object),
+                    );
+                }
+            }
+            // In PostgreSQL, schema `public` belongs to whoever owns the database.
+            Guarded::Object(database) if on.kind() == Securable::Database => {
+                let public = objects.named(&FullName::new(&database.name.database, PUBLIC, ""));
+                all.extend(
+                    public
+                        .filter(|of| of.rights.owner == old)
+                        .cloned()
+                        .map(Guarded::Object),
+                );
+            }
+            _ => {}
+        }
+        all.iter()
+            .try_for_each(|of| self.store_rights(of, of.rights().transferred(owner)))
+    }
+
+    /// Giving an object away must not achieve what creating it could not.
+    fn check_new_owner(&self, on: &Guarded, owner: &User) -> Result<()> {
+        let authority = self.authority()?;
+        authority.require_member(owner)?;
+        match on.kind() {
+            _ if authority.is_superuser => Ok(()),
+            Securable::Database => self.require_createdb(),
+            Securable::Schema => self.require_create(&self.path().name("", "")),
+            _ => {
+                let schema = self.container(&on.schema())?;
+                match self.objects()?.allows(
+                    owner.oid,
+                    (schema.kind(), &schema.rights()),
+                    Privileges::CREATE,
+                ) {
+                    true => Ok(()),
+                    false => Err(denied(&schema, Privileges::CREATE)),
+                }
+            }
+        }
+    }
+
+    pub(super) fn require_createdb(&self) -> Result<()> {
+        self.authority()?
+            .require_attribute("CREATEDB", |role| role.creates_databases)
+    }
+}

@@ -1,0 +1,280 @@
+//! CREATE, ALTER and DROP ROLE, and the memberships of roles.
+
+use std::sync::Arc;
+
+use aurora_datum::{Result, SqlState};
+
+use super::store::check_length;
+use crate::catalog::{
+    ADMIN, FullName, Guarded, Membership, Object, ObjectBody, Objects, Rights, Role, USER, User,
+    internal_name, missing,
+};
+use crate::error::{OrSql, fail};
+use crate::schema::Ddl;
+use crate::syntax::{Granting, ObjectKind, RoleName, RoleOptions, RoleStatement};
+
+pub(super) const INVALID_GRANT: SqlState = SqlState("0LP01");
+
+impl Ddl<'_> {
+    pub(super) fn run_on_roles(&self, statement: &RoleStatement) -> Result<()> {
+        match statement {
+            RoleStatement::Create(name, options) => self.create_role(name, options),
+            RoleStatement::Alter(name, options) => self.alter_role(&self.user(name)?.name, options),
+            RoleStatement::Rename(name, to) => self.rename_role(name, to),
+            RoleStatement::Drop { names, is_optional } => names
+                .iter()
+                .try_for_each(|name| self.drop_role(name, *is_optional)),
+            RoleStatement::Membership(roles, how) => roles
+                .iter()
+                .try_for_each(|role| self.change_members(role, how)),
+            RoleStatement::Privileges(privileges, target, how) => {
+                self.change_privileges(*privileges, target, how)
+            }
+        }
+    }
+
+    /// A role that must exist.
+    pub(super) fn user(&self, name: &RoleName) -> Result<User> {
+        let identity = &self.settings.identity;
+        let name = match name {
+            RoleName::Named(name) => name,
+            RoleName::CurrentUser => identity.current_user(),
+            RoleName::SessionUser => identity.session_user(),
+            RoleName::Public => return Err(missing(ObjectKind::Role, "public")),
+        };
+        Ok(self.objects()?.named_role(name)?.0.as_user())
+    }
+
+    fn require_createrole(&self) -> Result<()> {
+        self.authority()?
+            .require_attribute("CREATEROLE", |role| role.creates_roles)
+    }
+
+    /// Refuses anyone but a superuser if the role is one, or can become one. Controlling it would be a way up.
+    fn guard_superuser(&self, objects: &Objects, role: &Object) -> Result<()> {
+        match objects
+            .memberships(role.oid)
+            .iter()
+            .any(|oid| objects.is_superuser(*oid))
+        {
+            true => self.require_superuser(&format!("role \"{}\"", role.name.name)),
+            false => Ok(()),
+        }
+    }
+
+    /// Refuses a session that may not alter or drop a role.
+    pub(super) fn require_manager(&self, role: &Object) -> Result<()> {
+        self.require_createrole()?;
+        self.guard_superuser(&*self.objects()?, role)
+    }
+
+    /// Locks the objects, and returns the newest state of a role that must pass a check.
+    fn lock_role(
+        &self,
+        name: &str,
+        check: impl Fn(&Object) -> Result<()>,
+    ) -> Result<(Arc<Object>, Role)> {
+        check(self.objects()?.named_role(name)?.0)?;
+        let objects = self.lock_objects()?;
+        let (object, role) = objects.named_role(name)?;
+        check(object).map(|()| (object.clone(), role.clone()))
+    }
+
+    fn store_role(&self, object: &Object, role: Role) -> Result<()> {
+        self.store(&Object {
+            body: ObjectBody::Role(role),
+            ..object.clone()
+        })
+    }
+
+    fn claim_role(&self, name: &str) -> Result<FullName> {
+        check_length(name)?;
+        if matches!(name, "public" | "none") || name.starts_with("pg_") {
+            fail(
+                SqlState::RESERVED_NAME,
+                format!("role name \"{name}\" is reserved; choose another name"),
+            )
+        } else if self.lock_objects()?.named_role(name).is_ok() {
+            fail(
+                SqlState::DUPLICATE_OBJECT,
+                format!("role \"{name}\" already exists"),
+            )
+        } else {
+            Ok(FullName::of_role(name))
+        }
+    }
+
+    fn create_role(&self, name: &str, options: &RoleOptions) -> Result<()> {
+        self.require_createrole()?;
+        if options.is_superuser == Some(true) {
+            self.require_superuser("SUPERUSER")?;
+        }
+        let role = Role::with(None, options);
+        self.create_owned(self.claim_role(name)?, Rights::default(), |_| {
+            Ok(ObjectBody::Role(role))
+        })?;
+        let own = RoleName::Named(name.to_owned());
+        let grant = |role: &RoleName, grantees: Vec<RoleName>, is_option| {
+            self.change_members(
+                role,
+                &Granting {
+                    is_revoke: false,
+                    grantees,
+                    is_option,
+                    cascade: false,
+                },
+            )
+        };
+        for parent in options.member_of.iter().flatten() {
+            grant(parent, vec![own.clone()], false)?;
+        }
+        grant(&own, options.members.clone().unwrap_or_default(), false)?;
+        grant(&own, options.admins.clone().unwrap_or_default(), true)
+    }
+
+    fn alter_role(&self, name: &str, options: &RoleOptions) -> Result<()> {
+        let RoleOptions {
+            is_superuser,
+            creates_databases,
+            creates_roles,
+            inherits,
+            can_log_in,
+            password,
+            ..
+        } = options;
+        let attributes = [
+            is_superuser,
+            creates_databases,
+            creates_roles,
+            inherits,
+            can_log_in,
+        ];
+        let is_only_password = password.is_some() && attributes.iter().all(|given| given.is_none());
+        let (object, old) = self.lock_role(name, |object| match is_superuser {
+            Some(_) => self.require_superuser("SUPERUSER and NOSUPERUSER"),
+            None if is_only_password && object.oid == self.authority()?.role => Ok(()),
+            None => self.require_manager(object),
+        })?;
+        let role = Role::with(Some(&old), options);
+        if object.oid == ADMIN && !(role.is_superuser && role.can_log_in) {
+            return built_in("demoted");
+        }
+        self.store_role(&object, role)
+    }
+
+    fn is_in_use(&self, role: &Object) -> bool {
+        let identity = &self.settings.identity;
+        [identity.current(), &identity.session]
+            .iter()
+            .any(|user| user.oid == role.oid)
+    }
+
+    fn rename_role(&self, name: &str, to: &str) -> Result<()> {
+        let (object, _) = self.lock_role(name, |object| match self.is_in_use(object) {
+            true => fail(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "a session cannot rename its own role; connect as another",
+            ),
+            false => self.require_manager(object),
+        })?;
+        if object.oid == ADMIN {
+            return built_in("renamed");
+        }
+        self.store(&Object {
+            name: self.claim_role(to)?,
+            ..Object::clone(&object)
+        })
+    }
+
+    fn drop_role(&self, name: &str, is_optional: bool) -> Result<()> {
+        self.require_createrole()?;
+        if is_optional && self.lock_objects()?.named_role(name).is_err() {
+            return Ok(());
+        }
+        let (object, _) = self.lock_role(name, |object| match self.is_in_use(object) {
+            true => fail(
+                SqlState::OBJECT_IN_USE,
+                "a session cannot drop its own role; connect as another",
+            ),
+            false => self.require_manager(object),
+        })?;
+        if object.oid == ADMIN {
+            return built_in("dropped");
+        }
+        // This waits for the transactions that are giving it a table or a privilege.
+        self.edit().lock(&internal_name(object.oid)).or_sql()?;
+        let objects = self.objects()?;
+        let tables = self
+            .tables()?
+            .into_iter()
+            .flat_map(|table| [Guarded::Table(table.clone()), Guarded::Serial(table)]);
+        let mut all = tables.chain(objects.all().cloned().map(Guarded::Object));
+        if let Some(held) = all.find(|of| of.rights().mentions(object.oid)) {
+            let message = format!(
+                "role \"{name}\" cannot be dropped, because it owns or has privileges on {held} in database {}; \
+                 change the owner, or revoke them",
+                held.schema().database
+            );
+            return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
+        }
+        let mentions = |of: &Membership| of.role == object.oid || of.grantor == object.oid;
+        for (member, role) in objects
+            .roles()
+            .filter(|(_, role)| role.member_of.iter().any(mentions))
+        {
+            let mut role = role.clone();
+            role.member_of.retain(|of| of.role != object.oid);
+            role.member_of
+                .iter_mut()
+                .filter(|of| mentions(of))
+                .for_each(|of| of.grantor = ADMIN);
+            self.store_role(member, role)?;
+        }
+        self.remove(&object)
+    }
+
+    fn change_members(&self, role: &RoleName, how: &Granting) -> Result<()> {
+        let (parent, _) = self.lock_role(&self.user(role)?.name, |object| {
+            self.guard_superuser(&*self.objects()?, object)?;
+            match self.authority()?.has_admin_option(object.oid) {
+                true => Ok(()),
+                false => self.require_createrole(),
+            }
+        })?;
+        for grantee in &how.grantees {
+            let objects = self.objects()?;
+            let (member, role) = objects.named_role(&self.user(grantee)?.name)?;
+            let mut role = role.clone();
+            match (
+                role.member_of.iter().position(|of| of.role == parent.oid),
+                how.is_revoke,
+            ) {
+                (None, true) => continue,
+                (Some(at), true) if how.is_option => role.member_of[at].is_admin = false,
+                (Some(_), true) => role.member_of.retain(|of| of.role != parent.oid),
+                (Some(at), false) => role.member_of[at].is_admin |= how.is_option,
+                (None, false) if objects.memberships(parent.oid).contains(&member.oid) => {
+                    let (parent, member) = (&parent.name.name, &member.name.name);
+                    let message = format!(
+                        "role \"{parent}\" is a member of role \"{member}\", and memberships cannot form a loop"
+                    );
+                    return fail(INVALID_GRANT, message);
+                }
+                (None, false) => role.member_of.push(Membership {
+                    role: parent.oid,
+                    grantor: self.settings.identity.current().oid,
+                    is_admin: how.is_option,
+                }),
+            }
+            self.store_role(member, role)?;
+        }
+        Ok(())
+    }
+}
+
+fn built_in(change: &str) -> Result<()> {
+    fail(
+        SqlState::INSUFFICIENT_PRIVILEGE,
+        format!("role \"{USER}\" is built in, and cannot be {change}"),
+    )
+}

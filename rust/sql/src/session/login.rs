@@ -1,0 +1,126 @@
+//! Logging in, SET ROLE and SET SESSION AUTHORIZATION.
+
+use std::sync::Arc;
+
+use aurora_datum::{Result, SqlState};
+use aurora_session::{Thread, Transaction};
+
+use super::connection::Session;
+use super::database::SqlDatabase;
+use crate::catalog::{
+    FullName, Guarded, INVALID_AUTHORIZATION, Identity, denied, living_role, missing,
+    present_objects,
+};
+use crate::error::fail;
+use crate::execute::{Host, Via};
+use crate::password::Verifier;
+use crate::syntax::{ObjectKind, Privileges, Securable};
+
+impl SqlDatabase {
+    /// What is stored of a role's password. `None` if there is no such role, or if it has no password.
+    pub fn verifier(&self, user: &str, host: &dyn Host) -> Result<Option<Verifier>> {
+        let objects = present_objects(&self.db, None, Via(host))?;
+        Ok(objects
+            .named_role(user)
+            .ok()
+            .and_then(|(_, role)| role.password.clone()))
+    }
+
+    pub(super) fn is_superuser(&self, identity: &Identity, host: &dyn Host) -> Result<bool> {
+        Ok(identity.is_admin() || {
+            let objects = present_objects(&self.db, None, Via(host))?;
+            living_role(&objects, identity.current())?.is_superuser
+        })
+    }
+
+    /// The identity after the setting `role` or `session_authorization` has got a value, or its default.
+    pub(super) fn assumed_identity(
+        &self,
+        old: &Identity,
+        (setting, value): (&str, Option<&str>),
+        txn: Option<&Transaction>,
+        host: &dyn Host,
+    ) -> Result<Identity> {
+        let is_role = setting == "role";
+        let mut new = Identity {
+            role: None,
+            home: Some(self.db.clone()),
+            ..old.clone()
+        };
+        let Some(name) = value.filter(|name| !is_role || *name != "none") else {
+            if !is_role {
+                new.session = old.login.clone();
+            }
+            return Ok(new);
+        };
+        let objects = present_objects(&self.db, txn, Via(host))?;
+        let user = match objects.named_role(name) {
+            Ok((object, _)) => object.as_user(),
+            Err(error) => return fail(SqlState::INVALID_PARAMETER_VALUE, error.to_string()),
+        };
+        let is_allowed = if is_role {
+            living_role(&objects, &old.session)?;
+            objects.can_become(old.session.oid, new.role.insert(user).oid)
+        } else {
+            new.session = user;
+            living_role(&objects, &old.login)?.is_superuser || new.session == old.login
+        };
+        match is_allowed {
+            true => Ok(new),
+            false => fail(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                format!("permission denied to set {setting} \"{name}\""),
+            ),
+        }
+    }
+}
+
+impl Session {
+    /// A session of a role in the database `name`. The caller has checked the password.
+    ///
+    /// The session is remote: it cannot use the files of this machine, even as a superuser.
+    pub fn login(
+        database: Arc<SqlDatabase>,
+        name: &str,
+        user: &str,
+        host: &dyn Host,
+    ) -> Result<Session> {
+        let objects = present_objects(&database.db, None, Via(host))?;
+        let user = match objects.named_role(user) {
+            Ok((object, role)) if role.can_log_in => object.as_user(),
+            Ok(_) => {
+                return fail(
+                    INVALID_AUTHORIZATION,
+                    format!("role \"{user}\" is not permitted to log in"),
+                );
+            }
+            Err(error) => return fail(INVALID_AUTHORIZATION, error.to_string()),
+        };
+        let found = objects.named(&FullName::new(name, "", ""));
+        let found = found.ok_or_else(|| missing(ObjectKind::Database, name))?;
+        if !objects.allows(
+            user.oid,
+            (Securable::Database, &found.rights),
+            Privileges::CONNECT,
+        ) {
+            return Err(denied(&Guarded::Object(found.clone()), Privileges::CONNECT));
+        }
+        let identity = Identity {
+            login: user.clone(),
+            session: user,
+            role: None,
+            is_remote: true,
+            home: Some(database.db.clone()),
+        };
+        let mut session = Session::connect(database, name, host)?;
+        Arc::make_mut(&mut session.settings).set_identity(identity);
+        Ok(session)
+    }
+
+    /// Whether the current user is a superuser now. False if the catalog cannot be read.
+    pub fn is_superuser(&self) -> bool {
+        self.database
+            .is_superuser(&self.settings.identity, &Thread)
+            .unwrap_or(false)
+    }
+}

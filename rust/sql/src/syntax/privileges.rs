@@ -1,0 +1,147 @@
+//! Sets of privileges, their names, and the kinds of objects that have them.
+
+use std::ops::{BitAnd, BitOr, Sub};
+
+use serde::{Deserialize, Serialize};
+
+/// It is stored as PostgreSQL's letters.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(into = "String", from = "String")]
+pub struct Privileges(u16);
+
+/// In the order in which PostgreSQL shows them.
+const NAMED: [(Privileges, char, &str); 11] = [
+    (Privileges::INSERT, 'a', "insert"),
+    (Privileges::SELECT, 'r', "select"),
+    (Privileges::UPDATE, 'w', "update"),
+    (Privileges::DELETE, 'd', "delete"),
+    (Privileges::TRUNCATE, 'D', "truncate"),
+    (Privileges::REFERENCES, 'x', "references"),
+    (Privileges::TRIGGER, 't', "trigger"),
+    (Privileges::USAGE, 'U', "usage"),
+    (Privileges::CREATE, 'C', "create"),
+    (Privileges::TEMPORARY, 'T', "temporary"),
+    (Privileges::CONNECT, 'c', "connect"),
+];
+
+impl Privileges {
+    pub const NONE: Privileges = Privileges(0);
+    pub const INSERT: Privileges = Privileges(1);
+    pub const SELECT: Privileges = Privileges(1 << 1);
+    pub const UPDATE: Privileges = Privileges(1 << 2);
+    pub const DELETE: Privileges = Privileges(1 << 3);
+    pub const TRUNCATE: Privileges = Privileges(1 << 4);
+    pub const REFERENCES: Privileges = Privileges(1 << 5);
+    pub const TRIGGER: Privileges = Privileges(1 << 6);
+    pub const USAGE: Privileges = Privileges(1 << 7);
+    pub const CREATE: Privileges = Privileges(1 << 8);
+    pub const TEMPORARY: Privileges = Privileges(1 << 9);
+    pub const CONNECT: Privileges = Privileges(1 << 10);
+
+    /// The privilege with a name in lower case.
+    pub fn named(name: &str) -> Option<Privileges> {
+        let name = if name == "temp" { "temporary" } else { name };
+        NAMED.iter().find(|of| of.2 == name).map(|of| of.0)
+    }
+
+    pub fn is_empty(self) -> bool {
+        self == Privileges::NONE
+    }
+
+    pub fn intersects(self, other: Privileges) -> bool {
+        !(self & other).is_empty()
+    }
+
+    /// The letter of each privilege, with a star after those in `starred`.
+    pub fn letters(self, starred: Privileges) -> String {
+        let own = NAMED.iter().filter(|of| self.intersects(of.0));
+        own.flat_map(|of| [Some(of.1), starred.intersects(of.0).then_some('*')])
+            .flatten()
+            .collect()
+    }
+
+    /// Their keywords, joined by "or".
+    pub fn keywords(self) -> String {
+        let own = NAMED.iter().filter(|of| self.intersects(of.0));
+        let names: Vec<&str> = own.map(|of| of.2).collect();
+        names.join(" ").to_ascii_uppercase().replace(' ', " or ")
+    }
+}
+
+impl BitOr for Privileges {
+    type Output = Privileges;
+
+    fn bitor(self, other: Privileges) -> Privileges {
+        Privileges(self.0 | other.0)
+    }
+}
+
+impl BitAnd for Privileges {
+    type Output = Privileges;
+
+    fn bitand(self, other: Privileges) -> Privileges {
+        Privileges(self.0 & other.0)
+    }
+}
+
+impl Sub for Privileges {
+    type Output = Privileges;
+
+    fn sub(self, other: Privileges) -> Privileges {
+        Privileges(self.0 & !other.0)
+    }
+}
+
+impl From<Privileges> for String {
+    fn from(privileges: Privileges) -> String {
+        privileges.letters(Privileges::NONE)
+    }
+}
+
+impl From<String> for Privileges {
+    fn from(letters: String) -> Privileges {
+        let listed = NAMED.iter().filter(|of| letters.contains(of.1));
+        listed.fold(Privileges::NONE, |all, of| all | of.0)
+    }
+}
+
+/// A kind of object, as far as privileges go. A view counts as a table.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Securable {
+    Database,
+    Schema,
+    Table,
+    Sequence,
+    Type,
+}
+
+impl Securable {
+    /// All privileges that such an object has.
+    pub fn privileges(self) -> Privileges {
+        use Privileges as P;
+        match self {
+            Securable::Database => P::CREATE | P::TEMPORARY | P::CONNECT,
+            Securable::Schema => P::USAGE | P::CREATE,
+            Securable::Table => {
+                P::INSERT
+                    | P::SELECT
+                    | P::UPDATE
+                    | P::DELETE
+                    | P::TRUNCATE
+                    | P::REFERENCES
+                    | P::TRIGGER
+            }
+            Securable::Sequence => P::SELECT | P::UPDATE | P::USAGE,
+            Securable::Type => P::USAGE,
+        }
+    }
+
+    /// Those that every role has on a new one.
+    pub fn public_privileges(self) -> Privileges {
+        match self {
+            Securable::Database => Privileges::TEMPORARY | Privileges::CONNECT,
+            Securable::Type => Privileges::USAGE,
+            _ => Privileges::NONE,
+        }
+    }
+}

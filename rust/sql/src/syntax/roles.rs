@@ -1,0 +1,343 @@
+//! The statements on roles, and GRANT and REVOKE.
+
+use aurora_datum::{Error, Result, SqlState};
+use sqlparser::tokenizer::Token;
+
+use super::privileges::{Privileges, Securable};
+use super::reader::Reader;
+use super::tokens::begins_with;
+use crate::error::fail;
+use crate::password::Verifier;
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum RoleName {
+    Named(String),
+    CurrentUser,
+    SessionUser,
+    Public,
+}
+
+#[derive(Debug)]
+pub enum RoleStatement {
+    Create(String, RoleOptions),
+    Alter(RoleName, RoleOptions),
+    Rename(String, String),
+    /// `is_optional` stands for IF EXISTS.
+    Drop {
+        names: Vec<String>,
+        is_optional: bool,
+    },
+    /// GRANT or REVOKE of roles.
+    Membership(Vec<RoleName>, Granting),
+    /// GRANT or REVOKE of privileges. `None` stands for ALL.
+    Privileges(Option<Privileges>, GrantTarget, Granting),
+}
+
+/// The options that are given.
+#[derive(Default, Debug)]
+pub struct RoleOptions {
+    pub is_superuser: Option<bool>,
+    pub creates_databases: Option<bool>,
+    pub creates_roles: Option<bool>,
+    pub inherits: Option<bool>,
+    pub can_log_in: Option<bool>,
+    /// The inner `None` stands for PASSWORD NULL.
+    pub password: Option<Option<Verifier>>,
+    pub member_of: Option<Vec<RoleName>>,
+    pub members: Option<Vec<RoleName>>,
+    pub admins: Option<Vec<RoleName>>,
+}
+
+/// What the two forms of GRANT and REVOKE share.
+#[derive(Debug)]
+pub struct Granting {
+    pub is_revoke: bool,
+    pub grantees: Vec<RoleName>,
+    /// GRANT also gives the right to pass it on. REVOKE takes only that right.
+    pub is_option: bool,
+    pub cascade: bool,
+}
+
+#[derive(Debug)]
+pub struct GrantTarget {
+    pub kind: Securable,
+    pub names: Vec<Vec<String>>,
+    /// The names are those of schemas, and all their objects of this kind are meant.
+    pub is_all_in: bool,
+}
+
+impl RoleStatement {
+    /// Its command tag.
+    pub fn tag(&self) -> &'static str {
+        match self {
+            RoleStatement::Create(..) => "CREATE ROLE",
+            RoleStatement::Alter(..) | RoleStatement::Rename(..) => "ALTER ROLE",
+            RoleStatement::Drop { .. } => "DROP ROLE",
+            RoleStatement::Membership(_, how) if how.is_revoke => "REVOKE ROLE",
+            RoleStatement::Membership(..) => "GRANT ROLE",
+            RoleStatement::Privileges(.., how) if how.is_revoke => "REVOKE",
+            RoleStatement::Privileges(..) => "GRANT",
+        }
+    }
+}
+
+/// Whether a text, valid or not, may set a password. Such a text must not be logged or shown to others.
+pub fn may_hold_password(text: &str) -> bool {
+    let words = || {
+        text.split(|c: char| !c.is_alphanumeric() && c != '_')
+            .filter(|word| !word.is_empty())
+    };
+    let has = |any: &[&str]| words().any(|word| any.iter().any(|of| of.eq_ignore_ascii_case(word)));
+    has(&["password"]) && has(&["create", "alter"]) && has(&["role", "user", "group"])
+}
+
+/// A syntax error without the token that caused it.
+pub(super) fn without_token(error: Error) -> Error {
+    if error.state() != SqlState::SYNTAX_ERROR {
+        return error;
+    }
+    let message =
+        "syntax error; its place is not quoted, because the statement may hold a password";
+    Error::new(SqlState::SYNTAX_ERROR, message).at(error.position())
+}
+
+impl Reader<'_> {
+    /// Returns `None` for any other kind of statement.
+    pub(super) fn role_statement(&mut self) -> Result<Option<RoleStatement>> {
+        self.refuse(&[
+            "create user mapping",
+            "alter user mapping",
+            "drop user mapping",
+        ])?;
+        let is_user = self.take("create user");
+        let statement = if is_user || self.take("create role") {
+            self.create_role(is_user).map_err(without_token)?
+        } else if self.take("alter role") || self.take("alter user") {
+            self.alter_role().map_err(without_token)?
+        } else if self.take("drop role") || self.take("drop user") {
+            RoleStatement::Drop {
+                is_optional: self.take("if exists"),
+                names: self.comma_separated(Self::identifier)?,
+            }
+        } else if self.take("grant") {
+            self.grant(false)?
+        } else if self.take("revoke") {
+            self.grant(true)?
+        } else {
+            return Ok(None);
+        };
+        Ok(Some(statement))
+    }
+
+    pub(super) fn role_name(&mut self) -> Result<RoleName> {
+        if self.take("current_user") || self.take("current_role") {
+            return Ok(RoleName::CurrentUser);
+        }
+        if self.take("session_user") {
+            return Ok(RoleName::SessionUser);
+        }
+        Ok(match self.identifier()? {
+            name if name == "public" => RoleName::Public,
+            name => RoleName::Named(name),
+        })
+    }
+
+    fn comma_separated<T>(&mut self, item: impl Fn(&mut Self) -> Result<T>) -> Result<Vec<T>> {
+        let mut items = vec![item(self)?];
+        while self.take_token(&Token::Comma) {
+            items.push(item(self)?);
+        }
+        Ok(items)
+    }
+
+    fn create_role(&mut self, is_user: bool) -> Result<RoleStatement> {
+        let (name, mut options) = (self.identifier()?, self.role_options(true)?);
+        options.can_log_in.get_or_insert(is_user);
+        Ok(RoleStatement::Create(name, options))
+    }
+
+    fn alter_role(&mut self) -> Result<RoleStatement> {
+        let name = (!self.take("all")).then(|| self.role_name()).transpose()?;
+        let is_setting = ["set", "reset", "in database"]
+            .iter()
+            .any(|words| begins_with(self.rest, words));
+        match name.filter(|_| !is_setting) {
+            None => Err(Error::unsupported("a setting for a role")),
+            Some(RoleName::Named(name)) if self.take("rename to") => {
+                Ok(RoleStatement::Rename(name, self.identifier()?))
+            }
+            Some(name) => Ok(RoleStatement::Alter(name, self.role_options(false)?)),
+        }
+    }
+
+    fn role_options(&mut self, is_new: bool) -> Result<RoleOptions> {
+        let mut options = RoleOptions::default();
+        self.take("with");
+        while !self.rest.is_empty() {
+            let at_option = self.unexpected();
+            if !self.role_option(&mut options, is_new)? {
+                return Err(at_option);
+            }
+        }
+        Ok(options)
+    }
+
+    /// Returns false for an option that is unknown, or is given twice.
+    fn role_option(&mut self, options: &mut RoleOptions, is_new: bool) -> Result<bool> {
+        let flags = [
+            ("superuser", &mut options.is_superuser),
+            ("createdb", &mut options.creates_databases),
+            ("createrole", &mut options.creates_roles),
+            ("inherit", &mut options.inherits),
+            ("login", &mut options.can_log_in),
+        ];
+        for (word, flag) in flags {
+            let is_on = self.take(word);
+            if is_on || self.take(&format!("no{word}")) {
+                return Ok(flag.replace(is_on).is_none());
+            }
+        }
+        let lists = [
+            ("in role", &mut options.member_of),
+            ("role", &mut options.members),
+            ("admin", &mut options.admins),
+        ];
+        for (words, list) in lists {
+            if is_new && self.take(words) {
+                return Ok(list
+                    .replace(self.comma_separated(Self::role_name)?)
+                    .is_none());
+            }
+        }
+        if self.take("password") || self.take("encrypted password") {
+            let text = if self.take("null") {
+                String::new()
+            } else {
+                self.string()?
+            };
+            return Ok(options
+                .password
+                .replace(Verifier::of_clause(&text)?)
+                .is_none());
+        }
+        // These are accepted only with the value that every role has.
+        for (words, only) in [("connection limit", "-1"), ("valid until", "infinity")] {
+            if self.take(words) {
+                return match self.value()? == only {
+                    true => Ok(true),
+                    false => Err(Error::unsupported(words.to_ascii_uppercase())),
+                };
+            }
+        }
+        self.refuse(&[
+            "replication",
+            "bypassrls",
+            "unencrypted",
+            "sysid",
+            "in group",
+        ])?;
+        Ok(self.take("noreplication") || self.take("nobypassrls"))
+    }
+
+    fn grant(&mut self, is_revoke: bool) -> Result<RoleStatement> {
+        let is_on_object = (0..self.rest.len()).any(|at| begins_with(&self.rest[at..], "on"));
+        let option = if is_on_object {
+            "grant option"
+        } else {
+            "admin option"
+        };
+        let is_only_option = is_revoke && self.take(&format!("{option} for"));
+        let granting = |reader: &mut Self| {
+            reader.expect_word(if is_revoke { "from" } else { "to" })?;
+            let grantees = reader.comma_separated(|reader| {
+                reader.take("group");
+                reader.role_name()
+            })?;
+            let is_option = is_only_option || !is_revoke && reader.take(&format!("with {option}"));
+            reader.refuse(&["granted by"])?;
+            let cascade = is_revoke && !reader.take("restrict") && reader.take("cascade");
+            Ok::<_, Error>(Granting {
+                is_revoke,
+                grantees,
+                is_option,
+                cascade,
+            })
+        };
+        if is_on_object {
+            let (privileges, target) = (self.privileges()?, self.grant_target()?);
+            return Ok(RoleStatement::Privileges(
+                privileges,
+                target,
+                granting(self)?,
+            ));
+        }
+        let roles = self.comma_separated(Self::role_name)?;
+        Ok(RoleStatement::Membership(roles, granting(self)?))
+    }
+
+    fn privileges(&mut self) -> Result<Option<Privileges>> {
+        let is_all = self.take("all privileges") || self.take("all");
+        let names = match is_all {
+            true => Vec::new(),
+            false => self.comma_separated(Self::name)?,
+        };
+        if self.take_token(&Token::LParen) {
+            return Err(Error::unsupported("a privilege on a column"));
+        }
+        self.expect_word("on")?;
+        self.refuse(&[
+            "function",
+            "procedure",
+            "routine",
+            "all functions",
+            "all procedures",
+            "all routines",
+            "large object",
+            "foreign",
+        ])?;
+        let mut listed = Privileges::NONE;
+        for name in names {
+            let Some(privilege) = Privileges::named(&name) else {
+                let message = format!("unrecognized privilege type \"{name}\"");
+                return fail(SqlState::SYNTAX_ERROR, message);
+            };
+            listed = listed | privilege;
+        }
+        Ok((!is_all).then_some(listed))
+    }
+
+    fn grant_target(&mut self) -> Result<GrantTarget> {
+        // A table may have one of these words as its name.
+        let is_name = self
+            .rest
+            .get(1)
+            .is_none_or(|next| !matches!(next.token, Token::Word(_)))
+            || ["to", "from"]
+                .iter()
+                .any(|word| begins_with(&self.rest[1..], word));
+        if !is_name {
+            self.refuse(&["type", "domain", "language", "parameter", "tablespace"])?;
+        }
+        let forms = [
+            ("all tables in schema", Securable::Table, true),
+            ("all sequences in schema", Securable::Sequence, true),
+            ("database", Securable::Database, false),
+            ("schema", Securable::Schema, false),
+            ("sequence", Securable::Sequence, false),
+            ("table", Securable::Table, false),
+        ];
+        let (_, kind, is_all_in) = forms
+            .into_iter()
+            .find(|(words, ..)| !is_name && self.take(words))
+            .unwrap_or(("", Securable::Table, false));
+        let names = match is_all_in || matches!(kind, Securable::Database | Securable::Schema) {
+            true => self.comma_separated(|reader| Ok(vec![reader.identifier()?]))?,
+            false => self.comma_separated(Self::path)?,
+        };
+        Ok(GrantTarget {
+            kind,
+            names,
+            is_all_in,
+        })
+    }
+}

@@ -1,0 +1,271 @@
+"""Roles and privileges beside other sessions, the past, files and stored data. ``cases/roles`` has the statements."""
+
+import base64
+import hashlib
+import hmac
+from concurrent import futures
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import aurora_engine as au
+from tests.compat.releases import FORMAT_4, unpack
+from tests.sql.statements import run, state
+
+DENIED = "42501"
+
+
+def create_sample(db):
+    run(
+        db,
+        "CREATE USER ann PASSWORD 'secret'",
+        "CREATE ROLE readers ROLE ann",
+        "CREATE USER bob",
+        "CREATE SCHEMA AUTHORIZATION bob",
+        "CREATE TABLE t (id serial PRIMARY KEY, n int)",
+        "INSERT INTO t (n) VALUES (7)",
+        "GRANT SELECT ON t, t_id_seq TO readers",
+    )
+
+
+@pytest.fixture
+def db():
+    with au.open(memory=True) as db:
+        create_sample(db)
+        yield db
+
+
+def stored_password(db, role):
+    [(text,)] = run(db, f"SELECT rolpassword FROM pg_authid WHERE rolname = '{role}'")
+    return text
+
+
+def verifier(password, salt):
+    """By RFC 5802."""
+    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), base64.b64decode(salt), 4096)
+    keys = (
+        hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest(),
+        hmac.digest(salted, b"Server Key", "sha256"),
+    )
+    return f"SCRAM-SHA-256$4096:{salt}$" + ":".join(base64.b64encode(key).decode() for key in keys)
+
+
+def has_password(db, role, password):
+    text = stored_password(db, role)
+    return text == verifier(password, text.split("$")[1].split(":")[1])
+
+
+def refusal_of_login(db, **options):
+    with pytest.raises(au.SqlError) as caught:
+        db.sql_session(**options)
+    return caught.value.sqlstate
+
+
+@pytest.mark.parametrize(
+    ("given", "prepared"), [("secret", "secret"), ("I\u00adX \u2168", "IX IX"), ("a\u0007", "a\u0007")]
+)
+def test_a_password_is_stored_as_a_salted_verifier(db, given, prepared):
+    run(db, f"ALTER ROLE ann PASSWORD '{given}'", f"ALTER ROLE bob PASSWORD '{given}'")
+    assert has_password(db, "ann", prepared)
+    assert stored_password(db, "ann") != stored_password(db, "bob")
+    run(db, f"ALTER ROLE bob PASSWORD '{stored_password(db, 'ann')}'")
+    assert stored_password(db, "ann") == stored_password(db, "bob")
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "CREATE ROLE x PASSWORD hunter2",
+        'ALTER USER ann WITH PASSWORD "hunter2"',
+        "CREATE ROLE x PASSWORD 'hunter2",
+        "CREATE ROLE x PASSWORD 'it's hunter2'",
+        "CREATE ROLE x PASSWORD 'a' 'hunter2'",
+        "CREATE ROLE x PASWORD 'hunter2'",
+        "CREATE ROLE x 'hunter2'",
+        "CREATE ROLE x VALID UNTIL 'hunter2'",
+        "ALTER ROLE PASSWORD 'hunter2'",
+        "ALTER ROLE ann SET PASSWORD 'hunter2'",
+        "ALTER ROLE nobody PASSWORD 'hunter2'",
+        "CREATE USER ann PASSWORD 'hunter2'",
+        "EXPLAIN CREATE ROLE x PASSWORD 'hunter2'",
+        "EXPLAIN CREATE ROLE x PASSWORD 'a' hunter2",
+        "CREATE OR REPLACE USER x PASSWORD = 'hunter2'",
+        "CREATE ROLE x PASSWORD 'hunter2'; SELECT 1",
+    ],
+)
+def test_no_error_quotes_a_password(db, statement):
+    with pytest.raises(au.SqlError) as caught:
+        db.sql(statement)
+    assert "hunter2" not in f"{caught.value} {caught.value!r} {vars(caught.value)}".lower()
+
+
+def test_what_is_not_enforced_is_refused(db):
+    statements = [
+        "CREATE ROLE x REPLICATION",
+        "CREATE ROLE x CONNECTION LIMIT 5",
+        "CREATE ROLE x VALID UNTIL '2030-01-01'",
+        f"CREATE ROLE x PASSWORD 'md5{'0' * 32}'",
+        "ALTER ROLE ann SET search_path = x",
+        "GRANT SELECT (n) ON t TO ann",
+        "GRANT EXECUTE ON FUNCTION now TO ann",
+        "GRANT USAGE ON TYPE text TO ann",
+        "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO ann",
+    ]
+    assert {statement: state(db, statement) for statement in statements} == dict.fromkeys(statements, "0A000")
+
+
+def test_the_built_in_superuser_stays():
+    with au.open(memory=True) as db:
+        assert run(db, "SELECT current_user, oid, rolsuper, rolpassword FROM pg_authid") == [("admin", 10, True, None)]
+        run(db, "ALTER ROLE admin PASSWORD 'secret'", "CREATE USER root SUPERUSER")
+        assert has_password(db, "admin", "secret")
+        with db.sql_session(user="root") as root:
+            for change in ("NOSUPERUSER", "NOLOGIN", "RENAME TO other"):
+                assert state(root, f"ALTER ROLE admin {change}") == DENIED
+            assert state(root, "DROP ROLE admin") == DENIED
+
+
+def test_a_login_needs_the_role_the_database_and_connect(db):
+    run(db, "CREATE DATABASE other", "REVOKE CONNECT ON DATABASE other FROM PUBLIC")
+    assert refusal_of_login(db, user="nobody") == refusal_of_login(db, user="readers") == "28000"
+    assert (
+        refusal_of_login(db, user="ann", database="missing") == refusal_of_login(db, user="ann", database="") == "3D000"
+    )
+    assert refusal_of_login(db, user="ann", database="other") == DENIED
+    run(db, "ALTER DATABASE other OWNER TO ann")
+    with db.sql_session(user="ann", database="other") as ann:
+        assert run(ann, "CREATE TABLE mine ()", "SELECT session_user, current_database()") == [("ann", "other")]
+        assert state(ann, "SET SESSION AUTHORIZATION admin") == state(ann, "SET ROLE admin") == DENIED
+        assert run(ann, "RESET SESSION AUTHORIZATION", "RESET ROLE", "RESET ALL", "SELECT current_user") == [("ann",)]
+    assert state(db, "DROP ROLE ann") == "2BP01"
+
+
+def test_reset_all_keeps_the_own_schema_of_a_role(db):
+    with db.sql_session(user="bob") as bob:
+        assert run(bob, "SET search_path = public", "RESET ALL", "SELECT current_schema") == [("bob",)]
+
+
+@pytest.mark.parametrize("begin", ["", "BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ"])
+@pytest.mark.parametrize("revoke", ["REVOKE SELECT ON t FROM readers", "REVOKE readers FROM ann"])
+def test_a_revoke_reaches_open_sessions(members, begin, revoke):
+    create_sample(members[1])
+    with members[0].sql_session(user="ann") as ann:
+        assert run(ann, begin, "SELECT n FROM t", "SELECT n FROM t") == [(7,)]
+        run(members[1], revoke)
+        assert state(ann, "SELECT n FROM t") == DENIED
+
+
+def test_a_transaction_with_an_old_snapshot_can_use_what_it_creates(db):
+    with db.sql_session(user="bob") as bob:
+        run(bob, "BEGIN ISOLATION LEVEL SERIALIZABLE", "CREATE TABLE u (id serial)", "CREATE VIEW v AS SELECT * FROM u")
+        assert run(bob, "INSERT INTO u DEFAULT VALUES", "ALTER TABLE u RENAME TO w", "TABLE v") == [(1,)]
+
+
+def test_a_session_loses_what_its_role_loses(db):
+    run(db, "CREATE USER root SUPERUSER")
+    with db.sql_session(user="root") as root:
+        assert run(root, "SELECT n FROM t") == [(7,)]
+        run(db, "ALTER ROLE root NOSUPERUSER")
+        assert state(root, "SELECT n FROM t") == state(root, "SET SESSION AUTHORIZATION admin") == DENIED
+        run(db, "DROP ROLE root", "CREATE USER root SUPERUSER")
+        assert state(root, "SELECT n FROM t") == state(root, "CREATE ROLE x") == "28000"
+
+
+def test_createrole_is_no_way_to_a_superuser(db):
+    run(db, "ALTER ROLE bob CREATEROLE", "GRANT admin TO readers")
+    with db.sql_session(user="bob") as bob:
+        assert state(bob, "GRANT readers TO bob") == state(bob, "ALTER ROLE ann PASSWORD 'mine'") == DENIED
+
+
+def test_the_past_is_read_with_the_present_privileges(db):
+    [(lsn,)] = run(db, "CREATE TABLE gone AS SELECT 1", "GRANT SELECT ON gone TO PUBLIC", "SELECT aurora_lsn()")
+    run(db, "DROP TABLE gone", "UPDATE t SET n = 8", "ALTER TABLE t RENAME TO u", "CREATE USER cat")
+    run(db, "REVOKE SELECT ON u FROM readers", "GRANT SELECT ON u TO cat")
+    run(db, "CREATE TABLE t ()", "GRANT SELECT ON t TO ann")
+    with db.sql_session(user="ann") as ann, db.sql_session(user="cat") as cat:
+        assert run(cat, f"SET aurora_read_at = {lsn}", "SELECT n FROM t") == [(7,)]
+        run(ann, f"SET aurora_read_at = {lsn}")
+        assert state(ann, "SELECT n FROM t") == state(ann, "TABLE gone") == state(ann, "TABLE pg_authid") == DENIED
+
+
+def test_a_backtrack_brings_roles_and_passwords_back(db):
+    run(db, "SELECT aurora_snapshot('before')", "ALTER ROLE ann PASSWORD 'newer'", "CREATE USER cat")
+    run(db, "SELECT aurora_snapshot('abandoned')")
+    with db.sql_session(user="cat") as cat, db.sql_session(user="ann") as ann:
+        run(db, "SELECT aurora_backtrack('before')", "CREATE USER root SUPERUSER")
+        assert has_password(db, "ann", "secret")
+        assert state(cat, "TABLE t") == "28000"
+        run(ann, "SET aurora_read_at = 'abandoned'")
+        assert state(ann, "TABLE t") == DENIED
+
+
+def test_only_a_superuser_controls_the_cluster(db):
+    run(db, "SELECT aurora_snapshot('kept')")
+    with db.sql_session(user="ann") as ann:
+        for call in ("snapshot('mine')", "delete_snapshot('kept')", "backtrack('kept')", "failover()"):
+            assert state(ann, f"SELECT aurora_{call}") == DENIED
+        assert run(ann, "SELECT name FROM aurora_snapshots()") == [("kept",)]
+
+
+def test_only_a_superuser_in_process_uses_files(db, tmp_path):
+    path = tmp_path / "rows"
+    path.write_text("2\t8\n")
+    with db.sql_session(user="admin") as remote, db.sql_session() as local:
+        run(local, "GRANT ALL ON t TO ann", "SET ROLE ann")
+        for statement in (f"COPY t FROM '{path}'", f"COPY t TO '{path}'", f"COPY (SELECT 1) TO '{path}'"):
+            assert state(remote, statement) == state(local, statement) == DENIED
+        run(local, "RESET ROLE")
+        assert local.sql(f"COPY t FROM '{path}'").status == "COPY 1"
+
+
+def test_no_name_reaches_the_internal_tables(db):
+    with db.sql_session(user="ann") as ann:
+        for name in ('"aurora.internal.objects"', 'public."aurora.internal.objects"'):
+            assert state(ann, f"TABLE {name}") == state(ann, f"GRANT SELECT ON {name} TO ann") == "42P01"
+
+
+def test_a_refused_statement_waits_for_no_lock(db):
+    with db.sql_session() as holder, db.sql_session(user="bob") as bob:
+        run(holder, "BEGIN", "LOCK t", "CREATE ROLE other")
+        run(bob, "SET lock_timeout = 1")
+        for statement in (
+            "DROP TABLE t",
+            "ALTER TABLE t ADD x int",
+            "TRUNCATE t",
+            "GRANT ALL ON t TO bob",
+            "DROP ROLE ann",
+        ):
+            assert state(bob, statement) == DENIED
+
+
+def test_a_role_is_not_dropped_while_it_creates_a_table(db):
+    run(db, "DROP SCHEMA bob", "GRANT CREATE ON SCHEMA public TO PUBLIC")
+    with ThreadPoolExecutor(1) as pool, db.sql_session(user="bob") as bob:
+        run(bob, "BEGIN", "CREATE TABLE mine ()")
+        dropping = pool.submit(state, db, "DROP ROLE bob")
+        assert not futures.wait([dropping], timeout=0.1).done
+        run(bob, "COMMIT")
+        assert dropping.result() == "2BP01"
+
+
+@pytest.mark.parametrize("is_stored", [False, True])
+def test_roles_and_grants_are_stored(tmp_path, is_stored):
+    path = unpack(FORMAT_4, "roles", tmp_path) if is_stored else tmp_path / "new"
+    if not is_stored:
+        with au.open(path) as db:
+            create_sample(db)
+    with au.verify(path, progress=False) as report:
+        assert report.ok, report
+    with au.open(path, create=False) as db, db.sql_session(user="ann") as ann, db.sql_session(user="bob") as bob:
+        assert has_password(db, "ann", "secret")
+        assert run(ann, "SELECT n, is_called FROM t, t_id_seq") == [(7, True)]
+        assert state(bob, "TABLE t") == state(ann, "CREATE TABLE bob.u ()") == DENIED
+        run(bob, "CREATE TABLE u ()")
+
+
+def test_what_was_stored_before_roles_belongs_to_admin(tmp_path):
+    with au.open(unpack(FORMAT_4, "objects", tmp_path), create=False) as db:
+        run(db, "CREATE USER ann", "GRANT SELECT ON parent TO ann")
+        with db.sql_session(user="ann") as ann:
+            assert run(ann, "SELECT count(*) FROM parent") == run(db, "SELECT count(*) FROM parent")
+            assert state(ann, "TABLE child") == state(ann, "TABLE s.best") == DENIED
