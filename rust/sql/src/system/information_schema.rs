@@ -7,16 +7,15 @@ use super::definitions::action_names;
 use super::directory::{
     Attribute, Constraint, ConstraintKind, Directory, FIRST_VIEW, Relation, RelationKind,
 };
-use super::pg_catalog::attributes;
 use super::rows::{Declaration, Rows, relation, row};
-use crate::catalog::{FullName, USER};
+use crate::catalog::FullName;
 
 const FIRST: u32 = FIRST_VIEW + 1001;
 
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST, "schemata", "catalog_name:name schema_name:name schema_owner:name",
-        |d| d.schemas().map(|(_, name)| row![d.database(), name, USER]).collect()),
+        |d| d.schemas().map(|(oid, name)| row![d.database(), name, d.role_name(d.owner(oid))]).collect()),
     relation(FIRST + 1, "tables", "table_catalog:name table_schema:name table_name:name table_type:varchar is_insertable_into:varchar is_typed:varchar",
         |d| d.relations.iter().filter(|of| has_rows(of)).map(|of| named(&of.name, row![
             if of.letter() == "r" { "BASE TABLE" } else { "VIEW" }, yes(is_stored(of)), yes(false),
@@ -27,7 +26,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          numeric_precision_radix:int4 numeric_scale:int4 datetime_precision:int4 collation_name:name domain_name:name \
          udt_catalog:name udt_schema:name udt_name:name is_identity:varchar identity_generation:varchar \
          identity_start:varchar identity_increment:varchar is_generated:varchar generation_expression:varchar is_updatable:varchar",
-        |d| attributes(d).filter(|(of, ..)| has_rows(of)).map(|(of, number, attribute)| column(d, of, number, attribute)).collect()),
+        |d| d.all_attributes().filter(|(of, ..)| has_rows(of)).map(|(of, number, attribute)| column(d, of, number, attribute)).collect()),
     relation(FIRST + 3, "views",
         "table_catalog:name table_schema:name table_name:name view_definition:varchar check_option:varchar \
          is_updatable:varchar is_insertable_into:varchar",

@@ -1,15 +1,15 @@
 //! The relations that show roles, and the owners and privileges of relations.
 
-use aurora_datum::Datum;
+use aurora_datum::{Array, Datum};
 
 use super::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
+use super::oids::PG_AUTHID;
 use super::rows::{Declaration, relation, row};
-use crate::catalog::{Guarded, Object, Rights, Role};
+use crate::catalog::{ADMIN, EVERYONE, Grant, Guarded, Object, Rights, Role};
 use crate::syntax::{Privileges, Securable};
 
 /// Only superusers may read this relation.
 pub const PASSWORDS: &str = "pg_authid";
-pub(super) const PG_AUTHID: u32 = 1260;
 const HIDDEN_PASSWORD: &str = "********";
 const NO_CONNECTION_LIMIT: i32 = -1;
 
@@ -29,7 +29,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| d.objects.roles().map(|(of, role)| [
             attributes(of, role), row![NO_CONNECTION_LIMIT, HIDDEN_PASSWORD, (), false, (), of.oid],
         ].concat()).collect()),
-    relation(FIRST_VIEW + 500, "pg_user",
+    relation(FIRST_VIEW + 400, "pg_user",
         "usename:name usesysid:oid usecreatedb:bool usesuper:bool userepl:bool usebypassrls:bool passwd:text \
          valuntil:timestamptz useconfig:text[]",
         |d| d.objects.roles().filter(|(_, role)| role.can_log_in).map(|(of, role)| row![
@@ -51,7 +51,7 @@ fn attributes(of: &Object, role: &Role) -> Vec<Datum> {
 }
 
 impl Directory {
-    /// A table, a view or a sequence that is stored.
+    /// `None` for an index, and for what is built in.
     pub fn guarded(&self, oid: u32) -> Option<Guarded> {
         if let Some(object) = self.objects.get(oid) {
             return Some(Guarded::Object(object.clone()));
@@ -66,18 +66,56 @@ impl Directory {
         }
     }
 
-    /// The rights on any relation. An index has the owner of its table, and everyone reads the catalog.
+    /// The rights on any relation. Everyone reads the catalog.
     pub fn rights(&self, relation: &Relation) -> (Securable, Rights) {
-        let rights = match (self.guarded(relation.oid), &relation.kind) {
-            (Some(stored), _) => return (stored.kind(), stored.rights()),
-            (_, RelationKind::Index(index)) => {
-                let table = self.guarded(index.table).map(|table| table.rights());
-                Rights::owned_by(table.unwrap_or_default().owner)
-            }
-            _ if relation.oid == PG_AUTHID => Rights::default(),
-            _ => Rights::default().shared(Securable::Table, Privileges::SELECT),
+        let own = Rights::owned_by(self.owner(relation.oid));
+        match (self.guarded(relation.oid), &relation.kind) {
+            (Some(stored), _) => (stored.kind(), stored.rights()),
+            (_, RelationKind::BuiltIn) if relation.oid != PG_AUTHID => (
+                Securable::Table,
+                own.shared(Securable::Table, Privileges::SELECT),
+            ),
+            _ => (Securable::Table, own),
+        }
+    }
+
+    /// The owner of any object. An index has that of its table.
+    pub(super) fn owner(&self, oid: u32) -> u32 {
+        let oid = match self.relation(oid).map(|of| &of.kind) {
+            Some(RelationKind::Index(index)) => index.table,
+            _ => oid,
         };
-        (Securable::Table, rights)
+        self.guarded(oid).map_or(ADMIN, |of| of.rights().owner)
+    }
+
+    /// The grants on any object, as `grantee=letters/grantor`. `None` stands for the defaults.
+    pub(super) fn acl(&self, oid: u32) -> Option<Datum> {
+        let item = |grant: Grant| {
+            let (grantee, grantor) = (
+                self.grantee_name(grant.grantee),
+                self.grantee_name(grant.grantor),
+            );
+            Datum::text(format!(
+                "{grantee}={}/{grantor}",
+                grant.privileges.letters(grant.options)
+            ))
+        };
+        let grants = self.guarded(oid)?.rights().grants?;
+        Some(Array::new(grants.into_iter().map(item).collect()).into())
+    }
+
+    /// A role as an item of an access list spells it.
+    pub fn grantee_name(&self, oid: u32) -> String {
+        let is_plain = |name: &str| {
+            name.bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+        };
+        match self.objects.role(oid).map(|_| self.role_name(oid)) {
+            None if oid == EVERYONE => String::new(),
+            None => oid.to_string(),
+            Some(name) if is_plain(&name) => name,
+            Some(name) => format!("\"{}\"", name.replace('"', "\"\"")),
+        }
     }
 
     pub fn role_name(&self, oid: u32) -> String {

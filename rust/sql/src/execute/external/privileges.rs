@@ -1,17 +1,20 @@
 //! Checks the privileges of a running statement, and the functions that ask about roles and privileges.
 
+use std::sync::Arc;
+
 use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_engine::{Subject, Table};
 
 use super::call::{Scalar, oid, text};
 use super::reflection::relation_oid;
 use crate::catalog::{
-    Authority, EVERYONE, FullName, Guarded, Objects, Rights, is_system_schema, missing,
+    Authority, Catalog, EVERYONE, FullName, Guarded, ObjectBody, Objects, Rights, is_system_schema,
+    missing, note,
 };
 use crate::error::fail;
 use crate::execute::env::Env;
 use crate::execute::host::Timed;
 use crate::syntax::{ObjectKind, Privileges, Securable};
-use crate::system::RelationKind;
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
@@ -76,27 +79,45 @@ impl<'a, 'p: 'a> Env<'a, 'p> {
         let Some(on) = on else {
             return authority.require_superuser("this sequence");
         };
-        let Err(refusal) = authority.require(on, any_of) else {
+        let Err(refusal) = authority.require(on.clone(), any_of) else {
             return Ok(());
         };
         // The default of an identity column may call `nextval`, and needs only the right to write the table.
-        let directory = self.directory()?;
-        let table = match directory.relation(sequence).map(|of| &of.kind) {
-            Some(RelationKind::Sequence(counter))
-                if counter.is_identity && directory.objects.get(sequence).is_some() =>
-            {
-                counter
-                    .owner
-                    .and_then(|(table, _)| directory.guarded(table))
-            }
-            _ => None,
-        };
-        let is_next = any_of == Privileges::USAGE | Privileges::UPDATE;
-        match table.filter(|_| is_next) {
-            Some(table) => authority
-                .require(table, Privileges::INSERT | Privileges::UPDATE)
+        match self.identity_table(&on)? {
+            Some(table) if any_of == Privileges::USAGE | Privileges::UPDATE => authority
+                .require(
+                    Guarded::Table(table),
+                    Privileges::INSERT | Privileges::UPDATE,
+                )
                 .map_err(|_| refusal),
-            None => Err(refusal),
+            _ => Err(refusal),
+        }
+    }
+
+    /// The table of the identity column that has this sequence as its own.
+    fn identity_table(&self, sequence: &Guarded) -> Result<Option<Arc<Table>>> {
+        let Guarded::Object(object) = sequence else {
+            return Ok(None);
+        };
+        let ObjectBody::Sequence(_, Some((id, column))) = object.body else {
+            return Ok(None);
+        };
+        let is_it = |table: &Arc<Table>| {
+            table.stable_id().0 == id
+                && table
+                    .definition
+                    .annotation(Subject::Column(column), note::GENERATED)
+                    .is_some()
+        };
+        let mut planned = self
+            .run
+            .statement
+            .tables
+            .iter()
+            .map(|of| of.table().clone());
+        match planned.find(is_it) {
+            Some(table) => Ok(Some(table)),
+            None => Ok(self.catalog()?.tables()?.into_iter().find(is_it)),
         }
     }
 }

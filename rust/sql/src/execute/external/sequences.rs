@@ -47,6 +47,28 @@ pub(super) const SETS: &[(&str, Set)] = &[(
     },
 )];
 
+/// Completes the rows of `pg_sequences`.
+pub(super) fn add_last_values(env: &mut Env<'_, '_>, rows: &mut system::Rows) -> Result<()> {
+    let directory = env.directory()?;
+    for ((relation, counter), row) in directory.counters().zip(rows) {
+        match env.require_on_sequence(relation.oid, Privileges::USAGE | Privileges::SELECT) {
+            Err(error) if error.state() == SqlState::INSUFFICIENT_PRIVILEGE => {
+                row.push(Datum::Null);
+                continue;
+            }
+            checked => checked?,
+        }
+        let (sequence, table) = with_table(&env.catalog()?, counter)?;
+        let (last, is_called) = sequence.state(env.step(|engine, _| engine.peek_number(&table))?);
+        row.push(if is_called {
+            Datum::Int(last)
+        } else {
+            Datum::Null
+        });
+    }
+    Ok(())
+}
+
 /// `directory` is only needed for the counter of a serial column.
 fn counter_of(
     oid: u32,
