@@ -7,7 +7,9 @@ mod from_items;
 mod limits;
 mod names;
 mod objects;
+mod privileges;
 mod reader;
+mod roles;
 mod script;
 mod stored;
 mod tokens;
@@ -27,6 +29,8 @@ pub use objects::{
     Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions,
     parse_sequence_options,
 };
+pub use privileges::{Privileges, Securable};
+pub use roles::{GrantTarget, Granting, RoleName, RoleOptions, RoleStatement, may_hold_password};
 pub use script::split;
 pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
@@ -49,6 +53,13 @@ pub enum Parsed {
 
 /// Parses one statement. Call it, and drop the tree, inside [`with_large_stack`].
 pub fn parse(text: &str) -> Result<Parsed> {
+    parse_statement(text).map_err(|error| match may_hold_password(text) {
+        true => roles::without_token(error),
+        false => error,
+    })
+}
+
+fn parse_statement(text: &str) -> Result<Parsed> {
     let tokens = tokens::of_statement(text)?;
     if tokens.is_empty() {
         return Ok(Parsed::Empty);

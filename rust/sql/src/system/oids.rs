@@ -4,6 +4,7 @@ use aurora_datum::Datum;
 
 pub const PG_TYPE: u32 = 1247;
 pub const PG_CLASS: u32 = 1259;
+pub const PG_AUTHID: u32 = 1260;
 pub const PG_DATABASE: u32 = 1262;
 pub const PG_ATTRDEF: u32 = 2604;
 pub const PG_CONSTRAINT: u32 = 2606;
@@ -11,7 +12,7 @@ pub const PG_NAMESPACE: u32 = 2615;
 pub const PG_REWRITE: u32 = 2618;
 
 pub const HEAP: u32 = 2;
-pub const OWNER: u32 = 10;
+pub const OWNER: u32 = crate::catalog::ADMIN;
 pub const CATALOG_SCHEMA: u32 = 11;
 pub const INTERNAL_LANGUAGE: u32 = 12;
 pub const BTREE: u32 = 403;

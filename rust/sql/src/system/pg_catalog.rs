@@ -12,17 +12,19 @@ use super::dependencies::dependencies;
 use super::directory::{ConstraintKind, Directory, FIRST_VIEW, IndexPart, Relation, RelationKind};
 use super::oids::{
     BTREE, CATALOG_SCHEMA, DEFAULT_TABLESPACE, HEAP, INTERNAL_LANGUAGE, OWNER, PG_ATTRDEF,
-    PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_REWRITE, PG_TYPE, handler,
+    PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_REWRITE, PG_TYPE, handler,
 };
 use super::rows::{Cell, Declaration, Rows, relation, row};
 use super::types::{
     COLLATIONS, alignment, collation, is_by_value, length, operator_class, operator_classes,
     storage, types,
 };
-use crate::catalog::{ObjectBody, USER};
+use crate::catalog::ObjectBody;
 use crate::settings::Settings;
 use crate::syntax::parenthesized;
 
+/// The relations whose objects belong to the whole cluster.
+const SHARED: [u32; 2] = [PG_DATABASE, PG_AUTHID];
 const UTF8: i32 = 6;
 /// The OIDs of labels are numbered from here, and are not stable.
 const FIRST_LABEL: u32 = 1 << 26;
@@ -30,7 +32,7 @@ const FIRST_LABEL: u32 = 1 << 26;
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
     relation(PG_NAMESPACE, "pg_namespace", "oid:oid nspname:name nspowner:oid nspacl:text[]",
-        |d| d.schemas().map(|(oid, name)| row![oid, name, OWNER, ()]).collect()),
+        |d| d.schemas().map(|(oid, name)| row![oid, name, d.owner(oid), d.acl(oid)]).collect()),
     relation(PG_CLASS, "pg_class",
         "oid:oid relname:name relnamespace:oid reltype:oid reloftype:oid relowner:oid relam:oid relfilenode:oid reltablespace:oid \
          relpages:int4 reltuples:float4 relallvisible:int4 reltoastrelid:oid relhasindex:bool relisshared:bool \
@@ -94,9 +96,9 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| d.counters().map(|(of, counter)| (of, counter.sequence))
             .map(|(of, s)| row![of.oid, s.ty().oid(), s.start, s.increment, s.max, s.min, s.cache, s.cycles]).collect()),
     relation(2609, "pg_description", "objoid:oid classoid:oid objsubid:int4 description:text",
-        |d| descriptions(d).filter(|of| of.class != PG_DATABASE).map(|of| row![of.oid, of.class, of.column, of.text]).collect()),
+        |d| descriptions(d).filter(|of| !SHARED.contains(&of.class)).map(|of| row![of.oid, of.class, of.column, of.text]).collect()),
     relation(2396, "pg_shdescription", "objoid:oid classoid:oid description:text",
-        |d| descriptions(d).filter(|of| of.class == PG_DATABASE).map(|of| row![of.oid, of.class, of.text]).collect()),
+        |d| descriptions(d).filter(|of| SHARED.contains(&of.class)).map(|of| row![of.oid, of.class, of.text]).collect()),
     relation(2608, "pg_depend", "classid:oid objid:oid objsubid:int4 refclassid:oid refobjid:oid refobjsubid:int4 deptype:\"char\"",
         dependencies),
     relation(PG_DATABASE, "pg_database",
@@ -104,7 +106,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          datconnlimit:int4 datfrozenxid:oid datminmxid:oid dattablespace:oid datcollate:text datctype:text daticulocale:text \
          datcollversion:text datacl:text[]",
         |d| d.objects.all().filter(|of| matches!(of.body, ObjectBody::Database))
-            .map(|of| row![of.oid, of.name.database, OWNER, UTF8, "c", false, true, -1, 0, 0, DEFAULT_TABLESPACE, "C", "C", (), (), ()]).collect()),
+            .map(|of| row![of.oid, of.name.database, of.rights.owner, UTF8, "c", false, true, -1, 0, 0, DEFAULT_TABLESPACE, "C", "C", (), (), d.acl(of.oid)]).collect()),
     relation(2601, "pg_am", "oid:oid amname:name amhandler:regproc amtype:\"char\"",
         |_| vec![row![HEAP, "heap", handler("heap_tableam_handler"), "t"], row![BTREE, "btree", handler("bthandler"), "i"]]),
     relation(3456, "pg_collation",
@@ -122,16 +124,14 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(1213, "pg_tablespace", "oid:oid spcname:name spcowner:oid spcacl:text[] spcoptions:text[]",
         |_| vec![row![DEFAULT_TABLESPACE, "pg_default", OWNER, (), ()]]),
 
-    relation(FIRST_VIEW, "pg_roles", "rolname:name rolsuper:bool rolcreatedb:bool rolcanlogin:bool oid:oid",
-        |_| vec![row![USER, true, true, true, OWNER]]),
     relation(FIRST_VIEW + 1, "pg_tables",
         "schemaname:name tablename:name tableowner:name tablespace:name hasindexes:bool hasrules:bool hastriggers:bool rowsecurity:bool", |d| {
         let indexed = indexed_tables(d);
         let tables = d.relations.iter().filter(|of| of.letter() == "r");
-        tables.map(|of| row![of.name.schema, of.name.name, USER, (), indexed.contains(&of.oid), false, is_linked(of), false]).collect()
+        tables.map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), (), indexed.contains(&of.oid), false, is_linked(of), false]).collect()
     }),
     relation(FIRST_VIEW + 2, "pg_views", "schemaname:name viewname:name viewowner:name definition:text",
-        |d| d.relations.iter().filter(|of| of.letter() == "v").map(|of| row![of.name.schema, of.name.name, USER, d.view_definition(of)]).collect()),
+        |d| d.relations.iter().filter(|of| of.letter() == "v").map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), d.view_definition(of)]).collect()),
     relation(FIRST_VIEW + 3, "pg_indexes", "schemaname:name tablename:name indexname:name tablespace:name indexdef:text",
         |d| d.indexes().map(|(of, index)| row![
             of.name.schema, d.relation(index.table).map(|table| &table.name.name), of.name.name, (), index_definition(d, of.oid, 0, false),
@@ -141,7 +141,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "schemaname:name sequencename:name sequenceowner:name data_type:regtype start_value:int8 min_value:int8 \
          max_value:int8 increment_by:int8 cycle:bool cache_size:int8 last_value:int8",
         |d| d.counters().map(|(of, counter)| (of, counter.sequence)).map(|(of, s)| row![
-            of.name.schema, of.name.name, USER, Datum::label(s.ty().oid().into(), s.ty().to_string()), s.start, s.min, s.max,
+            of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), Datum::label(s.ty().oid().into(), s.ty().to_string()), s.start, s.min, s.max,
             s.increment, s.cycles, s.cache,
         ]).collect()),
     relation(FIRST_VIEW + 5, "pg_settings",
@@ -187,7 +187,7 @@ fn classes(d: &Directory) -> Rows {
             d.schema_oid(&of.name),
             0,
             0,
-            OWNER,
+            d.owner(of.oid),
             method,
             0,
             0,
@@ -212,7 +212,7 @@ fn classes(d: &Directory) -> Rows {
             0,
             0,
             0,
-            (),
+            d.acl(of.oid),
             (),
             (),
         ]
