@@ -103,3 +103,13 @@ def test_what_cannot_be_injected_is_refused():
         assert not db.faults.active
         db.sql("ALTER SYSTEM SIMULATE 0 PERCENT DISK FAILURE FOR INTERVAL 4294967295 YEAR")
         assert len(db.faults.active) == 1
+
+
+def test_only_a_superuser_injects_faults():
+    with au.open(memory=True) as db, db.sql_session() as session:
+        session.sql("CREATE ROLE clerk")
+        session.sql("SET ROLE clerk")
+        assert sqlstate(session, "ALTER SYSTEM CRASH") == "42501"
+        assert sqlstate(session, f"ALTER SYSTEM SIMULATE 1 PERCENT DISK FAILURE {HOUR}") == "42501"
+        assert not db.faults.active
+        assert all(event.what != "writer crashed" for event in db.events())

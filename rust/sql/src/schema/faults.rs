@@ -14,6 +14,7 @@ impl Ddl<'_> {
     pub fn permit_fault(&self) -> Result<String> {
         self.check_alone("ALTER SYSTEM")?;
         self.begin(true)?;
+        self.require_superuser("ALTER SYSTEM")?;
         Ok("ALTER SYSTEM".to_owned())
     }
 }
