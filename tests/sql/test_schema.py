@@ -148,6 +148,8 @@ def test_stored_declarations_are_still_read(tmp_path):
         lambda db: db.create_index("t", "some", "s", where=au.col("id") > 0),
         lambda db: db.add_foreign_key("t", "id", parent="t", on_update="cascade"),
         lambda db: db.truncate("t"),
+        lambda db: db.sql("CREATE ROLE someone"),
+        lambda db: db.sql("GRANT SELECT ON t TO PUBLIC"),
     ],
 )
 def test_only_a_new_kind_of_definition_raises_the_feature_level(tmp_path, change):
