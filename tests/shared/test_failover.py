@@ -341,8 +341,11 @@ def test_a_replica_refuses_writes_until_it_is_promoted(processes: Processes, how
     assert replica.run("put(2, 2); balances()") == {1: 1, 2: 2}
 
 
-def test_a_sixteenth_replica_is_refused(processes: Processes) -> None:
-    owner = processes.open(name="main")
+@pytest.mark.parametrize("role", ["writer", "replica"])
+def test_a_sixteenth_replica_is_refused(processes: Processes, role: str) -> None:
+    """A replica that owns the cluster is its writer, and does not count."""
+    processes.open().exit()
+    owner = processes.open(name="main", role=role)
     replicas = [processes.open(role="replica") for _ in range(15)]
     assert owner.run("db.instances") == ("main", *(f"replica-{number}" for number in range(1, 16)))
     late = processes.new()
