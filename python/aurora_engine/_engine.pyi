@@ -1730,3 +1730,31 @@ class Cluster:
     def _failover(self, to: str | None, forced: bool) -> tuple[str, str, float]: ...
     def _set_choose(self, choose: Callable[[list[dict[str, Any]]], str | None] | None) -> None: ...
     def _events(self) -> list[dict[str, Any]]: ...
+
+@final
+class Listener:
+    """Serves PostgreSQL clients on sockets that Python has made."""
+
+    def __new__(
+        cls,
+        handle: Cluster,
+        *,
+        trust: bool,
+        tls: tuple[bytes, bytes] | None,
+        max_connections: int,
+        max_message_bytes: int,
+        login_timeout: float,
+        slow_query: float | None,
+    ) -> Self: ...
+    def listen(self, fd: int) -> None:
+        """Accepts connections from a duplicate of a listening socket."""
+    def adopt(self, fd: int) -> None:
+        """Serves a duplicate of an accepted socket."""
+    def next_event(self) -> tuple[str, int, str] | None:
+        """Waits for ``("log", level, message)`` or ``("cancel", process id, secret)``. ``None`` after the stop."""
+    def cancel(self, process_id: int, secret: str) -> None:
+        """Carries out a request to cancel that another instance has received."""
+    def statistics(self) -> dict[str, int]:
+        """The number of clients, and counts since the start."""
+    def stop(self) -> None:
+        """Ends every connection, and waits until their transactions are rolled back."""

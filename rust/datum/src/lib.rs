@@ -31,7 +31,7 @@
 //! | `numeric` | decimal numbers of arbitrary precision |
 //! | `time` | the calendar, time zones, intervals, and their text |
 //! | `json` | JSON text and `jsonb` |
-//! | `value` | values, their order and their text |
+//! | `value` | values, their order, their text and their binary form |
 //! | `cast` | casts, modifiers and common types |
 //! | `pattern` | `LIKE`, `SIMILAR TO` and regular expressions |
 //! | `template` | the templates of `to_char` and `to_timestamp` |
@@ -70,4 +70,5 @@ pub use time::zone::Zone;
 pub use types::enums::{EnumType, Label};
 pub use types::{Modifier, Type, format_type};
 pub use value::array::Array;
+pub use value::binary::decode_text;
 pub use value::{Datum, Record};

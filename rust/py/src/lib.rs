@@ -29,6 +29,7 @@
 //! | `cluster` | the cluster, its instances and their administration |
 //! | `aio` | the asyncio classes |
 //! | `ddl` | schema changes and statistics |
+//! | `server` | the PostgreSQL server |
 
 mod aio;
 mod cluster;
@@ -41,6 +42,7 @@ mod expr;
 mod files;
 mod interpreter;
 mod query;
+mod server;
 mod session;
 mod sql;
 mod statement;
@@ -97,6 +99,8 @@ mod _engine {
     use super::interpreter::signals::Cancellable;
     #[pymodule_export]
     use super::query::scan::{GroupBy, Scan};
+    #[pymodule_export]
+    use super::server::Listener;
     #[pymodule_export]
     use super::sql::result::{SqlResult, SqlRows};
     #[pymodule_export]

@@ -16,6 +16,7 @@
 //! | `catalog` | tables and other objects as SQL sees them, their names, and values as the engine stores them |
 //! | `plan` | bound expressions and operators |
 //! | `lower` | expressions in the form that the storage nodes evaluate |
+//! | `client` | notices, advisory locks and the activity of connections |
 //! | `settings` | session variables |
 //! | `system` | `pg_catalog` and `information_schema` |
 //! | `execute` | runs plans |
@@ -26,6 +27,7 @@
 
 mod bind;
 mod catalog;
+mod client;
 mod error;
 mod execute;
 mod lower;
@@ -38,11 +40,14 @@ mod syntax;
 mod system;
 
 pub use catalog::kind_of_object;
+pub use client::{Activity, Client, Notice, Signal};
+pub use error::violated_constraint;
 pub use execute::Host;
 pub use plan::OutputColumn;
 pub use schema::{ComputedDefault, computed_default};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
-pub use syntax::split;
+pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
+pub use syntax::{split, statements};
 
 /// Runs one level of a recursion over a tree, on an additional stack if little of the current one is left.
 #[inline]

@@ -1,5 +1,6 @@
 //! Session variables: what `SET` changes and `SHOW` reports.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -10,16 +11,20 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use crate::catalog::SearchPath;
+use crate::client::{Activities, Notice, SessionState};
 
 /// The settings that `SET` can change.
-const VARIABLE: [&str; 12] = [
+const VARIABLE: [&str; 15] = [
     "TimeZone",
     "application_name",
     "aurora_parallel_query",
     "aurora_query_memory",
     "aurora_read_at",
+    "client_min_messages",
     "default_transaction_isolation",
     "default_transaction_read_only",
+    "idle_in_transaction_session_timeout",
+    "in_hot_standby",
     "lock_timeout",
     "search_path",
     "statement_timeout",
@@ -28,19 +33,54 @@ const VARIABLE: [&str; 12] = [
 ];
 
 /// The settings that have one value, with other spellings of it. Clients set them when they connect.
-const FIXED: [(&str, &str, &[&str]); 11] = [
+const FIXED: [(&str, &str, &[&str]); 21] = [
     ("DateStyle", "ISO, MDY", &["iso"]),
     ("IntervalStyle", "postgres", &[]),
     ("bytea_output", "hex", &[]),
-    ("client_encoding", "UTF8", &["utf-8", "unicode"]),
+    (
+        "client_encoding",
+        "UTF8",
+        &["utf-8", "'utf-8'", "utf_8", "unicode", "sql_ascii"],
+    ),
     ("default_table_access_method", "heap", &[]),
+    ("default_tablespace", "", &[]),
+    ("default_transaction_deferrable", "off", &["false"]),
+    ("default_with_oids", "off", &["false"]),
     ("extra_float_digits", "1", &["2", "3"]),
     ("integer_datetimes", "on", &["true"]),
+    ("lc_collate", "C", &[]),
+    ("lc_ctype", "C.UTF-8", &[]),
+    ("lc_messages", "C", &[]),
+    ("max_identifier_length", "63", &[]),
+    ("max_index_keys", "32", &[]),
+    ("password_encryption", "scram-sha-256", &[]),
     ("server_encoding", "UTF8", &[]),
     ("server_version", "15.0", &[]),
     ("server_version_num", "150000", &[]),
     ("standard_conforming_strings", "on", &["true"]),
+    ("transaction_timeout", "0", &[]),
 ];
+
+/// Settings that no result depends on, with their defaults and their other values. They are about features that do not
+/// exist here, or allow the server to promise less than it does.
+const WITHOUT_EFFECT: [(&str, &[&str]); 6] = [
+    ("check_function_bodies", &["on", "off"]),
+    ("jit", &["off", "on"]),
+    ("row_security", &["on", "off"]),
+    ("synchronize_seqscans", &["on", "off"]),
+    (
+        "synchronous_commit",
+        &["on", "off", "local", "remote_write", "remote_apply"],
+    ),
+    ("xmloption", &["content", "document"]),
+];
+
+/// The values of `client_min_messages`, least severe first.
+const SEVERITIES: [&str; 9] = [
+    "debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error",
+];
+/// The most bytes of the names and values of an application's own settings.
+const CUSTOM_BYTES_MAX: usize = 1 << 20;
 
 /// Units with their sizes in the smallest one, largest first.
 type Units = [(&'static str, u64); 5];
@@ -79,6 +119,17 @@ pub struct Settings {
     pub read_at: String,
     /// Only a session has them. Its copies of the settings share them, so no rollback takes them back.
     pub last_values: Option<Arc<Mutex<LastValues>>>,
+    /// The same holds for this.
+    pub session: Option<Arc<SessionState>>,
+    /// The connections to the database.
+    pub activities: Option<Arc<Activities>>,
+    pub idle_in_transaction_timeout: Option<Duration>,
+    /// Whether the session is at a replica.
+    pub is_standby: bool,
+    /// The index of `client_min_messages` among the severities.
+    pub least_severity: usize,
+    /// The settings without effect that were set, and those of the application, whose names have a dot.
+    pub others: Arc<BTreeMap<String, String>>,
 }
 
 /// The values that `currval` and `lastval` return.
@@ -99,6 +150,21 @@ pub struct Modes {
 }
 
 static DEFAULT_PATH: LazyLock<Arc<SearchPath>> = LazyLock::new(Arc::default);
+static NO_OTHERS: LazyLock<Arc<BTreeMap<String, String>>> = LazyLock::new(Arc::default);
+
+fn severity_rank(severity: &str) -> Option<usize> {
+    SEVERITIES
+        .iter()
+        .position(|known| known.eq_ignore_ascii_case(severity))
+}
+
+fn names() -> impl Iterator<Item = &'static str> {
+    let others = FIXED
+        .map(|(name, ..)| name)
+        .into_iter()
+        .chain(WITHOUT_EFFECT.map(|(name, _)| name));
+    VARIABLE.into_iter().chain(others)
+}
 
 impl Default for Settings {
     fn default() -> Settings {
@@ -119,14 +185,19 @@ impl Default for Settings {
             path: DEFAULT_PATH.clone(),
             read_at: String::new(),
             last_values: None,
+            session: None,
+            activities: None,
+            idle_in_transaction_timeout: None,
+            is_standby: false,
+            least_severity: severity_rank("notice").unwrap_or(0),
+            others: NO_OTHERS.clone(),
         }
     }
 }
 
 /// The name of a setting as PostgreSQL spells it.
 pub fn canonical_name(name: &str) -> Result<&'static str> {
-    let mut names = VARIABLE.into_iter().chain(FIXED.map(|(name, ..)| name));
-    names
+    names()
         .find(|known| known.eq_ignore_ascii_case(name))
         .ok_or_else(|| {
             let message = format!(
@@ -146,8 +217,31 @@ impl Settings {
         }
     }
 
+    /// Tells the client something, unless `client_min_messages` is above the severity.
+    pub fn notify(&self, severity: &'static str, state: SqlState, message: impl Into<String>) {
+        if let Some(session) = &self.session
+            && severity_rank(severity) >= Some(self.least_severity)
+        {
+            session.notify(Notice {
+                severity,
+                state,
+                message: message.into(),
+            });
+        }
+    }
+
+    /// Tells the client that `IF EXISTS` or `IF NOT EXISTS` has taken effect.
+    pub fn notify_skipped(&self, reason: impl std::fmt::Display) {
+        self.notify("NOTICE", SqlState("00000"), format!("{reason}, skipping"));
+    }
+
     /// The value of a setting as text.
     pub fn show(&self, name: &str) -> Result<String> {
+        if !self.others.is_empty()
+            && let Some(value) = self.others.get(&name.to_ascii_lowercase())
+        {
+            return Ok(value.clone());
+        }
         let on_or_off = |is_on| if is_on { "on" } else { "off" };
         let timeout = |limit: Option<Duration>| {
             format_quantity(
@@ -157,6 +251,11 @@ impl Settings {
         };
         let text = match canonical_name(name)? {
             "statement_timeout" => return Ok(timeout(self.statement_timeout)),
+            "idle_in_transaction_session_timeout" => {
+                return Ok(timeout(self.idle_in_transaction_timeout));
+            }
+            "client_min_messages" => SEVERITIES[self.least_severity],
+            "in_hot_standby" => on_or_off(self.is_standby),
             "lock_timeout" => return Ok(timeout(self.lock_timeout)),
             "aurora_query_memory" => return Ok(format_quantity(self.memory_bytes as u64, BYTES)),
             "TimeZone" => self.zone.name(),
@@ -172,21 +271,22 @@ impl Settings {
             "default_transaction_isolation" => self.default_modes.level(),
             "default_transaction_read_only" => on_or_off(self.default_modes.read_only),
             "transaction_isolation" => self.modes.level(),
-            "transaction_read_only" => on_or_off(self.modes.read_only),
-            name => FIXED
-                .iter()
-                .find(|fixed| fixed.0 == name)
-                .map_or("", |fixed| fixed.1),
+            "transaction_read_only" => on_or_off(self.modes.read_only || self.is_standby),
+            name => {
+                let fixed = FIXED.map(|(name, only, _)| (name, only)).into_iter();
+                let mut defaults =
+                    fixed.chain(WITHOUT_EFFECT.map(|(name, values)| (name, values[0])));
+                defaults
+                    .find(|known| known.0 == name)
+                    .map_or("", |known| known.1)
+            }
         };
         Ok(text.to_owned())
     }
 
     /// Every setting with its value, by name.
     pub fn show_all(&self) -> Result<Vec<(&'static str, String)>> {
-        let mut names: Vec<_> = VARIABLE
-            .into_iter()
-            .chain(FIXED.map(|(name, ..)| name))
-            .collect();
+        let mut names: Vec<_> = names().collect();
         names.sort_by_key(|name| name.to_ascii_lowercase());
         names
             .into_iter()
@@ -196,6 +296,9 @@ impl Settings {
 
     /// Changes a setting. `None` restores its default.
     pub fn set(&mut self, name: &str, value: Option<&str>) -> Result<()> {
+        if name.contains('.') {
+            return self.set_other(&name.to_ascii_lowercase(), value.unwrap_or_default());
+        }
         let name = canonical_name(name)?;
         let Some(value) = value else {
             return self.set(name, Some(&Settings::default().show(name)?));
@@ -231,6 +334,15 @@ impl Settings {
             "application_name" => value.clone_into(&mut self.application_name),
             "statement_timeout" => self.statement_timeout = timeout()?,
             "lock_timeout" => self.lock_timeout = timeout()?,
+            "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout()?,
+            "client_min_messages" => {
+                self.least_severity =
+                    severity_rank(value).ok_or_else(|| invalid("log, notice, warning or error"))?;
+            }
+            "in_hot_standby" => {
+                let message = "parameter \"in_hot_standby\" cannot be changed";
+                return Err(Error::new(SqlState::CANT_CHANGE_RUNTIME_PARAM, message));
+            }
             "aurora_query_memory" => {
                 let bytes =
                     parse_quantity(value, BYTES, 1 << 10).filter(|bytes| *bytes >= 64 << 10);
@@ -251,8 +363,27 @@ impl Settings {
             "default_transaction_read_only" => self.default_modes.read_only = boolean()?,
             "transaction_isolation" => set_level(&mut self.modes)?,
             "transaction_read_only" => self.modes.read_only = boolean()?,
-            _ => check_fixed(name, value)?,
+            _ => match WITHOUT_EFFECT.iter().find(|known| known.0 == name) {
+                Some((_, values)) => {
+                    let value = parse_boolean(&lower)
+                        .map_or(&*lower, |is_on| if is_on { "on" } else { "off" });
+                    let value = values.iter().find(|known| **known == value);
+                    self.set_other(name, value.ok_or_else(|| invalid(&values.join(" or ")))?)?;
+                }
+                None => check_fixed(name, value)?,
+            },
         }
+        Ok(())
+    }
+
+    fn set_other(&mut self, name: &str, value: &str) -> Result<()> {
+        let kept = self.others.iter().filter(|(known, _)| *known != name);
+        let bytes: usize = kept.map(|(name, value)| name.len() + value.len()).sum();
+        if bytes + name.len() + value.len() > CUSTOM_BYTES_MAX {
+            let message = "the application's settings exceed 1 MiB; keep large values in a table";
+            return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        Arc::make_mut(&mut self.others).insert(name.to_owned(), value.to_owned());
         Ok(())
     }
 }

@@ -167,6 +167,33 @@ impl Type {
         CATALOG.iter().map(|entry| entry.ty)
     }
 
+    /// The built-in type with this object identifier.
+    pub fn with_oid(oid: u32) -> Option<Type> {
+        let entry = CATALOG
+            .iter()
+            .find(|e| e.oid == oid || e.array_oid == oid)?;
+        if entry.oid == oid {
+            Some(entry.ty)
+        } else {
+            entry.ty.array()
+        }
+    }
+
+    /// The bytes of a value in PostgreSQL, as in `typlen`. It is negative if they vary.
+    pub fn length(self) -> i16 {
+        match self {
+            Type::Bool | Type::Letter => 1,
+            Type::Int2 => 2,
+            Type::Int4 | Type::Float4 | Type::Date | Type::Enum(_) => 4,
+            _ if self.is_oid() => 4,
+            Type::Int8 | Type::Float8 | Type::Time | Type::Timestamp | Type::TimestampTz => 8,
+            Type::Interval | Type::Uuid => 16,
+            Type::Name => 64,
+            Type::Unknown => -2,
+            _ => -1,
+        }
+    }
+
     /// The enum that this type is, or is an array of.
     pub fn as_enum(self) -> Option<&'static EnumType> {
         match self.element().unwrap_or(self) {

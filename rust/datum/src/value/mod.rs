@@ -2,6 +2,7 @@
 
 pub(crate) mod array;
 mod array_text;
+pub(crate) mod binary;
 pub(crate) mod bytes;
 mod order;
 mod text;

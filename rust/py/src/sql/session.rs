@@ -40,14 +40,7 @@ impl SqlArgs<'_, '_> {
         let not_text = |_| invalid_option(py, "text", "a SQL statement as a str", &describe(text));
         let text = valid_text(text.cast::<PyString>().map_err(not_text)?)?;
         let parameters = &parameters(params)?;
-        with_host(py, |host| {
-            run(Request {
-                text,
-                parameters,
-                host,
-            })
-        })
-        .map(SqlResult::new)
+        with_host(py, |host| run(Request::new(text, parameters, host))).map(SqlResult::new)
     }
 }
 

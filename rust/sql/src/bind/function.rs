@@ -225,7 +225,8 @@ impl Binder<'_> {
         resolved: &Resolved,
         arguments: Vec<Expr>,
     ) -> Result<Vec<Expr>> {
-        self.writes |= matches!(resolved.function.name, "nextval" | "setval");
+        self.writes |= matches!(resolved.function.name, "nextval" | "setval")
+            || resolved.function.name.contains("advisory_xact");
         arguments
             .into_iter()
             .zip(&resolved.parameters)

@@ -35,6 +35,16 @@ pub struct OutputColumn {
     pub modifier: Modifier,
 }
 
+impl OutputColumn {
+    pub(crate) fn text(name: &str) -> OutputColumn {
+        OutputColumn {
+            name: name.to_owned(),
+            ty: Type::Text,
+            modifier: Modifier::None,
+        }
+    }
+}
+
 /// An operator tree, and the slots that hold the columns of each row.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Query {

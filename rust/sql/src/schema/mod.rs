@@ -34,6 +34,7 @@ use crate::bind::{Namespace, bind_on_row};
 use crate::catalog::{
     Catalog, EngineCatalog, FullName, SearchPath, SqlColumn, SqlTable, no_relation,
 };
+use crate::client::Client;
 use crate::error::{OrSql, fail};
 use crate::execute::{Evaluate, Via, evaluating};
 use crate::plan::Expr;
@@ -73,6 +74,7 @@ pub struct Ddl<'a> {
     pub is_alone: bool,
     pub waiter: Via<'a>,
     pub text: &'a str,
+    pub client: Option<&'a dyn Client>,
     pub context: &'a Context,
     pub settings: &'a Arc<Settings>,
 }

@@ -7,17 +7,20 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_engine::Savepoint;
 use aurora_session::Transaction;
 
 use super::database::{Command, SqlDatabase, set_constraints, show};
 use super::outcome::Outcome;
+use super::portals::Portals;
 use super::request::Request;
+use super::statements::Statements;
 use crate::catalog::SearchPath;
+use crate::client::{SessionState, is_standby};
 use crate::error::OrSql;
 use crate::execute::{Host, Via, target_of};
-use crate::settings::{Modes, Settings};
+use crate::settings::{LastValues, Modes, Settings};
 use crate::syntax::{Control, TransactionModes};
 
 /// Whether a session is in a transaction block.
@@ -36,6 +39,9 @@ struct Block {
     txn: Option<Arc<Transaction>>,
     began_us: i64,
     is_failed: bool,
+    /// Whether it only holds the statements of one request together, and has had no `BEGIN`.
+    is_implicit: bool,
+    first_portal: u64,
     marks: Vec<Mark>,
     after_rollback: Arc<Settings>,
     /// The current settings without those of `SET LOCAL`.
@@ -47,6 +53,7 @@ struct Mark {
     name: String,
     /// `None` until the transaction begins.
     savepoint: Option<Savepoint>,
+    first_portal: u64,
     settings: Arc<Settings>,
     after_commit: Arc<Settings>,
 }
@@ -56,7 +63,13 @@ pub struct Session {
     /// If false, any statement begins a transaction block.
     pub autocommit: bool,
     database: Arc<SqlDatabase>,
-    settings: Arc<Settings>,
+    pub(super) settings: Arc<Settings>,
+    /// The settings with which a client has connected, and those that it was last told of.
+    pub(super) initial: Option<Arc<Settings>>,
+    pub(super) reported: Option<Arc<Settings>>,
+    pub(super) state: Arc<SessionState>,
+    pub(super) statements: Statements,
+    pub(super) portals: Portals,
     block: Option<Block>,
     /// The state that `aurora_read_at` named when it was last used, with the setting's text.
     past: Option<(String, Arc<SqlDatabase>)>,
@@ -65,13 +78,20 @@ pub struct Session {
 impl Session {
     /// A session with the default settings.
     pub fn new(database: Arc<SqlDatabase>) -> Session {
+        let state = Arc::<SessionState>::default();
         let settings = Settings {
             last_values: Some(Arc::default()),
+            session: Some(state.clone()),
             ..Settings::clone(&database.defaults)
         };
         Session {
             autocommit: true,
             settings: Arc::new(settings),
+            initial: None,
+            reported: None,
+            state,
+            statements: Statements::default(),
+            portals: Portals::default(),
             database,
             block: None,
             past: None,
@@ -111,7 +131,7 @@ impl Session {
 
     /// The state that statements read.
     #[inline]
-    fn source(&self) -> &Arc<SqlDatabase> {
+    pub(super) fn source(&self) -> &Arc<SqlDatabase> {
         match &self.past {
             Some((text, past)) if *text == self.settings.read_at => past,
             _ => &self.database,
@@ -127,42 +147,90 @@ impl Session {
         }
     }
 
+    #[inline]
+    pub(super) fn is_in_block(&self) -> bool {
+        self.block.is_some()
+    }
+
+    pub(super) fn began_us(&self) -> Option<i64> {
+        self.block.as_ref().map(|block| block.began_us)
+    }
+
+    pub(super) fn context(&self) -> Result<Context> {
+        self.database.context(&self.settings, self.began_us())
+    }
+
     /// Runs a statement. An error fails the transaction block, if there is one.
     pub fn run(&mut self, request: Request<'_>) -> Result<Outcome> {
-        let outcome = self.dispatch(request);
-        if outcome.is_err()
-            && let Some(block) = &mut self.block
-        {
-            block.is_failed = true;
-            if block.marks.is_empty() {
-                // Nothing can be saved, so others need not wait for the locks.
-                block.txn = None;
-            }
+        let outcome = self
+            .dispatch(request)
+            .and_then(|outcome| self.apply_assignments().map(|()| outcome));
+        if outcome.is_err() {
+            self.fail();
+        } else if self.block.is_none() {
+            self.state.advisory_locks.lock().end_transaction();
         }
         outcome
     }
 
+    /// Fails the transaction block, if there is one, as an error does.
+    pub fn fail(&mut self) {
+        self.state.assignments.lock().clear();
+        let Some(block) = self.block.as_mut().filter(|block| !block.is_implicit) else {
+            return self.rollback();
+        };
+        block.is_failed = true;
+        if block.marks.is_empty() {
+            // Nothing can be saved, so others need not wait for the locks.
+            block.txn = None;
+            self.portals.close_from(block.first_portal);
+        }
+    }
+
+    /// Makes the following statements one transaction, unless they are in a block already.
+    pub fn begin_implicit(&mut self) -> Result<()> {
+        self.begin_as(true)
+    }
+
+    /// Commits what [`Session::begin_implicit`] has begun, unless a `BEGIN` has made it an ordinary block.
+    pub fn end_implicit(&mut self, host: &dyn Host) -> Result<()> {
+        match self.block.as_ref().is_none_or(|block| block.is_implicit) {
+            true => self.commit(host).map(drop),
+            false => Ok(()),
+        }
+    }
+
     /// Ends the transaction block, if any. Returns false if the block had failed and was rolled back instead.
     pub fn commit(&mut self, host: &dyn Host) -> Result<bool> {
-        let Some(block) = self.block.take() else {
-            return Ok(true);
+        self.portals.end_transaction();
+        let committed = self.commit_block(host);
+        self.rollback();
+        committed
+    }
+
+    /// Leaves the block in place, unless it has committed it.
+    fn commit_block(&mut self, host: &dyn Host) -> Result<bool> {
+        let Some(block) = self.block.as_ref().filter(|block| !block.is_failed) else {
+            return Ok(self.block.is_none());
         };
-        self.restore(block.after_rollback);
-        if block.is_failed {
-            return Ok(false);
-        }
-        if let Some(txn) = block.txn {
+        let (txn, settings) = (block.txn.clone(), block.after_commit.clone());
+        self.detach_cursors(host)?;
+        if let Some(txn) = txn {
             txn.commit(Via(host)).or_sql()?;
         }
-        self.restore(block.after_commit);
+        self.block = None;
+        self.restore(settings);
         Ok(true)
     }
 
     /// Discards the transaction block, if any.
     pub fn rollback(&mut self) {
         if let Some(block) = self.block.take() {
+            self.portals.close_from(block.first_portal);
             self.restore(block.after_rollback);
         }
+        self.portals.end_transaction();
+        self.state.advisory_locks.lock().end_transaction();
     }
 
     /// Sets the settings that apply between transactions.
@@ -173,7 +241,43 @@ impl Session {
         self.settings = settings;
     }
 
-    fn dispatch(&mut self, request: Request<'_>) -> Result<Outcome> {
+    pub(super) fn check_not_failed(&self) -> Result<()> {
+        if self.status() != TransactionStatus::Failed {
+            return Ok(());
+        }
+        let message = "current transaction is aborted, so statements are refused; run ROLLBACK or ROLLBACK TO SAVEPOINT";
+        Err(Error::new(SqlState::IN_FAILED_SQL_TRANSACTION, message))
+    }
+
+    /// Notices a promotion or a demotion of this instance.
+    #[inline]
+    pub(super) fn refresh_role(&mut self) -> Result<()> {
+        let is_standby = is_standby(&self.database.db)?;
+        if self.settings.is_standby != is_standby {
+            Arc::make_mut(&mut self.settings).is_standby = is_standby;
+        }
+        Ok(())
+    }
+
+    /// Fails once if a failover has taken the session's advisory locks away.
+    #[inline]
+    fn confirm_advisory_locks(&self, host: &dyn Host) -> Result<()> {
+        let mut locks = self.state.advisory_locks.lock();
+        match locks.confirm(Via(host)) {
+            Err(error) if error.state() != SqlState::QUERY_CANCELED => {
+                locks.clear();
+                let message = format!(
+                    "the session has lost its advisory locks ({error}); connect and take them again"
+                );
+                Err(Error::new(SqlState::CONNECTION_FAILURE, message))
+            }
+            confirmed => confirmed,
+        }
+    }
+
+    /// Finds out what a text asks for, and refuses it if the session's state forbids it.
+    pub(super) fn admit(&mut self, request: Request<'_>) -> Result<Command> {
+        self.refresh_role()?;
         let command = self.source().command(request, &self.settings.path)?;
         let (begins, is_exit) = match &command {
             Command::Empty
@@ -182,9 +286,9 @@ impl Session {
             ) => (false, true),
             _ => (!self.autocommit, false),
         };
-        if self.status() == TransactionStatus::Failed && !is_exit {
-            let message = "current transaction is aborted, so statements are refused; run ROLLBACK or ROLLBACK TO SAVEPOINT";
-            return Err(Error::new(SqlState::IN_FAILED_SQL_TRANSACTION, message));
+        if !is_exit {
+            self.check_not_failed()?;
+            self.confirm_advisory_locks(request.host)?;
         }
         if begins {
             self.begin()?;
@@ -194,7 +298,11 @@ impl Session {
         {
             self.find_past(request.host)?;
         }
-        match command {
+        Ok(command)
+    }
+
+    pub(super) fn dispatch(&mut self, request: Request<'_>) -> Result<Outcome> {
+        match self.admit(request)? {
             Command::Empty => Ok(Outcome::command("")),
             Command::Control(control) => self.control(request, control),
             Command::SchemaChange(tree) if self.block.is_none() => {
@@ -205,6 +313,7 @@ impl Session {
                 self.source().autocommit(request, data, &self.settings)
             }
             command => {
+                self.detach_cursors(request.host)?;
                 let (txn, began_us) = self.transaction(request.host)?;
                 let context = self.database.context(&self.settings, Some(began_us))?;
                 // A failed statement needs no savepoint of its own: the only way on is a rollback to an earlier one.
@@ -215,11 +324,19 @@ impl Session {
     }
 
     fn begin(&mut self) -> Result<()> {
-        if self.block.is_none() {
+        self.begin_as(false)
+    }
+
+    fn begin_as(&mut self, is_implicit: bool) -> Result<()> {
+        if let Some(block) = &mut self.block {
+            block.is_implicit &= is_implicit;
+        } else {
             self.block = Some(Block {
                 txn: None,
                 began_us: self.database.now_us()?,
                 is_failed: false,
+                is_implicit,
+                first_portal: self.portals.next,
                 marks: Vec::new(),
                 after_rollback: self.settings.clone(),
                 after_commit: self.settings.clone(),
@@ -229,9 +346,11 @@ impl Session {
     }
 
     /// The transaction of the open block, which begins with its first use, and the time of the block.
-    fn transaction(&mut self, host: &dyn Host) -> Result<(Arc<Transaction>, i64)> {
+    pub(super) fn transaction(&mut self, host: &dyn Host) -> Result<(Arc<Transaction>, i64)> {
         let source = self.source().clone();
-        let block = in_block(&mut self.block, "this statement")?;
+        let Some(block) = &mut self.block else {
+            unreachable!("the caller has found a block");
+        };
         let txn = match &block.txn {
             Some(txn) => txn,
             None => {
@@ -249,6 +368,13 @@ impl Session {
         let host = request.host;
         let tag = match control {
             Control::Show(name) => return show(&name, &self.settings),
+            Control::Named(statement) => return self.named(request, statement),
+            Control::Nothing(tag) => tag,
+            Control::DiscardAll => self.discard_all().map(|()| "DISCARD ALL")?,
+            Control::DiscardSequences => {
+                self.discard_sequences();
+                "DISCARD SEQUENCES"
+            }
             Control::SetConstraints { .. }
                 if self.block.is_none() || !self.settings.read_at.is_empty() =>
             {
@@ -263,6 +389,13 @@ impl Session {
                 );
             }
             Control::Begin(modes) => {
+                if self.is_in_explicit_block() {
+                    self.settings.notify(
+                        "WARNING",
+                        SqlState::ACTIVE_SQL_TRANSACTION,
+                        "there is already a transaction in progress",
+                    );
+                }
                 self.begin()?;
                 self.set(true, |settings| apply(modes, &mut settings.modes))?;
                 if request.starts_with("START") {
@@ -285,6 +418,7 @@ impl Session {
                 block.marks.push(Mark {
                     name,
                     savepoint,
+                    first_portal: self.portals.next,
                     settings,
                     after_commit,
                 });
@@ -312,36 +446,84 @@ impl Session {
                 "SET"
             }
             Control::Set { name, value, local } => {
-                self.set(local, |settings| settings.set(&name, value.as_deref()))?;
-                if name == "aurora_read_at"
-                    && self.block.as_ref().is_none_or(|block| block.txn.is_none())
-                {
-                    // A snapshot may have been replaced, and a clone holds memory.
-                    self.past = None;
-                }
+                self.assign(&name, value, local)?;
                 if request.starts_with("RESET") {
                     "RESET"
                 } else {
                     "SET"
                 }
             }
-            Control::ResetAll => {
-                self.set(false, |settings| {
-                    *settings = Settings {
-                        modes: settings.modes,
-                        path: Arc::new(SearchPath {
-                            database: settings.path.database.clone(),
-                            ..SearchPath::default()
-                        }),
-                        last_values: settings.last_values.clone(),
-                        ..Settings::default()
-                    };
-                    Ok(())
-                })?;
-                "RESET"
-            }
+            Control::ResetAll => self.reset_all().map(|()| "RESET")?,
         };
         Ok(Outcome::command(tag))
+    }
+
+    fn is_in_explicit_block(&self) -> bool {
+        self.block.as_ref().is_some_and(|block| !block.is_implicit)
+    }
+
+    /// Changes a setting. Without a value, it returns to the one that the session began with.
+    fn assign(&mut self, name: &str, value: Option<String>, is_local: bool) -> Result<()> {
+        let value = value.or_else(|| self.initial.as_ref()?.show(name).ok());
+        self.set(is_local, |settings| settings.set(name, value.as_deref()))?;
+        if name == "aurora_read_at" && self.block.as_ref().is_none_or(|block| block.txn.is_none()) {
+            // A snapshot may have been replaced, and a clone holds memory.
+            self.past = None;
+        }
+        Ok(())
+    }
+
+    /// Carries out the calls of `set_config`.
+    #[inline]
+    pub(super) fn apply_assignments(&mut self) -> Result<()> {
+        let assignments = std::mem::take(&mut *self.state.assignments.lock());
+        assignments
+            .into_iter()
+            .try_for_each(|call| self.assign(&call.name, call.value, call.is_local))
+    }
+
+    fn reset_all(&mut self) -> Result<()> {
+        let initial = self
+            .initial
+            .as_ref()
+            .unwrap_or(&self.database.defaults)
+            .clone();
+        self.set(false, |settings| {
+            *settings = Settings {
+                modes: settings.modes,
+                path: Arc::new(SearchPath {
+                    database: settings.path.database.clone(),
+                    ..SearchPath::clone(&initial.path)
+                }),
+                last_values: settings.last_values.clone(),
+                session: settings.session.clone(),
+                is_standby: settings.is_standby,
+                ..Settings::clone(&initial)
+            };
+            Ok(())
+        })
+    }
+
+    fn discard_sequences(&self) {
+        self.settings
+            .last_values
+            .iter()
+            .for_each(|values| *values.lock() = LastValues::default());
+    }
+
+    /// Returns the session to the state in which it began.
+    fn discard_all(&mut self) -> Result<()> {
+        if self.block.is_some() {
+            return Err(Error::new(
+                SqlState::ACTIVE_SQL_TRANSACTION,
+                "DISCARD ALL cannot run inside a transaction block",
+            ));
+        }
+        self.portals.close_from(0);
+        self.deallocate(None)?;
+        self.state.advisory_locks.lock().clear();
+        self.discard_sequences();
+        self.reset_all()
     }
 
     /// Runs `COMMIT` or `ROLLBACK`, and returns its tag.
@@ -349,6 +531,13 @@ impl Session {
         let modes = self.settings.modes;
         if chain {
             in_block(&mut self.block, "AND CHAIN")?;
+        }
+        if !self.is_in_explicit_block() {
+            self.settings.notify(
+                "WARNING",
+                SqlState::NO_ACTIVE_SQL_TRANSACTION,
+                "there is no transaction in progress",
+            );
         }
         let is_committed = commits && self.commit(host)?;
         self.rollback();
@@ -364,6 +553,7 @@ impl Session {
         let index = block.find(name)?;
         block.marks.truncate(index + 1);
         let mark = &block.marks[index];
+        self.portals.close_from(mark.first_portal);
         if let (Some(txn), Some(savepoint)) = (&block.txn, mark.savepoint) {
             txn.rollback_to(Via(host), savepoint).or_sql()?;
         }
@@ -379,7 +569,11 @@ impl Session {
     }
 
     /// Changes the settings. A local change lasts until the end of the transaction.
-    fn set(&mut self, local: bool, change: impl Fn(&mut Settings) -> Result<()>) -> Result<()> {
+    pub(super) fn set(
+        &mut self,
+        local: bool,
+        change: impl Fn(&mut Settings) -> Result<()>,
+    ) -> Result<()> {
         let mut changed = Settings::clone(&self.settings);
         change(&mut changed)?;
         let Some(block) = &mut self.block else {
@@ -420,10 +614,14 @@ impl Block {
 }
 
 fn in_block<'a>(block: &'a mut Option<Block>, what: &str) -> Result<&'a mut Block> {
-    block.as_mut().ok_or_else(|| {
-        let message = format!("{what} can only be used in a transaction block; run BEGIN first");
-        Error::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
-    })
+    block
+        .as_mut()
+        .filter(|block| !block.is_implicit)
+        .ok_or_else(|| {
+            let message =
+                format!("{what} can only be used in a transaction block; run BEGIN first");
+            Error::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
+        })
 }
 
 #[expect(

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use super::cache::PlanCache;
 use super::outcome::Outcome;
 use super::prepared::Prepared;
-use super::request::{Explain, Request, Tree, command_name};
+use super::request::{Explain, Reading, Request, Tree, command_name};
 use super::retry::{RETRIES_MAX, retrying};
 use crate::bind::Namespace;
 use crate::catalog::{EngineCatalog, SearchPath};
@@ -22,7 +22,7 @@ use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
 use crate::optimize::{SampleCache, Statistics};
 use crate::schema::{self, Ddl};
 use crate::settings::{Modes, Settings, canonical_name};
-use crate::syntax::{self, Control, ObjectStatement, Parsed, with_large_stack};
+use crate::syntax::{self, Control, Named, ObjectStatement, Parsed, with_large_stack};
 
 /// What a text asks for.
 pub(super) enum Command {
@@ -35,6 +35,12 @@ pub(super) enum Command {
 pub(super) enum SchemaChange {
     Tree(Tree),
     Object(Box<ObjectStatement>),
+}
+
+impl SchemaChange {
+    pub fn is_copy(&self) -> bool {
+        matches!(self, SchemaChange::Tree(tree) if tree.with(|tree| matches!(tree, sqlparser::ast::Statement::Copy { .. })))
+    }
 }
 
 /// A query or a data change.
@@ -66,7 +72,10 @@ impl SqlDatabase {
             other_plans: Mutex::default(),
             past: None,
             samples: SampleCache::new(),
-            defaults: Arc::default(),
+            defaults: Arc::new(Settings {
+                activities: Some(Arc::default()),
+                ..Settings::default()
+            }),
         }
     }
 
@@ -164,7 +173,7 @@ impl SqlDatabase {
                 read_only,
             },
             parallel_query: txn.parallel_query(),
-            ..Settings::default()
+            ..Settings::clone(&self.defaults)
         });
         let waiter = Via(request.host);
         let context = self.context(&settings, Some(transaction_us))?;
@@ -210,6 +219,14 @@ impl SqlDatabase {
         loop {
             let (prepared, edits) =
                 self.begin_statement(request, data, txn, &context, &settings.path)?;
+            if request.reading == Reading::InParts
+                && edits == 0
+                && !prepared.writes()
+                && let Some(outcome) =
+                    self.start_apart(request, &prepared, txn, settings, &context)?
+            {
+                return Ok(outcome);
+            }
             let error = match self.run_whole(request, &prepared, txn, settings, context.clone()) {
                 Err(error)
                     if replans > 0 && settings.modes.isolation == Isolation::ReadCommitted =>
@@ -237,6 +254,39 @@ impl SqlDatabase {
         }
     }
 
+    /// Starts a query of a block that has changed no rows in a snapshot of its own, if that gives the same rows. Then the
+    /// block can go on while they are read.
+    fn start_apart(
+        &self,
+        request: Request<'_>,
+        prepared: &Arc<Prepared>,
+        block: &Transaction,
+        settings: &Arc<Settings>,
+        context: &Context,
+    ) -> Result<Option<Outcome>> {
+        let state = |txn: &Transaction| {
+            txn.step(Via(request.host), |_, txn| {
+                Attempt::Ok((txn.snapshot(), txn.has_drafts()))
+            })
+            .or_sql()
+        };
+        let (snapshot, has_drafts) = state(block)?;
+        if has_drafts || settings.modes.isolation != Isolation::ReadCommitted {
+            return Ok(None);
+        }
+        let txn = self.begin(request.host, settings, true)?;
+        let (prepared, _) = self.begin_statement(
+            request,
+            Data::Planned(prepared.clone()),
+            &txn,
+            context,
+            &settings.path,
+        )?;
+        (state(&txn)?.0 >= snapshot)
+            .then(|| self.start(request, &prepared, &txn, settings, context.clone()))
+            .transpose()
+    }
+
     pub(super) fn command(&self, request: Request<'_>, path: &Arc<SearchPath>) -> Result<Command> {
         if let Some(prepared) = self.with_plans(path, |plans| plans.get(request)) {
             return Ok(Command::Data(Data::Planned(prepared)));
@@ -244,6 +294,9 @@ impl SqlDatabase {
         self.db.cluster().or_sql()?;
         let command = match with_large_stack(|| syntax::parse(request.text))? {
             Parsed::Empty => Command::Empty,
+            Parsed::Control(declare @ Control::Named(Named::Declare { .. })) => {
+                return Ok(Command::Control(declare));
+            }
             Parsed::Control(control) => Command::Control(control),
             Parsed::Sql(tree) if schema::is_schema_change(&tree) => {
                 Command::SchemaChange(SchemaChange::Tree(Tree::new(tree)))
@@ -286,7 +339,7 @@ impl SqlDatabase {
     ) -> Result<Outcome> {
         let mut own = Settings::clone(settings);
         own.modes.isolation = Isolation::ReadCommitted;
-        retrying(request.host, own.modes.isolation, || {
+        let attempt = || {
             let (txn, context) = (
                 self.begin(request.host, &own, own.modes.read_only)?,
                 self.context(settings, None)?,
@@ -294,7 +347,12 @@ impl SqlDatabase {
             let outcome = change_schema(request, tree, (&txn, true), settings, &context)?;
             txn.commit(Via(request.host)).or_sql()?;
             Ok(outcome)
-        })
+        };
+        // A client sends the rows of a COPY only once.
+        match request.client.is_some() && tree.is_copy() {
+            true => attempt(),
+            false => retrying(request.host, own.modes.isolation, attempt),
+        }
     }
 
     fn statistics<'a>(&'a self, host: &'a dyn Host) -> Statistics<'a> {
@@ -359,7 +417,7 @@ impl SqlDatabase {
     }
 
     /// Takes the statement's snapshot, and returns a plan that is valid there, with the count of the transaction's changes so far.
-    fn begin_statement(
+    pub(super) fn begin_statement(
         &self,
         request: Request<'_>,
         data: Data,
@@ -438,7 +496,8 @@ impl SqlDatabase {
         Ok(outcome)
     }
 
-    /// Runs a statement to its end, so that later changes of the transaction cannot affect its rows.
+    /// Runs a statement to its end, so that later changes of the transaction cannot affect its rows. A caller that
+    /// takes care of that reads the rows of a query as they come.
     fn run_whole(
         &self,
         request: Request<'_>,
@@ -448,7 +507,10 @@ impl SqlDatabase {
         context: Context,
     ) -> Result<Outcome> {
         let mut outcome = self.start(request, prepared, txn, settings, context)?;
-        outcome.fetch_all(request.host)?;
+        match request.reading == Reading::Whenever || prepared.writes() {
+            true => outcome.fetch_all(request.host)?,
+            false => outcome.reads_block = true,
+        }
         Ok(outcome)
     }
 
@@ -469,6 +531,9 @@ impl SqlDatabase {
             self.db.cluster().or_sql()?.check_writable().or_sql()?;
         }
         let (statement, host) = (&prepared.statement, request.host);
+        if prepared.explain.is_none() {
+            request.check_columns(statement.columns.as_deref())?;
+        }
         let inputs = Inputs {
             statement: statement.clone(),
             txn: Some(txn.clone()),
@@ -526,6 +591,7 @@ fn change_schema(
         is_alone,
         waiter: Via(&timed),
         text: request.text,
+        client: request.client,
         context,
         settings,
     };
@@ -566,15 +632,14 @@ pub(super) fn show(name: &str, settings: &Settings) -> Result<Outcome> {
     }
     Ok(Outcome::text(
         "SHOW",
-        &[canonical_name(name)?],
+        &[canonical_name(name).unwrap_or(name)],
         vec![settings.show(name)?],
     ))
 }
 
 fn without_session(control: &Control, settings: &Settings) -> Result<Outcome> {
     let Control::Show(name) = control else {
-        let message =
-            "transaction control and SET need a session; run the statement on db.sql_session()";
+        let message = "transaction control, SET, cursors and PREPARE need a session; run the statement on db.sql_session()";
         return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     };
     show(name, settings)

@@ -14,16 +14,24 @@
 //! | `cache` | the plans of a database |
 //! | `database` | runs single statements |
 //! | `connection` | transaction blocks and settings |
+//! | `statements`, `cursor`, `portals` | prepared statements and cursors |
+//! | `client` | what a server needs besides |
 
 mod cache;
+mod client;
 mod connection;
+mod cursor;
 mod database;
 mod outcome;
+mod portals;
 mod prepared;
 mod request;
 mod retry;
+mod statements;
 
 pub use connection::{Session, TransactionStatus};
 pub use database::SqlDatabase;
 pub use outcome::Outcome;
-pub use request::{Parameter, Request};
+pub use portals::Portal;
+pub use request::{Parameter, RESULT_CHANGED, Request};
+pub use statements::PreparedStatement;

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use aurora_datum::{Context, Datum, Error, Modifier, Result, SqlState, Type};
+use aurora_datum::{Context, Datum, Error, Result, SqlState};
 
 use crate::execute::{Execution, Host};
 use crate::plan::{Action, ChangeKind, OutputColumn, Statement};
@@ -38,6 +38,8 @@ pub struct Outcome {
     rest: Rest,
     changed_rows: u64,
     memory_bytes: usize,
+    /// Whether the unread rows come from a transaction block, whose next statement could change them.
+    pub(super) reads_block: bool,
 }
 
 impl Outcome {
@@ -51,6 +53,7 @@ impl Outcome {
             rest: Rest::None,
             changed_rows: 0,
             memory_bytes: usize::MAX,
+            reads_block: false,
         }
     }
 
@@ -61,18 +64,28 @@ impl Outcome {
 
     /// Rows of text. `names` is not empty.
     pub(super) fn text(tag: &'static str, names: &[&str], values: Vec<String>) -> Outcome {
-        let column = |name: &&str| OutputColumn {
-            name: (*name).to_owned(),
-            ty: Type::Text,
-            modifier: Modifier::None,
-        };
+        let columns = names.iter().map(|name| OutputColumn::text(name)).collect();
+        let count = values.len() / names.len();
+        Outcome::rows(
+            tag.into(),
+            columns,
+            (values.into_iter().map(Datum::text).collect(), count),
+            Context::default(),
+        )
+    }
+
+    /// Rows that are all known: their values, and their number.
+    pub(super) fn rows(
+        tag: Cow<'static, str>,
+        columns: Vec<OutputColumn>,
+        (values, end_row): (Vec<Datum>, usize),
+        context: Context,
+    ) -> Outcome {
         Outcome {
-            end_row: values.len() / names.len(),
-            values: values.into_iter().map(Datum::text).collect(),
-            ..Outcome::new(Source::Command(
-                tag.into(),
-                Some(names.iter().map(column).collect()),
-            ))
+            values,
+            end_row,
+            context,
+            ..Outcome::new(Source::Command(tag, Some(columns)))
         }
     }
 
@@ -178,16 +191,22 @@ impl Outcome {
         let (mut counted, mut bytes) = (0, 0);
         while !self.is_complete() {
             let added = &self.values[counted..];
-            bytes += size_of_val(added) + added.iter().map(Datum::heap_bytes).sum::<usize>();
+            bytes += bytes_of(added);
             counted = self.values.len();
-            if bytes > self.memory_bytes {
-                let message = "the result is larger than aurora_query_memory; raise that setting, add a LIMIT, \
-                               or iterate over the rows outside a transaction";
-                return Err(Error::new(SqlState::OUT_OF_MEMORY, message));
-            }
+            self.check_size(bytes)?;
             self.fetch(host)?;
         }
         Ok(())
+    }
+
+    /// Refuses to keep this many bytes of rows.
+    pub(super) fn check_size(&self, bytes: usize) -> Result<()> {
+        if bytes <= self.memory_bytes {
+            return Ok(());
+        }
+        let message = "the result is larger than aurora_query_memory; raise that setting, add a LIMIT, \
+                       or iterate over the rows outside a transaction";
+        Err(Error::new(SqlState::OUT_OF_MEMORY, message))
     }
 
     fn fetch(&mut self, host: &dyn Host) -> Result<()> {
@@ -210,4 +229,8 @@ impl Outcome {
         self.end_row += fetched?;
         Ok(())
     }
+}
+
+pub(super) fn bytes_of(values: &[Datum]) -> usize {
+    size_of_val(values) + values.iter().map(Datum::heap_bytes).sum::<usize>()
 }

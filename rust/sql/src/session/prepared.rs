@@ -14,7 +14,8 @@ use crate::bind::{Namespace, bind};
 use crate::catalog::{EngineCatalog, SearchPath};
 use crate::error::OrSql;
 use crate::optimize::{Sizes, Statistics, optimize};
-use crate::plan::Statement;
+use crate::plan::{OutputColumn, Statement};
+use crate::syntax::highest_placeholder;
 
 /// A plan is replaced when one of its tables has grown or shrunk by this factor.
 const ROWS_FACTOR_MAX: f64 = 4.0;
@@ -57,7 +58,7 @@ impl Prepared {
         let types: Vec<Type> = request.types().collect();
         let mut statement = bind(request.text, tree, &Namespace::new(&catalog, path)?, &types)?;
         if !statement.parameters.is_empty() {
-            request.check_count(request.highest_placeholder().unwrap_or(0))?;
+            request.check_count(highest_placeholder(request.text))?;
         }
         let sizes = optimize(&mut statement, statistics)?;
         Ok(Prepared {
@@ -68,6 +69,14 @@ impl Prepared {
             sizes,
             estimated_us: AtomicI64::new(cluster.now_us()),
         })
+    }
+
+    /// The columns of its result.
+    pub fn columns(&self) -> Option<Vec<OutputColumn>> {
+        match self.explain {
+            Some(_) => Some(vec![OutputColumn::text("QUERY PLAN")]),
+            None => self.statement.columns.clone(),
+        }
     }
 
     /// Whether running it changes or locks rows.

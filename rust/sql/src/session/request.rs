@@ -5,8 +5,13 @@ use sqlparser::ast;
 use sqlparser::dialect::PostgreSqlDialect;
 use sqlparser::tokenizer::{Token, Tokenizer};
 
+use crate::client::Client;
 use crate::execute::Host;
+use crate::plan::OutputColumn;
 use crate::syntax::with_large_stack;
+
+/// The message of the error after which a client prepares its statement again.
+pub const RESULT_CHANGED: &str = "cached plan must not change result type";
 
 /// The value of a parameter.
 #[derive(Clone, Debug)]
@@ -26,9 +31,54 @@ pub struct Request<'a> {
     pub parameters: &'a [Parameter],
     /// How the caller blocks and is interrupted.
     pub host: &'a dyn Host,
+    /// The other end of `COPY` with `STDIN` or `STDOUT`.
+    pub(super) client: Option<&'a dyn Client>,
+    /// The columns that the client was told to expect.
+    pub(super) described: Option<&'a [OutputColumn]>,
+    pub(super) reading: Reading,
 }
 
-impl Request<'_> {
+/// When the rows of a query in a transaction block are read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reading {
+    /// At any time, so all are fetched at once.
+    Whenever,
+    /// Before the next statement.
+    AtOnce,
+    /// Through a cursor.
+    InParts,
+}
+
+impl<'a> Request<'a> {
+    /// A request of a caller in this process.
+    #[inline]
+    pub fn new(text: &'a str, parameters: &'a [Parameter], host: &'a dyn Host) -> Request<'a> {
+        Request {
+            text,
+            parameters,
+            host,
+            client: None,
+            described: None,
+            reading: Reading::Whenever,
+        }
+    }
+
+    /// Refuses columns other than those that the client expects.
+    pub(super) fn check_columns(&self, columns: Option<&[OutputColumn]>) -> Result<()> {
+        let types = |column: &OutputColumn| column.ty.oid();
+        match self.described {
+            Some(described)
+                if !described
+                    .iter()
+                    .map(types)
+                    .eq(columns.unwrap_or_default().iter().map(types)) =>
+            {
+                Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, RESULT_CHANGED))
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub(super) fn types(&self) -> impl Iterator<Item = Type> {
         self.parameters.iter().map(|parameter| parameter.ty)
     }
@@ -37,15 +87,6 @@ impl Request<'_> {
         Tokenizer::new(&PostgreSqlDialect {}, self.text)
             .tokenize()
             .unwrap_or_default()
-    }
-
-    /// The highest parameter number in the text. A plan cannot tell, because it also has the types of unused parameters.
-    pub(super) fn highest_placeholder(&self) -> Option<usize> {
-        let number = |token| match token {
-            Token::Placeholder(name) => name.strip_prefix('$')?.parse().ok(),
-            _ => None,
-        };
-        self.tokens().into_iter().filter_map(number).max()
     }
 
     /// Whether this keyword comes first. Statements that mean the same can have different command tags.

@@ -3,6 +3,7 @@
 use aurora_datum::{Result, quoted};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
+use super::cursors::Named;
 use super::reader::Reader;
 
 #[derive(Clone, Debug)]
@@ -32,6 +33,11 @@ pub enum Control {
     },
     ResetAll,
     Show(String),
+    Named(Named),
+    DiscardAll,
+    DiscardSequences,
+    /// A statement about something that no session has, with its command tag.
+    Nothing(&'static str),
 }
 
 #[derive(Clone, Copy, Default, Debug)]
@@ -92,8 +98,15 @@ impl Reader<'_> {
                 }
             } else if self.take("show") {
                 Control::Show(self.variable()?)
+            } else if self.take("discard") {
+                self.discard()?
+            } else if self.take("unlisten") {
+                if !self.take_token(&Token::Mul) {
+                    self.name()?;
+                }
+                Control::Nothing("UNLISTEN")
             } else {
-                return Ok(None);
+                return Ok(self.named()?.map(Control::Named));
             },
         ))
     }
@@ -153,6 +166,20 @@ impl Reader<'_> {
             value: Some(values.join(", ")),
             local,
         })
+    }
+
+    fn discard(&mut self) -> Result<Control> {
+        let forms = [
+            ("all", Control::DiscardAll),
+            ("sequences", Control::DiscardSequences),
+            ("plans", Control::Nothing("DISCARD PLANS")),
+            ("temp", Control::Nothing("DISCARD TEMP")),
+            ("temporary", Control::Nothing("DISCARD TEMP")),
+        ];
+        let found = forms.into_iter().find(|(word, _)| self.take(word));
+        found
+            .map(|(_, control)| control)
+            .ok_or_else(|| self.unexpected())
     }
 
     fn set_constraints(&mut self) -> Result<Control> {

@@ -1,6 +1,7 @@
 //! The parser, its limits, and the statements that control a session.
 
 mod control;
+mod cursors;
 mod dialect;
 mod limits;
 mod names;
@@ -17,13 +18,14 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use control::{Control, TransactionModes};
+pub use cursors::{Direction, Named};
 pub use limits::with_large_stack;
 pub use names::{is_reserved, name_of, name_parts, split_names};
 pub use objects::{
     Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions,
     parse_sequence_options,
 };
-pub use script::split;
+pub use script::{highest_placeholder, split, statements};
 pub use stored::{relation_oids, with_column_ids, with_column_names, with_relations};
 pub use types::type_of;
 

@@ -15,6 +15,45 @@ pub fn split(text: &str) -> (Vec<&str>, &str) {
     (statements, &text[start..])
 }
 
+/// The statements of a script, without those that have only white space and comments. The last needs no semicolon.
+pub fn statements(text: &str) -> Vec<&str> {
+    let (mut statements, rest) = split(text);
+    statements.push(rest);
+    statements.retain(|statement| !is_blank(statement.as_bytes()));
+    statements
+}
+
+fn is_blank(mut bytes: &[u8]) -> bool {
+    loop {
+        let is_ignored = matches!(
+            bytes,
+            [b'-', b'-', ..] | [b'/', b'*', ..] | [b';' | b' ' | b'\t'..=b'\r', ..]
+        );
+        match token_length(bytes) {
+            Some(length) if is_ignored => bytes = &bytes[length..],
+            _ => return bytes.is_empty() || bytes.starts_with(b"--"),
+        }
+    }
+}
+
+/// The highest `n` of the parameters `$n`; 0 if there is none.
+pub fn highest_placeholder(text: &str) -> usize {
+    let (mut rest, mut highest) = (text.as_bytes(), 0);
+    while let Some(length) = token_length(rest) {
+        if let [b'$', digits @ ..] = rest {
+            let digits = digits
+                .iter()
+                .map_while(|digit| char::from(*digit).to_digit(10));
+            let number = digits.fold(0_usize, |number, digit| {
+                number.saturating_mul(10).saturating_add(digit as usize)
+            });
+            highest = highest.max(number);
+        }
+        rest = &rest[length..];
+    }
+    highest
+}
+
 /// The length of the first string, comment, word or other byte. `None` if the text ends before it does.
 fn token_length(bytes: &[u8]) -> Option<usize> {
     let is_letter = |byte: &u8| byte.is_ascii_alphabetic() || *byte == b'_' || !byte.is_ascii();

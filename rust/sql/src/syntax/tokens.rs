@@ -8,11 +8,11 @@ use super::{limits, position, unexpected};
 
 /// The first words of the statements that go to the parser.
 const PARSED: &str = "select insert update delete with values table explain create alter drop truncate analyze \
-    prepare execute deallocate discard copy lock";
+    copy lock";
 
 /// The first words of PostgreSQL's other statements.
-const REFUSED: &str = "call checkpoint close cluster declare do fetch grant import listen load merge \
-    move notify reassign refresh reindex revoke security unlisten vacuum";
+const REFUSED: &str = "call checkpoint cluster do grant import listen load merge \
+    notify reassign refresh reindex revoke security vacuum";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
 const REFUSED_OBJECTS: &str = "access aggregate cast collation conversion default domain event extension \
@@ -57,7 +57,11 @@ pub(super) fn of_statement(text: &str) -> Result<Vec<TokenWithSpan>> {
             )
             .at(at)
         })?;
-    tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
+    tokens.retain(|token| match &token.token {
+        // The tokenizer takes whatever follows `COPY ... FROM STDIN;` for its data.
+        Token::CopyData { data, .. } => !data.trim().is_empty(),
+        other => !matches!(other, Token::Whitespace(_)),
+    });
     tokens.dedup_by(join_strings);
     if tokens.iter().any(|token| matches!(&token.token, Token::CustomBinaryOperator(symbol) if symbol.ends_with(['+', '-']))) {
         tokens = tokens.into_iter().flat_map(split_signs).collect();
@@ -228,6 +232,7 @@ fn join_strings(next: &mut TokenWithSpan, before: &mut TokenWithSpan) -> bool {
 pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     type_result_columns(&mut tokens);
     respell_fetch(&mut tokens);
+    respell_copy_options(&mut tokens);
     let replacement = |tokens: &[TokenWithSpan], index: usize| -> Option<(usize, Vec<Token>)> {
         let (before, rest) = (
             index.checked_sub(1).map(|before| &tokens[before]),
@@ -296,6 +301,36 @@ fn respell_fetch(tokens: &mut Vec<TokenWithSpan>) {
             }
             _ => {}
         }
+    }
+}
+
+/// The parser takes a format only as a word, and a switch only as TRUE or FALSE.
+fn respell_copy_options(tokens: &mut [TokenWithSpan]) {
+    if !begins_with(tokens, "copy") {
+        return;
+    }
+    let is_target = |pair: &[TokenWithSpan]| {
+        is_among(&pair[0], "from to")
+            && (is_among(&pair[1], "stdin stdout")
+                || matches!(pair[1].token, Token::SingleQuotedString(_)))
+    };
+    for at in tokens
+        .windows(2)
+        .rposition(is_target)
+        .map_or(tokens.len(), |at| at + 2)..tokens.len()
+    {
+        let value = match &tokens[at].token {
+            Token::SingleQuotedString(text) | Token::Number(text, _) => text.to_ascii_lowercase(),
+            Token::Word(word) => word.value.to_ascii_lowercase(),
+            _ => continue,
+        };
+        let is_switch = is_among(&tokens[at - 1], "freeze header");
+        tokens[at].token = match value.as_str() {
+            "on" | "1" | "true" if is_switch => Token::make_keyword("TRUE"),
+            "off" | "0" | "false" if is_switch => Token::make_keyword("FALSE"),
+            _ if is_word(&tokens[at - 1], "format") => Token::make_word(&value, None),
+            _ => continue,
+        };
     }
 }
 

@@ -5,12 +5,14 @@
 //! | `call` | what the functions share |
 //! | `reflection` | names and definitions of objects |
 //! | `sequences` | `nextval` and its relatives |
+//! | `session` | settings, advisory locks and signals to connections |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
 
 mod call;
 mod cluster;
 mod reflection;
 mod sequences;
+mod session;
 
 use std::sync::{Arc, LazyLock};
 
@@ -22,7 +24,8 @@ use super::env::{Env, internal};
 use crate::system::{self, FIRST_RELATION};
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 3] = [
+const SCALARS: [&[(&str, Scalar)]; 4] = [
+    session::FUNCTIONS,
     reflection::FUNCTIONS,
     sequences::FUNCTIONS,
     cluster::FUNCTIONS,

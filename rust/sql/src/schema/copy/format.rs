@@ -1,10 +1,14 @@
 //! COPY's text and CSV formats.
 
-use std::io::BufRead;
+use std::io::{BufRead, Read};
 
 use aurora_datum::{Error, Result, SqlState};
 
 pub(super) const BAD_FORMAT: SqlState = SqlState("22P04");
+
+/// These bound the memory that malformed data takes.
+pub(super) const RECORD_BYTES_MAX: usize = 256 << 20;
+const FIELDS_MAX: usize = 2048;
 
 /// A field's text, or `None` for null.
 pub(super) type Field = Option<String>;
@@ -28,7 +32,12 @@ const CONTROLS: [(u8, u8); 6] = [
     (b'v', 11),
 ];
 
+/// An error of the client's connection is passed on as it is.
 pub(super) fn io_error(error: std::io::Error, path: &str) -> Error {
+    let error = match error.downcast::<Error>() {
+        Ok(own) => return own,
+        Err(other) => other,
+    };
     let state = match error.kind() {
         std::io::ErrorKind::NotFound => SqlState("58P01"),
         std::io::ErrorKind::PermissionDenied => SqlState("42501"),
@@ -50,10 +59,17 @@ pub(super) struct Records<'a, R> {
 impl<R: BufRead> Records<'_, R> {
     /// Appends the next line with its ending. Returns false at the end of the file.
     fn read_line(&mut self, into: &mut Vec<u8>) -> Result<bool> {
-        let read = self
-            .input
+        let room = RECORD_BYTES_MAX.saturating_sub(into.len());
+        let read = (&mut self.input)
+            .take(room as u64)
             .read_until(b'\n', into)
             .map_err(|error| io_error(error, self.path))?;
+        if read == room {
+            return Err(Error::new(
+                SqlState::PROGRAM_LIMIT_EXCEEDED,
+                "a row exceeds 256 MiB; check the line endings and the quotes",
+            ));
+        }
         if self.line == 0 && into.starts_with("\u{feff}".as_bytes()) {
             into.drain(..3);
         }
@@ -62,7 +78,7 @@ impl<R: BufRead> Records<'_, R> {
     }
 
     /// The fields of the next record.
-    pub fn next(&mut self, rules: &[NullRule]) -> Result<Option<Vec<Field>>> {
+    pub fn next(&mut self, rules: &[NullRule]) -> Result<Option<Vec<Option<Vec<u8>>>>> {
         let mut bytes = Vec::new();
         if !self.read_line(&mut bytes)? || matches!(&bytes[..], b"\\." | b"\\.\n" | b"\\.\r\n") {
             return Ok(None);
@@ -74,7 +90,13 @@ impl<R: BufRead> Records<'_, R> {
                 Some(marks) => self.csv_field(&mut bytes, &mut at, marks, rule)?,
                 None => self.text_field(&mut bytes, &mut at)?,
             };
-            fields.push(field.map(text).transpose()?);
+            fields.push(field);
+            if fields.len() > FIELDS_MAX {
+                return Err(Error::new(
+                    BAD_FORMAT,
+                    "the line has more fields than a table can have columns",
+                ));
+            }
             match &bytes[at..] {
                 [] | b"\n" | b"\r\n" => return Ok(Some(fields)),
                 [b'\r', ..] => {
@@ -170,18 +192,6 @@ impl<R: BufRead> Records<'_, R> {
         }
         Ok((bytes[start..*at] != *self.format.null.as_bytes()).then_some(value))
     }
-}
-
-fn text(bytes: Vec<u8>) -> Result<String> {
-    let text = String::from_utf8(bytes)
-        .ok()
-        .filter(|text| !text.contains('\0'));
-    text.ok_or_else(|| {
-        Error::new(
-            SqlState::CHARACTER_NOT_IN_REPERTOIRE,
-            "a field is not valid UTF-8, or has a zero byte; convert the file",
-        )
-    })
 }
 
 impl Format {

@@ -1,15 +1,16 @@
-//! COPY from and to files. The number of rows is not limited by a transaction's size.
+//! COPY from and to files and clients. The number of rows is not limited by a transaction's size.
 
+mod binary;
+mod ends;
 mod format;
 mod options;
 
-use std::fs::File;
-use std::io::{BufReader, BufWriter, Write};
+use std::io::{self, BufRead};
 
-use aurora_datum::{Coercion, Datum, Error, Result, SqlState, apply_modifier};
+use aurora_datum::{Coercion, Datum, Error, Result, SqlState, apply_modifier, decode_text};
 use aurora_page::Value;
 use aurora_session::Waiter;
-use sqlparser::ast::{self, CopySource, CopyTarget};
+use sqlparser::ast::{self, CopySource};
 
 use super::Ddl;
 use crate::bind::bind_default;
@@ -18,7 +19,9 @@ use crate::error::{OrSql, fail};
 use crate::execute::stored_value;
 use crate::plan::Expr;
 use crate::syntax::{self, Parsed, parse_expr};
-use format::{BAD_FORMAT, Field, Records, io_error};
+use binary::Tuples;
+use ends::End;
+use format::{BAD_FORMAT, NullRule, Records, io_error};
 use options::Options;
 
 /// Rows between two checks for an interrupt.
@@ -29,6 +32,44 @@ enum Source {
     Field(usize),
     Default(Expr),
     Number,
+}
+
+/// Reads records in either kind of format.
+enum Reader<'a> {
+    Text(Records<'a, &'a mut dyn BufRead>),
+    /// With the number of the last row.
+    Binary(Tuples<'a>, u64),
+}
+
+impl<'a> Reader<'a> {
+    fn new(input: &'a mut dyn BufRead, path: &'a str, options: &'a Options) -> Result<Reader<'a>> {
+        Ok(match options.is_binary {
+            true => Reader::Binary(Tuples::new(input, path)?, 0),
+            false => Reader::Text(Records {
+                format: &options.format,
+                input,
+                path,
+                line: 0,
+            }),
+        })
+    }
+
+    fn next(&mut self, rules: &[NullRule]) -> Result<Option<Vec<Option<Vec<u8>>>>> {
+        match self {
+            Reader::Text(records) => records.next(rules),
+            Reader::Binary(tuples, row) => {
+                *row += 1;
+                tuples.next()
+            }
+        }
+    }
+
+    fn line(&self) -> u64 {
+        match self {
+            Reader::Text(records) => records.line,
+            Reader::Binary(_, row) => *row,
+        }
+    }
 }
 
 impl Ddl<'_> {
@@ -46,14 +87,9 @@ impl Ddl<'_> {
             unreachable!("the caller has matched it");
         };
         let options = Options::new(options, legacy_options, *to)?;
-        let CopyTarget::File { filename } = target else {
-            return fail(
-                SqlState::FEATURE_NOT_SUPPORTED,
-                format!("COPY with {target} is not supported; name a file"),
-            );
-        };
+        let end = End::of(target, self.client)?;
         match source {
-            CopySource::Query(query) => self.copy_to(query, filename, &options),
+            CopySource::Query(query) => self.copy_to(query, end, &options),
             CopySource::Table {
                 table_name: name,
                 columns,
@@ -74,7 +110,7 @@ impl Ddl<'_> {
                             text: &text,
                             ..*self
                         }
-                        .copy_to(&query, filename, &options),
+                        .copy_to(&query, end, &options),
                         _ => unreachable!("the text is a query"),
                     },
                     _ => unreachable!("the text is a query"),
@@ -83,48 +119,49 @@ impl Ddl<'_> {
             CopySource::Table {
                 table_name: name,
                 columns,
-            } => self.copy_from(&self.table_name(name)?, columns, filename, &options),
+            } => self.copy_from(&self.table_name(name)?, columns, end, &options),
         }
     }
 
-    fn copy_to(&self, query: &ast::Query, path: &str, options: &Options) -> Result<u64> {
+    fn copy_to(&self, query: &ast::Query, end: End<'_>, options: &Options) -> Result<u64> {
         let statement = self.plan_query(query)?;
-        let names: Vec<String> = statement
-            .columns
-            .iter()
-            .flatten()
-            .map(|column| column.name.clone())
-            .collect();
+        let columns = statement.columns.clone().unwrap_or_default();
+        let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
         let quoted = chosen(&options.force_quote, &names)?;
-        let mut file = BufWriter::new(File::create(path).map_err(|error| io_error(error, path))?);
-        let mut record = Vec::new();
-        let mut write = |fields: &mut dyn Iterator<Item = (Field, bool)>| {
-            record.clear();
-            options.format.write(fields, &mut record);
-            file.write_all(&record)
-                .map_err(|error| io_error(error, path))
-        };
-        if options.has_header {
-            write(&mut names.into_iter().map(|name| (Some(name), false)))?;
+        let (mut output, mut record) = (end.output(names.len(), options.is_binary)?, Vec::new());
+        if options.is_binary {
+            // Clients expect it in the message of the first row.
+            record.extend(binary::HEADER);
+        } else if options.has_header {
+            options.format.write(
+                names.into_iter().map(|name| (Some(name), false)),
+                &mut record,
+            );
+            output.write(&mut record)?;
         }
         let count = self.each_row(statement, |row| {
-            write(
-                &mut row
-                    .iter()
-                    .map(|datum| datum.to_text(self.context))
-                    .zip(quoted.iter().copied()),
-            )
+            if options.is_binary {
+                binary::write(row, &columns, self.context, &mut record)?;
+            } else {
+                let fields = row.iter().map(|datum| datum.to_text(self.context));
+                options
+                    .format
+                    .write(fields.zip(quoted.iter().copied()), &mut record);
+            }
+            output.write(&mut record)
         })?;
-        file.flush()
-            .map_err(|error| io_error(error, path))
-            .map(|()| count)
+        if options.is_binary {
+            record.extend(binary::TRAILER);
+            output.write(&mut record)?;
+        }
+        output.finish().map(|()| count)
     }
 
     fn copy_from(
         &self,
         name: &str,
         listed: &[ast::Ident],
-        path: &str,
+        end: End<'_>,
         options: &Options,
     ) -> Result<u64> {
         let table = self.table(name)?;
@@ -165,13 +202,8 @@ impl Ddl<'_> {
                 },
             );
         }
-        let input = BufReader::new(File::open(path).map_err(|error| io_error(error, path))?);
-        let mut records = Records {
-            format: &options.format,
-            input,
-            path,
-            line: 0,
-        };
+        let (mut input, path) = (end.input(names.len(), options.is_binary)?, end.name());
+        let mut records = Reader::new(&mut *input, path, options)?;
         let (mut rows, mut count) = (self.edit().append(table.table().clone()), 0);
         let read = self.evaluating(slots, |evaluate| {
             if options.has_header {
@@ -191,7 +223,11 @@ impl Ddl<'_> {
                         Source::Field(field) => stored_value(
                             &table,
                             position,
-                            &self.read_field(&fields[*field], &table.columns[position])?,
+                            &self.read_field(
+                                fields[*field].as_deref(),
+                                &table.columns[position],
+                                options.is_binary,
+                            )?,
                         ),
                         Source::Default(expr) => {
                             stored_value(&table, position, &evaluate(expr, &[])?)
@@ -211,18 +247,31 @@ impl Ddl<'_> {
             Some(_) => error,
             None => Error::new(
                 error.state(),
-                format!("{path}, line {}: {error}", records.line),
+                format!("{path}, line {}: {error}", records.line()),
             ),
         })?;
+        if let End::Client(_) = end {
+            // The client may still give up after an end marker.
+            io::copy(&mut input, &mut io::sink()).map_err(|error| io_error(error, path))?;
+        }
         rows.finish().or_sql().map(|()| count)
     }
 
-    fn read_field(&self, field: &Field, column: &SqlColumn) -> Result<Datum> {
-        let Some(text) = field else {
-            return Ok(Datum::Null);
+    fn read_field(
+        &self,
+        field: Option<&[u8]>,
+        column: &SqlColumn,
+        is_binary: bool,
+    ) -> Result<Datum> {
+        let value = match field {
+            None => return Ok(Datum::Null),
+            Some(bytes) if is_binary => Datum::from_binary(self.context, bytes, column.ty),
+            Some(bytes) => {
+                decode_text(bytes).and_then(|text| Datum::parse(self.context, text, column.ty))
+            }
         };
-        let value = Datum::parse(self.context, text, column.ty)
-            .and_then(|value| apply_modifier(value, column.modifier, Coercion::Assignment));
+        let value =
+            value.and_then(|value| apply_modifier(value, column.modifier, Coercion::Assignment));
         value.map_err(|error| {
             Error::new(
                 error.state(),

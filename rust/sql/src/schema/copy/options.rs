@@ -11,6 +11,8 @@ use crate::syntax::{name_of, refuse};
 
 pub(super) struct Options {
     pub format: Format,
+    /// If set, `format` does not apply.
+    pub is_binary: bool,
     pub has_header: bool,
     /// Names of columns.
     pub force_quote: Vec<String>,
@@ -70,7 +72,7 @@ impl Options {
                 .concat(),
         ]
         .concat();
-        let (mut is_csv, mut has_header, mut null) = (false, false, None);
+        let (mut is_csv, mut is_binary, mut has_header, mut null) = (false, false, false, None);
         let (mut delimiter, mut quote, mut escape) = (None, None, None);
         let (mut force_quote, mut force_not_null, mut force_null) = Default::default();
         let names = |columns: &[ast::Ident]| columns.iter().map(name_of).collect::<Vec<_>>();
@@ -88,11 +90,11 @@ impl Options {
                 CopyOption::Format(name) => match name_of(name).as_str() {
                     "csv" => is_csv = true,
                     "text" => {}
-                    "binary" => return Err(Error::unsupported("COPY's binary format")),
+                    "binary" => is_binary = true,
                     other => {
                         return fail(
                             SqlState::INVALID_PARAMETER_VALUE,
-                            format!("COPY has no format \"{other}\"; use text or csv"),
+                            format!("COPY has no format \"{other}\"; use text, csv or binary"),
                         );
                     }
                 },
@@ -113,6 +115,12 @@ impl Options {
                     )])?;
                 }
             }
+        }
+        if is_binary && (has_header || delimiter.is_some() || null.is_some()) {
+            return fail(
+                SqlState::SYNTAX_ERROR,
+                "COPY's binary format has no header, delimiter or null marker",
+            );
         }
         let forces_nulls = !force_not_null.is_empty() || !force_null.is_empty();
         refuse(&[
@@ -152,6 +160,7 @@ impl Options {
         }
         Ok(Options {
             format,
+            is_binary,
             has_header,
             force_quote,
             force_not_null,

@@ -1,0 +1,101 @@
+//! The PostgreSQL server. Its threads never need the GIL.
+
+use std::os::fd::{BorrowedFd, OwnedFd, RawFd};
+
+use aurora_server::{Config, Event, Level, Server, Tls};
+use pyo3::prelude::*;
+use pyo3::types::{IntoPyDict, PyDict};
+
+use crate::cluster::handle::Cluster;
+use crate::exceptions::{duration, invalid_option};
+use crate::interpreter::exit::protect_thread;
+
+/// Serves PostgreSQL clients on sockets that Python has made.
+#[pyclass(module = "aurora_engine._engine", frozen)]
+pub struct Listener(Server);
+
+fn duplicate(py: Python<'_>, fd: RawFd) -> PyResult<OwnedFd> {
+    if fd < 0 {
+        return Err(invalid_option(py, "fd", "an open socket", &fd.to_string()));
+    }
+    // SAFETY: the caller keeps its socket open during this call, and only the duplicate is used afterwards.
+    Ok(unsafe { BorrowedFd::borrow_raw(fd) }.try_clone_to_owned()?)
+}
+
+#[pymethods]
+impl Listener {
+    #[new]
+    #[pyo3(signature = (handle, *, trust, tls, max_connections, max_message_bytes, login_timeout, slow_query))]
+    fn new(
+        handle: &Bound<'_, Cluster>,
+        trust: bool,
+        tls: Option<(Vec<u8>, Vec<u8>)>,
+        max_connections: usize,
+        max_message_bytes: usize,
+        login_timeout: f64,
+        slow_query: Option<f64>,
+    ) -> PyResult<Listener> {
+        let (py, db) = (handle.py(), &handle.get().db);
+        db.cluster(py)?;
+        let tls = tls
+            .map(|(chain, key)| Tls::from_pem(&chain, &key))
+            .transpose();
+        let config = Config {
+            trust,
+            tls: tls.map_err(|fault| {
+                invalid_option(
+                    py,
+                    "tls",
+                    "a certificate and its key",
+                    &format!("files where {fault}"),
+                )
+            })?,
+            max_connections,
+            max_message_bytes,
+            login_timeout: duration(py, "login_timeout", login_timeout)?,
+            slow_query: slow_query
+                .map(|seconds| duration(py, "slow_query", seconds))
+                .transpose()?,
+        };
+        Ok(Listener(Server::new(db.sql.clone(), config)?))
+    }
+
+    /// Accepts connections from a duplicate of a listening socket.
+    fn listen(&self, py: Python<'_>, fd: RawFd) -> PyResult<()> {
+        Ok(self.0.listen(duplicate(py, fd)?.into())?)
+    }
+
+    /// Serves a duplicate of an accepted socket.
+    fn adopt(&self, py: Python<'_>, fd: RawFd) -> PyResult<()> {
+        duplicate(py, fd).map(|fd| self.0.adopt(fd.into()))
+    }
+
+    /// Waits for ("log", level, message) or ("cancel", process id, secret). None after the stop.
+    fn next_event(&self, py: Python<'_>) -> Option<(&'static str, i32, String)> {
+        protect_thread();
+        Some(match py.detach(|| self.0.next_event())? {
+            Event::Log(Level::Debug, line) => ("log", 10, line),
+            Event::Log(Level::Warning, line) => ("log", 30, line),
+            Event::Log(Level::Error, line) => ("log", 40, line),
+            Event::Cancel { id, secret } => ("cancel", id, format!("{secret:08x}")),
+        })
+    }
+
+    /// Carries out a request to cancel that another instance has received.
+    fn cancel(&self, process_id: i32, secret: &str) {
+        if let Ok(secret) = u32::from_str_radix(secret, 16) {
+            self.0.cancel(process_id, secret);
+        }
+    }
+
+    /// The number of clients, and counts since the start.
+    fn statistics<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        self.0.statistics().into_py_dict(py)
+    }
+
+    /// Ends every connection, and waits until their transactions are rolled back.
+    fn stop(&self, py: Python<'_>) {
+        protect_thread();
+        py.detach(|| self.0.stop());
+    }
+}

@@ -1,0 +1,60 @@
+//! The options of a server, and its TLS identity.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pgwire::api::auth::sasl::scram::ScramServerAuth;
+use rustls::ServerConfig;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+
+/// The options of a server.
+pub struct Config {
+    /// Whether a client on this machine's loopback address needs no password.
+    pub trust: bool,
+    /// Without it, only loopback clients are served.
+    pub tls: Option<Tls>,
+    /// The most clients that are logged in.
+    pub max_connections: usize,
+    /// The largest message of a client.
+    pub max_message_bytes: usize,
+    /// The time from a connection's start to the end of its login.
+    pub login_timeout: Duration,
+    /// Statements that take this long are logged.
+    pub slow_query: Option<Duration>,
+}
+
+/// A certificate with its key.
+pub struct Tls {
+    pub(crate) config: Arc<ServerConfig>,
+    /// It binds a login to the certificate.
+    pub(crate) scram: ScramServerAuth,
+}
+
+impl Tls {
+    /// Reads a certificate chain and its key. The error says what is wrong with them.
+    pub fn from_pem(chain: &[u8], key: &[u8]) -> Result<Tls, String> {
+        let certificates = CertificateDer::pem_slice_iter(chain).collect::<Result<Vec<_>, _>>();
+        let (certificates, mut scram) = (certificates.unwrap_or_default(), ScramServerAuth::new());
+        if certificates.is_empty() || scram.configure_certificate(chain).is_err() {
+            return Err("the certificate is not in PEM format".into());
+        }
+        let key = PrivateKeyDer::from_pem_slice(key)
+            .map_err(|_| "the key is not an unencrypted private key in PEM format")?;
+        let config =
+            ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+                .with_safe_default_protocol_versions()
+                .and_then(|builder| {
+                    builder
+                        .with_no_client_auth()
+                        .with_single_cert(certificates, key)
+                })
+                .map_err(|error| {
+                    format!("the certificate cannot be used with this key ({error})")
+                })?;
+        Ok(Tls {
+            config: Arc::new(config),
+            scram,
+        })
+    }
+}

@@ -1,0 +1,361 @@
+//! The simple and the extended query protocol.
+//!
+//! The statements of one Query message, and those between two Sync messages, form one transaction unless they begin
+//! or end their own. A statement that is alone runs as it does in process, where it may be retried.
+
+use std::net::TcpStream;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_sql::{Session, TransactionStatus};
+use bytes::BytesMut;
+use pgwire::messages::PgWireFrontendMessage as Request;
+use pgwire::messages::extendedquery::{Bind, Execute};
+
+use crate::incoming::{decode, violation};
+use crate::login::log_in;
+use crate::outgoing::Bare;
+use crate::peer::Peer;
+use crate::shared::{Level, Place, count};
+use crate::socket::Socket;
+
+/// How long a client has to take the last message.
+const FAREWELL: Duration = Duration::from_secs(1);
+
+/// Serves a client until it leaves. Its transaction is then rolled back.
+pub(crate) fn serve(stream: Arc<TcpStream>, mut place: Place) {
+    let (server, activity) = (place.server.clone(), place.activity.clone());
+    let peer = Peer::new(
+        Socket::new(stream, activity.clone()),
+        activity,
+        server.config.max_message_bytes,
+    );
+    let ended = catch_unwind(AssertUnwindSafe(|| {
+        peer.socket
+            .borrow_mut()
+            .set_timeout(Some(server.config.login_timeout));
+        let session =
+            log_in(&mut place, &peer).map_err(|error| match peer.socket.borrow().is_overdue() {
+                true => Error::new(SqlState::QUERY_CANCELED, "the login took too long"),
+                false => error,
+            });
+        match session {
+            Ok(Some(session)) => Connection {
+                session,
+                peer: &peer,
+                place: &place,
+                skips_to_sync: false,
+                offset: 0,
+            }
+            .run(),
+            Ok(None) => Ok(()),
+            Err(error) => {
+                count(&server.counters.refused);
+                Err(error)
+            }
+        }
+    }));
+    let error = match ended {
+        Ok(Ok(())) => return,
+        Ok(Err(error)) => error,
+        Err(_) => {
+            // The buffer may end within a message.
+            *peer.out() = crate::outgoing::Outgoing::default();
+            Error::new(
+                SqlState::INTERNAL_ERROR,
+                "the server has a fault and ends this connection; please report it",
+            )
+        }
+    };
+    let level = match error.state() {
+        SqlState::CONNECTION_FAILURE | SqlState::ADMIN_SHUTDOWN => Level::Debug,
+        SqlState::INTERNAL_ERROR => Level::Error,
+        _ => Level::Warning,
+    };
+    place.log(level, &error);
+    peer.socket.borrow_mut().set_timeout(Some(FAREWELL));
+    peer.out().error("FATAL", &error, 0);
+    let _ = peer.flush();
+}
+
+struct Connection<'a> {
+    session: Session,
+    peer: &'a Peer,
+    place: &'a Place,
+    /// Set after an error in the extended protocol.
+    skips_to_sync: bool,
+    /// The characters before the running statement in its Query message.
+    offset: usize,
+}
+
+impl Connection<'_> {
+    fn run(mut self) -> Result<()> {
+        self.peer.socket.borrow_mut().set_timeout(None);
+        self.ready()?;
+        loop {
+            let frame = self.next_frame()?;
+            let kind = frame[0];
+            match kind {
+                b'X' => return Ok(()),
+                // The rest of a COPY that has failed.
+                b'd' | b'c' | b'f' => continue,
+                b'S' => self.skips_to_sync = false,
+                b'Q' | b'P' | b'B' | b'D' | b'E' | b'C' | b'H' | b'F' if self.skips_to_sync => {
+                    continue;
+                }
+                b'Q' | b'P' | b'B' | b'D' | b'E' | b'C' | b'H' | b'F' => {}
+                _ => {
+                    return Err(violation(format!(
+                        "unknown message type {:?}",
+                        char::from(kind)
+                    )));
+                }
+            }
+            let is_last = matches!(kind, b'Q' | b'S' | b'F');
+            if let Err(error) = self.handle(frame) {
+                self.fail(error)?;
+                self.skips_to_sync = !is_last;
+            }
+            if is_last {
+                self.ready()?;
+            }
+        }
+    }
+
+    fn next_frame(&mut self) -> Result<BytesMut> {
+        if !self.peer.incoming.borrow().is_empty() {
+            return self.peer.frame();
+        }
+        self.peer
+            .socket
+            .borrow_mut()
+            .set_timeout(self.session.idle_timeout());
+        let frame = self.peer.frame();
+        let mut socket = self.peer.socket.borrow_mut();
+        if frame.is_err() && socket.is_overdue() {
+            return Err(Error::new(
+                SqlState("25P03"),
+                "terminating connection due to idle-in-transaction timeout",
+            ));
+        }
+        socket.set_timeout(None);
+        // A request to cancel that came while no statement ran is not meant for the next one.
+        self.peer.activity.resume();
+        frame
+    }
+
+    fn handle(&mut self, frame: BytesMut) -> Result<()> {
+        if frame[0] == b'F' {
+            return Err(Error::unsupported("the protocol's function call"));
+        }
+        let name = |name: &Option<String>| name.clone().unwrap_or_default();
+        match decode(frame)? {
+            Request::Query(query) => self.query(&query.query)?,
+            Request::Parse(parse) => {
+                self.peer.begin_statement(&parse.query);
+                self.session.prepare(
+                    &name(&parse.name),
+                    parse.query,
+                    &parse.type_oids,
+                    self.peer,
+                )?;
+                self.peer.out().bare(Bare::ParseComplete);
+            }
+            Request::Bind(bind) => self.bind(&bind)?,
+            Request::Describe(describe) if is_statement(describe.target_type)? => {
+                let statement = self.session.statement(&name(&describe.name))?;
+                self.peer.out().parameters(&statement.parameters);
+                self.peer.out().columns(statement.columns.as_deref(), &[]);
+            }
+            Request::Describe(describe) => {
+                let portal = self.session.portal(&name(&describe.name))?;
+                self.peer
+                    .out()
+                    .columns(portal.statement.columns.as_deref(), &portal.binary);
+            }
+            Request::Execute(execute) => self.execute(&execute)?,
+            Request::Close(close) => {
+                match is_statement(close.target_type)? {
+                    true => self.session.close_statement(&name(&close.name)),
+                    false => self.session.close_portal(&name(&close.name)),
+                };
+                self.peer.out().bare(Bare::CloseComplete);
+            }
+            Request::Flush(_) => self.peer.flush()?,
+            Request::Sync(_) => self.session.end_implicit(self.peer)?,
+            _ => unreachable!("the caller has checked the type"),
+        }
+        self.peer.flush_if_full()
+    }
+
+    fn query(&mut self, text: &str) -> Result<()> {
+        self.session.close_statement("");
+        self.session.close_portal("");
+        let statements = aurora_sql::statements(text);
+        let mut counted = 0;
+        for (index, statement) in statements.iter().enumerate() {
+            let start = statement.as_ptr().addr() - text.as_ptr().addr();
+            self.offset += text[std::mem::replace(&mut counted, start)..start]
+                .chars()
+                .count();
+            if statements.len() > 1 {
+                self.session.begin_implicit()?;
+            }
+            let tag = self.timed(statement, |session, peer| {
+                let tag = session.query(statement, peer, peer)?;
+                // A client must not see the last statement succeed before its commit has.
+                if index + 1 == statements.len() {
+                    session.end_implicit(peer)?;
+                }
+                Ok(tag)
+            })?;
+            self.peer.out().complete(&tag);
+            self.peer.flush_if_full()?;
+        }
+        if statements.is_empty() {
+            self.session.end_implicit(self.peer)?;
+            self.peer.out().bare(Bare::EmptyQuery);
+        }
+        Ok(())
+    }
+
+    fn bind(&mut self, bind: &Bind) -> Result<()> {
+        let statement = self
+            .session
+            .statement(bind.statement_name.as_deref().unwrap_or_default())?
+            .clone();
+        let binary_in = formats(&bind.parameter_format_codes, bind.parameters.len())?;
+        let binary_out = match &statement.columns {
+            Some(columns) => formats(&bind.result_column_format_codes, columns.len())?,
+            None => Vec::new(),
+        };
+        let values = bind.parameters.iter().enumerate();
+        let values =
+            values.map(|(index, value)| (value.as_deref(), binary_in.get(index) == Some(&true)));
+        self.session.bind(
+            bind.portal_name.as_deref().unwrap_or_default(),
+            statement,
+            values,
+            binary_out,
+        )?;
+        self.peer.out().bare(Bare::BindComplete);
+        Ok(())
+    }
+
+    fn execute(&mut self, execute: &Execute) -> Result<()> {
+        let name = execute.name.as_deref().unwrap_or_default();
+        let statement = self.session.portal(name)?.statement.clone();
+        // A client expects no answer before its next message, except to a COPY.
+        if self.session.status() == TransactionStatus::Idle
+            && (statement.is_copy || self.peer.peek()? != b'S')
+        {
+            self.session.begin_implicit()?;
+        }
+        let limit = usize::try_from(execute.max_rows)
+            .ok()
+            .filter(|limit| *limit > 0);
+        match self.timed(&statement.text, |session, peer| {
+            session.execute(name, limit, peer, peer)
+        })? {
+            Some(tag) => self.peer.out().complete(&tag),
+            None => self.peer.out().bare(Bare::PortalSuspended),
+        }
+        Ok(())
+    }
+
+    /// Runs a statement, sends its notices, and logs it if it was slow.
+    fn timed<T>(
+        &mut self,
+        text: &str,
+        run: impl FnOnce(&mut Session, &Peer) -> Result<T>,
+    ) -> Result<T> {
+        if let Some(error) = self.peer.interruption() {
+            return Err(error);
+        }
+        let (server, began) = (&self.place.server, self.peer.begin_statement(text));
+        let result = run(&mut self.session, self.peer);
+        count(&server.counters.statements);
+        if server
+            .config
+            .slow_query
+            .is_some_and(|limit| began.elapsed() >= limit)
+        {
+            count(&server.counters.slow_statements);
+            let ms = began.elapsed().as_secs_f64() * 1000.0;
+            self.place.log(
+                Level::Warning,
+                format_args!(
+                    "slow statement ({ms:.1} ms): {}",
+                    self.peer.activity.query()
+                ),
+            );
+        }
+        for notice in self.session.take_notices() {
+            self.peer
+                .out()
+                .notice(notice.severity, notice.state, &notice.message);
+        }
+        result
+    }
+
+    /// Reports an error, or returns it if it ends the connection.
+    fn fail(&mut self, error: Error) -> Result<()> {
+        count(&self.place.server.counters.errors);
+        self.session.fail();
+        let interruption = self
+            .peer
+            .interruption()
+            .filter(|_| error.state() == SqlState::QUERY_CANCELED);
+        let error = interruption.unwrap_or(error);
+        self.peer.activity.resume();
+        if self.peer.is_fatal(&error) {
+            return Err(error);
+        }
+        if matches!(&error.state().0[..2], "XX" | "58") {
+            self.place.log(Level::Error, &error);
+        }
+        self.peer.out().error("ERROR", &error, self.offset);
+        // A client may wait for it after a Flush, which is skipped now.
+        self.peer.flush()
+    }
+
+    fn ready(&mut self) -> Result<()> {
+        self.offset = 0;
+        for (name, value) in self.session.await_client()? {
+            self.peer.out().setting(name, &value);
+        }
+        self.peer.out().ready(self.session.status());
+        self.peer.activity.resume();
+        self.peer.flush()?;
+        self.peer.out().shrink();
+        self.peer.incoming.borrow_mut().shrink();
+        Ok(())
+    }
+}
+
+fn is_statement(target: u8) -> Result<bool> {
+    match target {
+        b'S' | b'P' => Ok(target == b'S'),
+        _ => Err(violation(
+            "the message is about neither a statement nor a portal",
+        )),
+    }
+}
+
+/// For each of `count` values, whether its form is binary. It is empty if there are no codes.
+fn formats(codes: &[i16], count: usize) -> Result<Vec<bool>> {
+    match codes {
+        _ if codes.iter().any(|code| !matches!(code, 0 | 1)) => {
+            Err(violation("a format code is neither 0 nor 1"))
+        }
+        [] | [0] => Ok(Vec::new()),
+        [_] => Ok(vec![true; count]),
+        _ if codes.len() == count => Ok(codes.iter().map(|code| *code == 1).collect()),
+        _ => Err(violation(format!(
+            "the message has {} format codes for {count} values",
+            codes.len()
+        ))),
+    }
+}

@@ -1,0 +1,241 @@
+//! The start of a connection: TLS, the password, and the session's first settings.
+
+use std::collections::BTreeMap;
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_sql::Session;
+use pgwire::api::auth::sasl::scram::{SCRAM_ITERATIONS, ScramSecret, ScramServerAuth};
+use pgwire::messages::startup::{GssEncRequest, PasswordMessageFamily, SslRequest, Startup};
+use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage};
+use ring::hmac;
+
+use crate::incoming::{LOGIN_BYTES_MAX, decode, violation, word};
+use crate::outgoing::Authentication;
+use crate::peer::Peer;
+use crate::shared::{Event, Level, Place, Shared};
+
+const VERSION: u32 = 3 << 16;
+const CANCEL_REQUEST: u32 = 80_877_102;
+const INVALID_AUTHORIZATION: SqlState = SqlState("28000");
+const INVALID_PASSWORD: SqlState = SqlState("28P01");
+const SCRAM: &str = "SCRAM-SHA-256";
+const SCRAM_WITH_BINDING: &str = "SCRAM-SHA-256-PLUS";
+
+/// Returns `None` for a connection that only cancels another's statement.
+pub(crate) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> {
+    let server = place.server.clone();
+    let Some(mut parameters) = start(&server, peer)? else {
+        return Ok(None);
+    };
+    let is_local = peer.activity.peer.ip().to_canonical().is_loopback();
+    if !is_local && !peer.socket.borrow().is_encrypted() {
+        let message =
+            "a connection from another address needs TLS; connect with sslmode=verify-full";
+        return Err(Error::new(INVALID_AUTHORIZATION, message));
+    }
+    let user = parameters.remove("user").filter(|user| !user.is_empty());
+    let user =
+        user.ok_or_else(|| Error::new(INVALID_AUTHORIZATION, "the connection names no user"))?;
+    let database = parameters
+        .remove("database")
+        .filter(|name| !name.is_empty())
+        .unwrap_or_else(|| user.clone());
+    if !(is_local && server.config.trust) {
+        check_password(&server, peer, &user)?;
+    }
+    peer.out().authentication(Authentication::Done, &[]);
+    place.log_in()?;
+    let mut session = Session::login(server.database.clone(), &database, &user, peer)?;
+    session.attach(&peer.activity, &user, &settings(parameters)?)?;
+    peer.out().key(peer.activity.id, place.secret);
+    place.log(
+        Level::Debug,
+        format_args!("user {user} has connected to database {database}"),
+    );
+    Ok(Some(session))
+}
+
+/// Settles the encryption and the protocol's version, and returns the client's parameters.
+fn start(server: &Shared, peer: &Peer) -> Result<Option<BTreeMap<String, String>>> {
+    let (mut may_ask_tls, mut may_ask_gss) = (true, true);
+    loop {
+        let (mut socket, mut incoming) = (peer.socket.borrow_mut(), peer.incoming.borrow_mut());
+        let mut frame = incoming.first_frame(&mut socket)?;
+        match [4, 8, 12].map(|offset| word(&frame, offset)) {
+            _ if SslRequest::is_ssl_request_packet(&frame) && std::mem::take(&mut may_ask_tls) => {
+                // Someone on the way could have added them, and they would pass for encrypted.
+                if !incoming.is_empty() {
+                    return Err(violation("unencrypted data follows the request for TLS"));
+                }
+                socket.write(if server.config.tls.is_some() {
+                    b"S"
+                } else {
+                    b"N"
+                })?;
+                if let Some(tls) = &server.config.tls {
+                    socket.start_tls(tls.config.clone())?;
+                }
+            }
+            _ if GssEncRequest::is_gss_enc_request_packet(&frame)
+                && std::mem::take(&mut may_ask_gss) =>
+            {
+                socket.write(b"N")?
+            }
+            [Some(CANCEL_REQUEST), Some(id), Some(secret)] => {
+                let id = id.cast_signed();
+                if !server.cancel(id, secret) {
+                    server.tell(Event::Cancel { id, secret });
+                }
+                return Ok(None);
+            }
+            [Some(version), ..] if version >> 16 == VERSION >> 16 => {
+                let is_text = str::from_utf8(&frame[8..]).is_ok();
+                let startup = Startup::decode(&mut frame, &DecodeContext::default())
+                    .ok()
+                    .flatten()
+                    .filter(|_| is_text);
+                let mut parameters = startup
+                    .ok_or_else(|| violation("invalid start-up message"))?
+                    .parameters;
+                let is_extension = |name: &String| name.starts_with("_pq_.");
+                let extensions: Vec<&String> = parameters
+                    .keys()
+                    .filter(|name| is_extension(name))
+                    .collect();
+                if version != VERSION || !extensions.is_empty() {
+                    peer.out().negotiate(VERSION, &extensions);
+                }
+                parameters.retain(|name, _| !is_extension(name));
+                return Ok(Some(parameters));
+            }
+            _ => {
+                return Err(violation(
+                    "unknown protocol; the server speaks version 3 of PostgreSQL's",
+                ));
+            }
+        }
+    }
+}
+
+/// The stored form of a user's password. A user without one gets a secret that nothing matches, so that the exchange
+/// does not tell which users exist.
+fn secret_of(server: &Shared, peer: &Peer, user: &str) -> Result<ScramSecret> {
+    Ok(match server.database.verifier(user, peer)? {
+        Some(stored) => ScramSecret::Verifier {
+            salt: stored.salt,
+            iterations: stored.iterations as usize,
+            stored_key: stored.stored_key,
+            server_key: stored.server_key,
+        },
+        None => {
+            let salt = hmac::sign(
+                &hmac::Key::new(hmac::HMAC_SHA256, &server.secret),
+                user.as_bytes(),
+            );
+            ScramSecret::verifier_from_salted_password(
+                salt.as_ref()[..16].to_vec(),
+                server.secret.to_vec(),
+                SCRAM_ITERATIONS,
+            )
+        }
+    })
+}
+
+fn check_password(server: &Shared, peer: &Peer, user: &str) -> Result<()> {
+    let ask = |step: Authentication, data: &[u8]| -> Result<PasswordMessageFamily> {
+        peer.out().authentication(step, data);
+        peer.flush()?;
+        match decode(peer.frame_within(LOGIN_BYTES_MAX)?)? {
+            PgWireFrontendMessage::PasswordMessageFamily(answer) => Ok(answer),
+            _ => Err(violation(
+                "the client has sent another message in place of its password",
+            )),
+        }
+    };
+    // The library's messages may quote what the client has sent.
+    let malformed = |_| violation("invalid SCRAM message");
+    let (scram, mechanisms) = match server
+        .config
+        .tls
+        .as_ref()
+        .filter(|_| peer.socket.borrow().is_encrypted())
+    {
+        Some(tls) => (tls.scram.clone(), &[SCRAM_WITH_BINDING, SCRAM][..]),
+        None => (ScramServerAuth::new(), &[SCRAM][..]),
+    };
+    let offer = mechanisms.join("\0") + "\0\0";
+    let first = ask(Authentication::Sasl, offer.as_bytes())?
+        .into_sasl_initial_response()
+        .map_err(malformed)?;
+    let data = first.data.unwrap_or_default();
+    if !mechanisms.contains(&&*first.auth_method)
+        || data.starts_with(b"p") != (first.auth_method == SCRAM_WITH_BINDING)
+    {
+        return Err(violation(
+            "the client has chosen a login method that was not offered",
+        ));
+    }
+    let (challenge, exchange) = scram
+        .on_client_first_message_with_secret(&data, secret_of(server, peer, user)?)
+        .map_err(malformed)?;
+    let proof = ask(Authentication::SaslContinue, challenge.as_bytes())?
+        .into_sasl_response()
+        .map_err(malformed)?;
+    let failed = |_| {
+        Error::new(
+            INVALID_PASSWORD,
+            format!("password authentication failed for user \"{user}\""),
+        )
+    };
+    let signature = exchange
+        .on_client_final_message(&proof.data)
+        .map_err(failed)?;
+    peer.out()
+        .authentication(Authentication::SaslFinal, signature.as_bytes());
+    Ok(())
+}
+
+/// The settings among the parameters, after those in `options`.
+fn settings(mut parameters: BTreeMap<String, String>) -> Result<Vec<(String, String)>> {
+    if parameters
+        .remove("replication")
+        .is_some_and(|value| !["false", "off", "no", "0"].contains(&&*value))
+    {
+        return Err(Error::unsupported("PostgreSQL's replication protocol"));
+    }
+    let (mut words, mut settings) = (
+        split_options(&parameters.remove("options").unwrap_or_default()).into_iter(),
+        Vec::new(),
+    );
+    while let Some(word) = words.next() {
+        let assignment = match word.strip_prefix("-c").or(word.strip_prefix("--")) {
+            Some("") => words.next().unwrap_or_default(),
+            rest => rest.unwrap_or_default().to_owned(),
+        };
+        let invalid = || {
+            Error::new(
+                SqlState::SYNTAX_ERROR,
+                format!("invalid connection option \"{word}\"; write -c name=value"),
+            )
+        };
+        let (name, value) = assignment.split_once('=').ok_or_else(invalid)?;
+        settings.push((name.replace('-', "_"), value.to_owned()));
+    }
+    settings.extend(parameters);
+    Ok(settings)
+}
+
+/// Splits at the spaces that no backslash escapes.
+fn split_options(text: &str) -> Vec<String> {
+    let (mut words, mut word, mut chars) = (Vec::new(), String::new(), text.chars().chain([' ']));
+    while let Some(next) = chars.next() {
+        match next {
+            '\\' => word.extend(chars.next()),
+            _ if next.is_whitespace() => {
+                words.extend((!word.is_empty()).then(|| std::mem::take(&mut word)))
+            }
+            _ => word.push(next),
+        }
+    }
+    words
+}

@@ -1,0 +1,162 @@
+//! Accepts connections, and stops them.
+
+use std::io::{self, ErrorKind};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use aurora_sql::SqlDatabase;
+use parking_lot::Mutex;
+use rustix::event::{EventfdFlags, PollFd, PollFlags, eventfd, poll};
+
+use crate::config::Config;
+use crate::shared::{Event, Level, Shared, count};
+use crate::{connection, socket};
+
+/// The parser would otherwise map a stack of this size for each statement. Only the pages that are touched take memory.
+const STACK_BYTES: usize = 232 << 20;
+/// The pause after `accept` has failed, as it does while the process has no free descriptor.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
+
+/// A server. Dropping it stops it.
+pub struct Server {
+    shared: Arc<Shared>,
+    /// It becomes readable at the stop.
+    stopped: Arc<OwnedFd>,
+    acceptors: Mutex<Vec<JoinHandle<()>>>,
+    /// A forked child has none of the threads, and must not disturb the parent's sockets.
+    process: u32,
+}
+
+impl Server {
+    /// A server without sockets.
+    pub fn new(database: Arc<SqlDatabase>, config: Config) -> io::Result<Server> {
+        Ok(Server {
+            shared: Arc::new(Shared::new(database, config).map_err(io::Error::other)?),
+            stopped: Arc::new(eventfd(0, EventfdFlags::CLOEXEC)?),
+            acceptors: Mutex::default(),
+            process: std::process::id(),
+        })
+    }
+
+    /// Serves the connections to a listening socket.
+    pub fn listen(&self, listener: TcpListener) -> io::Result<()> {
+        listener.set_nonblocking(true)?;
+        let (shared, stopped) = (self.shared.clone(), self.stopped.clone());
+        let thread = thread::Builder::new().name("aurora-accept".into());
+        self.acceptors
+            .lock()
+            .push(thread.spawn(move || accept(&shared, &listener, &stopped))?);
+        Ok(())
+    }
+
+    /// Serves a connection that was accepted elsewhere.
+    pub fn adopt(&self, stream: TcpStream) {
+        adopt(&self.shared, stream);
+    }
+
+    /// Waits for the next event. Returns `None` once the server has stopped.
+    pub fn next_event(&self) -> Option<Event> {
+        self.shared.next_event()
+    }
+
+    /// Carries out an [`Event::Cancel`] of another server.
+    pub fn cancel(&self, id: i32, secret: u32) {
+        self.shared.cancel(id, secret);
+    }
+
+    /// The number of clients, and counts since the start.
+    pub fn statistics(&self) -> Vec<(&'static str, u64)> {
+        let counters = &self.shared.counters;
+        let totals = [
+            ("connections_accepted", &counters.accepted),
+            ("connections_refused", &counters.refused),
+            ("statements", &counters.statements),
+            ("errors", &counters.errors),
+            ("slow_statements", &counters.slow_statements),
+        ];
+        let totals = totals.map(|(name, counter)| (name, counter.load(Ordering::Relaxed)));
+        [("connections", self.shared.logged_in() as u64)]
+            .into_iter()
+            .chain(totals)
+            .collect()
+    }
+
+    /// Stops accepting, ends every connection, and waits until their transactions are rolled back.
+    pub fn stop(&self) {
+        if self.process == std::process::id() {
+            let _ = rustix::io::write(&*self.stopped, &1_u64.to_ne_bytes());
+            self.acceptors
+                .lock()
+                .drain(..)
+                .for_each(|thread| drop(thread.join()));
+            self.shared.stop();
+        }
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+fn accept(shared: &Arc<Shared>, listener: &TcpListener, stopped: &OwnedFd) {
+    loop {
+        let mut waits = [
+            PollFd::new(stopped, PollFlags::IN),
+            PollFd::new(listener, PollFlags::IN),
+        ];
+        if poll(&mut waits, None).is_ok() && !waits[0].revents().is_empty() {
+            return;
+        }
+        match listener.accept() {
+            Ok((stream, _)) => adopt(shared, stream),
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    ErrorKind::WouldBlock | ErrorKind::ConnectionAborted
+                ) => {}
+            Err(error) => {
+                shared.tell(Event::Log(
+                    Level::Error,
+                    format!("cannot accept a connection: {error}"),
+                ));
+                thread::sleep(ACCEPT_PAUSE);
+            }
+        }
+    }
+}
+
+fn adopt(shared: &Arc<Shared>, stream: TcpStream) {
+    count(&shared.counters.accepted);
+    // These fail only if the client is gone already.
+    let Ok(peer) = socket::configure(&stream).and_then(|()| stream.peer_addr()) else {
+        return;
+    };
+    let stream = Arc::new(stream);
+    let reader = Arc::downgrade(&stream);
+    let wake = move || {
+        drop(
+            reader
+                .upgrade()
+                .map(|stream| stream.shutdown(Shutdown::Read)),
+        )
+    };
+    let Ok(place) = shared.admit(peer, wake) else {
+        return;
+    };
+    let thread = thread::Builder::new()
+        .name("aurora-client".into())
+        .stack_size(STACK_BYTES);
+    if let Err(error) = thread.spawn(move || connection::serve(stream, place)) {
+        count(&shared.counters.refused);
+        shared.tell(Event::Log(
+            Level::Error,
+            format!("cannot start a thread for the connection from {peer}: {error}"),
+        ));
+    }
+}

@@ -1,0 +1,241 @@
+//! The connections, counters and events of a server.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_sql::{Activity, Signal, SqlDatabase};
+use parking_lot::{Condvar, Mutex};
+use ring::rand::{SecureRandom, SystemRandom};
+use rustc_hash::FxHashMap;
+
+use crate::config::Config;
+
+/// Events that nobody has read. Later ones are dropped.
+const EVENTS_MAX: usize = 10_000;
+/// At least this many connections may be logging in at a time.
+const STARTING_MIN: usize = 64;
+
+/// How serious a line of the log is.
+#[derive(Clone, Copy, Debug)]
+pub enum Level {
+    /// It is routine.
+    Debug,
+    /// A client has done something wrong, or a statement was slow.
+    Warning,
+    /// The server has a fault.
+    Error,
+}
+
+/// What a server tells its owner.
+#[derive(Debug)]
+pub enum Event {
+    /// A line for the log.
+    Log(Level, String),
+    /// A request to cancel that names no connection of this server. Another instance may have it.
+    Cancel {
+        /// The connection's process id.
+        id: i32,
+        /// Its secret.
+        secret: u32,
+    },
+}
+
+#[derive(Default)]
+pub(crate) struct Counters {
+    pub accepted: AtomicU64,
+    pub refused: AtomicU64,
+    pub statements: AtomicU64,
+    pub errors: AtomicU64,
+    pub slow_statements: AtomicU64,
+}
+
+#[inline]
+pub(crate) fn count(counter: &AtomicU64) {
+    counter.fetch_add(1, Ordering::Relaxed);
+}
+
+pub(crate) fn random<const N: usize>() -> Result<[u8; N]> {
+    let mut bytes = [0; N];
+    match SystemRandom::new().fill(&mut bytes) {
+        Ok(()) => Ok(bytes),
+        Err(_) => Err(Error::new(
+            SqlState::INTERNAL_ERROR,
+            "the system gives no random numbers",
+        )),
+    }
+}
+
+#[derive(Default)]
+struct State {
+    /// Each with its secret.
+    connections: FxHashMap<i32, (Arc<Activity>, u32)>,
+    /// The ids of those that have not logged in, oldest first.
+    starting: BTreeMap<u64, i32>,
+    logged_in: usize,
+    next_number: u64,
+    is_stopping: bool,
+}
+
+pub(crate) struct Shared {
+    pub database: Arc<SqlDatabase>,
+    pub config: Config,
+    pub counters: Counters,
+    /// It makes the salts of users that do not exist.
+    pub secret: [u8; 32],
+    state: Mutex<State>,
+    left: Condvar,
+    /// The flag is set when no more will come.
+    events: Mutex<(VecDeque<Event>, bool)>,
+    has_event: Condvar,
+}
+
+/// A connection's place in its server. Dropping it frees the place.
+pub(crate) struct Place {
+    pub server: Arc<Shared>,
+    pub activity: Arc<Activity>,
+    pub secret: u32,
+    number: u64,
+    is_logged_in: bool,
+}
+
+impl Shared {
+    pub fn new(database: Arc<SqlDatabase>, config: Config) -> Result<Shared> {
+        Ok(Shared {
+            database,
+            config,
+            counters: Counters::default(),
+            secret: random()?,
+            state: Mutex::default(),
+            left: Condvar::new(),
+            events: Mutex::default(),
+            has_event: Condvar::new(),
+        })
+    }
+
+    /// Takes a new connection in. If too many are logging in, the oldest of them is ended.
+    pub fn admit(
+        self: &Arc<Shared>,
+        peer: SocketAddr,
+        wake: impl Fn() + Send + Sync + 'static,
+    ) -> Result<Place> {
+        let mut state = self.state.lock();
+        if state.is_stopping {
+            return Err(Error::new(
+                SqlState::ADMIN_SHUTDOWN,
+                "the server is stopping",
+            ));
+        }
+        if state.starting.len() >= self.config.max_connections.max(STARTING_MIN)
+            && let Some((_, oldest)) = state.starting.pop_first()
+        {
+            state.connections[&oldest].0.send(Signal::Terminate);
+        }
+        // Ids are random, so that those of the instances behind one endpoint differ.
+        let id = loop {
+            let id = i32::from_ne_bytes(random()?) & i32::MAX;
+            if id != 0 && !state.connections.contains_key(&id) {
+                break id;
+            }
+        };
+        let (activity, secret) = (
+            Arc::new(Activity::new(id, peer, wake)),
+            u32::from_ne_bytes(random()?),
+        );
+        let number = state.next_number;
+        state.next_number += 1;
+        state.connections.insert(id, (activity.clone(), secret));
+        state.starting.insert(number, id);
+        Ok(Place {
+            server: self.clone(),
+            activity,
+            secret,
+            number,
+            is_logged_in: false,
+        })
+    }
+
+    pub fn logged_in(&self) -> usize {
+        self.state.lock().logged_in
+    }
+
+    /// Cancels the statement of a connection if the secret is right. Returns false if there is no such connection.
+    pub fn cancel(&self, id: i32, given: u32) -> bool {
+        let state = self.state.lock();
+        let found = state.connections.get(&id);
+        if let Some((activity, _)) = found.filter(|(_, secret)| *secret == given) {
+            activity.send(Signal::Cancel);
+        }
+        found.is_some()
+    }
+
+    /// Ends all connections, and waits until they have released their transactions.
+    pub fn stop(&self) {
+        let mut state = self.state.lock();
+        state.is_stopping = true;
+        state
+            .connections
+            .values()
+            .for_each(|(activity, _)| activity.send(Signal::Terminate));
+        self.left
+            .wait_while(&mut state, |state| !state.connections.is_empty());
+        self.events.lock().1 = true;
+        self.has_event.notify_all();
+    }
+
+    pub fn tell(&self, event: Event) {
+        let mut events = self.events.lock();
+        if events.0.len() < EVENTS_MAX {
+            events.0.push_back(event);
+            self.has_event.notify_one();
+        }
+    }
+
+    pub fn next_event(&self) -> Option<Event> {
+        let mut events = self.events.lock();
+        self.has_event
+            .wait_while(&mut events, |(events, has_ended)| {
+                events.is_empty() && !*has_ended
+            });
+        events.0.pop_front()
+    }
+}
+
+impl Place {
+    /// Counts the connection against `max_connections`.
+    pub fn log_in(&mut self) -> Result<()> {
+        let (mut state, most) = (self.server.state.lock(), self.server.config.max_connections);
+        if state.logged_in >= most {
+            let message = format!(
+                "too many clients: the server has its {most} connections; close some, or raise max_connections"
+            );
+            return Err(Error::new(SqlState::TOO_MANY_CONNECTIONS, message));
+        }
+        state.starting.remove(&self.number);
+        state.logged_in += 1;
+        self.is_logged_in = true;
+        Ok(())
+    }
+
+    /// Logs a line about the connection. A client's text cannot forge another line.
+    pub fn log(&self, level: Level, message: impl std::fmt::Display) {
+        let line = format!(
+            "connection {} from {}: {message}",
+            self.activity.id, self.activity.peer
+        );
+        self.server
+            .tell(Event::Log(level, line.replace(char::is_control, " ")));
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let mut state = self.server.state.lock();
+        state.connections.remove(&self.activity.id);
+        state.starting.remove(&self.number);
+        state.logged_in -= usize::from(self.is_logged_in);
+        self.server.left.notify_all();
+    }
+}

@@ -1,0 +1,202 @@
+//! A socket, with or without TLS, whose waits end at a deadline or when the connection is terminated.
+
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::{Shutdown, TcpStream};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_sql::{Activity, Signal};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustls::{ServerConfig, ServerConnection, Stream};
+
+/// How often a write to a client that does not read looks for a reason to give up.
+const WRITE_CHECK: Duration = Duration::from_millis(200);
+
+/// The bytes on the network.
+struct Tcp {
+    stream: Arc<TcpStream>,
+    activity: Arc<Activity>,
+    deadline: Option<Instant>,
+}
+
+impl Tcp {
+    fn time_left(&self) -> io::Result<Option<Duration>> {
+        match self
+            .deadline
+            .map(|deadline| deadline.saturating_duration_since(Instant::now()))
+        {
+            Some(Duration::ZERO) => Err(ErrorKind::TimedOut.into()),
+            left => Ok(left),
+        }
+    }
+
+    fn is_terminated(&self) -> bool {
+        self.activity.signal() == Some(Signal::Terminate)
+    }
+
+    /// Whether one of the events happens in time.
+    fn poll(&self, events: PollFlags, limit: Duration) -> bool {
+        let limit = Timespec::try_from(limit).ok();
+        poll(&mut [PollFd::new(&*self.stream, events)], limit.as_ref()).is_ok_and(|ready| ready > 0)
+    }
+}
+
+impl Read for Tcp {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        while !self.is_terminated() {
+            if self
+                .time_left()?
+                .is_none_or(|left| self.poll(PollFlags::IN, left))
+            {
+                match (&*self.stream).read(into) {
+                    Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                    read => return read,
+                }
+            }
+        }
+        Ok(0)
+    }
+}
+
+impl Write for Tcp {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        loop {
+            match (&*self.stream).write(bytes) {
+                Err(error)
+                    if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) =>
+                {
+                    self.time_left()?
+                }
+                written => return written,
+            };
+            if self.is_terminated() {
+                return Err(ErrorKind::ConnectionAborted.into());
+            }
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+pub(crate) struct Socket {
+    tcp: Tcp,
+    tls: Option<Box<ServerConnection>>,
+    /// Set once a write has failed. Part of a message may have left, so nothing more is sent.
+    is_broken: bool,
+}
+
+/// Makes an accepted socket ready for use.
+pub(crate) fn configure(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nonblocking(false)?;
+    stream.set_nodelay(true)?;
+    stream.set_write_timeout(Some(WRITE_CHECK))?;
+    // A client whose machine is gone would otherwise keep its locks for hours.
+    rustix::net::sockopt::set_socket_keepalive(stream, true)?;
+    rustix::net::sockopt::set_tcp_keepidle(stream, Duration::from_secs(60))?;
+    Ok(rustix::net::sockopt::set_tcp_keepintvl(
+        stream,
+        Duration::from_secs(10),
+    )?)
+}
+
+pub(crate) fn terminated() -> Error {
+    Error::new(
+        SqlState::ADMIN_SHUTDOWN,
+        "terminating connection due to administrator command",
+    )
+}
+
+impl Socket {
+    pub fn new(stream: Arc<TcpStream>, activity: Arc<Activity>) -> Socket {
+        Socket {
+            tcp: Tcp {
+                stream,
+                activity,
+                deadline: None,
+            },
+            tls: None,
+            is_broken: false,
+        }
+    }
+
+    /// Waits fail once this time has passed.
+    pub fn set_timeout(&mut self, limit: Option<Duration>) {
+        self.tcp.deadline = limit.and_then(|limit| Instant::now().checked_add(limit));
+    }
+
+    pub fn is_overdue(&self) -> bool {
+        self.tcp.time_left().is_err()
+    }
+
+    pub fn is_encrypted(&self) -> bool {
+        self.tls.is_some()
+    }
+
+    /// The handshake happens in the next read.
+    pub fn start_tls(&mut self, config: Arc<ServerConfig>) -> Result<()> {
+        let tls =
+            ServerConnection::new(config).map_err(|error| self.lost(&io::Error::other(error)))?;
+        self.tls = Some(Box::new(tls));
+        Ok(())
+    }
+
+    /// Whether the client has closed its side. It does not wait.
+    pub fn has_hung_up(&self) -> bool {
+        self.tcp.poll(PollFlags::RDHUP, Duration::ZERO)
+    }
+
+    /// Whether a read would probably not wait, after waiting up to `limit` for that.
+    pub fn is_readable(&self, limit: Duration) -> bool {
+        self.tls.as_ref().is_some_and(|tls| !tls.wants_read())
+            || self.tcp.poll(PollFlags::IN, limit)
+    }
+
+    /// Reads at least one byte.
+    pub fn read(&mut self, into: &mut [u8]) -> Result<usize> {
+        let read = match &mut self.tls {
+            Some(tls) => Stream::new(&mut **tls, &mut self.tcp).read(into),
+            None => self.tcp.read(into),
+        };
+        match read {
+            Ok(0) => Err(self.lost(&ErrorKind::UnexpectedEof.into())),
+            read => read.map_err(|error| self.lost(&error)),
+        }
+    }
+
+    pub fn write(&mut self, bytes: &[u8]) -> Result<()> {
+        let written = match &mut self.tls {
+            _ if self.is_broken => Err(ErrorKind::BrokenPipe.into()),
+            Some(tls) => {
+                let mut stream = Stream::new(&mut **tls, &mut self.tcp);
+                stream.write_all(bytes).and_then(|()| stream.flush())
+            }
+            None => self.tcp.write_all(bytes),
+        };
+        self.is_broken = written.is_err();
+        written.map_err(|error| self.lost(&error))
+    }
+
+    fn lost(&self, error: &io::Error) -> Error {
+        match self.tcp.is_terminated() {
+            true => terminated(),
+            false => Error::new(
+                SqlState::CONNECTION_FAILURE,
+                format!("the connection to the client is lost: {error}"),
+            ),
+        }
+    }
+}
+
+impl Drop for Socket {
+    fn drop(&mut self) {
+        if let Some(tls) = self.tls.as_mut().filter(|_| !self.is_broken) {
+            tls.send_close_notify();
+            let _ = tls.write_tls(&mut &*self.tcp.stream);
+        }
+        // A forked child may have a copy of the descriptor.
+        let _ = self.tcp.stream.shutdown(Shutdown::Both);
+    }
+}

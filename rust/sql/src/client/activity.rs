@@ -1,0 +1,144 @@
+//! What each connection of a server is doing, and signals to it.
+
+use std::fmt;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use aurora_runtime::wall_us;
+use parking_lot::Mutex;
+
+/// The most bytes of a statement that are shown.
+const QUERY_BYTES_MAX: usize = 1024;
+
+/// What a connection is asked to do. A later kind overrides an earlier one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Signal {
+    /// End the running statement.
+    Cancel = 1,
+    /// End the connection.
+    Terminate,
+}
+
+/// The part of an [`Activity`] that changes. Times are in microseconds since 1970.
+#[derive(Clone, Default)]
+pub struct Progress {
+    pub user: String,
+    pub database: String,
+    pub application_name: String,
+    pub state: &'static str,
+    pub query: String,
+    pub transaction_us: Option<i64>,
+    pub query_us: Option<i64>,
+    pub changed_us: i64,
+}
+
+/// A connection, as others see it.
+pub struct Activity {
+    /// What PostgreSQL calls its process id.
+    pub id: i32,
+    /// The client's address.
+    pub peer: SocketAddr,
+    pub(crate) connected_us: i64,
+    pub(crate) progress: Mutex<Progress>,
+    signal: AtomicU8,
+    wake: Box<dyn Fn() + Send + Sync>,
+}
+
+impl Activity {
+    /// `wake` ends the connection's wait for its client.
+    pub fn new(id: i32, peer: SocketAddr, wake: impl Fn() + Send + Sync + 'static) -> Activity {
+        Activity {
+            id,
+            peer,
+            connected_us: wall_us(),
+            progress: Mutex::default(),
+            signal: AtomicU8::new(0),
+            wake: Box::new(wake),
+        }
+    }
+
+    /// Sends it a signal.
+    pub fn send(&self, signal: Signal) {
+        self.signal.fetch_max(signal as u8, Ordering::AcqRel);
+        if signal == Signal::Terminate {
+            (self.wake)();
+        }
+    }
+
+    /// The signal that it has not handled yet.
+    #[inline]
+    pub fn signal(&self) -> Option<Signal> {
+        let signal = self.signal.load(Ordering::Acquire);
+        [Signal::Cancel, Signal::Terminate]
+            .into_iter()
+            .find(|known| *known as u8 == signal)
+    }
+
+    /// Forgets a request to cancel.
+    pub fn resume(&self) {
+        let _ = (self.signal).compare_exchange(
+            Signal::Cancel as u8,
+            0,
+            Ordering::AcqRel,
+            Ordering::Relaxed,
+        );
+    }
+
+    /// Records that a statement begins.
+    pub fn begin(&self, text: &str) {
+        let (mut progress, now) = (self.progress.lock(), wall_us());
+        let end = (0..=text.len().min(QUERY_BYTES_MAX)).rfind(|end| text.is_char_boundary(*end));
+        text[..end.unwrap_or(0)].clone_into(&mut progress.query);
+        (progress.state, progress.changed_us, progress.query_us) = ("active", now, Some(now));
+        progress.transaction_us.get_or_insert(now);
+    }
+
+    /// The beginning of the last statement, in a form that may be logged.
+    pub fn query(&self) -> String {
+        without_passwords(self.progress.lock().query.trim())
+    }
+
+    pub(crate) fn wait(&self, state: &'static str, transaction_us: Option<i64>) {
+        let mut progress = self.progress.lock();
+        (progress.state, progress.changed_us, progress.transaction_us) =
+            (state, wall_us(), transaction_us);
+    }
+}
+
+impl fmt::Debug for Activity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "connection {}", self.id)
+    }
+}
+
+/// Cuts a statement at the first string after the word "password".
+pub fn without_passwords(text: &str) -> String {
+    let is_string = |at: &usize| matches!(text.as_bytes()[*at..], [b'\'', ..] | [b'$', b'$' | b'A'..=b'z' | 128.., ..]);
+    let word = text.to_ascii_lowercase().find("password");
+    match word.and_then(|word| (word..text.len()).find(is_string)) {
+        Some(at) => format!("{}<hidden>", &text[..at]),
+        None => text.to_owned(),
+    }
+}
+
+/// The connections to a database in this process.
+#[derive(Debug, Default)]
+pub struct Activities(Mutex<Vec<Weak<Activity>>>);
+
+impl Activities {
+    pub fn add(&self, activity: &Arc<Activity>) {
+        let mut all = self.0.lock();
+        all.retain(|known| known.strong_count() > 0);
+        all.push(Arc::downgrade(activity));
+    }
+
+    pub fn list(&self) -> Vec<Arc<Activity>> {
+        // A fork may inherit the mutex locked.
+        let all = self.0.try_lock_for(Duration::from_secs(1));
+        all.map_or_else(Vec::new, |all| {
+            all.iter().filter_map(Weak::upgrade).collect()
+        })
+    }
+}

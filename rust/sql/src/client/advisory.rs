@@ -1,0 +1,180 @@
+//! Advisory locks. They are the engine's locks on names that no table has, so all writers of a cluster respect them.
+//!
+//! A lock of a transaction belongs to that transaction. A lock of a session has a transaction of its own.
+
+use std::fmt;
+
+use aurora_datum::{Error, Result};
+use aurora_engine::{Isolation, LockMode, LockWaiting};
+use aurora_session::{Database, Options, Transaction, Waiter};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use crate::error::{OrSql, cluster_cause};
+
+/// The name of the lock with a key.
+pub fn lock_name(database: &str, key: &[i64]) -> String {
+    format!("aurora.internal.advisory.{database}{key:?}")
+}
+
+struct Held {
+    holder: Transaction,
+    mode: LockMode,
+    /// The unlocks that it waits for.
+    count: u64,
+    /// Whether the current transaction has asked for it too.
+    is_pinned: bool,
+}
+
+/// The advisory locks of a session.
+#[derive(Default)]
+pub struct AdvisoryLocks {
+    of_session: FxHashMap<String, Held>,
+    of_transaction: FxHashSet<String>,
+}
+
+/// Returns false if the lock is busy and the caller does not wait.
+fn take(
+    txn: &Transaction,
+    waiter: impl Waiter,
+    name: &str,
+    (mode, waiting): (LockMode, LockWaiting),
+) -> Result<bool> {
+    use aurora_engine::EngineError::LockNotAvailable;
+    match txn
+        .step(waiter, |engine, txn| {
+            engine.lock_table(txn, name, mode, waiting)
+        })
+        .or_sql()
+    {
+        Err(error)
+            if matches!(
+                cluster_cause(&error),
+                Some(aurora_runtime::Error::Engine(LockNotAvailable { .. }))
+            ) =>
+        {
+            Ok(false)
+        }
+        taken => taken.map(|()| true),
+    }
+}
+
+impl AdvisoryLocks {
+    /// Takes a lock until it is unlocked as often as it was taken.
+    pub fn lock(
+        &mut self,
+        db: &Database,
+        waiter: impl Waiter,
+        name: String,
+        how: (LockMode, LockWaiting),
+    ) -> Result<bool> {
+        if self.of_transaction.contains(&name) {
+            return Err(Error::unsupported(
+                "locking a key for the session after locking it for the transaction",
+            ));
+        }
+        if let Some(held) = self.held(&name, how.0)? {
+            held.count += 1;
+            return Ok(true);
+        }
+        let options = Options {
+            isolation: Isolation::ReadCommitted,
+            read_only: false,
+            lock_timeout: None,
+        };
+        let holder = Transaction::new(db.clone(), None, options, None);
+        holder.begin(waiter).or_sql()?;
+        let is_taken = take(&holder, waiter, &name, how)?;
+        if is_taken {
+            self.of_session.insert(
+                name,
+                Held {
+                    holder,
+                    mode: how.0,
+                    count: 1,
+                    is_pinned: false,
+                },
+            );
+        }
+        Ok(is_taken)
+    }
+
+    /// Takes a lock until the transaction ends.
+    pub fn lock_in(
+        &mut self,
+        txn: &Transaction,
+        waiter: impl Waiter,
+        name: String,
+        how: (LockMode, LockWaiting),
+    ) -> Result<bool> {
+        if let Some(held) = self.held(&name, how.0)? {
+            held.is_pinned = true;
+            return Ok(true);
+        }
+        let is_taken = take(txn, waiter, &name, how)?;
+        self.of_transaction.extend(is_taken.then_some(name));
+        Ok(is_taken)
+    }
+
+    fn held(&mut self, name: &str, mode: LockMode) -> Result<Option<&mut Held>> {
+        match self.of_session.get_mut(name) {
+            Some(held) if held.mode != mode => Err(Error::unsupported(
+                "a session's advisory lock in both modes",
+            )),
+            held => Ok(held),
+        }
+    }
+
+    /// Returns false if the session does not hold the lock.
+    pub fn unlock(&mut self, name: &str, mode: LockMode) -> bool {
+        let Some(held) = self
+            .of_session
+            .get_mut(name)
+            .filter(|held| held.mode == mode && held.count > 0)
+        else {
+            return false;
+        };
+        held.count -= 1;
+        if held.count == 0 && !held.is_pinned {
+            self.of_session.remove(name);
+        }
+        true
+    }
+
+    pub fn unlock_all(&mut self) {
+        self.of_session.retain(|_, held| {
+            held.count = 0;
+            held.is_pinned
+        });
+    }
+
+    #[inline]
+    pub fn end_transaction(&mut self) {
+        self.of_transaction.clear();
+        self.of_session.retain(|_, held| {
+            held.is_pinned = false;
+            held.count > 0
+        });
+    }
+
+    /// Lets the holders give up their old snapshots. Fails if a failover has taken a lock away.
+    #[inline]
+    pub fn confirm(&mut self, waiter: impl Waiter) -> Result<()> {
+        self.of_session.iter().try_for_each(|(name, held)| {
+            let confirm = |engine: &aurora_session::Engine, txn: &mut _| {
+                engine.begin_statement(txn);
+                engine.lock_table(txn, name, held.mode, LockWaiting::NoWait)
+            };
+            held.holder.step(waiter, confirm).or_sql()
+        })
+    }
+
+    pub fn clear(&mut self) {
+        *self = AdvisoryLocks::default();
+    }
+}
+
+impl fmt::Debug for AdvisoryLocks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.of_session.keys()).finish()
+    }
+}

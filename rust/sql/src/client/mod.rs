@@ -1,0 +1,103 @@
+//! What a session has besides its settings and its transaction, and its way to a client on the network.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `activity` | what each connection is doing, and signals to it |
+//! | `advisory` | advisory locks |
+
+mod activity;
+mod advisory;
+
+use std::sync::{Arc, OnceLock};
+
+use aurora_datum::{Context, Datum, Result, SqlState};
+use aurora_session::Database;
+use parking_lot::Mutex;
+
+pub use activity::{Activities, Activity, Signal, without_passwords};
+pub use advisory::{AdvisoryLocks, lock_name};
+
+use crate::error::OrSql;
+use crate::plan::OutputColumn;
+
+/// The most notices that one request gets.
+const NOTICES_MAX: usize = 1000;
+
+/// Whether this process is a replica or a reader of a shared cluster.
+#[inline]
+pub fn is_standby(db: &Database) -> Result<bool> {
+    Ok(db.is_member() && !db.cluster().or_sql()?.engine().is_writer())
+}
+
+/// Where a session sends rows, and the other end of `COPY` with `STDIN` or `STDOUT`.
+pub trait Client {
+    /// Announces the columns of a result in text.
+    fn columns(&self, columns: &[OutputColumn]);
+
+    /// Sends a row. `binary` tells for each column whether its form is binary, and is empty if none is.
+    fn row(
+        &self,
+        row: &[Datum],
+        columns: &[OutputColumn],
+        binary: &[bool],
+        context: &Context,
+    ) -> Result<()>;
+
+    /// Asks for the data of a `COPY FROM STDIN`.
+    fn begin_copy_in(&self, columns: usize, is_binary: bool) -> Result<()>;
+
+    /// The next part of that data; `None` at its end.
+    fn receive(&self) -> Result<Option<Vec<u8>>>;
+
+    /// Announces the data of a `COPY TO STDOUT`.
+    fn begin_copy_out(&self, columns: usize, is_binary: bool);
+
+    /// Sends a record of that data.
+    fn send(&self, record: &[u8]) -> Result<()>;
+
+    /// Ends that data.
+    fn end_copy_out(&self);
+}
+
+/// A message that does not stop a statement.
+#[derive(Debug)]
+pub struct Notice {
+    /// `NOTICE` or `WARNING`.
+    pub severity: &'static str,
+    /// Its code.
+    pub state: SqlState,
+    /// Its text.
+    pub message: String,
+}
+
+/// A call of `set_config`. It takes effect when its statement ends.
+#[derive(Debug)]
+pub struct Assignment {
+    pub name: String,
+    pub value: Option<String>,
+    pub is_local: bool,
+}
+
+/// What a session shares with its running statements.
+#[derive(Debug, Default)]
+pub struct SessionState {
+    /// Set for a client on the network.
+    pub activity: OnceLock<Arc<Activity>>,
+    pub assignments: Mutex<Vec<Assignment>>,
+    pub advisory_locks: Mutex<AdvisoryLocks>,
+    notices: Mutex<Vec<Notice>>,
+}
+
+impl SessionState {
+    /// Only a client on the network gets notices.
+    pub fn notify(&self, notice: Notice) {
+        let mut notices = self.notices.lock();
+        if self.activity.get().is_some() && notices.len() < NOTICES_MAX {
+            notices.push(notice);
+        }
+    }
+
+    pub fn take_notices(&self) -> Vec<Notice> {
+        std::mem::take(&mut self.notices.lock())
+    }
+}

@@ -1,0 +1,186 @@
+//! The functions that act on the session or on other connections.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_datum::{Datum, Result, SqlState};
+use aurora_engine::LockMode::{self, Exclusive, Share};
+use aurora_engine::LockWaiting::{self, NoWait, Wait};
+use aurora_session::Waiter;
+
+use super::call::{Scalar, flag, integer, text};
+use crate::client::{Assignment, SessionState, Signal, is_standby, lock_name};
+use crate::error::fail;
+use crate::execute::env::Env;
+use crate::settings::Settings;
+
+const WARNING: SqlState = SqlState("01000");
+
+// There is no type `void`, so the functions that have it in PostgreSQL give an empty text.
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    ("set_config(text, text, bool) text volatile nulls", set_config),
+    ("pg_is_in_recovery() bool volatile", |env, _| Ok(Datum::Bool(is_standby(env.catalog()?.db)?))),
+    ("pg_backend_pid() int4 stable", |env, _| {
+        let activity = env.run.settings.session.as_ref().and_then(|session| session.activity.get());
+        Ok(Datum::Int(activity.map_or(std::process::id().into(), |activity| activity.id.into())))
+    }),
+    ("pg_cancel_backend(int4) bool volatile", |env, a| signal(env, &a[0], Signal::Cancel)),
+    ("pg_terminate_backend(int4) bool volatile", |env, a| signal(env, &a[0], Signal::Terminate)),
+    ("pg_sleep(float8) text volatile", sleep),
+    ("pg_advisory_lock(int8) text volatile", |env, a| lock(env, a, (Exclusive, Wait))),
+    ("pg_advisory_lock(int4, int4) text volatile", |env, a| lock(env, a, (Exclusive, Wait))),
+    ("pg_advisory_lock_shared(int8) text volatile", |env, a| lock(env, a, (Share, Wait))),
+    ("pg_advisory_lock_shared(int4, int4) text volatile", |env, a| lock(env, a, (Share, Wait))),
+    ("pg_try_advisory_lock(int8) bool volatile", |env, a| lock(env, a, (Exclusive, NoWait))),
+    ("pg_try_advisory_lock(int4, int4) bool volatile", |env, a| lock(env, a, (Exclusive, NoWait))),
+    ("pg_try_advisory_lock_shared(int8) bool volatile", |env, a| lock(env, a, (Share, NoWait))),
+    ("pg_try_advisory_lock_shared(int4, int4) bool volatile", |env, a| lock(env, a, (Share, NoWait))),
+    ("pg_advisory_xact_lock(int8) text volatile", |env, a| lock_in_transaction(env, a, (Exclusive, Wait))),
+    ("pg_advisory_xact_lock(int4, int4) text volatile", |env, a| lock_in_transaction(env, a, (Exclusive, Wait))),
+    ("pg_advisory_xact_lock_shared(int8) text volatile", |env, a| lock_in_transaction(env, a, (Share, Wait))),
+    ("pg_advisory_xact_lock_shared(int4, int4) text volatile", |env, a| lock_in_transaction(env, a, (Share, Wait))),
+    ("pg_try_advisory_xact_lock(int8) bool volatile", |env, a| lock_in_transaction(env, a, (Exclusive, NoWait))),
+    ("pg_try_advisory_xact_lock(int4, int4) bool volatile", |env, a| lock_in_transaction(env, a, (Exclusive, NoWait))),
+    ("pg_try_advisory_xact_lock_shared(int8) bool volatile", |env, a| lock_in_transaction(env, a, (Share, NoWait))),
+    ("pg_try_advisory_xact_lock_shared(int4, int4) bool volatile", |env, a| lock_in_transaction(env, a, (Share, NoWait))),
+    ("pg_advisory_unlock(int8) bool volatile", |env, a| unlock(env, a, Exclusive)),
+    ("pg_advisory_unlock(int4, int4) bool volatile", |env, a| unlock(env, a, Exclusive)),
+    ("pg_advisory_unlock_shared(int8) bool volatile", |env, a| unlock(env, a, Share)),
+    ("pg_advisory_unlock_shared(int4, int4) bool volatile", |env, a| unlock(env, a, Share)),
+    ("pg_advisory_unlock_all() text volatile", |env, _| {
+        session(env, "pg_advisory_unlock_all")?.advisory_locks.lock().unlock_all();
+        Ok(Datum::text(""))
+    }),
+];
+
+fn session<'p>(env: &Env<'_, 'p>, what: &str) -> Result<&'p Arc<SessionState>> {
+    match &env.run.settings.session {
+        Some(session) => Ok(session),
+        None => fail(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            format!("{what} needs a session; run the statement on db.sql_session()"),
+        ),
+    }
+}
+
+fn set_config(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    if a[0].is_null() {
+        return fail(
+            SqlState::NULL_VALUE_NOT_ALLOWED,
+            "set_config needs the name of a parameter",
+        );
+    }
+    let (name, value) = (
+        text(&a[0]).to_ascii_lowercase(),
+        (!a[1].is_null()).then(|| text(&a[1])),
+    );
+    let mut changed = Settings::clone(&env.run.settings);
+    changed.set(&name, value)?;
+    let shown = changed.show(&name)?;
+    let is_local = flag(a.get(2)) == Some(true);
+    let mut assignments = session(env, "set_config")?.assignments.lock();
+    assignments.retain(|earlier| (&earlier.name, earlier.is_local) != (&name, is_local));
+    assignments.push(Assignment {
+        name,
+        value: value.map(str::to_owned),
+        is_local,
+    });
+    Ok(Datum::text(shown))
+}
+
+fn signal(env: &Env<'_, '_>, id: &Datum, signal: Signal) -> Result<Datum> {
+    let (settings, id) = (&env.run.settings, integer(id));
+    let all = settings
+        .activities
+        .as_ref()
+        .map_or_else(Vec::new, |all| all.list());
+    let Some(target) = all.iter().find(|activity| i64::from(activity.id) == id) else {
+        settings.notify(
+            "WARNING",
+            WARNING,
+            format!("no connection to this instance has the process id {id}"),
+        );
+        return Ok(Datum::Bool(false));
+    };
+    // ROLES
+    target.send(signal);
+    Ok(Datum::Bool(true))
+}
+
+fn sleep(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    const STEP: Duration = Duration::from_millis(20);
+    let seconds = if let Datum::Float8(seconds) = a[0] {
+        seconds.max(0.0)
+    } else {
+        0.0
+    };
+    let (start, length) = (
+        Instant::now(),
+        Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX),
+    );
+    env.waiter.finish(env.waiter.block(|interrupt| {
+        while let Some(left) = length.checked_sub(start.elapsed()) {
+            if interrupt() {
+                return Err(aurora_runtime::Error::Interrupted);
+            }
+            std::thread::sleep(left.min(STEP));
+        }
+        Ok(Datum::text(""))
+    }))
+}
+
+fn name_of(env: &Env<'_, '_>, key: &[Datum]) -> String {
+    lock_name(
+        &env.run.settings.path.database,
+        &key.iter().map(integer).collect::<Vec<_>>(),
+    )
+}
+
+fn lock_result(env: &Env<'_, '_>, taken: Result<bool>, waiting: LockWaiting) -> Result<Datum> {
+    let is_taken = taken.map_err(|error| env.waiter.explain(error))?;
+    Ok(if waiting == Wait {
+        Datum::text("")
+    } else {
+        Datum::Bool(is_taken)
+    })
+}
+
+fn lock(env: &Env<'_, '_>, key: &[Datum], how: (LockMode, LockWaiting)) -> Result<Datum> {
+    let mut locks = session(env, "this advisory lock")?.advisory_locks.lock();
+    lock_result(
+        env,
+        locks.lock(env.catalog()?.db, env.waiter, name_of(env, key), how),
+        how.1,
+    )
+}
+
+fn lock_in_transaction(
+    env: &Env<'_, '_>,
+    key: &[Datum],
+    how: (LockMode, LockWaiting),
+) -> Result<Datum> {
+    let session = env.run.settings.session.clone().unwrap_or_default();
+    let taken = session.advisory_locks.lock().lock_in(
+        env.run.transaction()?,
+        env.waiter,
+        name_of(env, key),
+        how,
+    );
+    lock_result(env, taken, how.1)
+}
+
+fn unlock(env: &Env<'_, '_>, key: &[Datum], mode: LockMode) -> Result<Datum> {
+    let was_held = session(env, "this advisory lock")?
+        .advisory_locks
+        .lock()
+        .unlock(&name_of(env, key), mode);
+    if !was_held {
+        env.run.settings.notify(
+            "WARNING",
+            WARNING,
+            "the session does not hold this advisory lock",
+        );
+    }
+    Ok(Datum::Bool(was_held))
+}

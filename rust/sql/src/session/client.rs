@@ -1,0 +1,102 @@
+//! What a server does with a session besides running statements: its start, its settings and its state.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_datum::Result;
+
+use super::connection::{Session, TransactionStatus};
+use crate::client::{Activity, Notice};
+
+/// The settings whose changes a client is told of.
+const REPORTED: [&str; 11] = [
+    "DateStyle",
+    "IntervalStyle",
+    "TimeZone",
+    "application_name",
+    "client_encoding",
+    "default_transaction_read_only",
+    "in_hot_standby",
+    "integer_datetimes",
+    "server_encoding",
+    "server_version",
+    "standard_conforming_strings",
+];
+
+impl Session {
+    /// Gives the session a client on the network, with the settings that it asks for. `RESET` returns to these.
+    pub fn attach(
+        &mut self,
+        activity: &Arc<Activity>,
+        user: &str,
+        settings: &[(String, String)],
+    ) -> Result<()> {
+        for (name, value) in settings {
+            self.set(false, |settings| settings.set(name, Some(value)))?;
+        }
+        self.refresh_role()?;
+        self.initial = Some(self.settings.clone());
+        {
+            let mut progress = activity.progress.lock();
+            (progress.user, progress.database) =
+                (user.to_owned(), self.settings.path.database.clone());
+        }
+        self.state.activity.get_or_init(|| activity.clone());
+        self.settings
+            .activities
+            .iter()
+            .for_each(|all| all.add(activity));
+        Ok(())
+    }
+
+    /// Records that the session waits for its client. Returns the settings that the client has not been told of.
+    pub fn await_client(&mut self) -> Result<Vec<(&'static str, String)>> {
+        let Some(activity) = self.state.activity.get() else {
+            return Ok(Vec::new());
+        };
+        let state = match self.status() {
+            TransactionStatus::Idle => "idle",
+            TransactionStatus::Open => "idle in transaction",
+            TransactionStatus::Failed => "idle in transaction (aborted)",
+        };
+        activity.wait(state, self.began_us());
+        if self
+            .reported
+            .as_ref()
+            .is_some_and(|reported| Arc::ptr_eq(reported, &self.settings))
+        {
+            return Ok(Vec::new());
+        }
+        let (reported, mut changed) = (self.reported.replace(self.settings.clone()), Vec::new());
+        for name in REPORTED {
+            let value = self.settings.show(name)?;
+            if reported
+                .as_ref()
+                .map(|before| before.show(name))
+                .transpose()?
+                .as_ref()
+                != Some(&value)
+            {
+                changed.push((name, value));
+            }
+        }
+        activity
+            .progress
+            .lock()
+            .application_name
+            .clone_from(&self.settings.application_name);
+        Ok(changed)
+    }
+
+    /// The notices since the last call.
+    pub fn take_notices(&self) -> Vec<Notice> {
+        self.state.take_notices()
+    }
+
+    /// How long the client may stay silent now.
+    pub fn idle_timeout(&self) -> Option<Duration> {
+        self.settings
+            .idle_in_transaction_timeout
+            .filter(|_| self.is_in_block())
+    }
+}

@@ -1,0 +1,364 @@
+//! Portals: statements with their parameters, whose rows are read in parts. A cursor of SQL is a portal too.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Error, Result, SqlState};
+use rustc_hash::FxHashMap;
+
+use super::connection::Session;
+use super::cursor::Cursor;
+use super::outcome::Outcome;
+use super::request::{Parameter, Reading, Request};
+use super::statements::PreparedStatement;
+use crate::client::Client;
+use crate::error::fail;
+use crate::execute::Host;
+use crate::syntax::{Direction, Named};
+
+const PORTALS_MAX: usize = 1000;
+
+/// A statement that is ready to run, or is running.
+pub struct Portal {
+    /// The statement.
+    pub statement: Arc<PreparedStatement>,
+    /// For each column, whether the client wants its binary form. It may be empty if none is.
+    pub binary: Vec<bool>,
+    parameters: Vec<Parameter>,
+    /// `None` until it starts.
+    cursor: Option<Cursor>,
+    /// Whether it outlives the commit of its transaction.
+    is_held: bool,
+    number: u64,
+}
+
+/// The portals of a session. The protocol's unnamed one has the empty name.
+#[derive(Default)]
+pub(super) struct Portals {
+    by_name: FxHashMap<String, Portal>,
+    /// The number of the next one.
+    pub next: u64,
+}
+
+impl Portals {
+    /// Closes those from a number on, whose transaction or savepoint is rolled back.
+    pub fn close_from(&mut self, first: u64) {
+        self.by_name.retain(|_, portal| portal.number < first);
+    }
+
+    #[inline]
+    pub fn end_transaction(&mut self) {
+        self.by_name.retain(|_, portal| portal.is_held);
+    }
+
+    fn make_room(&mut self, name: &str) -> Result<u64> {
+        if name.is_empty() {
+            self.by_name.remove(name);
+        } else if self.by_name.contains_key(name) {
+            return fail(
+                SqlState("42P03"),
+                format!("cursor \"{name}\" already exists"),
+            );
+        } else if self.by_name.len() >= PORTALS_MAX {
+            return fail(
+                SqlState::PROGRAM_LIMIT_EXCEEDED,
+                format!("the session has {PORTALS_MAX} open cursors; close some"),
+            );
+        }
+        self.next += 1;
+        Ok(self.next - 1)
+    }
+}
+
+fn unknown(name: &str) -> Error {
+    Error::new(
+        SqlState("34000"),
+        format!("cursor or portal \"{name}\" does not exist"),
+    )
+}
+
+impl Session {
+    /// Runs a statement, sends its rows as text, and returns its command tag.
+    pub fn query(&mut self, text: &str, host: &dyn Host, client: &dyn Client) -> Result<String> {
+        let request = Request {
+            client: Some(client),
+            reading: Reading::AtOnce,
+            ..Request::new(text, &[], host)
+        };
+        let mut cursor = Cursor::new(self.run(request)?);
+        if let Some(columns) = cursor.outcome.columns() {
+            client.columns(columns);
+        }
+        send_rows(&mut cursor, usize::MAX, &[], host, client)?;
+        self.apply_assignments()?;
+        Ok(cursor.outcome.tag())
+    }
+
+    /// Makes a portal. Each parameter comes with whether its form is binary.
+    pub fn bind<'v>(
+        &mut self,
+        name: &str,
+        statement: Arc<PreparedStatement>,
+        values: impl ExactSizeIterator<Item = (Option<&'v [u8]>, bool)>,
+        binary: Vec<bool>,
+    ) -> Result<()> {
+        statement.check_count(values.len(), SqlState::PROTOCOL_VIOLATION)?;
+        let (number, context) = (self.portals.make_room(name)?, self.context()?);
+        let read = |(index, (bytes, is_binary))| statement.read(index, bytes, is_binary, &context);
+        let parameters = values
+            .take(statement.used)
+            .enumerate()
+            .map(read)
+            .collect::<Result<_>>()?;
+        let portal = Portal {
+            statement,
+            binary,
+            parameters,
+            cursor: None,
+            is_held: false,
+            number,
+        };
+        self.portals.by_name.insert(name.to_owned(), portal);
+        Ok(())
+    }
+
+    /// The portal with this name.
+    pub fn portal(&self, name: &str) -> Result<&Portal> {
+        self.portals.by_name.get(name).ok_or_else(|| unknown(name))
+    }
+
+    /// Removes a portal. Returns false if there is none with this name.
+    pub fn close_portal(&mut self, name: &str) -> bool {
+        self.portals.by_name.remove(name).is_some()
+    }
+
+    /// Sends up to `limit` rows of a portal. Returns its command tag, or `None` if more rows may follow.
+    pub fn execute(
+        &mut self,
+        name: &str,
+        limit: Option<usize>,
+        host: &dyn Host,
+        client: &dyn Client,
+    ) -> Result<Option<String>> {
+        let portal = self.portal(name)?;
+        if portal.cursor.is_some() {
+            self.check_not_failed()?;
+            if portal.statement.columns.is_none() {
+                return fail(
+                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    format!("portal \"{name}\" has run already; bind it again"),
+                );
+            }
+        }
+        let reading = if limit.is_some() {
+            Reading::InParts
+        } else {
+            Reading::AtOnce
+        };
+        let request = Request {
+            client: Some(client),
+            reading,
+            ..Request::new("", &[], host)
+        };
+        let tag = self.with_cursor(name, request, |cursor, binary| {
+            let sent = send_rows(cursor, limit.unwrap_or(usize::MAX), binary, host, client)?;
+            let tag = cursor.outcome.tag();
+            let is_query = cursor.outcome.columns().is_some() && tag.starts_with("SELECT");
+            Ok((Some(sent) != limit).then(|| {
+                if is_query {
+                    format!("SELECT {sent}")
+                } else {
+                    tag
+                }
+            }))
+        })?;
+        self.apply_assignments().map(|()| tag)
+    }
+
+    /// Starts a portal if need be, and reads from it. A portal that fails is closed.
+    fn with_cursor<T>(
+        &mut self,
+        name: &str,
+        request: Request<'_>,
+        read: impl FnOnce(&mut Cursor, &[bool]) -> Result<T>,
+    ) -> Result<T> {
+        let (name, mut portal) = self
+            .portals
+            .by_name
+            .remove_entry(name)
+            .ok_or_else(|| unknown(name))?;
+        let cursor = match &mut portal.cursor {
+            Some(cursor) => cursor,
+            None => {
+                let (statement, parameters) =
+                    (&portal.statement, std::mem::take(&mut portal.parameters));
+                let request = Request {
+                    text: &statement.text,
+                    parameters: &parameters,
+                    described: statement.columns.as_deref(),
+                    ..request
+                };
+                let outcome = self.run(request)?;
+                request.check_columns(outcome.columns())?;
+                portal.cursor.insert(Cursor::new(outcome))
+            }
+        };
+        let result = read(cursor, &portal.binary)?;
+        self.portals.by_name.entry(name).or_insert(portal);
+        Ok(result)
+    }
+
+    /// Fetches the remaining rows of the cursors that read from the transaction block, before that goes on.
+    #[inline]
+    pub(super) fn detach_cursors(&mut self, host: &dyn Host) -> Result<()> {
+        let cursors = self
+            .portals
+            .by_name
+            .values_mut()
+            .filter_map(|portal| portal.cursor.as_mut());
+        for cursor in cursors.filter(|cursor| cursor.outcome.reads_block) {
+            cursor.outcome.fetch_all(host)?;
+        }
+        Ok(())
+    }
+
+    /// Runs a statement about a cursor or a prepared statement.
+    pub(super) fn named(&mut self, request: Request<'_>, statement: Named) -> Result<Outcome> {
+        let tag = match statement {
+            Named::Declare {
+                name,
+                query,
+                scrolls,
+                is_held,
+            } => {
+                self.declare(
+                    name,
+                    Request {
+                        text: &query,
+                        reading: Reading::InParts,
+                        ..request
+                    },
+                    scrolls,
+                    is_held,
+                )?;
+                "DECLARE CURSOR"
+            }
+            Named::Fetch {
+                name,
+                direction,
+                is_move,
+            } => return self.fetch(&name, direction, is_move, request.host),
+            Named::Close(Some(name)) => self
+                .close_portal(&name)
+                .then_some("CLOSE CURSOR")
+                .ok_or_else(|| unknown(&name))?,
+            Named::Close(None) => {
+                self.portals.close_from(0);
+                "CLOSE CURSOR ALL"
+            }
+            Named::Prepare { name, types, text } => self
+                .add_statement(&name, text, types, request.host)
+                .map(|()| "PREPARE")?,
+            Named::Execute { name, arguments } => {
+                return self.execute_statement(request, &name, arguments.as_deref());
+            }
+            Named::Deallocate(name) => self.deallocate(name.as_deref())?,
+        };
+        Ok(Outcome::command(tag))
+    }
+
+    fn declare(
+        &mut self,
+        name: String,
+        query: Request<'_>,
+        scrolls: bool,
+        is_held: bool,
+    ) -> Result<()> {
+        if !is_held && !self.is_in_block() {
+            return fail(
+                SqlState::NO_ACTIVE_SQL_TRANSACTION,
+                "DECLARE CURSOR needs a transaction block; run BEGIN first, or add WITH HOLD",
+            );
+        }
+        let number = self.portals.make_room(&name)?;
+        let described = self.describe(query)?;
+        if described.is_change {
+            return Err(Error::unsupported("a cursor on a data change"));
+        }
+        let outcome = self.dispatch(query)?;
+        let statement = Arc::new(PreparedStatement {
+            text: query.text.to_owned(),
+            columns: outcome.columns().map(<[_]>::to_vec),
+            ..described
+        });
+        let cursor = if scrolls {
+            Cursor::scrolling(outcome, query.host)?
+        } else {
+            Cursor::new(outcome)
+        };
+        let portal = Portal {
+            statement,
+            binary: Vec::new(),
+            parameters: Vec::new(),
+            cursor: Some(cursor),
+            is_held,
+            number,
+        };
+        self.portals.by_name.insert(name, portal);
+        Ok(())
+    }
+
+    fn fetch(
+        &mut self,
+        name: &str,
+        direction: Direction,
+        is_move: bool,
+        host: &dyn Host,
+    ) -> Result<Outcome> {
+        let Some(columns) = self.portal(name)?.statement.columns.clone() else {
+            return fail(
+                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                format!("portal \"{name}\" returns no rows"),
+            );
+        };
+        let request = Request {
+            reading: Reading::InParts,
+            ..Request::new("", &[], host)
+        };
+        // A portal may itself be a FETCH.
+        crate::recurse(|| {
+            self.with_cursor(name, request, |cursor, _| {
+                let mut values: Vec<Datum> = Vec::new();
+                let count = cursor.fetch(direction, (!is_move).then_some(&mut values), host)?;
+                Ok(match is_move {
+                    true => Outcome::command(format!("MOVE {count}")),
+                    false => Outcome::rows(
+                        format!("FETCH {count}").into(),
+                        columns,
+                        (values, count),
+                        cursor.outcome.context().clone(),
+                    ),
+                })
+            })
+        })
+    }
+}
+
+/// Returns the number of rows that it has sent.
+fn send_rows(
+    cursor: &mut Cursor,
+    limit: usize,
+    binary: &[bool],
+    host: &dyn Host,
+    client: &dyn Client,
+) -> Result<usize> {
+    let mut sent = 0;
+    while sent < limit && cursor.advance(host)? {
+        let (columns, row) = (
+            cursor.outcome.columns().unwrap_or_default(),
+            cursor.row()?.unwrap_or_default(),
+        );
+        client.row(row, columns, binary, cursor.outcome.context())?;
+        sent += 1;
+    }
+    Ok(sent)
+}

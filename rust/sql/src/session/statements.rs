@@ -1,0 +1,339 @@
+//! Prepared statements: those of the protocol, and those of `PREPARE`. They share their names.
+
+use std::sync::Arc;
+
+use aurora_datum::{
+    Coercion, Context, Datum, Error, Result, SqlState, Type, cast, coercion, decode_text,
+};
+use rustc_hash::FxHashMap;
+
+use super::connection::Session;
+use super::database::{Command, show};
+use super::outcome::Outcome;
+use super::request::{Parameter, Request};
+use crate::error::fail;
+use crate::execute::Host;
+use crate::plan::{Action, OutputColumn};
+use crate::syntax::{Control, Named, highest_placeholder};
+
+/// The memory for the prepared statements of a session, and what each takes besides its text.
+const BYTES_MAX: usize = 64 << 20;
+const STATEMENT_BYTES: usize = 1 << 10;
+const PARAMETERS_MAX: usize = u16::MAX as usize;
+/// The lowest OID of a type that is not built in.
+const FIRST_USER_OID: u32 = 16_384;
+
+/// A statement whose parameters and columns have their types. Its plan is in the database's cache.
+#[derive(Default)]
+pub struct PreparedStatement {
+    /// Its text.
+    pub text: String,
+    /// The types of its parameters.
+    pub parameters: Vec<Type>,
+    /// The columns of its result, if it has one.
+    pub columns: Option<Vec<OutputColumn>>,
+    /// Whether it is a `COPY`.
+    pub is_copy: bool,
+    pub(super) is_change: bool,
+    /// A client may declare more parameters than the text has.
+    pub(super) used: usize,
+}
+
+impl PreparedStatement {
+    /// Reads the value that a client has sent for a parameter.
+    pub(super) fn read(
+        &self,
+        index: usize,
+        bytes: Option<&[u8]>,
+        is_binary: bool,
+        context: &Context,
+    ) -> Result<Parameter> {
+        let ty = self.parameters[index];
+        // An enum may have got new labels since, so the plan reads its values.
+        let is_enum = ty.as_enum().is_some();
+        let value = match (bytes, is_enum) {
+            (None, _) => Datum::Null,
+            (Some(bytes), false) if is_binary => Datum::from_binary(context, bytes, ty)?,
+            (Some(bytes), false) => Datum::parse(context, decode_text(bytes)?, ty)?,
+            (Some(bytes), true) if is_binary && ty.element().is_some() => as_text(
+                &Datum::from_binary(context, bytes, Type::Array(&Type::Text))?,
+                context,
+            ),
+            (Some(bytes), true) => Datum::text(decode_text(bytes)?),
+        };
+        Ok(Parameter {
+            value,
+            ty: if is_enum { Type::Unknown } else { ty },
+        })
+    }
+
+    pub(super) fn check_count(&self, given: usize, state: SqlState) -> Result<()> {
+        match self.parameters.len() {
+            expected if expected == given => Ok(()),
+            expected => fail(
+                state,
+                format!(
+                    "wrong number of parameters: the prepared statement takes {expected}, got {given}"
+                ),
+            ),
+        }
+    }
+
+    fn bytes(&self, name: &str) -> usize {
+        let columns = self.columns.as_deref().unwrap_or_default();
+        STATEMENT_BYTES
+            + name.len()
+            + self.text.len()
+            + size_of_val(&*self.parameters)
+            + size_of_val(columns)
+    }
+}
+
+fn as_text(value: &Datum, context: &Context) -> Datum {
+    value.to_text(context).map_or(Datum::Null, Datum::text)
+}
+
+/// The prepared statements of a session. The protocol's unnamed one has the empty name.
+#[derive(Default)]
+pub(super) struct Statements {
+    by_name: FxHashMap<String, Arc<PreparedStatement>>,
+    bytes: usize,
+}
+
+fn unknown(name: &str) -> Error {
+    Error::new(
+        SqlState("26000"),
+        format!("prepared statement \"{name}\" does not exist"),
+    )
+}
+
+impl Session {
+    /// Prepares a statement. An OID of 0, or none, leaves the type of a parameter to the statement.
+    pub fn prepare(
+        &mut self,
+        name: &str,
+        text: String,
+        oids: &[u32],
+        host: &dyn Host,
+    ) -> Result<()> {
+        let declared = |oid: &u32| match *oid {
+            0 | FIRST_USER_OID.. => Ok(Type::Unknown),
+            oid => Type::with_oid(oid).ok_or_else(|| {
+                Error::unsupported(format!("a parameter whose type has the OID {oid}"))
+            }),
+        };
+        self.add_statement(
+            name,
+            text,
+            oids.iter().map(declared).collect::<Result<_>>()?,
+            host,
+        )
+    }
+
+    /// The prepared statement with this name.
+    pub fn statement(&self, name: &str) -> Result<&Arc<PreparedStatement>> {
+        self.statements
+            .by_name
+            .get(name)
+            .ok_or_else(|| unknown(name))
+    }
+
+    /// Removes a prepared statement. Returns false if there is none with this name.
+    pub fn close_statement(&mut self, name: &str) -> bool {
+        let removed = self.statements.by_name.remove(name);
+        removed
+            .map(|statement| self.statements.bytes -= statement.bytes(name))
+            .is_some()
+    }
+
+    pub(super) fn deallocate(&mut self, name: Option<&str>) -> Result<&'static str> {
+        match name {
+            Some(name) => self
+                .close_statement(name)
+                .then_some("DEALLOCATE")
+                .ok_or_else(|| unknown(name)),
+            None => {
+                let unnamed = self.statements.by_name.remove_entry("");
+                let bytes = unnamed
+                    .as_ref()
+                    .map_or(0, |(name, statement)| statement.bytes(name));
+                self.statements = Statements {
+                    by_name: unnamed.into_iter().collect(),
+                    bytes,
+                };
+                Ok("DEALLOCATE ALL")
+            }
+        }
+    }
+
+    pub(super) fn add_statement(
+        &mut self,
+        name: &str,
+        text: String,
+        mut types: Vec<Type>,
+        host: &dyn Host,
+    ) -> Result<()> {
+        if name.is_empty() {
+            self.close_statement(name);
+        } else if self.statements.by_name.contains_key(name) {
+            return fail(
+                SqlState("42P05"),
+                format!("prepared statement \"{name}\" already exists"),
+            );
+        }
+        let is_prepare = text
+            .trim_start()
+            .get(..7)
+            .is_some_and(|word| word.eq_ignore_ascii_case("prepare"));
+        let used = if is_prepare {
+            0
+        } else {
+            highest_placeholder(&text).min(PARAMETERS_MAX)
+        };
+        types.resize(types.len().max(used), Type::Unknown);
+        let nulls: Vec<_> = types[..used]
+            .iter()
+            .map(|&ty| Parameter {
+                value: Datum::Null,
+                ty,
+            })
+            .collect();
+        let mut statement = self.describe(Request::new(&text, &nulls, host))?;
+        let unused = types[used..]
+            .iter()
+            .map(|&ty| if ty == Type::Unknown { Type::Text } else { ty });
+        statement.parameters.extend(unused);
+        (statement.text, statement.used) = (text, used);
+        let bytes = self.statements.bytes + statement.bytes(name);
+        if bytes > BYTES_MAX {
+            return fail(
+                SqlState::PROGRAM_LIMIT_EXCEEDED,
+                "the session's prepared statements exceed 64 MiB; deallocate some",
+            );
+        }
+        self.statements.bytes = bytes;
+        self.statements
+            .by_name
+            .insert(name.to_owned(), Arc::new(statement));
+        Ok(())
+    }
+
+    /// The types of a statement's parameters and columns. The statement does not run.
+    pub(super) fn describe(&mut self, request: Request<'_>) -> Result<PreparedStatement> {
+        let mut statement = PreparedStatement::default();
+        match self.admit(request)? {
+            Command::Data(data) => {
+                let source = self.source().clone();
+                let txn = match self.is_in_block() {
+                    true => {
+                        // Planning moves the snapshot.
+                        self.detach_cursors(request.host)?;
+                        self.transaction(request.host)?.0
+                    }
+                    false => source.begin(request.host, &self.settings, true)?,
+                };
+                let context = source.context(&self.settings, None)?;
+                let (prepared, _) =
+                    source.begin_statement(request, data, &txn, &context, &self.settings.path)?;
+                (statement.parameters, statement.columns) =
+                    (prepared.statement.parameters.clone(), prepared.columns());
+                statement.is_change = matches!(prepared.statement.action, Action::Change(_));
+            }
+            Command::Control(Control::Show(name)) => {
+                statement.columns = show(&name, &self.settings)?.columns().map(<[_]>::to_vec);
+            }
+            Command::Control(Control::Named(Named::Declare { query, .. })) => {
+                statement.parameters = self
+                    .describe(Request {
+                        text: &query,
+                        ..request
+                    })?
+                    .parameters;
+            }
+            Command::Control(Control::Named(Named::Fetch {
+                name,
+                is_move: false,
+                ..
+            })) => {
+                statement
+                    .columns
+                    .clone_from(&self.portal(&name)?.statement.columns);
+            }
+            Command::Control(Control::Named(Named::Execute { name, .. })) => {
+                statement
+                    .columns
+                    .clone_from(&self.statement(&name)?.columns);
+            }
+            Command::SchemaChange(change) => statement.is_copy = change.is_copy(),
+            Command::Empty | Command::Control(_) => {}
+        }
+        Ok(statement)
+    }
+
+    /// Runs `EXECUTE`.
+    pub(super) fn execute_statement(
+        &mut self,
+        request: Request<'_>,
+        name: &str,
+        arguments: Option<&str>,
+    ) -> Result<Outcome> {
+        let statement = self.statement(name)?.clone();
+        let mut parameters = match arguments {
+            Some(arguments) => {
+                self.arguments(&statement, Request::new(arguments, &[], request.host))?
+            }
+            None => statement
+                .check_count(0, SqlState::SYNTAX_ERROR)
+                .map(|()| Vec::new())?,
+        };
+        parameters.truncate(statement.used);
+        self.dispatch(Request {
+            text: &statement.text,
+            parameters: &parameters,
+            ..request
+        })
+    }
+
+    fn arguments(
+        &mut self,
+        statement: &PreparedStatement,
+        values: Request<'_>,
+    ) -> Result<Vec<Parameter>> {
+        let outcome = self.dispatch(values)?;
+        let (Some(row), Some(columns), 1) = (outcome.row(0)?, outcome.columns(), outcome.fetched())
+        else {
+            return fail(
+                SqlState::SYNTAX_ERROR,
+                "EXECUTE takes one list of arguments",
+            );
+        };
+        statement.check_count(row.len(), SqlState::SYNTAX_ERROR)?;
+        let context = outcome.context();
+        let convert = |(index, (value, column)): (usize, (&Datum, &OutputColumn))| match statement
+            .parameters[index]
+        {
+            // A literal has become text.
+            ty if column.ty == Type::Text || ty.as_enum().is_some() => statement.read(
+                index,
+                value.to_text(context).as_deref().map(str::as_bytes),
+                false,
+                context,
+            ),
+            ty if coercion(column.ty, ty).is_some_and(|needed| needed <= Coercion::Assignment) => {
+                Ok(Parameter {
+                    value: cast(context, value.clone(), column.ty, ty)?,
+                    ty,
+                })
+            }
+            ty => fail(
+                SqlState::DATATYPE_MISMATCH,
+                format!(
+                    "parameter ${} must have type {ty}, not {}",
+                    index + 1,
+                    column.ty
+                ),
+            ),
+        };
+        row.iter().zip(columns).enumerate().map(convert).collect()
+    }
+}

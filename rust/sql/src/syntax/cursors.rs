@@ -1,0 +1,219 @@
+//! Statements about cursors and prepared statements.
+
+use aurora_datum::{Error, Result, Type};
+use sqlparser::ast;
+use sqlparser::tokenizer::Token;
+
+use super::reader::Reader;
+use super::{parse_all, position, type_of};
+
+/// A statement about something that a session keeps by name. Without a name, all are meant.
+///
+/// The text of an inner statement is padded in front, so that its errors have their position in the whole.
+#[derive(Clone, Debug)]
+pub enum Named {
+    Declare {
+        name: String,
+        query: String,
+        scrolls: bool,
+        is_held: bool,
+    },
+    Fetch {
+        name: String,
+        direction: Direction,
+        is_move: bool,
+    },
+    Close(Option<String>),
+    Prepare {
+        name: String,
+        types: Vec<Type>,
+        text: String,
+    },
+    /// The arguments are a `VALUES` list.
+    Execute {
+        name: String,
+        arguments: Option<String>,
+    },
+    Deallocate(Option<String>),
+}
+
+/// Where a cursor moves. A negative number counts backwards.
+#[derive(Clone, Copy, Debug)]
+pub enum Direction {
+    /// Over this many rows, all of which are returned.
+    Count(i64),
+    Relative(i64),
+    Absolute(i64),
+}
+
+impl Reader<'_> {
+    pub(super) fn named(&mut self) -> Result<Option<Named>> {
+        Ok(Some(if self.take("declare") {
+            self.declare()?
+        } else if self.take("fetch") {
+            self.fetch(false)?
+        } else if self.take("move") {
+            self.fetch(true)?
+        } else if self.take("close") {
+            Named::Close(self.name_or_all()?)
+        } else if self.take("prepare") {
+            self.prepare()?
+        } else if self.take("execute") {
+            let name = self.name()?;
+            let has_arguments = self
+                .rest
+                .first()
+                .is_some_and(|next| next.token == Token::LParen);
+            let arguments = has_arguments
+                .then(|| self.remainder("VALUES"))
+                .transpose()?;
+            Named::Execute { name, arguments }
+        } else if self.take("deallocate") {
+            if self.rest.len() > 1 {
+                self.take("prepare");
+            }
+            Named::Deallocate(self.name_or_all()?)
+        } else {
+            return Ok(None);
+        }))
+    }
+
+    fn name_or_all(&mut self) -> Result<Option<String>> {
+        (!self.take("all")).then(|| self.name()).transpose()
+    }
+
+    /// Takes the rest of the text, and puts `prefix` and spaces in the place of what came before.
+    fn remainder(&mut self, prefix: &str) -> Result<String> {
+        let start = self
+            .rest
+            .first()
+            .and_then(|first| position(self.text, first.span));
+        let width = start.ok_or_else(|| self.unexpected())? - 1;
+        self.rest = &[];
+        let padding = std::iter::repeat_n(' ', width.saturating_sub(prefix.len()));
+        Ok(prefix
+            .chars()
+            .chain(padding)
+            .chain(self.text.chars().skip(width))
+            .collect())
+    }
+
+    /// Takes the rest, which must begin with a parenthesis or one of these words.
+    fn inner_statement(&mut self, words: &[&str]) -> Result<String> {
+        let mut ahead = Reader {
+            text: self.text,
+            rest: self.rest,
+        };
+        match ahead.take_token(&Token::LParen) || words.iter().any(|word| ahead.take(word)) {
+            true => self.remainder(""),
+            false => Err(self.unexpected()),
+        }
+    }
+
+    fn declare(&mut self) -> Result<Named> {
+        let (name, mut scrolls) = (self.name()?, false);
+        while !self.take("cursor") {
+            if self.take("binary") {
+                return Err(Error::unsupported("a BINARY cursor"));
+            } else if self.take("scroll") {
+                scrolls = true;
+            } else if !["no scroll", "insensitive", "asensitive"]
+                .iter()
+                .any(|words| self.take(words))
+            {
+                return Err(self.unexpected());
+            }
+        }
+        let is_held = !self.take("without hold") && self.take("with hold");
+        if !self.take("for") {
+            return Err(self.unexpected());
+        }
+        let query = self.inner_statement(&["select", "values", "table", "with"])?;
+        Ok(Named::Declare {
+            name,
+            query,
+            scrolls,
+            is_held,
+        })
+    }
+
+    fn fetch(&mut self, is_move: bool) -> Result<Named> {
+        let words = [
+            ("next", Direction::Count(1)),
+            ("prior", Direction::Count(-1)),
+            ("first", Direction::Absolute(1)),
+            ("last", Direction::Absolute(-1)),
+        ];
+        let direction = if self.rest.len() == 1 {
+            Direction::Count(1)
+        } else if let Some((_, direction)) = words.into_iter().find(|(word, _)| self.take(word)) {
+            direction
+        } else if self.take("absolute") {
+            Direction::Absolute(self.count()?.ok_or_else(|| self.unexpected())?)
+        } else if self.take("relative") {
+            Direction::Relative(self.count()?.ok_or_else(|| self.unexpected())?)
+        } else {
+            let sign = if !self.take("forward") && self.take("backward") {
+                -1
+            } else {
+                1
+            };
+            match if self.take("all") {
+                i64::MAX
+            } else {
+                self.count()?.unwrap_or(1)
+            } {
+                0 => Direction::Relative(0),
+                count => Direction::Count(count.saturating_mul(sign)),
+            }
+        };
+        let _ = self.take("from") || self.take("in");
+        Ok(Named::Fetch {
+            name: self.name()?,
+            direction,
+            is_move,
+        })
+    }
+
+    fn count(&mut self) -> Result<Option<i64>> {
+        let Some(Token::Number(..) | Token::Minus | Token::Plus) =
+            self.rest.first().map(|next| &next.token)
+        else {
+            return Ok(None);
+        };
+        let error = self.unexpected();
+        self.value()?.parse().map(Some).map_err(|_| error)
+    }
+
+    fn prepare(&mut self) -> Result<Named> {
+        let name = self.name()?;
+        let mut types = Vec::new();
+        if self
+            .rest
+            .first()
+            .is_some_and(|next| next.token == Token::LParen)
+        {
+            let end = self
+                .rest
+                .iter()
+                .position(|token| super::tokens::is_word(token, "as"));
+            let (list, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
+            let written: Vec<ast::DataType> = parse_all(self.text, list.to_vec(), |parser| {
+                parser.expect_token(&Token::LParen)?;
+                let written = parser.parse_comma_separated(|parser| parser.parse_data_type())?;
+                parser.expect_token(&Token::RParen).map(|_| written)
+            })?;
+            for written in &written {
+                types.push(type_of(written, &|_| Ok(None))?.0);
+            }
+            self.rest = rest;
+        }
+        if !self.take("as") {
+            return Err(self.unexpected());
+        }
+        let text = self.inner_statement(&[
+            "select", "values", "table", "with", "insert", "update", "delete",
+        ])?;
+        Ok(Named::Prepare { name, types, text })
+    }
+}
