@@ -45,6 +45,7 @@ __all__ = [
     "GroupBy",
     "Index",
     "Instance",
+    "Listener",
     "Ready",
     "Retry",
     "RowIterator",

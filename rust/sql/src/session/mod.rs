@@ -23,6 +23,7 @@ mod connection;
 mod cursor;
 mod database;
 mod outcome;
+mod pending_login;
 mod portals;
 mod prepared;
 mod request;

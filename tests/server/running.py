@@ -1,0 +1,59 @@
+"""A server for a test, and the ways to connect to it."""
+
+import contextlib
+import os
+import socket
+import subprocess
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+import psycopg
+
+import aurora_engine as au
+from aurora_engine import _engine
+from tests.sql import postgres
+from tests.support import PATIENCE_S
+
+HOST = "127.0.0.1"
+
+
+@dataclass
+class Running:
+    db: au.Cluster
+    port: int
+    server: Any
+
+    def address(self, database: str = "aurora", user: str = "admin") -> dict:
+        return {"host": HOST, "port": self.port, "user": user, "dbname": database}
+
+    def url(self, database: str = "aurora", scheme: str = "postgresql") -> str:
+        return f"{scheme}://admin@{HOST}:{self.port}/{database}"
+
+    def connect(self, database: str = "aurora", user: str = "admin", **options) -> psycopg.Connection:
+        """A connection of psycopg 3, in autocommit mode unless the options say otherwise."""
+        return psycopg.connect(**self.address(database, user), **{"autocommit": True, **options})
+
+    def run(self, program: str, *arguments, database: str = "aurora", **options) -> subprocess.CompletedProcess:
+        """Runs one of PostgreSQL's client programs against this server."""
+        names = {"PGHOST": HOST, "PGPORT": str(self.port), "PGUSER": "admin", "PGDATABASE": database}
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("PG")} | names
+        programs = postgres.find_programs()
+        assert programs is not None, postgres.NOT_INSTALLED
+        command = [programs / program, *map(str, arguments)]
+        defaults = {"env": environment, "capture_output": True, "text": True, "timeout": PATIENCE_S}
+        return subprocess.run(command, check=False, **defaults | options)
+
+
+@contextlib.contextmanager
+def serving(db: au.Cluster, **options) -> Iterator[Running]:
+    """Serves a cluster on a free loopback port, without passwords unless ``trust=False``."""
+    defaults = {"trust": True, "tls": None, "max_connections": 100, "max_message_bytes": 64 << 20}
+    listener = _engine.Listener(db, **defaults | {"login_timeout": PATIENCE_S, "slow_query": None} | options)
+    with socket.create_server((HOST, 0)) as bound:
+        listener.listen(bound.fileno())
+        port = bound.getsockname()[1]
+    try:
+        yield Running(db, port, listener)
+    finally:
+        listener.stop()
