@@ -42,7 +42,7 @@ def test_values_go_there_and_back(connection, binary):
         for value in [*values, None]:
             connection.execute(f"insert into t (v) values ({'%b' if binary and value != [] else '%t'})", [value])
         for result_is_binary in (False, True):
-            rows = connection.execute("select v from t order by id", binary=result_is_binary).fetchall()
+            rows = connection.execute("select v from t order by id", binary=result_is_binary, prepare=False).fetchall()
             assert rows == [(value,) for value in [*values, None]], name
         connection.execute("drop table t")
     cursor = connection.execute("select %b, row(1, 'a')", [Jsonb({"a": [1]})], binary=binary)
@@ -56,7 +56,8 @@ def test_a_binary_number_keeps_its_scale(connection):
 
 
 def test_columns_are_described(connection):
-    description = connection.execute("select 1 as a, 'x'::varchar(7) as b, 1::numeric(5, 2) as c").description
+    connection.execute("create table t (a int, b varchar(7), c numeric(5, 2))")
+    description = connection.execute("select * from t").description
     assert [(of.name, of.type_display) for of in description] == [
         ("a", "int4"),
         ("b", "varchar(7)"),

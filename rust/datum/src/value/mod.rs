@@ -5,7 +5,7 @@ mod array_text;
 pub(crate) mod binary;
 pub(crate) mod bytes;
 mod order;
-mod text;
+pub(crate) mod text;
 pub(crate) mod to_json;
 
 use std::sync::Arc;

@@ -3,6 +3,7 @@
 mod control;
 mod cursors;
 mod dialect;
+mod from_items;
 mod limits;
 mod names;
 mod objects;
@@ -19,6 +20,7 @@ use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use control::{Control, TransactionModes};
 pub use cursors::{Direction, Named};
+pub use from_items::{Mentions, with_from_items};
 pub use limits::with_large_stack;
 pub use names::{is_reserved, name_of, name_parts, split_names};
 pub use objects::{
@@ -26,7 +28,10 @@ pub use objects::{
     parse_sequence_options,
 };
 pub use script::{highest_placeholder, split, statements};
-pub use stored::{relation_oids, with_column_ids, with_column_names, with_relations};
+pub use stored::{
+    called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
+    with_column_names, with_relations, with_types,
+};
 pub use types::type_of;
 
 use dialect::Postgres;
