@@ -49,7 +49,7 @@ const FIXED: [(&str, &str, &[&str]); 21] = [
     ("extra_float_digits", "1", &["2", "3"]),
     ("integer_datetimes", "on", &["true"]),
     ("lc_collate", "C", &[]),
-    ("lc_ctype", "C.UTF-8", &[]),
+    ("lc_ctype", "C", &[]),
     ("lc_messages", "C", &[]),
     ("max_identifier_length", "63", &[]),
     ("max_index_keys", "32", &[]),

@@ -236,6 +236,16 @@ impl Datum {
             }
             Datum::Uuid(value) => out.extend(value),
             Datum::Text(text) if ty == Type::Letter => out.push(text.bytes().next().unwrap_or(0)),
+            Datum::Text(text) if ty.is_vector() => {
+                let numbers = text
+                    .split_whitespace()
+                    .map(|number| Datum::parse(context, number, Type::Int8));
+                Datum::from(Array::from_zero(numbers.collect::<Result<_>>()?)).write_binary(
+                    ty.vector_as_array(),
+                    context,
+                    out,
+                )?;
+            }
             Datum::Array(array) => {
                 let (bounds, element) = (array.bounds(), ty.element().unwrap_or(Type::Text));
                 let has_nulls = array.items().iter().any(Datum::is_null);

@@ -31,6 +31,10 @@ impl Ddl<'_> {
             "CREATE TABLE"
         };
         if create.if_not_exists && names.has_relation(short_name(&name)) {
+            self.settings.notify_skipped(format_args!(
+                "relation \"{}\" already exists",
+                short_name(&name)
+            ));
             return Ok(tag.to_owned());
         }
         names.claim_relation(short_name(&name))?;

@@ -7,7 +7,6 @@ use aurora_datum::Result;
 use super::{Session, SqlDatabase};
 use crate::execute::Host;
 
-#[expect(missing_docs, reason = "roles replace it")]
 pub struct Verifier {
     pub iterations: u32,
     pub salt: Vec<u8>,
@@ -24,7 +23,12 @@ impl SqlDatabase {
 
 impl Session {
     /// A session of a user.
-    pub fn login(database: Arc<SqlDatabase>, name: &str, _user: &str, host: &dyn Host) -> Result<Session> {
+    pub fn login(
+        database: Arc<SqlDatabase>,
+        name: &str,
+        _user: &str,
+        host: &dyn Host,
+    ) -> Result<Session> {
         Session::connect(database, name, host)
     }
 }

@@ -7,8 +7,9 @@
 //! | `definitions`, `view_text` | objects as SQL text |
 //! | `rows` | how a relation is declared |
 //! | `comments`, `dependencies`, `procedures`, `types` | the rows of some relations |
-//! | `pg_catalog`, `empty`, `information_schema` | the relations |
+//! | `pg_catalog`, `activity`, `empty`, `information_schema` | the relations |
 
+mod activity;
 mod comments;
 mod definitions;
 mod dependencies;
@@ -41,6 +42,7 @@ use rows::Declaration;
 fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> {
     let catalog = pg_catalog::RELATIONS
         .iter()
+        .chain(activity::RELATIONS)
         .chain(empty::RELATIONS)
         .map(|of| (PG_CATALOG, of));
     catalog.chain(

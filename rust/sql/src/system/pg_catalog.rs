@@ -16,8 +16,7 @@ use super::oids::{
 };
 use super::rows::{Cell, Declaration, Rows, relation, row};
 use super::types::{
-    COLLATIONS, alignment, collation, is_by_value, length, operator_class, operator_classes,
-    storage, types,
+    COLLATIONS, alignment, collation, is_by_value, operator_class, operator_classes, storage, types,
 };
 use crate::catalog::{ObjectBody, USER};
 use crate::settings::Settings;
@@ -44,7 +43,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          atthasdef:bool atthasmissing:bool attidentity:\"char\" attgenerated:\"char\" attisdropped:bool attislocal:bool \
          attinhcount:int4 attcollation:oid attacl:text[] attoptions:text[] attfdwoptions:text[] attmissingval:text[]",
         |d| d.all_attributes().map(|(of, number, a)| row![
-            of.oid, a.name, a.ty.oid(), -1, length(a.ty), number, i32::from(a.ty.element().is_some()), -1,
+            of.oid, a.name, a.ty.oid(), -1, a.ty.length(), number, i32::from(a.ty.element().is_some()), -1,
             a.modifier.code(), is_by_value(a.ty), alignment(a.ty), storage(a.ty), "", a.not_null,
             a.default.is_some(), false, a.identity, "", false, true, 0, collation(a.ty), (), (), (), (),
         ]).collect()),

@@ -48,6 +48,7 @@ macro_rules! cells {
 cells! {
     (), _null => Datum::Null;
     bool, value => Datum::Bool(*value);
+    i16, value => Datum::Int((*value).into());
     i32, value => Datum::Int((*value).into());
     u32, value => Datum::Int((*value).into());
     i64, value => Datum::Int(*value);

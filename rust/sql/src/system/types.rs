@@ -20,11 +20,11 @@ const PATTERN_CLASSES: [(u32, &str, Type); 3] = [
 ];
 
 pub(super) fn is_by_value(ty: Type) -> bool {
-    (1..=8).contains(&length(ty))
+    (1..=8).contains(&ty.length())
 }
 
 pub(super) fn alignment(ty: Type) -> &'static str {
-    match (ty, length(ty.element().unwrap_or(ty))) {
+    match (ty, ty.element().unwrap_or(ty).length()) {
         (_, 8)
         | (Type::Interval | Type::Record | Type::Array(Type::Interval | Type::Record), _) => "d",
         (Type::Bool | Type::Letter | Type::Name | Type::Uuid | Type::Unknown, _) => "c",
@@ -36,22 +36,8 @@ pub(super) fn alignment(ty: Type) -> &'static str {
 pub(super) fn storage(ty: Type) -> &'static str {
     match ty {
         Type::Numeric => "m",
-        _ if length(ty) == -1 && !ty.is_vector() => "x",
+        _ if ty.length() == -1 && !ty.is_vector() => "x",
         _ => "p",
-    }
-}
-
-pub(super) fn length(ty: Type) -> i32 {
-    match ty {
-        Type::Bool | Type::Letter => 1,
-        Type::Int2 => 2,
-        Type::Int4 | Type::Float4 | Type::Date | Type::Oid | Type::Enum(_) => 4,
-        _ if ty.is_object_name() => 4,
-        Type::Int8 | Type::Float8 | Type::Time | Type::Timestamp | Type::TimestampTz => 8,
-        Type::Interval | Type::Uuid => 16,
-        Type::Name => 64,
-        Type::Unknown => -2,
-        _ => -1,
     }
 }
 
@@ -100,7 +86,7 @@ pub(super) fn types(d: &Directory) -> Rows {
         let element = ty.vector_as_array().element().or((ty == Type::Name).then_some(Type::Letter));
         let (array, none) = (ty.array().filter(|array| *array != ty), handler(""));
         row![
-            ty.oid(), ty.name(), d.schema_oid(&d.type_name(ty)), OWNER, length(ty), is_by_value(ty), kind, ty.category_letter(),
+            ty.oid(), ty.name(), d.schema_oid(&d.type_name(ty)), OWNER, ty.length(), is_by_value(ty), kind, ty.category_letter(),
             ty.is_preferred(), true, ",", 0, none, element.map_or(0, Type::oid), array.map_or(0, Type::oid),
             input, output, receive, send, none, none, none, alignment(ty), storage(ty), false, 0, -1, 0, collation(ty), (), (), (),
         ]
