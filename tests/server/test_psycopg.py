@@ -37,12 +37,13 @@ def column(connection, query, *parameters):
 
 @pytest.mark.parametrize("binary", [False, True], ids=["text", "binary"])
 def test_values_go_there_and_back(connection, binary):
+    connection.prepare_threshold = None
     for name, values in VALUES:
         connection.execute(f"create table t (id serial primary key, v {name})")
         for value in [*values, None]:
             connection.execute(f"insert into t (v) values ({'%b' if binary and value != [] else '%t'})", [value])
         for result_is_binary in (False, True):
-            rows = connection.execute("select v from t order by id", binary=result_is_binary, prepare=False).fetchall()
+            rows = connection.execute("select v from t order by id", binary=result_is_binary).fetchall()
             assert rows == [(value,) for value in [*values, None]], name
         connection.execute("drop table t")
     cursor = connection.execute("select %b, row(1, 'a')", [Jsonb({"a": [1]})], binary=binary)

@@ -1,4 +1,4 @@
-//! Logins until roles are stored: only `admin` exists, and it has no password.
+//! Logins until roles are stored: only `admin` exists, and it has no password. Delete this file when they are.
 
 use std::sync::Arc;
 
