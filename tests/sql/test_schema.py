@@ -148,6 +148,8 @@ def test_stored_declarations_are_still_read(tmp_path):
         lambda db: db.create_index("t", "some", "s", where=au.col("id") > 0),
         lambda db: db.add_foreign_key("t", "id", parent="t", on_update="cascade"),
         lambda db: db.truncate("t"),
+        lambda db: db.sql("CREATE ROLE someone"),
+        lambda db: db.sql("GRANT SELECT ON t TO PUBLIC"),
     ],
 )
 def test_only_a_new_kind_of_definition_raises_the_feature_level(tmp_path, change):
@@ -237,7 +239,7 @@ def test_columns_are_widened_in_place(db):
         "CREATE TABLE u (a int PRIMARY KEY DEFERRABLE)",
         "CREATE TABLE u (a date CHECK (a < now()))",
         "CREATE INDEX ON t USING gin (s)",
-        "ALTER TABLE t OWNER TO someone",
+        "ALTER TABLE t ENABLE ROW LEVEL SECURITY",
     ],
 )
 def test_what_is_not_supported_is_refused(db, statement):

@@ -46,7 +46,7 @@ pub(crate) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
     peer.out().authentication(Authentication::Done, &[]);
     place.log_in()?;
     let mut session = Session::login(server.database.clone(), &database, &user, peer)?;
-    session.attach(&peer.activity, &user, &settings(parameters)?)?;
+    session.attach(&peer.activity, &settings(parameters)?, peer)?;
     peer.out().key(peer.activity.id, place.secret);
     place.log(
         Level::Debug,

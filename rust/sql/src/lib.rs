@@ -12,8 +12,9 @@
 //! | module | contents |
 //! |---|---|
 //! | `error` | the SQLSTATE of each error of the engine |
+//! | `password` | what is stored of a password |
 //! | `syntax` | the parser, its limits, and statements that control a session |
-//! | `catalog` | tables and other objects as SQL sees them, their names, and values as the engine stores them |
+//! | `catalog` | tables and other objects as SQL sees them, their names, who may use them, and values as the engine stores them |
 //! | `plan` | bound expressions and operators |
 //! | `lower` | expressions in the form that the storage nodes evaluate |
 //! | `client` | notices, advisory locks and the activity of connections |
@@ -32,6 +33,7 @@ mod error;
 mod execute;
 mod lower;
 mod optimize;
+mod password;
 mod plan;
 mod schema;
 mod session;
@@ -39,10 +41,11 @@ mod settings;
 mod syntax;
 mod system;
 
-pub use catalog::kind_of_object;
+pub use catalog::{DEFAULT_DATABASE, kind_of_object};
 pub use client::{Activity, Client, Notice, Signal};
 pub use error::violated_constraint;
 pub use execute::Host;
+pub use password::Verifier;
 pub use plan::OutputColumn;
 pub use schema::{ComputedDefault, computed_default};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};

@@ -10,7 +10,7 @@ use aurora_runtime::PqMode;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-use crate::catalog::SearchPath;
+use crate::catalog::{Identity, SearchPath};
 use crate::client::{Activities, Notice, SessionState};
 
 /// The settings that `SET` can change.
@@ -31,6 +31,9 @@ const VARIABLE: [&str; 15] = [
     "transaction_isolation",
     "transaction_read_only",
 ];
+
+/// The settings that say who a session is. Changing them needs the catalog, and RESET ALL leaves them alone.
+pub const IDENTITY: [&str; 2] = ["role", "session_authorization"];
 
 /// The settings that have one value, with other spellings of it. Clients set them when they connect.
 const FIXED: [(&str, &str, &[&str]); 21] = [
@@ -115,6 +118,8 @@ pub struct Settings {
     /// The modes with which a transaction begins.
     pub default_modes: Modes,
     pub path: Arc<SearchPath>,
+    /// Change it with [`Settings::set_identity`].
+    pub identity: Identity,
     /// The past state that transactions read: an LSN, a time or a snapshot's name. Empty for the present.
     pub read_at: String,
     /// Only a session has them. Its copies of the settings share them, so no rollback takes them back.
@@ -163,7 +168,7 @@ fn names() -> impl Iterator<Item = &'static str> {
         .map(|(name, ..)| name)
         .into_iter()
         .chain(WITHOUT_EFFECT.map(|(name, _)| name));
-    VARIABLE.into_iter().chain(others)
+    VARIABLE.into_iter().chain(IDENTITY).chain(others)
 }
 
 impl Default for Settings {
@@ -183,6 +188,7 @@ impl Default for Settings {
             modes,
             default_modes: modes,
             path: DEFAULT_PATH.clone(),
+            identity: Identity::default(),
             read_at: String::new(),
             last_values: None,
             session: None,
@@ -208,6 +214,12 @@ pub fn canonical_name(name: &str) -> Result<&'static str> {
 }
 
 impl Settings {
+    /// The search path follows the current user.
+    pub fn set_identity(&mut self, identity: Identity) {
+        self.path = Arc::new(self.path.for_user(identity.current()));
+        self.identity = identity;
+    }
+
     /// Records the value that a sequence has given or was set to.
     pub fn note_value(&self, counter: u64, value: i64, is_next: bool) {
         if let Some(values) = &self.last_values {
@@ -260,6 +272,12 @@ impl Settings {
             "aurora_query_memory" => return Ok(format_quantity(self.memory_bytes as u64, BYTES)),
             "TimeZone" => self.zone.name(),
             "search_path" => &self.path.text,
+            "role" => self
+                .identity
+                .role
+                .as_ref()
+                .map_or("none", |role| &role.name),
+            "session_authorization" => self.identity.session_user(),
             "aurora_read_at" => &self.read_at,
             "application_name" => &self.application_name,
             "aurora_parallel_query" => match self.parallel_query {
@@ -286,7 +304,7 @@ impl Settings {
 
     /// Every setting with its value, by name.
     pub fn show_all(&self) -> Result<Vec<(&'static str, String)>> {
-        let mut names: Vec<_> = names().collect();
+        let mut names: Vec<_> = names().filter(|name| !IDENTITY.contains(name)).collect();
         names.sort_by_key(|name| name.to_ascii_lowercase());
         names
             .into_iter()
@@ -363,6 +381,11 @@ impl Settings {
             "default_transaction_read_only" => self.default_modes.read_only = boolean()?,
             "transaction_isolation" => set_level(&mut self.modes)?,
             "transaction_read_only" => self.modes.read_only = boolean()?,
+            _ if IDENTITY.contains(&name) => {
+                return Err(Error::unsupported(format!(
+                    "changing {name} other than with SET"
+                )));
+            }
             _ => match WITHOUT_EFFECT.iter().find(|known| known.0 == name) {
                 Some((_, values)) => {
                     let value = parse_boolean(&lower)

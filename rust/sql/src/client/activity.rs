@@ -9,6 +9,8 @@ use std::time::Duration;
 use aurora_runtime::wall_us;
 use parking_lot::Mutex;
 
+use crate::syntax::may_hold_password;
+
 /// The most bytes of a statement that are shown.
 const QUERY_BYTES_MAX: usize = 1024;
 
@@ -25,6 +27,7 @@ pub enum Signal {
 #[derive(Clone, Default)]
 pub struct Progress {
     pub user: String,
+    pub user_oid: u32,
     pub database: String,
     pub application_name: String,
     pub state: &'static str,
@@ -113,14 +116,15 @@ impl fmt::Debug for Activity {
     }
 }
 
-/// Cuts a statement at the first string after the word "password".
+/// Cuts a statement about a role at the word "password", and any other at the first string after that word.
 pub fn without_passwords(text: &str) -> String {
     let is_string = |at: &usize| matches!(text.as_bytes()[*at..], [b'\'', ..] | [b'$', b'$' | b'A'..=b'z' | 128.., ..]);
     let word = text.to_ascii_lowercase().find("password");
-    match word.and_then(|word| (word..text.len()).find(is_string)) {
-        Some(at) => format!("{}<hidden>", &text[..at]),
-        None => text.to_owned(),
-    }
+    let cut = word.and_then(|word| match may_hold_password(text) {
+        true => Some(word),
+        false => (word..text.len()).find(is_string),
+    });
+    cut.map_or_else(|| text.to_owned(), |at| format!("{}<hidden>", &text[..at]))
 }
 
 /// The connections to a database in this process.

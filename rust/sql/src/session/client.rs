@@ -7,9 +7,10 @@ use aurora_datum::Result;
 
 use super::connection::{Session, TransactionStatus};
 use crate::client::{Activity, Notice};
+use crate::execute::Host;
 
 /// The settings whose changes a client is told of.
-const REPORTED: [&str; 11] = [
+const REPORTED: [&str; 12] = [
     "DateStyle",
     "IntervalStyle",
     "TimeZone",
@@ -20,6 +21,7 @@ const REPORTED: [&str; 11] = [
     "integer_datetimes",
     "server_encoding",
     "server_version",
+    "session_authorization",
     "standard_conforming_strings",
 ];
 
@@ -28,18 +30,20 @@ impl Session {
     pub fn attach(
         &mut self,
         activity: &Arc<Activity>,
-        user: &str,
+
         settings: &[(String, String)],
+        host: &dyn Host,
     ) -> Result<()> {
         for (name, value) in settings {
-            self.set(false, |settings| settings.set(name, Some(value)))?;
+            self.assign(host, &name.to_ascii_lowercase(), Some(value.clone()), false)?;
         }
         self.refresh_role()?;
         self.initial = Some(self.settings.clone());
         {
             let mut progress = activity.progress.lock();
-            (progress.user, progress.database) =
-                (user.to_owned(), self.settings.path.database.clone());
+            let user = &self.settings.identity.login;
+            (progress.user, progress.user_oid) = (user.name.to_string(), user.oid);
+            progress.database.clone_from(&self.settings.path.database);
         }
         self.state.activity.get_or_init(|| activity.clone());
         self.settings
@@ -68,6 +72,15 @@ impl Session {
             return Ok(Vec::new());
         }
         let (reported, mut changed) = (self.reported.replace(self.settings.clone()), Vec::new());
+        if reported
+            .as_ref()
+            .is_none_or(|before| before.identity.current() != self.settings.identity.current())
+        {
+            changed.push((
+                "is_superuser",
+                if self.is_superuser() { "on" } else { "off" }.to_owned(),
+            ));
+        }
         for name in REPORTED {
             let value = self.settings.show(name)?;
             if reported

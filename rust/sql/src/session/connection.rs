@@ -20,7 +20,7 @@ use crate::catalog::SearchPath;
 use crate::client::{SessionState, is_standby};
 use crate::error::OrSql;
 use crate::execute::{Host, Via, target_of};
-use crate::settings::{LastValues, Modes, Settings};
+use crate::settings::{IDENTITY, LastValues, Modes, Settings};
 use crate::syntax::{Control, TransactionModes};
 
 /// Whether a session is in a transaction block.
@@ -62,7 +62,7 @@ struct Mark {
 pub struct Session {
     /// If false, any statement begins a transaction block.
     pub autocommit: bool,
-    database: Arc<SqlDatabase>,
+    pub(super) database: Arc<SqlDatabase>,
     pub(super) settings: Arc<Settings>,
     /// The settings with which a client has connected, and those that it was last told of.
     pub(super) initial: Option<Arc<Settings>>,
@@ -124,7 +124,10 @@ impl Session {
                 &self.database.context(&self.settings, None)?,
                 &snapshots,
             )?;
-            self.past = Some((text.clone(), Arc::new(self.database.at(host, target)?)));
+            self.past = Some((
+                text.clone(),
+                Arc::new(self.database.at(host, target, &self.settings.identity)?),
+            ));
         }
         Ok(())
     }
@@ -164,7 +167,7 @@ impl Session {
     pub fn run(&mut self, request: Request<'_>) -> Result<Outcome> {
         let outcome = self
             .dispatch(request)
-            .and_then(|outcome| self.apply_assignments().map(|()| outcome));
+            .and_then(|outcome| self.apply_assignments(request.host).map(|()| outcome));
         if outcome.is_err() {
             self.fail();
         } else if self.block.is_none() {
@@ -370,7 +373,7 @@ impl Session {
             Control::Show(name) => return show(&name, &self.settings),
             Control::Named(statement) => return self.named(request, statement),
             Control::Nothing(tag) => tag,
-            Control::DiscardAll => self.discard_all().map(|()| "DISCARD ALL")?,
+            Control::DiscardAll => self.discard_all(host).map(|()| "DISCARD ALL")?,
             Control::DiscardSequences => {
                 self.discard_sequences();
                 "DISCARD SEQUENCES"
@@ -446,7 +449,7 @@ impl Session {
                 "SET"
             }
             Control::Set { name, value, local } => {
-                self.assign(&name, value, local)?;
+                self.assign(host, &name, value, local)?;
                 if request.starts_with("RESET") {
                     "RESET"
                 } else {
@@ -463,7 +466,16 @@ impl Session {
     }
 
     /// Changes a setting. Without a value, it returns to the one that the session began with.
-    fn assign(&mut self, name: &str, value: Option<String>, is_local: bool) -> Result<()> {
+    pub(super) fn assign(
+        &mut self,
+        host: &dyn Host,
+        name: &str,
+        value: Option<String>,
+        is_local: bool,
+    ) -> Result<()> {
+        if IDENTITY.contains(&name) {
+            return self.assume(host, (name, value.as_deref()), is_local);
+        }
         let value = value.or_else(|| self.initial.as_ref()?.show(name).ok());
         self.set(is_local, |settings| settings.set(name, value.as_deref()))?;
         if name == "aurora_read_at" && self.block.as_ref().is_none_or(|block| block.txn.is_none()) {
@@ -475,11 +487,11 @@ impl Session {
 
     /// Carries out the calls of `set_config`.
     #[inline]
-    pub(super) fn apply_assignments(&mut self) -> Result<()> {
+    pub(super) fn apply_assignments(&mut self, host: &dyn Host) -> Result<()> {
         let assignments = std::mem::take(&mut *self.state.assignments.lock());
         assignments
             .into_iter()
-            .try_for_each(|call| self.assign(&call.name, call.value, call.is_local))
+            .try_for_each(|call| self.assign(host, &call.name, call.value, call.is_local))
     }
 
     fn reset_all(&mut self) -> Result<()> {
@@ -489,6 +501,7 @@ impl Session {
             .unwrap_or(&self.database.defaults)
             .clone();
         self.set(false, |settings| {
+            let identity = settings.identity.clone();
             *settings = Settings {
                 modes: settings.modes,
                 path: Arc::new(SearchPath {
@@ -500,6 +513,7 @@ impl Session {
                 is_standby: settings.is_standby,
                 ..Settings::clone(&initial)
             };
+            settings.set_identity(identity);
             Ok(())
         })
     }
@@ -512,7 +526,7 @@ impl Session {
     }
 
     /// Returns the session to the state in which it began.
-    fn discard_all(&mut self) -> Result<()> {
+    fn discard_all(&mut self, host: &dyn Host) -> Result<()> {
         if self.block.is_some() {
             return Err(Error::new(
                 SqlState::ACTIVE_SQL_TRANSACTION,
@@ -523,6 +537,7 @@ impl Session {
         self.deallocate(None)?;
         self.state.advisory_locks.lock().clear();
         self.discard_sequences();
+        self.assume(host, ("session_authorization", None), false)?;
         self.reset_all()
     }
 
@@ -566,6 +581,28 @@ impl Session {
         block.after_commit = mark.after_commit.clone();
         block.is_failed = false;
         Ok(())
+    }
+
+    /// Changes one of the settings that say who the session is.
+    fn assume(
+        &mut self,
+        host: &dyn Host,
+        setting: (&str, Option<&str>),
+        local: bool,
+    ) -> Result<()> {
+        let (database, txn) = (
+            self.database.clone(),
+            self.block.as_ref().and_then(|block| block.txn.clone()),
+        );
+        self.set(local, |settings| {
+            settings.set_identity(database.assumed_identity(
+                &settings.identity,
+                setting,
+                txn.as_deref(),
+                host,
+            )?);
+            Ok(())
+        })
     }
 
     /// Changes the settings. A local change lasts until the end of the transaction.

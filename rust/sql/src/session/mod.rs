@@ -16,14 +16,15 @@
 //! | `connection` | transaction blocks and settings |
 //! | `statements`, `cursor`, `portals` | prepared statements and cursors |
 //! | `client` | what a server needs besides |
+//! | `login` | the role that a session acts as |
 
 mod cache;
 mod client;
 mod connection;
 mod cursor;
 mod database;
+mod login;
 mod outcome;
-mod pending_login;
 mod portals;
 mod prepared;
 mod request;

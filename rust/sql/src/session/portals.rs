@@ -89,7 +89,7 @@ impl Session {
             client.columns(columns);
         }
         send_rows(&mut cursor, usize::MAX, &[], host, client)?;
-        self.apply_assignments()?;
+        self.apply_assignments(host)?;
         Ok(cursor.outcome.tag())
     }
 
@@ -171,7 +171,7 @@ impl Session {
                 }
             }))
         })?;
-        self.apply_assignments().map(|()| tag)
+        self.apply_assignments(host).map(|()| tag)
     }
 
     /// Starts a portal if need be, and reads from it. A portal that fails is closed.

@@ -29,11 +29,14 @@ fn rows(d: &Directory) -> Rows {
 fn row_of(d: &Directory, activity: &Activity) -> Vec<Datum> {
     let of = activity.progress.lock().clone();
     let database = d.objects.all().find(|object| matches!(object.body, ObjectBody::Database) && object.name.database == of.database);
-    let (user_oid, is_visible) = (None::<u32>, true); // ROLES
+    let reader = d.settings.identity.current().oid;
+    // In the past, a role may have been a superuser that is none now.
+    let is_superuser = d.settings.read_at.is_empty() && d.objects.role(reader).is_some_and(|role| role.is_superuser);
+    let is_visible = is_superuser || reader == of.user_oid;
     let time = |us: Option<i64>| us.filter(|_| is_visible).map(Datum::TimestampTz);
     let (peer, waits) = (is_visible.then_some(activity.peer), is_visible && of.state != "active");
     row![
-        database.map(|object| object.oid), of.database, activity.id, (), user_oid, of.user, of.application_name,
+        database.map(|object| object.oid), of.database, activity.id, (), of.user_oid, of.user, of.application_name,
         peer.map(|peer| peer.ip().to_canonical().to_string()), (), peer.map(|peer| i32::from(peer.port())),
         time(Some(activity.connected_us)), time(of.transaction_us), time(of.query_us), time(Some(of.changed_us)),
         waits.then_some("Client"), waits.then_some("ClientRead"), is_visible.then_some(of.state), (),

@@ -8,14 +8,14 @@ use super::directory::{
     Attribute, Constraint, ConstraintKind, Directory, FIRST_VIEW, Relation, RelationKind,
 };
 use super::rows::{Declaration, Rows, relation, row};
-use crate::catalog::{FullName, USER};
+use crate::catalog::FullName;
 
 const FIRST: u32 = FIRST_VIEW + 1001;
 
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST, "schemata", "catalog_name:name schema_name:name schema_owner:name",
-        |d| d.schemas().map(|(_, name)| row![d.database(), name, USER]).collect()),
+        |d| d.schemas().map(|(oid, name)| row![d.database(), name, d.role_name(d.owner(oid))]).collect()),
     relation(FIRST + 1, "tables", "table_catalog:name table_schema:name table_name:name table_type:varchar is_insertable_into:varchar is_typed:varchar",
         |d| d.relations.iter().filter(|of| has_rows(of)).map(|of| named(&of.name, row![
             if of.letter() == "r" { "BASE TABLE" } else { "VIEW" }, yes(is_stored(of)), yes(false),

@@ -6,6 +6,7 @@
 //! | `directory` | all objects of a database with their OIDs |
 //! | `definitions`, `view_text` | objects as SQL text |
 //! | `rows` | how a relation is declared |
+//! | `roles` | roles, owners and privileges |
 //! | `comments`, `dependencies`, `procedures`, `types` | the rows of some relations |
 //! | `pg_catalog`, `activity`, `empty`, `information_schema` | the relations |
 
@@ -19,6 +20,7 @@ mod information_schema;
 mod oids;
 mod pg_catalog;
 mod procedures;
+mod roles;
 mod rows;
 mod types;
 mod view_text;
@@ -32,6 +34,7 @@ pub use definitions::{constraint_definition, index_definition};
 pub use directory::{Counter, Directory, Relation, RelationKind};
 pub use oids::HANDLERS;
 pub use procedures::{Procedure, procedures};
+pub use roles::PASSWORDS;
 pub use rows::Rows;
 
 use crate::catalog::{Catalog, INFORMATION_SCHEMA, PG_CATALOG};
@@ -43,6 +46,7 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
     let catalog = pg_catalog::RELATIONS
         .iter()
         .chain(activity::RELATIONS)
+        .chain(roles::RELATIONS)
         .chain(empty::RELATIONS)
         .map(|of| (PG_CATALOG, of));
     catalog.chain(

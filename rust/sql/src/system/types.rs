@@ -3,7 +3,7 @@
 use aurora_datum::Type;
 
 use super::directory::Directory;
-use super::oids::{OWNER, handler};
+use super::oids::handler;
 use super::rows::{Rows, row};
 
 /// Each has its OID, its name and its locale.
@@ -86,7 +86,7 @@ pub(super) fn types(d: &Directory) -> Rows {
         let element = ty.vector_as_array().element().or((ty == Type::Name).then_some(Type::Letter));
         let (array, none) = (ty.array().filter(|array| *array != ty), handler(""));
         row![
-            ty.oid(), ty.name(), d.schema_oid(&d.type_name(ty)), OWNER, ty.length(), is_by_value(ty), kind, ty.category_letter(),
+            ty.oid(), ty.name(), d.schema_oid(&d.type_name(ty)), d.owner(ty.element().unwrap_or(ty).oid()), ty.length(), is_by_value(ty), kind, ty.category_letter(),
             ty.is_preferred(), true, ",", 0, none, element.map_or(0, Type::oid), array.map_or(0, Type::oid),
             input, output, receive, send, none, none, none, alignment(ty), storage(ty), false, 0, -1, 0, collation(ty), (), (), (),
         ]

@@ -4,7 +4,7 @@ use aurora_datum::{Array, Context, Datum, Error, Result, SqlState};
 use aurora_engine::{Table, TableSize};
 
 use super::call::{Scalar, Set, oid, text};
-use crate::catalog::{Catalog, FullName, ObjectBody, USER, missing};
+use crate::catalog::{Catalog, FullName, ObjectBody, missing};
 use crate::error::fail;
 use crate::execute::env::Env;
 use crate::syntax::ObjectKind;
@@ -121,7 +121,7 @@ fn size_text(bytes: &Datum) -> Result<Datum> {
 }
 
 /// The privileges of everyone and of the owner on a new object of a kind.
-fn default_privileges(_: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+fn default_privileges(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     let (public, own) = match text(&a[0]) {
         "c" => ("", ""),
         "r" => ("", "arwdDxt"),
@@ -141,11 +141,7 @@ fn default_privileges(_: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
             );
         }
     };
-    let owner = if oid(&a[1]) == 10 {
-        USER.to_owned()
-    } else {
-        oid(&a[1]).to_string()
-    };
+    let owner = env.directory()?.grantee_name(oid(&a[1]));
     let items = [("", public), (owner.as_str(), own)]
         .into_iter()
         .filter(|(_, letters)| !letters.is_empty());

@@ -6,6 +6,7 @@
 //! | `procedures` | names and definitions of functions |
 //! | `reflection` | names and definitions of objects |
 //! | `introspection` | sizes, default privileges, and the objects that cannot exist here |
+//! | `privileges` | what a role may do |
 //! | `sequences` | `nextval` and its relatives |
 //! | `session` | settings, advisory locks and signals to connections |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
@@ -13,6 +14,7 @@
 mod call;
 mod cluster;
 mod introspection;
+mod privileges;
 mod procedures;
 mod reflection;
 mod sequences;
@@ -28,8 +30,9 @@ use super::env::{Env, internal};
 use crate::system::{self, FIRST_RELATION};
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 6] = [
+const SCALARS: [&[(&str, Scalar)]; 7] = [
     session::FUNCTIONS,
+    privileges::FUNCTIONS,
     reflection::FUNCTIONS,
     introspection::FUNCTIONS,
     procedures::FUNCTIONS,

@@ -103,7 +103,10 @@ fn signal(env: &Env<'_, '_>, id: &Datum, signal: Signal) -> Result<Datum> {
         );
         return Ok(Datum::Bool(false));
     };
-    // ROLES
+    let owner = target.progress.lock().user_oid;
+    if owner != settings.identity.current().oid {
+        env.require_superuser("another user's connection")?;
+    }
     target.send(signal);
     Ok(Datum::Bool(true))
 }
