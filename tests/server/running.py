@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import socket
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -11,7 +10,6 @@ from typing import Any
 import psycopg
 
 import aurora_engine as au
-from aurora_engine import _engine
 from tests.sql import postgres
 from tests.support import PATIENCE_S
 
@@ -48,12 +46,5 @@ class Running:
 @contextlib.contextmanager
 def serving(db: au.Cluster, **options) -> Iterator[Running]:
     """Serves a cluster on a free loopback port, without passwords unless ``trust=False``."""
-    defaults = {"trust": True, "tls": None, "max_connections": 100, "max_message_bytes": 64 << 20}
-    listener = _engine.Listener(db, **defaults | {"login_timeout": PATIENCE_S, "slow_query": None} | options)
-    with socket.create_server((HOST, 0)) as bound:
-        listener.listen(bound.fileno())
-        port = bound.getsockname()[1]
-    try:
-        yield Running(db, port, listener)
-    finally:
-        listener.stop()
+    with db.serve(HOST, 0, **{"trust": True, "login_timeout": PATIENCE_S} | options) as server:
+        yield Running(db, server.port, server)

@@ -33,6 +33,7 @@ pub(super) enum Command {
 }
 
 pub(super) enum SchemaChange {
+    Fault(crate::syntax::FaultStatement),
     Tree(Tree),
     Object(Box<ObjectStatement>),
 }
@@ -306,6 +307,7 @@ impl SqlDatabase {
         }
         self.db.cluster().or_sql()?;
         let command = match with_large_stack(|| syntax::parse(request.text))? {
+            Parsed::Fault(statement) => Command::SchemaChange(SchemaChange::Fault(statement)),
             Parsed::Empty => Command::Empty,
             Parsed::Control(declare @ Control::Named(Named::Declare { .. })) => {
                 return Ok(Command::Control(declare));
@@ -359,6 +361,9 @@ impl SqlDatabase {
             );
             let outcome = change_schema(request, tree, (&txn, true), settings, &context)?;
             txn.commit(Via(request.host)).or_sql()?;
+            if let SchemaChange::Fault(statement) = tree {
+                schema::inject_fault(txn.database(), Via(request.host), statement)?;
+            }
             Ok(outcome)
         };
         // A client sends the rows of a COPY only once.
@@ -587,6 +592,7 @@ fn change_schema(
 ) -> Result<Outcome> {
     match tree {
         _ if !settings.modes.read_only && !txn.options.read_only => {}
+        SchemaChange::Fault(_) => return Err(read_only("ALTER SYSTEM")),
         SchemaChange::Tree(tree) if tree.with(schema::only_reads) => {}
         SchemaChange::Tree(tree) => return Err(read_only(&tree.with(command_name))),
         SchemaChange::Object(statement) => return Err(read_only(&statement.tag())),
@@ -609,6 +615,7 @@ fn change_schema(
         settings,
     };
     let tag = match tree {
+        SchemaChange::Fault(_) => ddl.permit_fault(),
         SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
         SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
     };

@@ -3,6 +3,7 @@
 mod control;
 mod cursors;
 mod dialect;
+mod faults;
 mod from_items;
 mod limits;
 mod names;
@@ -22,6 +23,7 @@ use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use control::{Control, TransactionModes};
 pub use cursors::{Direction, Named};
+pub use faults::{FaultStatement, Simulated};
 pub use from_items::{Mentions, with_from_items};
 pub use limits::with_large_stack;
 pub use names::{is_reserved, name_of, name_parts, split_names};
@@ -45,6 +47,7 @@ use dialect::Postgres;
 pub enum Parsed {
     Sql(Box<ast::Statement>),
     Control(Control),
+    Fault(FaultStatement),
     Object(Box<ObjectStatement>),
     /// The text has only white space, comments and semicolons.
     Empty,
@@ -68,6 +71,9 @@ fn parse_statement(text: &str) -> Result<Parsed> {
     }
     if let Some(statement) = objects::parse(text, &tokens)? {
         return Ok(Parsed::Object(Box::new(statement)));
+    }
+    if let Some(statement) = faults::parse(text, &tokens)? {
+        return Ok(Parsed::Fault(statement));
     }
     tokens::check_kind(text, &tokens)?;
     let statement =

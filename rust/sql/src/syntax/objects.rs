@@ -603,7 +603,7 @@ impl Reader<'_> {
         }
     }
 
-    fn integer(&mut self) -> Result<i64> {
+    pub(super) fn integer(&mut self) -> Result<i64> {
         if !matches!(
             self.rest.first().map(|next| &next.token),
             Some(Token::Number(..) | Token::Minus | Token::Plus)
