@@ -1,6 +1,7 @@
 //! The parser, its limits, and the statements that control a session.
 
 mod control;
+mod cursors;
 mod dialect;
 mod faults;
 mod from_items;
@@ -21,6 +22,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use control::{Control, TransactionModes};
+pub use cursors::{Direction, Named};
 pub use faults::{FaultStatement, Simulated};
 pub use from_items::{Mentions, with_from_items};
 pub use limits::with_large_stack;
@@ -31,7 +33,7 @@ pub use objects::{
 };
 pub use privileges::{Privileges, Securable};
 pub use roles::{GrantTarget, Granting, RoleName, RoleOptions, RoleStatement, may_hold_password};
-pub use script::split;
+pub use script::{highest_placeholder, split, statements};
 pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
     with_column_names, with_relations, with_types,

@@ -8,8 +8,9 @@
 //! | `rows` | how a relation is declared |
 //! | `roles` | roles, owners and privileges |
 //! | `comments`, `dependencies`, `procedures`, `types` | the rows of some relations |
-//! | `pg_catalog`, `empty`, `information_schema` | the relations |
+//! | `pg_catalog`, `activity`, `empty`, `information_schema` | the relations |
 
+mod activity;
 mod comments;
 mod definitions;
 mod dependencies;
@@ -44,6 +45,7 @@ use rows::Declaration;
 fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> {
     let catalog = pg_catalog::RELATIONS
         .iter()
+        .chain(activity::RELATIONS)
         .chain(roles::RELATIONS)
         .chain(empty::RELATIONS)
         .map(|of| (PG_CATALOG, of));
