@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import signal
 import subprocess
@@ -13,6 +14,7 @@ import pytest
 
 from aurora_engine.cli import main
 from tests.cli.serving import ask, connect, get, has_exited, serving
+from tests.deadlines import deadline
 from tests.sql.postgres import NOT_INSTALLED, find_programs
 from tests.support import PATIENCE_S, QUICK, eventually
 
@@ -77,6 +79,19 @@ def test_the_first_connection_after_a_kill_reaches_the_new_writer(served):
     assert writer["name"] != old["name"]
     assert old["name"] in [one["name"] for one in replicas]
     assert f"{old['name']} was killed by signal 9" in served.log
+
+
+@pytest.mark.slow
+@pytest.mark.crash
+@pytest.mark.skipif(QUICK, reason="runs in the full tier")
+def test_a_writer_that_hangs_is_unhealthy_and_then_replaced(served):
+    old = served.instances(*ROLES)[0]
+    os.kill(old["pid"], signal.SIGSTOP)
+    with deadline(15):
+        assert get(f"{served.http_url}/health")[0] == 503
+    with deadline(30):
+        assert ask(served.url, IS_REPLICA) is False
+    assert has_exited(old["pid"])
 
 
 def test_a_planned_failover_ends_the_connections_of_the_old_writer(served, directory):

@@ -21,10 +21,10 @@ from aurora_engine.status.metrics import Metric
 
 _TICK_S = 0.1
 _PING_S = 1.0
-_UNANSWERED_PINGS_MAX = 30
+_UNANSWERED_PINGS_MAX = 15
 """Counted in pings, so that a pause of the supervisor is not held against a member."""
 _HOLD_S = 30.0
-"""How long a connection waits for an instance."""
+"""How long a connection waits for an instance. That outlasts the replacement of a writer that hangs."""
 _HELD_MAX = 1024
 """Further connections to an endpoint wait in the kernel's backlog."""
 _OFFERED_MAX = 32
@@ -87,7 +87,7 @@ class Supervisor:
         """Returns the answer to a health check: the cluster is healthy while a writer is."""
         writer = next((child for child in self._children if child.role == "writer"), None)
         report = None if writer is None else writer.report("health")
-        return {"status": report["status"] if report else "no writer", "instances": self.instances()}
+        return {"status": report["status"] if report else "no writer answers", "instances": self.instances()}
 
     def metrics(self) -> list[Metric]:
         """Returns the cluster's metrics from a writer, and the connection counters of every member."""
