@@ -82,6 +82,8 @@ __all__ = [
     "drop_not_null",
     "drop_table",
     "explain_restore",
+    "full_name",
+    "has_dependents",
     "lit",
     "open_table",
     "register_hooks",
@@ -90,7 +92,9 @@ __all__ = [
     "set_default",
     "set_not_null",
     "split_sql",
+    "sql_in_database",
     "statistics",
+    "stored_name",
     "table_name",
     "table_names",
     "table_schema",
@@ -151,6 +155,7 @@ class Table(Generic[_R_co]):
     def _declared(self) -> type[Any]: ...
     def _preview(self, rows: int) -> list[list[Any]] | None: ...
     def _repr_html_(self) -> str: ...
+    def _with_hidden_key(self) -> Table[Any]: ...
     def _batches(self, kinds: list[str], rows: list[Any]) -> Batches: ...
     @property
     def indexes(self) -> tuple[Index[_R_co], ...]:
@@ -528,7 +533,12 @@ def create_table(
     classes: tuple[type[Any], type[Any]],
     exist_ok: bool,
     extras: dict[str, Any],
+    in_schema: tuple[str, str] | None,
 ) -> Table[Any]: ...
+def stored_name(database: str, schema: str, name: str) -> str: ...
+def full_name(table: str) -> tuple[str, str, str]: ...
+def has_dependents(scope: _Scope, table: str, column: str | None) -> bool: ...
+def sql_in_database(scope: _Scope, database: str, text: str, params: SqlParameters) -> SqlResult: ...
 def open_table(
     scope: _Scope, name: str, class_of: Callable[[Schema], type[Any]], declared: type[Any] | None
 ) -> Table[Any]: ...

@@ -186,11 +186,6 @@ def test_keys_that_cannot_be() -> None:
         class Twice(au.Row, key=("x", "x")):
             x: int
 
-    with pytest.raises(ex.SchemaError, match="a primary key must have at least one column"):
-
-        class Empty(au.Row, key=()):
-            x: int
-
 
 @pytest.mark.parametrize(("key", "got"), [(3, "int 3"), (("x", 3), "int 3"), (b"x", "bytes b'x'")])
 def test_a_key_is_named_by_its_columns(key: Any, got: str) -> None:

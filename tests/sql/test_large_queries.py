@@ -79,6 +79,11 @@ def temporary_files(folder: Path) -> list[Path]:
         f"SELECT id FROM a ORDER BY name LIMIT {FEW - 500} OFFSET 10",
         f"SELECT v::text FROM (SELECT {EVERY_TYPE} FROM a WHERE id < 300 ORDER BY -id) v",
         "SELECT DISTINCT name FROM a",
+        *(
+            f"SELECT k / 2, name < 'name 3' FROM a {operation} SELECT k / 3, name < 'name 4' FROM b"
+            for operation in ("INTERSECT", "INTERSECT ALL", "EXCEPT", "EXCEPT ALL")
+        ),
+        "SELECT k / 2 FROM a EXCEPT SELECT 7",
         "SELECT DISTINCT ON (k / 2) k, id FROM a ORDER BY k / 2, id DESC",
         "SELECT id, rank() OVER w, sum(id) OVER w FROM a WINDOW w AS (PARTITION BY id % 200 ORDER BY k)",
         "SELECT k, count(*), sum(1.0::float8 / id), max(name) FILTER (WHERE id > 9) FROM b GROUP BY k",

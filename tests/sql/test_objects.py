@@ -222,15 +222,6 @@ def test_the_catalog_survives_a_constraint_on_a_hidden_key(db):
     assert run(db, "SELECT column_name FROM information_schema.constraint_column_usage") == [(None,)]
 
 
-def test_a_view_reports_what_the_python_api_has_dropped(db):
-    run(db, "CREATE TABLE t (id int PRIMARY KEY, n int)", "CREATE VIEW v AS SELECT n FROM t", "TABLE v")
-    db.drop_table("t")
-    assert state(db, "TABLE v") == "42P01"
-    assert run(db, "CREATE TABLE t AS SELECT 5 AS n", "TABLE v") == [(5,)]
-    db.drop_column("t", "n")
-    assert state(db, "TABLE v") == "42703"
-
-
 def test_a_name_cannot_reach_an_internal_table(db):
     run(db, "CREATE SCHEMA s", "CREATE TABLE s.t (id int)")
     for name in ("aurora.internal.objects", "aurora.sql.aurora.s.t", "aurora.tables"):

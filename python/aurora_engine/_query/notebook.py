@@ -15,7 +15,7 @@ ROWS_SHOWN = 10
 def table_html(table: Table[Any]) -> str:
     """Implements ``Table._repr_html_``."""
     schema = table.schema
-    facts = [f"Key: {_order(schema.key)}."]
+    facts = [f"Key: {_order(schema.key) or 'none'}."]
     # The preview reports a table that was dropped, or a cluster that is closed.
     with contextlib.suppress(AuroraError):
         for index in table.indexes:

@@ -244,7 +244,7 @@ class RowType(type):
         constraints: Sequence[Constraint] = (),
         **extra: Any,
     ) -> RowType:
-        """Creates a row class. ``key`` names the primary key. A class without a key can only be a base class."""
+        """Creates a row class. ``key`` names the primary key. Without it, the class can only be a base class."""
         if extra:
             unknown = ", ".join(sorted(extra))
             raise SchemaError(f"row class {name}: unknown argument {unknown}; use key, indexes or constraints")
@@ -300,6 +300,8 @@ class Row(metaclass=RowType):
         cls, *, key: Key | None = None, indexes: Sequence[IndexOn] = (), constraints: Sequence[Constraint] = ()
     ) -> None:
         """``key`` is a column name or a tuple of them. Wrap a name in ``desc`` for descending order.
+
+        With ``key=()``, the table has no primary key.
 
         ``indexes`` takes results of ``au.index``, and ``constraints`` takes results of ``au.check`` and
         ``au.foreign_key``.

@@ -22,6 +22,7 @@ from aurora_engine._query.sql_results import SqlParameters
 from aurora_engine._schema.constraints import Timing
 from aurora_engine._schema.keys import IndexColumn, Key
 from aurora_engine._schema.rows import AnyRow, ArrowRows, Row, RowInput
+from aurora_engine._schema.sql_text import DATABASE, SCHEMA
 from aurora_engine._schema.statistics import TableStatistics
 from aurora_engine._util.replay import replayable
 from aurora_engine._util.retry import RETRIES, check_retries
@@ -189,27 +190,45 @@ class Aio(_engine.Aio, Generic[C]):
         return await to_thread(self.cluster.tables)
 
     @overload
-    async def table(self, name: str) -> _engine.Table[Any]: ...
-    @overload
-    async def table(self, name: str, row: type[R]) -> _engine.Table[R]: ...
+    async def table(self, name: str, *, schema: str = SCHEMA, database: str = DATABASE) -> _engine.Table[Any]: ...
     @overload
     async def table(
-        self, name: str, row: type[Any] | None = None, *, rows: Literal["dict", "tuple"] | None
+        self, name: str, row: type[R], *, schema: str = SCHEMA, database: str = DATABASE
+    ) -> _engine.Table[R]: ...
+    @overload
+    async def table(
+        self,
+        name: str,
+        row: type[Any] | None = None,
+        *,
+        rows: Literal["dict", "tuple"] | None,
+        schema: str = SCHEMA,
+        database: str = DATABASE,
     ) -> _engine.Table[Any]: ...
     async def table(
-        self, name: str, row: type[Any] | None = None, *, rows: Literal["dict", "tuple"] | None = None
+        self,
+        name: str,
+        row: type[Any] | None = None,
+        *,
+        rows: Literal["dict", "tuple"] | None = None,
+        schema: str = SCHEMA,
+        database: str = DATABASE,
     ) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.table``."""
         opened: Callable[..., _engine.Table[Any]] = self.cluster.table
-        return await to_thread(opened, name, row, rows=rows)
+        return await to_thread(opened, name, row, rows=rows, schema=schema, database=database)
+
+    async def nextval(self, name: str, *, schema: str = SCHEMA, database: str = DATABASE) -> int:
+        """The awaitable form of ``Cluster.nextval``."""
+        return await to_thread(self.cluster.nextval, name, schema=schema, database=database)
 
     async def create_table(self, name: str, row: type[R], **options: Any) -> _engine.Table[R]:
         """The awaitable form of ``Cluster.create_table``."""
         return await to_thread(self.cluster.create_table, name, row, **options)
 
-    async def drop_table(self, name: _engine.Table[Any] | str) -> None:
+    async def drop_table(self, name: _engine.Table[Any] | str, *, cascade: bool = False) -> None:
         """The awaitable form of ``Cluster.drop_table``."""
-        await to_thread(self.cluster.drop_table, name)
+        await to_thread(self.cluster.drop_table, name, cascade=cascade)
 
     async def add_check(
         self, table: _engine.Table[Any] | str, name: str, condition: _engine.Expr, *, show_progress: bool | None = None
@@ -247,17 +266,21 @@ class Aio(_engine.Aio, Generic[C]):
         """The awaitable form of ``Cluster.set_default``."""
         return await self._definition("set_default", table, column, default)
 
-    async def drop_column(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
+    async def drop_column(
+        self, table: _engine.Table[Any] | str, column: str, *, cascade: bool = False
+    ) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.drop_column``."""
-        return await self._definition("drop_column", table, column)
+        return await self._definition("drop_column", table, column, cascade=cascade)
 
     async def rename_column(self, table: _engine.Table[Any] | str, column: str, new_name: str) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.rename_column``."""
         return await self._definition("rename_column", table, column, new_name)
 
-    async def alter_column(self, table: _engine.Table[Any] | str, column: str, kind: Any) -> _engine.Table[Any]:
+    async def alter_column(
+        self, table: _engine.Table[Any] | str, column: str, kind: Any, **options: Any
+    ) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.alter_column``."""
-        return await self._definition("alter_column", table, column, kind)
+        return await self._definition("alter_column", table, column, kind, **options)
 
     async def rename_table(self, table: _engine.Table[Any] | str, new_name: str) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.rename_table``."""

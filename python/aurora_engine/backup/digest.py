@@ -75,6 +75,7 @@ _WRITERS: dict[str, Callable[[Any], bytes]] = {
 
 def digest_of(table: _engine.Table[Any], view: _engine.View) -> TableDigest:
     """Returns the row count and digest of a table in a view."""
+    table = table._with_hidden_key()  # noqa: SLF001 - the digest covers what is stored
     writers = [_writer(kind) for _, kind, _ in table.schema.columns]
     total = rows = 0
     for row in view.range(table):

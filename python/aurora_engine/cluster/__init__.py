@@ -1,8 +1,8 @@
 """The ``Cluster`` class, and the functions that open, restore and drop clusters.
 
 Transactions, pages and quorums are implemented in Rust. ``Cluster`` adds independent mixins on top: ``tables``,
-``ddl``, ``indexes``, ``writes``, ``time_travel`` and ``backups``. The modules ``open``, ``restore``, ``drill`` and
-``drop`` use ``Cluster``, so this module must not import them.
+``ddl``, ``objects``, ``indexes``, ``writes``, ``time_travel`` and ``backups``. The modules ``open``, ``restore``,
+``drill`` and ``drop`` use ``Cluster``, so this module must not import them.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from aurora_engine.cluster.backups import BackupControl
 from aurora_engine.cluster.ddl import Definitions
 from aurora_engine.cluster.indexes import Indexing
 from aurora_engine.cluster.instance_classes import instance
+from aurora_engine.cluster.objects import Objects
 from aurora_engine.cluster.shared import TIER_MAX, check_number
 from aurora_engine.cluster.tables import Tables
 from aurora_engine.cluster.time_travel import TimeTravel
@@ -33,7 +34,7 @@ _MAKING = threading.Lock()
 """Guards attributes that are created on first use and shared by all threads."""
 
 
-class Cluster(Writing, Tables, Definitions, Indexing, TimeTravel, BackupControl):
+class Cluster(Writing, Tables, Definitions, Objects, Indexing, TimeTravel, BackupControl):
     """An open cluster. It is a context manager, and any number of threads and event loops can share it."""
 
     _aio: Aio[Self] | None = None

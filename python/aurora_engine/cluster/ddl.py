@@ -2,7 +2,7 @@
 
 A column change takes constant time, because it touches no row. Old rows are converted when they are read, and rewritten
 with the next change to their page. A new constraint is validated against all existing rows while other transactions
-continue to read and write.
+continue to read and write. The SQL engine carries out rewrites, and the changes that involve its objects.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from typing import Any, TypeVar, overload
 from aurora_engine import _engine
 from aurora_engine._schema.constraints import OnDelete, Timing, check, foreign_key, index, index_arguments
 from aurora_engine._schema.rows import AnyRow
+from aurora_engine._schema.sql_text import DATABASE, SCHEMA, located, quoted, sql_type
 from aurora_engine._schema.statistics import TableStatistics, statistics_of
 from aurora_engine._schema.types import stored_type
 from aurora_engine._util.progress import row_progress
@@ -67,14 +68,29 @@ class TableChanges(Scoped):
         _engine.set_default(self._scope, table_name(self._scope, table), column, default)
         return reopen(self._scope, table)
 
-    def drop_column(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
-        """Drops a column. Views at an older LSN still see it.
+    def set_default_expression(
+        self, table: _engine.Table[Any] | str, column: str, expression: str
+    ) -> _engine.Table[Any]:
+        """Stores a SQL expression, such as ``"now()"`` or ``"nextval('tickets')"``, as the default of a column.
+
+        Raises:
+            SqlError: The expression is not valid for the column.
+        """
+        return self._alter(table, f"ALTER COLUMN {quoted(column)} SET DEFAULT {expression}")
+
+    def drop_column(self, table: _engine.Table[Any] | str, column: str, *, cascade: bool = False) -> _engine.Table[Any]:
+        """Drops a column, and the sequences that it owns. Views at an older LSN still see it.
+
+        With ``cascade``, it also drops the indexes, constraints and SQL views that use the column.
 
         Raises:
             SchemaError: The column is part of the primary key, or is the only column.
+            SqlError: A SQL view reads the column.
             UnknownTable, UnknownColumn: The table or column does not exist.
         """
         name = table_name(self._scope, table)
+        if cascade or _engine.has_dependents(self._scope, name, column):
+            return self._alter(table, f"DROP COLUMN {quoted(column)} {'CASCADE' if cascade else ''}")
         _engine.drop_column(self._scope, name, column)
         return reopen(self._scope, table)
 
@@ -89,14 +105,30 @@ class TableChanges(Scoped):
         _engine.rename_column(self._scope, name, column, new_name)
         return reopen(self._scope, table)
 
-    def alter_column(self, table: _engine.Table[Any] | str, column: str, kind: Any) -> _engine.Table[Any]:
-        """Widens a column to a type that can hold every value of its current type.
+    def alter_column(
+        self,
+        table: _engine.Table[Any] | str,
+        column: str,
+        kind: Any,
+        *,
+        rewrite: bool = False,
+        using: str | None = None,
+    ) -> _engine.Table[Any]:
+        """Widens a column to a type that can hold every value of its current type, or rewrites it to any type.
 
         An integer can gain bits, a ``Float32`` can become a ``float``, and a decimal can gain digits before and after
         the point. Nullability does not change.
 
+        Args:
+            table: The table or its name.
+            column: The column's name.
+            kind: The new type, written as in a row class.
+            rewrite: Allow any type, and key columns. Each value is cast as in SQL, while the table's writers wait.
+            using: A SQL expression for the new values, such as ``"round(price * 100)"``. It implies ``rewrite``.
+
         Raises:
-            SchemaError: The new type is not wider, or the column is part of the primary key.
+            SchemaError: Without a rewrite, the new type is not wider, or the column is part of the primary key.
+            SqlError: A value cannot be converted, or a SQL view reads the column. Nothing has changed.
             UnknownTable, UnknownColumn: The table or column does not exist.
         """
         name = table_name(self._scope, table)
@@ -107,8 +139,27 @@ class TableChanges(Scoped):
                 f'table "{name}", column "{column}": cannot make it nullable with {kind}; use drop_not_null',
                 column=column, expected="a type without None", got=str(kind),
             )  # fmt: skip
+        if rewrite or using is not None:
+            to, values = sql_type(kind, column), using or quoted(column)
+            return self._alter(table, f"ALTER COLUMN {quoted(column)} TYPE {to} USING CAST({values} AS {to})")
         _engine.widen_column(self._scope, name, column, stored)
         return reopen(self._scope, table)
+
+    def add_primary_key(self, table: _engine.Table[Any] | str, column: str, *more: str) -> _engine.Table[Any]:
+        """Gives a primary key to a table that has none. The table is rewritten while its writers wait.
+
+        Raises:
+            DuplicateKey: Two rows have the same key.
+            SqlError: A row has ``None`` in the key, a column does not exist, or the table already has a key.
+        """
+        return self._alter(table, f"ADD PRIMARY KEY ({', '.join(map(quoted, (column, *more)))})")
+
+    def _alter(self, table: _engine.Table[Any] | str, action: str, name: str | None = None) -> _engine.Table[Any]:
+        """Runs ALTER TABLE. ``name`` is the table's name afterwards, if that changes."""
+        before = table_name(self._scope, table)
+        database, qualified = located(before)
+        self._sql(database, f"ALTER TABLE {qualified} {action}")
+        return reopen(self._scope, table, name or before)
 
     @overload
     def add_check(
@@ -282,7 +333,7 @@ class TableChanges(Scoped):
     @overload
     def rename_table(self, table: str, new_name: str) -> _engine.Table[Any]: ...
     def rename_table(self, table: _engine.Table[Any] | str, new_name: str) -> _engine.Table[Any]:
-        """Renames a table. Existing handles keep working.
+        """Renames a table within its schema. Existing handles keep working.
 
         If foreign keys link it to other tables, the call waits for the transactions that write to any of them.
 
@@ -290,17 +341,29 @@ class TableChanges(Scoped):
             UnknownTable: The table does not exist.
             TableExists: A table with the new name already exists.
         """
-        _engine.rename_table(self._scope, table_name(self._scope, table), new_name)
+        name = table_name(self._scope, table)
+        database, schema, _ = _engine.full_name(name)
+        if (database, schema) != (DATABASE, SCHEMA):
+            return self._alter(table, f"RENAME TO {quoted(new_name)}", _engine.stored_name(database, schema, new_name))
+        _engine.rename_table(self._scope, name, new_name)
         return reopen(self._scope, table, new_name)
 
-    def drop_table(self, name: _engine.Table[Any] | str) -> None:
-        """Drops a table, given by name or by handle, and frees its space.
+    def drop_table(self, name: _engine.Table[Any] | str, *, cascade: bool = False) -> None:
+        """Drops a table, given by name or by handle, with the sequences that it owns, and frees its space.
+
+        With ``cascade``, it also drops the foreign keys and SQL views that use the table.
 
         Raises:
             UnknownTable: The table does not exist.
             TableReferenced: A foreign key of another table refers to it.
+            SqlError: A SQL view or another table's default uses it.
         """
-        _engine.drop_table(self._scope, table_name(self._scope, name))
+        table = table_name(self._scope, name)
+        if cascade or _engine.has_dependents(self._scope, table, None):
+            database, qualified = located(table)
+            self._sql(database, f"DROP TABLE {qualified} {'CASCADE' if cascade else ''}")
+        else:
+            _engine.drop_table(self._scope, table)
 
     def truncate(self, table: _engine.Table[Any] | str, *others: _engine.Table[Any] | str) -> None:
         """Removes all rows of tables atomically and frees their space. The time does not depend on their size.

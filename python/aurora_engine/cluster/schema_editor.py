@@ -5,10 +5,11 @@ from __future__ import annotations
 from aurora_engine import _engine
 from aurora_engine.cluster.ddl import TableChanges
 from aurora_engine.cluster.indexes import IndexChanges
+from aurora_engine.cluster.objects import ObjectChanges
 from aurora_engine.cluster.tables import Scope, TableAccess
 
 
-class SchemaEditor(TableAccess, TableChanges, IndexChanges):
+class SchemaEditor(TableAccess, TableChanges, IndexChanges, ObjectChanges):
     """``tx.schema``: the schema methods of ``Cluster``, as a part of one transaction.
 
     Others see the changes when the transaction commits, and a rollback leaves nothing. Unlike the cluster's methods,

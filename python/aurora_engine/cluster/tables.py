@@ -8,10 +8,12 @@ from typing import Any, Literal, Protocol, TypeAlias, TypeVar, cast, overload
 
 from aurora_engine import _engine
 from aurora_engine._query.load_sources import arrow_schema_of
+from aurora_engine._query.sql_results import SqlParameters
 from aurora_engine._schema import defaults
 from aurora_engine._schema.constraints import Constraint, IndexOn, extras
 from aurora_engine._schema.keys import Key, desc, key_parts
 from aurora_engine._schema.rows import ArrowRows, Model, Row, RowType, is_model, model_schema, row_class
+from aurora_engine._schema.sql_text import DATABASE, SCHEMA, stored_name
 from aurora_engine._util.arguments import invalid_option
 from aurora_engine.exceptions import InvalidValue, SchemaError, SchemaMismatch, TableExists, UnknownTable
 
@@ -62,6 +64,9 @@ class Scoped:
     def _scope(self) -> Scope:
         return cast("_engine.Cluster", self)
 
+    def _sql(self, database: str, text: str, params: SqlParameters = None) -> _engine.SqlResult:
+        return _engine.sql_in_database(self._scope, database, text, params)
+
 
 class TableAccess(Scoped):
     """The methods that create and open tables."""
@@ -75,6 +80,8 @@ class TableAccess(Scoped):
         exist_ok: bool = False,
         indexes: Sequence[IndexOn] = (),
         constraints: Sequence[Constraint] = (),
+        schema: str = SCHEMA,
+        database: str = DATABASE,
     ) -> _engine.Table[R]: ...
     @overload
     def create_table(
@@ -86,6 +93,8 @@ class TableAccess(Scoped):
         exist_ok: bool = False,
         indexes: Sequence[IndexOn] = (),
         constraints: Sequence[Constraint] = (),
+        schema: str = SCHEMA,
+        database: str = DATABASE,
     ) -> _engine.Table[M]: ...
     @overload
     def create_table(
@@ -98,6 +107,8 @@ class TableAccess(Scoped):
         exist_ok: bool = False,
         indexes: Sequence[IndexOn] = (),
         constraints: Sequence[Constraint] = (),
+        schema: str = SCHEMA,
+        database: str = DATABASE,
     ) -> _engine.Table[dict[str, Any]]: ...
     @overload
     def create_table(
@@ -110,6 +121,8 @@ class TableAccess(Scoped):
         exist_ok: bool = False,
         indexes: Sequence[IndexOn] = (),
         constraints: Sequence[Constraint] = (),
+        schema: str = SCHEMA,
+        database: str = DATABASE,
     ) -> _engine.Table[tuple[Any, ...]]: ...
     @overload
     def create_table(
@@ -121,6 +134,8 @@ class TableAccess(Scoped):
         exist_ok: bool = False,
         indexes: Sequence[IndexOn] = (),
         constraints: Sequence[Constraint] = (),
+        schema: str = SCHEMA,
+        database: str = DATABASE,
     ) -> _engine.Table[Any]: ...
     def create_table(
         self,
@@ -132,21 +147,25 @@ class TableAccess(Scoped):
         exist_ok: bool = False,
         indexes: Sequence[IndexOn] = (),
         constraints: Sequence[Constraint] = (),
+        schema: str = SCHEMA,
+        database: str = DATABASE,
     ) -> _engine.Table[Any]:
         """Creates a table from a row class, a pydantic model or an Arrow schema.
 
         Args:
-            name: The table's name, unique within the cluster.
+            name: The table's name, unique within its schema.
             row: A ``Row`` class, a pydantic model, an object with ``__arrow_c_schema__``, an object whose ``schema``
                 has that method, a pandas frame, a NumPy structured array or a dict of arrays. Its rows are not loaded.
                 Constant defaults of a class are stored with a new table.
-            key: The primary key columns. Required for a model or an Arrow schema.
+            key: The primary key columns. Required for a model or an Arrow schema. ``()`` declares no key.
             rows: ``"dict"`` or ``"tuple"`` to read rows as that type. By default reads return instances of the row
                 class, which is generated for an Arrow schema. Writes accept all of these.
             exist_ok: Open the table if it already exists with the same schema, indexes and constraints. A class may
                 lack nullable columns that were added later.
             indexes: Indexes from ``au.index``, in addition to those that a ``Row`` class declares.
             constraints: Constraints from ``au.check`` and ``au.foreign_key``, in addition to those of a ``Row`` class.
+            schema: The SQL schema that contains it.
+            database: The database of that schema.
 
         Raises:
             TableExists: The table exists and ``exist_ok`` is false.
@@ -155,52 +174,52 @@ class TableAccess(Scoped):
             InvalidValue: A default is not valid for its column.
             UnknownTable: The parent table of a foreign key does not exist.
         """
-        schema, cls = _schema_and_class(name, row, key)
-        made = _row_kind(rows) or cls or row_class(name, schema)
-        try:
-            rules = extras(
-                f"table {name}",
-                (*getattr(row, "__indexes__", ()), *_engine.bounded("indexes", indexes)),
-                (*getattr(row, "__constraints__", ()), *_engine.bounded("constraints", constraints)),
-                getattr(row, "__auto__", None),
-                defaults.values(cls),
-            )
-            if exist_ok and cls is not None and made is not tuple:
-                with contextlib.suppress(UnknownTable):
-                    stored = _engine.table_schema(self._scope, name)
-                    schema = stored if _is_older(schema, stored) else schema
-            try:
-                return _engine.create_table(self._scope, name, schema, (made, cls or made), exist_ok, rules)
-            except InvalidValue:
-                # A default that its column does not take. A table that is there keeps its own.
-                if not exist_ok or name not in _engine.table_names(self._scope):
-                    raise
-                rules["defaults"] = []
-                return _engine.create_table(self._scope, name, schema, (made, cls or made), exist_ok, rules)
-        except TableExists as error:
-            raise TableExists(f"{error.message}; pass exist_ok=True to open it", **error.details) from None
-        except SchemaMismatch:
-            there = _engine.table_schema(self._scope, name)
-            if there == schema:
-                raise
-            # The engine says that they differ; the columns say in what.
-            raise _mismatch(name, schema, there) from None
+        scope, in_schema = self._scope, None if (database, schema) == (DATABASE, SCHEMA) else (database, schema)
+
+        def create(scope: Scope) -> _engine.Table[Any]:
+            return _create(scope, (name, in_schema), row, key, rows, (indexes, constraints), exist_ok=exist_ok)
+
+        if in_schema is None or isinstance(scope, _engine.Transaction):
+            return create(scope)
+        # The transaction keeps the schema from being dropped meanwhile.
+        with scope.transaction(isolation="read committed") as tx:
+            return create(tx)
 
     @overload
-    def table(self, name: str) -> _engine.Table[Any]: ...
+    def table(self, name: str, *, schema: str = SCHEMA, database: str = DATABASE) -> _engine.Table[Any]: ...
     @overload
     def table(
-        self, name: str, row: type[R] | None = None, *, rows: Literal["dict"]
+        self,
+        name: str,
+        row: type[R] | None = None,
+        *,
+        rows: Literal["dict"],
+        schema: str = SCHEMA,
+        database: str = DATABASE,
     ) -> _engine.Table[dict[str, Any]]: ...
     @overload
     def table(
-        self, name: str, row: type[R] | None = None, *, rows: Literal["tuple"]
+        self,
+        name: str,
+        row: type[R] | None = None,
+        *,
+        rows: Literal["tuple"],
+        schema: str = SCHEMA,
+        database: str = DATABASE,
     ) -> _engine.Table[tuple[Any, ...]]: ...
     @overload
-    def table(self, name: str, row: type[R]) -> _engine.Table[R]: ...
+    def table(self, name: str, row: type[R], *, schema: str = SCHEMA, database: str = DATABASE) -> _engine.Table[R]: ...
     @overload
-    def table(self, name: str, row: type[M]) -> _engine.Table[M]: ...
-    def table(self, name: str, row: type[Any] | None = None, *, rows: RowKind | None = None) -> _engine.Table[Any]:
+    def table(self, name: str, row: type[M], *, schema: str = SCHEMA, database: str = DATABASE) -> _engine.Table[M]: ...
+    def table(
+        self,
+        name: str,
+        row: type[Any] | None = None,
+        *,
+        rows: RowKind | None = None,
+        schema: str = SCHEMA,
+        database: str = DATABASE,
+    ) -> _engine.Table[Any]:
         """Opens an existing table.
 
         Args:
@@ -208,12 +227,14 @@ class TableAccess(Scoped):
             row: The ``Row`` class or pydantic model of its rows. By default a class is generated from the schema.
                 A class may lack nullable columns that were added later. Its writes leave them unchanged.
             rows: ``"dict"`` or ``"tuple"`` to read rows as that type instead.
+            schema: The SQL schema that contains it.
+            database: The database of that schema.
 
         Raises:
             UnknownTable: The table does not exist.
             SchemaMismatch: The class does not match the table's schema.
         """
-        return _open(self._scope, name, row, rows)
+        return _open(self._scope, stored_name(name, schema, database), row, rows)
 
 
 class Tables(TableAccess, _engine.Cluster):
@@ -237,6 +258,51 @@ def reopen(scope: Scope, table: _engine.Table[Any] | str, name: str | None = Non
         return _open(scope, name, row, exact=True)
     except SchemaMismatch:
         return _open(scope, name)
+
+
+def _create(  # noqa: PLR0917
+    scope: Scope,
+    place: tuple[str, tuple[str, str] | None],
+    row: AnySchema,
+    key: Key | None,
+    rows: RowKind | None,
+    members: tuple[Sequence[IndexOn], Sequence[Constraint]],
+    *,
+    exist_ok: bool,
+) -> _engine.Table[Any]:
+    """``place`` is the table's own name, with its database and schema unless they are the default ones."""
+    (own_name, in_schema), (indexes, constraints) = place, members
+    name = own_name if in_schema is None else _engine.stored_name(*in_schema, own_name)
+    schema, cls = _schema_and_class(name, row, key)
+    made = _row_kind(rows) or cls or row_class(name, schema)
+    try:
+        rules = extras(
+            f"table {name}",
+            (*getattr(row, "__indexes__", ()), *_engine.bounded("indexes", indexes)),
+            (*getattr(row, "__constraints__", ()), *_engine.bounded("constraints", constraints)),
+            getattr(row, "__auto__", None),
+            defaults.values(cls),
+        )
+        if exist_ok and cls is not None and made is not tuple:
+            with contextlib.suppress(UnknownTable):
+                stored = _engine.table_schema(scope, name)
+                schema = stored if _is_older(schema, stored) else schema
+        try:
+            return _engine.create_table(scope, own_name, schema, (made, cls or made), exist_ok, rules, in_schema)
+        except InvalidValue:
+            # A default that its column does not take. A table that is there keeps its own.
+            if not exist_ok or name not in _engine.table_names(scope):
+                raise
+            rules["defaults"] = []
+            return _engine.create_table(scope, own_name, schema, (made, cls or made), exist_ok, rules, in_schema)
+    except TableExists as error:
+        raise TableExists(f"{error.message}; pass exist_ok=True to open it", **error.details) from None
+    except SchemaMismatch:
+        there = _engine.table_schema(scope, name)
+        if there == schema:
+            raise
+        # The engine says that they differ; the columns say in what.
+        raise _mismatch(name, schema, there) from None
 
 
 def _open(

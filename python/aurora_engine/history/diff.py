@@ -273,7 +273,7 @@ def _as_it_was(then: _engine.View, there: _engine.Table[Any], table: _engine.Tab
 
 def _table_in(view: _engine.View, name: str) -> _engine.Table[Any] | None:
     try:
-        return view.table(name)
+        return view.table(name)._with_hidden_key()  # noqa: SLF001 - rows are matched by their keys
     except UnknownTable:
         return None
 

@@ -77,6 +77,8 @@ mod _engine {
         set_not_null,
     };
     #[pymodule_export]
+    use super::ddl::objects::{full_name, has_dependents, sql_in_database, stored_name};
+    #[pymodule_export]
     use super::ddl::statistics::{analyze, statistics};
     #[pymodule_export]
     use super::ddl::tables::{

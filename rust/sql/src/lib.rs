@@ -37,10 +37,10 @@ mod settings;
 mod syntax;
 mod system;
 
-pub use catalog::kind_of_object;
+pub use catalog::{FullName, kind_of_object};
 pub use execute::Host;
 pub use plan::OutputColumn;
-pub use schema::{ComputedDefault, computed_default};
+pub use schema::{ComputedDefault, claim_table, computed_default, has_dependents, keyless_spec};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use syntax::split;
 

@@ -137,6 +137,18 @@ pub fn canonical_name(name: &str) -> Result<&'static str> {
 }
 
 impl Settings {
+    /// The defaults of a session in a database.
+    pub fn in_database(database: &str) -> Settings {
+        let path = SearchPath {
+            database: database.to_owned(),
+            ..SearchPath::default()
+        };
+        Settings {
+            path: Arc::new(path),
+            ..Settings::default()
+        }
+    }
+
     /// Records the value that a sequence has given or was set to.
     pub fn note_value(&self, counter: u64, value: i64, is_next: bool) {
         if let Some(values) = &self.last_values {

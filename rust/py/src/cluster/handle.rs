@@ -239,6 +239,7 @@ impl Cluster {
 
     /// Drops a table and frees its space.
     fn drop_table(&self, py: Python<'_>, name: &str) -> PyResult<()> {
+        crate::table::arguments::check_reachable(py, name)?;
         self.db.drop_table(Gil(py), name).or_raise(py)
     }
 

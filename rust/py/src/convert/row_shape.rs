@@ -39,12 +39,18 @@ struct Slots {
 
 impl RowShape {
     /// All columns as a row class, `dict`, `tuple`, or a pydantic model has them. A class that is older than the
-    /// schema has only its first columns.
-    pub fn new(class: &Bound<'_, PyType>, schema: &Schema) -> PyResult<RowShape> {
+    /// schema has only its first columns. None has the `hidden` one.
+    pub fn new(
+        class: &Bound<'_, PyType>,
+        schema: &Schema,
+        hidden: Option<usize>,
+    ) -> PyResult<RowShape> {
         let all = schema.columns().len();
         let known = declared_columns(class)?.map_or(Ok(all), |names| names.len())?;
-        let columns = (0..known.min(all) as u16).collect();
-        RowShape::of(class, schema, columns, known >= all)
+        let shown = (0..all as u16).filter(|column| Some(usize::from(*column)) != hidden);
+        let columns: Vec<u16> = shown.take(known).collect();
+        let whole = columns.len() == all;
+        RowShape::of(class, schema, columns, whole)
     }
 
     fn of(

@@ -3,7 +3,8 @@
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use aurora_page::{Column, DataType, KeyPart, Schema};
+use aurora_engine::Table;
+use aurora_page::{Column, DataType, KeyPart, Schema, SchemaError};
 use pyo3::prelude::*;
 use pyo3::types::{PyCapsule, PyTuple};
 use pyo3_arrow::PySchema as ArrowArgument;
@@ -12,18 +13,22 @@ use crate::exceptions::Raise;
 
 /// The columns and primary key of a table.
 #[pyclass(name = "Schema", module = "aurora_engine._engine", frozen, eq, hash)]
-pub struct PySchema(pub Arc<Schema>);
+pub struct PySchema {
+    pub stored: Arc<Schema>,
+    /// If so, the key of `stored` is only a placeholder.
+    pub is_keyless: bool,
+}
 
 impl PartialEq for PySchema {
     fn eq(&self, other: &PySchema) -> bool {
-        self.visible().eq(other.visible()) && self.0.key() == other.0.key()
+        self.visible().eq(other.visible()) && self.key_parts() == other.key_parts()
     }
 }
 
 impl Hash for PySchema {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.visible().for_each(|column| column.hash(state));
-        self.0.key().hash(state);
+        self.key_parts().hash(state);
     }
 }
 
@@ -54,11 +59,14 @@ impl PySchema {
         schema: ArrowArgument,
         key: Vec<(String, bool)>,
     ) -> PyResult<PySchema> {
+        let schema = schema.into_inner();
+        let placeholder = schema.fields().first().filter(|_| key.is_empty());
         let names: Vec<(&str, bool)> = key
             .iter()
             .map(|(name, descending)| (name.as_str(), *descending))
+            .chain(placeholder.map(|field| (field.name().as_str(), false)))
             .collect();
-        let taken = aurora_scan::from_arrow_schema(&schema.into_inner(), 1, &names)
+        let taken = aurora_scan::from_arrow_schema(&schema, 1, &names)
             .map_err(|error| Raise::new(py, "SchemaError", error.to_string()).err())?;
         // What is in the key is there for every row, however loosely Arrow data is often declared.
         let in_key = |column: &Column| key.iter().any(|(name, _)| *name == column.name);
@@ -73,13 +81,13 @@ impl PySchema {
     #[getter]
     fn columns<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
         let column = |c: &Column| (c.name.clone(), c.data_type.to_string(), c.nullable);
-        PyTuple::new(py, self.0.columns().iter().map(column))
+        PyTuple::new(py, self.stored.columns().iter().map(column))
     }
 
     #[getter]
     fn key<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
-        let part = |part: &KeyPart| (self.0.key_column(*part).name.clone(), part.descending);
-        PyTuple::new(py, self.0.key().iter().map(part))
+        let part = |part: &KeyPart| (self.stored.key_column(*part).name.clone(), part.descending);
+        PyTuple::new(py, self.key_parts().iter().map(part))
     }
 
     fn __arrow_c_schema__<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyCapsule>> {
@@ -91,10 +99,62 @@ impl PySchema {
     }
 }
 
+/// The position of the key column that a table without a primary key has, unless that is its only column.
+pub fn hidden_key(table: &Table) -> Option<usize> {
+    let count = table.schema.columns().len();
+    let mut key = table
+        .schema
+        .key()
+        .iter()
+        .map(|part| usize::from(part.column));
+    key.find(|position| count > 1 && table.declaration(*position).is_some_and(|of| of.hidden))
+}
+
 impl PySchema {
+    /// A table's columns and key, without a hidden one.
+    pub fn shown(table: &Table) -> PySchema {
+        PySchema::without(&table.schema, hidden_key(table))
+    }
+
+    /// A schema without its key, if a column of that is hidden.
+    pub fn without(schema: &Schema, hidden: Option<usize>) -> PySchema {
+        let keyless = hidden.and_then(|position| {
+            let mut columns = schema.columns().to_vec();
+            columns.remove(position);
+            PySchema::new_keyless(columns).ok()
+        });
+        keyless.unwrap_or_else(|| PySchema::of(schema.clone()))
+    }
+
+    pub fn of(schema: Schema) -> PySchema {
+        PySchema {
+            stored: Arc::new(schema),
+            is_keyless: false,
+        }
+    }
+
+    fn new_keyless(columns: Vec<Column>) -> Result<PySchema, SchemaError> {
+        let placeholder = KeyPart {
+            column: 0,
+            descending: false,
+        };
+        Ok(PySchema {
+            stored: Arc::new(Schema::new(1, columns, vec![placeholder])?),
+            is_keyless: true,
+        })
+    }
+
+    fn key_parts(&self) -> &[KeyPart] {
+        if self.is_keyless {
+            &[]
+        } else {
+            self.stored.key()
+        }
+    }
+
     /// What a program sees of the columns; their ids are the engine's.
     fn visible(&self) -> impl Iterator<Item = (&str, DataType, bool)> {
-        let columns = self.0.columns().iter();
+        let columns = self.stored.columns().iter();
         columns.map(|column| (column.name.as_str(), column.data_type, column.nullable))
     }
 
@@ -105,9 +165,9 @@ impl PySchema {
         let fits = |(mine, theirs): (Seen<'_>, Seen<'_>)| {
             (mine.0, mine.1) == (theirs.0, theirs.1) && (mine.2 || !theirs.2)
         };
-        let added = other.0.columns().get(known..);
+        let added = other.stored.columns().get(known..);
         added.is_some_and(|added| added.iter().all(|column| column.nullable))
-            && self.0.key() == other.0.key()
+            && self.key_parts() == other.key_parts()
             && self.visible().take(known).zip(other.visible()).all(fits)
     }
 
@@ -121,23 +181,26 @@ impl PySchema {
                 if c.nullable { " | None" } else { "" }
             )
         };
-        let columns: Vec<String> = self.0.columns().iter().map(column).collect();
+        let columns: Vec<String> = self.stored.columns().iter().map(column).collect();
         let part = |p: &KeyPart| {
             format!(
                 "{}{}",
-                self.0.key_column(*p).name,
+                self.stored.key_column(*p).name,
                 if p.descending { " desc" } else { "" }
             )
         };
-        let key: Vec<String> = self.0.key().iter().map(part).collect();
-        format!("Schema({}; key {})", columns.join(", "), key.join(", "))
+        let key: Vec<String> = self.key_parts().iter().map(part).collect();
+        match key.is_empty() {
+            true => format!("Schema({})", columns.join(", ")),
+            false => format!("Schema({}; key {})", columns.join(", "), key.join(", ")),
+        }
     }
 
     /// The schema as an Arrow C schema.
     pub fn to_capsule<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyCapsule>> {
         Ok(pyo3_arrow::ffi::to_schema_pycapsule(
             py,
-            aurora_scan::to_arrow_schema(&self.0),
+            aurora_scan::to_arrow_schema(&self.stored),
         )?)
     }
 }
@@ -182,9 +245,11 @@ fn build(
             },
         )
         .collect::<PyResult<Vec<KeyPart>>>()?;
-    let schema = Schema::new(1, columns, key)
-        .map_err(|error| Raise::new(py, "SchemaError", error.to_string()).err())?;
-    Ok(PySchema(Arc::new(schema)))
+    match key.is_empty() {
+        true => PySchema::new_keyless(columns),
+        false => Schema::new(1, columns, key).map(PySchema::of),
+    }
+    .map_err(|error| Raise::new(py, "SchemaError", error.to_string()).err())
 }
 
 /// The exception for a type name that is not a column type.

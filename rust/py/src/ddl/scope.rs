@@ -11,6 +11,7 @@ use crate::convert::errors::raise;
 use crate::db::Db;
 use crate::session::{Gil, OrRaise};
 use crate::statement::txn::Core;
+use crate::table::arguments::check_reachable;
 use crate::table::definition::newest;
 use crate::table::handle::PyTable;
 use crate::transaction::blocking::Transaction;
@@ -51,6 +52,7 @@ impl Scope {
 
     /// The definition that a change applies to. A transaction locks the table.
     pub fn definition(&self, py: Python<'_>, table: &str) -> PyResult<Arc<Table>> {
+        check_reachable(py, table)?;
         match self.editor(py) {
             Some(editor) => editor.existing(table),
             None => self.db.find_table(Gil(py), table),
@@ -70,6 +72,7 @@ impl Scope {
 
     /// Changes columns. Outside of a transaction it waits until that is durable.
     pub fn alter(&self, py: Python<'_>, table: &str, change: Alter) -> PyResult<()> {
+        check_reachable(py, table)?;
         match self.editor(py) {
             Some(editor) => editor.change(table, &SchemaChange::Alter(change)),
             None => self.db.alter_table(Gil(py), table, &change),

@@ -7,10 +7,12 @@ use pyo3::prelude::*;
 use crate::cluster::handle::Cluster;
 use crate::convert::to_py::{timestamp_to_py, to_py};
 use crate::session::{Gil, OrRaise};
+use crate::table::arguments::check_reachable;
 
 /// Reads a whole table and stores its column statistics in the catalog.
 #[pyfunction]
 pub fn analyze(py: Python<'_>, cluster: &Cluster, table: &str) -> PyResult<()> {
+    check_reachable(py, table)?;
     cluster.db.analyze(Gil(py), table).or_raise(py)
 }
 
@@ -28,6 +30,7 @@ type Figures<'py> = (
 /// A table's size and the results of its last analysis.
 #[pyfunction]
 pub fn statistics<'py>(py: Python<'py>, cluster: &Cluster, table: &str) -> PyResult<Figures<'py>> {
+    check_reachable(py, table)?;
     let size = cluster.db.statistics(Gil(py), table).or_raise(py)?;
     let found = &size.table;
     let analysed = match &found.definition.statistics {

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Alter, SchemaChange, Table, check_new_name};
+use aurora_engine::{Alter, SchemaChange, Table, TableSpec, check_new_name};
 use aurora_session::Error;
+use aurora_sql::FullName;
 use pyo3::prelude::*;
 use pyo3::types::{PyString, PyType};
 
@@ -11,7 +12,8 @@ use crate::convert::schema::PySchema;
 use crate::ddl::scope::Scope;
 use crate::exceptions::Raise;
 use crate::session::{Gil, OrRaise, raise_sql};
-use crate::table::arguments;
+use crate::sql::host::with_host;
+use crate::table::arguments::{self, check_reachable};
 use crate::table::definition::check_owner;
 use crate::table::handle::PyTable;
 use crate::table::spec::Extras;
@@ -34,6 +36,8 @@ pub fn table_name(
 }
 
 /// Creates a table. `classes` are the class of its rows, and the class that has its defaults.
+///
+/// Only a transaction can create one `in_schema`, which is a database and a schema.
 #[pyfunction]
 pub fn create_table(
     scope: Scope,
@@ -42,21 +46,36 @@ pub fn create_table(
     classes: (Bound<'_, PyType>, Bound<'_, PyType>),
     exist_ok: bool,
     extras: Extras,
+    in_schema: Option<(String, String)>,
 ) -> PyResult<PyTable> {
     let py = schema.py();
-    let spec = extras.spec(py, name, &schema.get().0)?;
+    let own_name = name;
+    let full_name = in_schema.map(|(database, schema)| FullName::new(&database, &schema, name));
+    let name = &full_name
+        .as_ref()
+        .map_or_else(|| name.to_owned(), FullName::stored);
+    let bare = match schema.get().is_keyless {
+        true => keyless(&scope, name, schema, extras.auto())?,
+        false => TableSpec::new((*schema.get().stored).clone()),
+    };
+    let spec = extras.spec(py, name, bare)?;
     scope.check_writable(py)?;
     check_free(py, &scope, name)?;
+    if let (Some(core), Some(full_name)) = (&scope.txn, &full_name) {
+        let txn = &core.txn;
+        with_host(py, |host| aurora_sql::claim_table(txn, host, full_name))?;
+    }
     let branch = scope.db.cluster(py)?.engine().branch();
-    let table = match scope.editor(py) {
-        None => scope.db.create_table(Gil(py), name, &spec, exist_ok),
-        Some(editor) => check_new_name(name)
-            .map_err(Error::from)
-            .and_then(|()| match exist_ok {
-                true => editor.ensure_table(name, &spec),
-                false => editor.create_table(name, &spec),
-            }),
-    };
+    let table =
+        match scope.editor(py) {
+            None => scope.db.create_table(Gil(py), name, &spec, exist_ok),
+            Some(editor) => check_new_name(own_name)
+                .map_err(Error::from)
+                .and_then(|()| match exist_ok {
+                    true => editor.ensure_table(name, &spec),
+                    false => editor.create_table(name, &spec),
+                }),
+        };
     let handle = PyTable::new(
         scope.db,
         table.or_raise(py)?,
@@ -65,6 +84,29 @@ pub fn create_table(
         branch,
     )?;
     Ok(handle.opened_in(scope.txn.as_ref().map(|core| &core.txn)))
+}
+
+/// The columns and the hidden key of a table without a primary key.
+fn keyless(
+    scope: &Scope,
+    name: &str,
+    schema: &Bound<'_, PySchema>,
+    auto: Option<&str>,
+) -> PyResult<TableSpec> {
+    let (py, schema) = (schema.py(), schema.get());
+    let auto = auto.and_then(|name| Some(schema.stored.column_index(name)? as u16));
+    let mut spec =
+        aurora_sql::keyless_spec(&schema.stored, auto).map_err(|error| raise_sql(py, error))?;
+    // An existing table has its hidden key before the columns that were added later.
+    if let Some(table) = scope
+        .db
+        .find_table(Gil(py), name)
+        .ok()
+        .filter(|table| PySchema::shown(table) == *schema)
+    {
+        (spec.schema, spec.auto) = (table.schema.clone(), table.auto);
+    }
+    Ok(spec)
 }
 
 /// A table must not hide a view or a sequence.
@@ -85,7 +127,7 @@ fn check_free(py: Python<'_>, scope: &Scope, name: &str) -> PyResult<()> {
 /// The columns and the key of a table.
 #[pyfunction]
 pub fn table_schema(py: Python<'_>, scope: Scope, name: &str) -> PyResult<PySchema> {
-    Ok(PySchema(Arc::new(find(py, &scope, name)?.schema.clone())))
+    Ok(PySchema::shown(&*find(py, &scope, name)?))
 }
 
 /// Opens a table with the row class that `class_of` returns for its schema. The definition is
@@ -101,7 +143,7 @@ pub fn open_table(
     let py = class_of.py();
     let branch = scope.db.cluster(py)?.engine().branch();
     let table = find(py, &scope, name)?;
-    let schema = PySchema(Arc::new(table.schema.clone()));
+    let schema = PySchema::shown(&table);
     let class = class_of.call1((schema,))?.cast_into::<PyType>()?;
     let handle = PyTable::new(scope.db, table, &class, declared.unwrap_or(&class), branch)?;
     Ok(handle.opened_in(scope.txn.as_ref().map(|core| &core.txn)))
@@ -132,6 +174,7 @@ pub fn table_names(py: Python<'_>, scope: Scope) -> PyResult<Vec<String>> {
 /// Drops a table and frees its space.
 #[pyfunction]
 pub fn drop_table(py: Python<'_>, scope: Scope, table: &str) -> PyResult<()> {
+    check_reachable(py, table)?;
     match scope.editor(py) {
         Some(editor) => editor.change(table, &SchemaChange::Drop),
         None => scope.db.drop_table(Gil(py), table),
@@ -142,6 +185,9 @@ pub fn drop_table(py: Python<'_>, scope: Scope, table: &str) -> PyResult<()> {
 /// Removes all rows of tables, and restarts their auto-increment columns.
 #[pyfunction]
 pub fn truncate(py: Python<'_>, scope: Scope, mut tables: Vec<String>) -> PyResult<()> {
+    tables
+        .iter()
+        .try_for_each(|table| check_reachable(py, table))?;
     tables.sort();
     tables.dedup();
     match scope.editor(py) {
@@ -159,6 +205,7 @@ pub fn truncate(py: Python<'_>, scope: Scope, mut tables: Vec<String>) -> PyResu
 /// Renames a table.
 #[pyfunction]
 pub fn rename_table(py: Python<'_>, scope: Scope, table: &str, to: &str) -> PyResult<()> {
+    check_reachable(py, table)?;
     check_free(py, &scope, to)?;
     if scope.txn.is_none() {
         return scope.db.rename_table(Gil(py), table, to).or_raise(py);

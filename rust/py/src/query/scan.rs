@@ -86,7 +86,12 @@ impl Scan {
     }
 
     fn run(&self, py: Python<'_>) -> PyResult<Answer> {
-        self.scan.run(Gil(py)).or_raise(py)
+        self.shown().run(Gil(py)).or_raise(py)
+    }
+
+    /// The scan as it runs. Until then, its steps can read a hidden key.
+    fn shown(&self) -> aurora_session::Scan {
+        self.table.get().hide_key(self.scan.clone())
     }
 
     fn join_scan(&self, py: Python<'_>, other: &Scan, on: &JoinOn) -> PyResult<Scan> {
@@ -232,7 +237,7 @@ impl Scan {
     #[pyo3(signature = (**named))]
     fn with_columns(&self, py: Python<'_>, named: Option<&Bound<'_, PyDict>>) -> PyResult<Scan> {
         let columns = computed_of(named)?;
-        self.then(py, |scan| scan.with_columns(&columns))
+        Scan::wrap(self.table.bind(py), self.shown().with_columns(&columns))
     }
 
     /// Groups the rows by these keys. Call `agg` on the result.
@@ -277,7 +282,7 @@ impl Scan {
     }
 
     fn __arrow_c_schema__<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyCapsule>> {
-        PySchema(Arc::new(self.scan.output().or_raise(py)?)).to_capsule(py)
+        PySchema::of(self.shown().output().or_raise(py)?).to_capsule(py)
     }
 
     #[pyo3(signature = (requested_schema=None))]
@@ -358,12 +363,12 @@ impl Scan {
     }
 
     fn _preview<'py>(&self, py: Python<'py>, rows: usize) -> PyResult<Preview<'py>> {
-        preview::of_scan(py, &self.scan, rows)
+        preview::of_scan(py, &self.shown(), rows)
     }
 
     fn _repr_html_<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
         let py = slf.py();
-        let schema = PySchema(Arc::new(slf.get().scan.output().or_raise(py)?));
+        let schema = PySchema::of(slf.get().shown().output().or_raise(py)?);
         hooks(py)?.scan_html.bind(py).call1((slf, schema))
     }
 

@@ -1,6 +1,6 @@
 //! SQL statements, their parameters and their results.
 
-mod host;
+pub(crate) mod host;
 mod parameters;
 pub(crate) mod result;
 pub(crate) mod session;

@@ -26,9 +26,18 @@ impl SqlArgs<'_, '_> {
 
     /// Runs the statement in a transaction or view.
     pub fn run_in(self, core: &Core) -> PyResult<SqlResult> {
+        self.run_in_database(core, None)
+    }
+
+    /// The same in a database other than the default one.
+    pub fn run_in_database(self, core: &Core, database: Option<&str>) -> PyResult<SqlResult> {
         let cluster = core.db.cluster(self.0.py())?;
         let transaction_us = *core.first_sql_us.get_or_init(|| cluster.now_us());
-        self.with_request(|request| core.db.sql.run_in(&core.txn, transaction_us, request))
+        self.with_request(|request| {
+            core.db
+                .sql
+                .run_in(&core.txn, transaction_us, database, request)
+        })
     }
 
     fn with_request(
@@ -91,7 +100,7 @@ fn open<'a>(py: Python<'_>, session: &'a mut Option<Session>) -> PyResult<&'a mu
 impl SqlSession {
     /// Runs one statement.
     #[pyo3(signature = (text, params=None))]
-    fn sql(
+    pub fn sql(
         &self,
         text: &Bound<'_, PyAny>,
         params: Option<&Bound<'_, PyAny>>,

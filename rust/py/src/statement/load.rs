@@ -92,7 +92,7 @@ pub fn load(
 ) -> PyResult<(u64, u64, u64)> {
     let cluster = db.cluster(py)?;
     let replaces = matches!(options.on_conflict, OnConflict::Replace);
-    if replaces && !table.shape.is_whole() {
+    if replaces && table.hidden.is_none() && !table.shape.is_whole() {
         return Err(would_erase(
             table,
             table.shape.class(py),

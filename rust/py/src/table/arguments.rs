@@ -1,8 +1,10 @@
 //! Arguments that are easily of the wrong type, refused with what is expected in their place.
 
+use aurora_engine::{QUALIFIED_PREFIX, check_new_name};
 use pyo3::prelude::*;
 use pyo3::types::PyString;
 
+use crate::convert::errors::raise_engine;
 use crate::exceptions::{Raise, describe};
 use crate::table::handle::PyTable;
 use crate::table::index::PyIndex;
@@ -21,6 +23,14 @@ pub fn not_a_table(got: &Bound<'_, PyAny>) -> PyErr {
         false => "a table or its name",
     };
     wrong_type("table", expected, got)
+}
+
+/// Refuses the name of a table that the engine or SQL keeps for itself.
+pub fn check_reachable(py: Python<'_>, table: &str) -> PyResult<()> {
+    match table.starts_with("aurora.") && !table.starts_with(QUALIFIED_PREFIX) {
+        true => check_new_name(table).map_err(|error| raise_engine(py, &error)),
+        false => Ok(()),
+    }
 }
 
 /// The name of a piece of work that is to be done once.

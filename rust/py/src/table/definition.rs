@@ -119,7 +119,7 @@ fn successor<'py>(
     if is_kept {
         handle.described = this.described.clone();
     }
-    let handle = Bound::new(py, handle)?;
+    let handle = Bound::new(py, handle.opened_in(this.opener().as_ref()))?;
     this.successors.lock().push(handle.clone().unbind());
     Ok(handle)
 }
@@ -130,10 +130,10 @@ fn class_for<'py>(
     table: &PyTable,
     definition: &Table,
 ) -> PyResult<Bound<'py, PyType>> {
-    let schema = PySchema(Arc::new(definition.schema.clone()));
-    let described = PySchema(table.described.clone());
+    let schema = table.schema_of(definition);
+    let described = &*table.described;
     let class = table.shape.class(py);
-    if schema == described || table.shape.is_dict() {
+    if schema == *described || table.shape.is_dict() {
         return Ok(class.clone());
     }
     if class.hasattr(intern!(py, "__generated__"))? {
@@ -144,7 +144,7 @@ fn class_for<'py>(
         table.shape.columns().len(),
         class.is(py.get_type::<PyTuple>()),
     );
-    let is_longer = definition.schema.columns().len() > known;
+    let is_longer = schema.stored.columns().len() > known;
     if described.has_room_for(known, &schema) && !(is_tuple && is_longer) {
         return Ok(class.clone());
     }

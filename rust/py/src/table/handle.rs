@@ -5,16 +5,16 @@ use std::sync::{Arc, Weak};
 
 use aurora_engine::Table;
 use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Schema, Value};
-use aurora_session::{Changes, Defaults, Error, TableHandle, Transaction};
+use aurora_session::{Changes, Defaults, Error, Scan, TableHandle, Transaction};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple, PyType};
 
 use crate::convert::from_py::{push_key_part, to_value};
 use crate::convert::iterable::bounded;
-use crate::convert::row_shape::RowShape;
+use crate::convert::row_shape::{RowShape, declared_columns};
 use crate::convert::scalars::is_null;
-use crate::convert::schema::PySchema;
+use crate::convert::schema::{PySchema, hidden_key};
 use crate::db::Db;
 use crate::exceptions::{Raise, describe, invalid_option, none_given};
 use crate::expr::expression::Expr;
@@ -32,10 +32,12 @@ pub struct PyTable {
     pub db: Arc<Db>,
     handle: TableHandle,
     pub shape: RowShape,
+    /// The position of the hidden key, unless the rows have that column.
+    pub hidden: Option<usize>,
     /// The names of all columns, including those that the row class lacks.
     names: Vec<Py<PyString>>,
     /// The schema whose first columns the row class describes: the table's, or an earlier one.
-    pub described: Arc<Schema>,
+    pub described: Arc<PySchema>,
     /// The class whose defaults it has: that of its rows, or the one that was given for dicts or tuples.
     pub declared: Py<PyType>,
     defaults: Defaults<Maker>,
@@ -107,7 +109,15 @@ impl PyTable {
     #[getter]
     fn schema(slf: &Bound<'_, PyTable>) -> PyResult<PySchema> {
         let head = PyTable::head(slf)?;
-        Ok(PySchema(Arc::new(head.schema.clone())))
+        Ok(slf.get().schema_of(&head))
+    }
+
+    /// This handle or, if the table has a hidden key, one whose rows include that.
+    fn _with_hidden_key(slf: Bound<'_, PyTable>) -> PyResult<Bound<'_, PyTable>> {
+        match slf.get().hidden {
+            Some(_) => PyTable::with_all_columns(slf),
+            None => Ok(slf),
+        }
     }
 
     /// The table's current indexes.
@@ -168,10 +178,17 @@ impl PyTable {
         declared: &Bound<'_, PyType>,
     ) -> PyResult<PyTable> {
         let name = |column: &Column| PyString::intern(class.py(), &column.name).unbind();
+        let mut hidden = hidden_key(&handle.table);
+        if let (Some(position), Some(names)) = (hidden, declared_columns(class)?)
+            && names.contains(&handle.table.schema.columns()[position].name)?
+        {
+            hidden = None;
+        }
         Ok(PyTable {
+            hidden,
             names: handle.table.schema.columns().iter().map(name).collect(),
-            shape: RowShape::new(class, &handle.table.schema)?,
-            described: Arc::new(handle.table.schema.clone()),
+            shape: RowShape::new(class, &handle.table.schema, hidden)?,
+            described: Arc::new(PySchema::without(&handle.table.schema, hidden)),
             declared: declared.clone().unbind(),
             defaults: defaults::of_columns(declared, &handle.table)?,
             db,
@@ -188,6 +205,11 @@ impl PyTable {
         PyTable { opened_in, ..self }
     }
 
+    /// The transaction that opened it, if that still exists.
+    pub fn opener(&self) -> Option<Arc<Transaction>> {
+        self.opened_in.upgrade()
+    }
+
     /// The uncommitted definition that the transaction which opened the handle has given its table.
     pub fn draft(&self, py: Python<'_>) -> Option<Arc<Table>> {
         Some(
@@ -201,9 +223,43 @@ impl PyTable {
 
     /// A handle whose row class is generated from the table's schema.
     pub fn generated(py: Python<'_>, db: Arc<Db>, handle: TableHandle) -> PyResult<PyTable> {
-        let schema = PySchema(Arc::new(handle.table.schema.clone()));
-        let class = row_class(py, &handle.table.name, schema)?;
+        let class = row_class(py, &handle.table.name, PySchema::shown(&handle.table))?;
         PyTable::of(db, handle, &class, &class)
+    }
+
+    /// A handle whose generated class has all stored columns.
+    fn whole(&self, py: Python<'_>) -> PyResult<PyTable> {
+        let class = row_class(
+            py,
+            &self.table.name,
+            PySchema::without(&self.table.schema, None),
+        )?;
+        PyTable::of(self.db.clone(), self.handle.clone(), &class, &class)
+    }
+
+    /// The columns and the key of a definition of its table, as this handle shows them.
+    pub fn schema_of(&self, definition: &Table) -> PySchema {
+        match self.hidden.is_none() && hidden_key(&self.table).is_some() {
+            true => PySchema::without(&definition.schema, None),
+            false => PySchema::shown(definition),
+        }
+    }
+
+    /// The place of a column among those that a row can have.
+    #[inline]
+    pub fn place_of(&self, index: usize) -> Option<usize> {
+        match self.hidden {
+            Some(hidden) if hidden <= index => (hidden < index).then(|| index - 1),
+            _ => Some(index),
+        }
+    }
+
+    /// A scan of the table without its hidden key.
+    pub fn hide_key(&self, scan: Scan) -> Scan {
+        match self.hidden {
+            Some(position) => scan.without_column(position),
+            None => scan,
+        }
     }
 
     /// This handle or, if its row class lacks columns, one with a generated class.
@@ -212,8 +268,7 @@ impl PyTable {
         if this.shape.is_whole() {
             return Ok(slf);
         }
-        let whole = PyTable::generated(py, this.db.clone(), this.handle.clone())?;
-        Bound::new(py, whole)
+        Bound::new(py, this.whole(py)?)
     }
 
     /// The number of columns that the row class has. Any others were added to the table later.
@@ -252,9 +307,9 @@ impl PyTable {
         if let Some(part) = known(&self.parts.lock()) {
             return Ok(Some(part));
         }
-        let is_added = |place: &u16| usize::from(*place) >= self.known_columns();
+        let is_added = |place: &u16| !self.shape.columns().contains(place);
         let part = if self.shape.is_typed() && places.iter().any(is_added) {
-            let whole = PyTable::generated(py, self.db.clone(), self.handle.clone())?;
+            let whole = self.whole(py)?;
             whole.shape.part(py, self.schema_ref(), places.clone())
         } else {
             self.shape.part(py, self.schema_ref(), places.clone())
@@ -316,8 +371,11 @@ impl PyTable {
                 Maker::Python(make) => {
                     (make.bind(py).call0()).and_then(|made| to_value(&self.columns()[index], &made))
                 }
-                Maker::Sql(default) => (default.value(&self.db.session, &self.table, &Gil(py)))
-                    .map_err(|error| raise_sql(py, error)),
+                Maker::Sql(default) => {
+                    let drafting = self.opener().filter(|_| self.table.is_draft());
+                    (default.value(&self.db.session, drafting, &self.table, &Gil(py)))
+                        .map_err(|error| raise_sql(py, error))
+                }
             };
             made.map_err(from_python)
         };

@@ -34,7 +34,8 @@ pub fn kept_columns(table: &PyTable, row: &Bound<'_, PyAny>) -> PyResult<Vec<u16
     let is_plain = class.is(table.shape.class(py))
         || row.is_instance_of::<PyTuple>()
         || row.is_instance_of::<PyDict>();
-    if table.shape.is_whole() && (is_plain || !table.shape.is_typed()) {
+    // Without a primary key, no row replaces another.
+    if table.hidden.is_some() || table.shape.is_whole() && (is_plain || !table.shape.is_typed()) {
         return Ok(Vec::new());
     }
     let first = match class.hasattr(intern!(py, "__columns__"))? {
@@ -66,6 +67,9 @@ pub fn push_row(
     row: &Bound<'_, PyAny>,
     rows: &mut NewRows,
 ) -> PyResult<Result<(), EngineError>> {
+    if table.hidden.is_some() {
+        return Ok(rows.push(row_values(table, row)?));
+    }
     let columns = table.columns();
     let mut objects: SmallVec<[Bound<'_, PyAny>; 8]> = SmallVec::new();
     if let Ok(row) = row.cast::<PyTuple>() {
@@ -153,9 +157,9 @@ fn each<'py>(
     get: impl Fn(usize) -> PyResult<Bound<'py, PyAny>>,
 ) -> PyResult<()> {
     for (index, column) in table.columns().iter().enumerate() {
-        values.push(match index < given {
-            true => table.value(index, column, &get(index)?)?,
-            false => table.default(py, index)?,
+        values.push(match table.place_of(index).filter(|place| *place < given) {
+            Some(place) => table.value(index, column, &get(place)?)?,
+            None => table.default(py, index)?,
         });
     }
     Ok(())
@@ -227,12 +231,17 @@ fn of_attributes(
 }
 
 fn check_count(table: &PyTable, row: &Bound<'_, PyAny>, got: usize) -> PyResult<()> {
-    let columns = table.columns();
-    if got == columns.len() || got == table.known_columns() {
+    let count = table.columns().len() - usize::from(table.hidden.is_some());
+    if got == count || got == table.known_columns() {
         return Ok(());
     }
-    let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
-    let expected = format!("{} ({})", plural(columns.len(), "value"), names.join(", "));
+    let schema = table.schema_of(&table.table).stored;
+    let names: Vec<&str> = schema
+        .columns()
+        .iter()
+        .map(|column| &*column.name)
+        .collect();
+    let expected = format!("{} ({})", plural(count, "value"), names.join(", "));
     Err(refuse(table, row, &expected, &plural(got, "value")))
 }
 

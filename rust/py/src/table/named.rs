@@ -9,7 +9,7 @@ use pyo3::types::PyString;
 
 use crate::db::Db;
 use crate::session::{Gil, OrRaise, unknown_table};
-use crate::table::arguments::{not_a_table, text};
+use crate::table::arguments::{check_reachable, not_a_table, text};
 use crate::table::handle::PyTable;
 
 /// The cache is emptied at this size, because it also keeps the names of dropped tables.
@@ -39,7 +39,7 @@ pub fn table_named<'py>(
 /// The handle for a name that a transaction's own schema changes have touched.
 pub fn drafted_table<'py>(
     db: &Arc<Db>,
-    txn: &Transaction,
+    txn: &Arc<Transaction>,
     name: &Bound<'py, PyAny>,
 ) -> PyResult<Option<Bound<'py, PyTable>>> {
     let py = name.py();
@@ -50,10 +50,15 @@ pub fn drafted_table<'py>(
     else {
         return Ok(None);
     };
+    check_reachable(py, name)?;
     match txn.drafted(Gil(py), name).or_raise(py)? {
         None => Ok(None),
         Some(None) => Err(unknown_table(py, name)),
-        Some(Some(handle)) => Bound::new(py, PyTable::generated(py, db.clone(), handle)?).map(Some),
+        Some(Some(handle)) => Bound::new(
+            py,
+            PyTable::generated(py, db.clone(), handle)?.opened_in(Some(txn)),
+        )
+        .map(Some),
     }
 }
 
@@ -87,8 +92,9 @@ fn open<'py>(
     name: &Bound<'py, PyAny>,
     at: Option<Lsn>,
 ) -> PyResult<Option<Bound<'py, PyTable>>> {
-    let py = name.py();
-    let handle = TableHandle::named(db, Gil(py), &text("table", name)?, at).or_raise(py)?;
+    let (py, name) = (name.py(), text("table", name)?);
+    check_reachable(py, &name)?;
+    let handle = TableHandle::named(db, Gil(py), &name, at).or_raise(py)?;
     let wrap = |handle| Bound::new(py, PyTable::generated(py, db.clone(), handle)?);
     handle.map(wrap).transpose()
 }

@@ -7,6 +7,7 @@ use aurora_page::Value;
 use aurora_session::{Order, Scan, Transaction};
 use pyo3::prelude::*;
 
+use crate::convert::schema::hidden_key;
 use crate::convert::to_py::to_py;
 use crate::session::{Gil, OrRaise};
 use crate::table::handle::PyTable;
@@ -36,5 +37,10 @@ pub fn of_table<'py>(py: Python<'py>, table: &PyTable, rows: usize) -> PyResult<
     let current = view.replacement(Gil(py), table).or_raise(py)?;
     let handle = current.as_ref().unwrap_or(table);
     let scan = Scan::new(Arc::new(view), handle, Order::Key, RangeSpec::default());
+    let scan = match hidden_key(&handle.table).filter(|_| table.schema_of(&handle.table).is_keyless)
+    {
+        Some(position) => scan.without_column(position),
+        None => scan,
+    };
     of_scan(py, &scan, rows)
 }

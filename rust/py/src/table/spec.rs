@@ -108,6 +108,7 @@ pub struct ReferenceArgs {
 
 impl ReferenceArgs {
     pub fn spec(&self, py: Python<'_>, table: &str, schema: &Schema) -> PyResult<ReferenceSpec> {
+        crate::table::arguments::check_reachable(py, &self.parent)?;
         let position = |column: &String| column_position(table, schema, column).or_raise(py);
         Ok(ReferenceSpec {
             name: self.name.clone(),
@@ -173,8 +174,13 @@ pub struct Extras {
 }
 
 impl Extras {
-    /// The complete table definition.
-    pub fn spec(self, py: Python<'_>, table: &str, schema: &Schema) -> PyResult<TableSpec> {
+    pub fn auto(&self) -> Option<&str> {
+        self.auto.as_deref()
+    }
+
+    /// The complete table definition. `bare` has the columns and the key.
+    pub fn spec(self, py: Python<'_>, table: &str, bare: TableSpec) -> PyResult<TableSpec> {
+        let schema = &bare.schema.clone();
         let place = |column: &String| column_position(table, schema, column).or_raise(py);
         let index = |index: &IndexArgs| index.spec(py, table, schema);
         let check = |(name, condition): &(String, Py<Expr>)| CheckSpec {
@@ -199,8 +205,8 @@ impl Extras {
                 .iter()
                 .map(reference)
                 .collect::<PyResult<_>>()?,
-            auto: self.auto.as_ref().map(place).transpose()?,
-            ..TableSpec::new(schema.clone())
+            auto: self.auto.as_ref().map(place).transpose()?.or(bare.auto),
+            ..bare
         })
     }
 }

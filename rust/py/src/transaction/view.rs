@@ -74,12 +74,13 @@ impl View {
 
     /// A table as of the view's LSN, with a row class generated from its schema at that point.
     fn table(&self, py: Python<'_>, name: &str) -> PyResult<PyTable> {
+        crate::table::arguments::check_reachable(py, name)?;
         let branch = self.core.db.cluster(py)?.engine().branch();
         let found = self
             .core
             .step(Gil(py), |engine, txn| engine.table_in(txn, name));
         let table = found.or_raise(py)?.ok_or_else(|| unknown_table(py, name))?;
-        let schema = PySchema(Arc::new(table.schema.clone()));
+        let schema = PySchema::shown(&table);
         let class = row_class(py, name, schema)?;
         PyTable::new(self.core.db.clone(), table, &class, &class, branch)
     }

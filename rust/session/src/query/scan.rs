@@ -164,6 +164,16 @@ impl Scan {
         self.checked()
     }
 
+    /// Leaves a column of the table out of the result, unless a step has chosen the columns.
+    pub fn without_column(mut self, position: usize) -> Scan {
+        if self.query.columns.is_none() && self.query.groups.is_none() {
+            let mut columns = self.query.current_columns(self.schema());
+            columns.remove(position);
+            self.query.set_columns(columns);
+        }
+        self
+    }
+
     /// Adds columns to the result. A column replaces an existing one of the same name.
     pub fn with_columns(mut self, added: &[Named]) -> Result<Scan> {
         self.check_unordered("with_columns")?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Error, Function, Modifier, Result, SqlState, Type, quoted};
+use aurora_datum::{Error, Function, Modifier, Result, SqlState, Type};
 use aurora_engine::Table;
 use sqlparser::ast;
 
@@ -55,8 +55,8 @@ enum Found {
     Table(Arc<SqlTable>),
     /// A view or a sequence.
     Object(Arc<Object>),
-    /// The sequence of a serial or identity column.
-    Serial,
+    /// The sequence of a serial or identity column, by its OID.
+    Serial(u32),
     System(&'static Function),
 }
 
@@ -139,16 +139,14 @@ impl<'a> Binder<'a> {
             }
         }
         let tables = names.catalog.tables()?;
-        let serials: Vec<FullName> = tables
-            .iter()
-            .filter_map(|table| {
-                Some(FullName::of_stored(&table.name).sibling(&Serial::of(table)?.name))
-            })
-            .collect();
-        match candidates.into_iter().find(|name| serials.contains(name)) {
-            Some(name) => Ok((name, Found::Serial)),
-            None => Err(no_relation(&parts.join("."))),
-        }
+        let serial = candidates.into_iter().find_map(|name| {
+            let has_it = |table: &&Arc<Table>| Serial::full_name(table).as_ref() == Some(&name);
+            Some((tables.iter().find(has_it)?, name))
+        });
+        let (table, name) = serial.ok_or_else(|| no_relation(&parts.join(".")))?;
+        // The name is a part of the table's definition.
+        self.assumed.push((table.name.clone(), Some(table.clone())));
+        Ok((name, Found::Serial(Serial::oid(table))))
     }
 
     /// The relation that a view uses, whatever its name is by now.
@@ -166,12 +164,13 @@ impl<'a> Binder<'a> {
                 table.map(|table| self.depend_on(table))
             }
             Used::Relation(oid) | Used::Type(oid) => {
-                names.objects.get(oid).cloned().map(Found::Object)
+                let object = names.objects.get(oid).cloned();
+                Some(object.map_or(Found::Serial(oid), Found::Object))
             }
-            Used::System => Some(
-                system::relation(&used.name.schema, &used.name.name)
-                    .map_or(Found::Serial, Found::System),
-            ),
+            Used::System => {
+                let parts = [used.name.schema.clone(), used.name.name.clone()];
+                Some(self.find(&parts)?.1)
+            }
         };
         found.ok_or_else(|| no_relation(&used.name.name))
     }
@@ -206,9 +205,7 @@ impl<'a> Binder<'a> {
             Some(used) => (used.name.clone(), self.find_used(used)?),
             None => self.find(parts)?,
         };
-        let (mut table, serial) = (None, || {
-            format!("{}.{}", quoted(&name.schema), quoted(&name.name))
-        });
+        let mut table = None;
         let (rows, target) = match found {
             Found::Table(found) => {
                 let (rows, slots) = self.table_rows(found.clone(), alias);
@@ -220,11 +217,11 @@ impl<'a> Binder<'a> {
             Found::Object(object) => match object.as_view() {
                 Some(view) => (self.view_rows(&object, view)?, Used::Relation(object.oid)),
                 None => (
-                    self.sequence_rows(&object.oid.to_string(), alias)?,
+                    self.sequence_rows(object.oid, alias)?,
                     Used::Relation(object.oid),
                 ),
             },
-            Found::Serial => (self.sequence_rows(&serial(), alias)?, Used::System),
+            Found::Serial(oid) => (self.sequence_rows(oid, alias)?, Used::Relation(oid)),
             Found::System(function) => (
                 self.function_rows(function, Vec::new(), alias),
                 Used::System,
@@ -277,7 +274,7 @@ impl<'a> Binder<'a> {
         columns: &[Column],
         ids: &[u16],
     ) -> Result<Vec<Column>> {
-        // The Python API can replace a table without regard to views.
+        // The online drops of the Python API take no lock, so one can miss a view that is being created.
         let has_ids = target == used.target && target != Used::System;
         let find = |old: &UsedColumn| {
             let found = columns.iter().zip(ids).find(|(column, id)| {
@@ -330,8 +327,8 @@ impl<'a> Binder<'a> {
         )
     }
 
-    fn sequence_rows(&mut self, name: &str, alias: &str) -> Result<Rows> {
-        let arguments = vec![text_constant(name)];
+    fn sequence_rows(&mut self, oid: u32, alias: &str) -> Result<Rows> {
+        let arguments = vec![text_constant(&oid.to_string())];
         Ok(self.function_rows(
             resolve("aurora_sequence_state", &arguments)?.function,
             arguments,

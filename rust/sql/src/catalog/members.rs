@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aurora_engine::{Index, Subject, Table};
 
-use super::names::{generated_name, short_name};
+use super::names::{FullName, generated_name, short_name};
 
 /// The labels of annotations.
 pub mod note {
@@ -95,6 +95,15 @@ pub struct Serial {
 }
 
 impl Serial {
+    /// The OID of a table's own sequence. No rename changes it.
+    pub fn oid(table: &Table) -> u32 {
+        hashed_oid(table, "sequence", "")
+    }
+
+    pub fn full_name(table: &Table) -> Option<FullName> {
+        Some(FullName::of_stored(&table.name).sibling(&Serial::of(table)?.name))
+    }
+
     pub fn of(table: &Table) -> Option<Serial> {
         let position = usize::from(table.auto?);
         let declaration = table.declaration(position).cloned().unwrap_or_default();
@@ -120,6 +129,20 @@ impl Serial {
             is_identity: declaration.always || noted(note::IDENTITY).is_some(),
         })
     }
+}
+
+/// Hashed OIDs begin above those of all stored objects, and fit an `integer`.
+const FIRST_HASHED: u32 = 1 << 28;
+
+/// The OID of a table, or of its part of one kind and name, unless an older one has taken it.
+pub fn hashed_oid(table: &Table, kind: &str, name: &str) -> u32 {
+    // FNV-1a. Stored text has these OIDs, so the function cannot change.
+    let id = table.stable_id().0.to_le_bytes();
+    let bytes = id.into_iter().chain(kind.bytes()).chain(name.bytes());
+    let hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
+        (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)
+    });
+    FIRST_HASHED + (hash % u64::from(6 * FIRST_HASHED + 1)) as u32
 }
 
 /// The names that a table's indexes and its implicit sequence take in its schema.

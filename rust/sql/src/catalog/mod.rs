@@ -17,8 +17,8 @@ use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
 pub use column::{ColumnDefault, SqlColumn, visible_column};
 pub use members::{
-    Serial, column_subject, has_key, is_unique_constraint, key_name, member_relations, note,
-    visible_indexes,
+    Serial, column_subject, has_key, hashed_oid, is_unique_constraint, key_name, member_relations,
+    note, visible_indexes,
 };
 pub use names::{
     DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, PG_CATALOG, PUBLIC, SearchPath, USER,
@@ -126,6 +126,19 @@ impl<'a, W: Waiter> EngineCatalog<'a, W> {
         })
     }
 
+    /// The same, or without a transaction the newest durable catalog.
+    pub fn seen_by(db: &'a Database, txn: Option<&'a Transaction>, waiter: W) -> Result<Self> {
+        match txn {
+            Some(txn) => EngineCatalog::of(txn, waiter),
+            None => Ok(EngineCatalog {
+                db,
+                waiter,
+                at: None,
+                txn: None,
+            }),
+        }
+    }
+
     fn view(&self) -> Result<Transaction> {
         Ok(
             Transaction::view(self.db.clone(), self.waiter, None, self.at)
@@ -189,15 +202,7 @@ pub fn kind_of_object(
     waiter: impl Waiter,
     name: &str,
 ) -> Result<Option<String>> {
-    let catalog = match txn {
-        Some(txn) => EngineCatalog::of(txn, waiter)?,
-        None => EngineCatalog {
-            db,
-            waiter,
-            at: None,
-            txn: None,
-        },
-    };
+    let catalog = EngineCatalog::seen_by(db, txn, waiter)?;
     let (objects, name) = (catalog.objects()?.0, FullName::of_stored(name));
     Ok(objects
         .named(&name)

@@ -22,12 +22,16 @@ pub fn is_system_schema(schema: &str) -> bool {
 /// A schema has an empty `name`, and a database an empty `schema` too.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct FullName {
+    /// The database.
     pub database: String,
+    /// The schema in it.
     pub schema: String,
+    /// The name in that schema.
     pub name: String,
 }
 
 impl FullName {
+    /// The name with these parts.
     pub fn new(database: &str, schema: &str, name: &str) -> FullName {
         FullName {
             database: database.to_owned(),

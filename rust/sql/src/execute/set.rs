@@ -7,6 +7,7 @@ use aurora_datum::{Datum, Result};
 use super::env::{Env, Run, internal};
 use super::operator::{Node, Operator};
 use super::rows::{KeySet, Rows, gather, restore};
+use super::sorter::{Direction, Sorted, Sorter};
 use crate::plan::{Query, SetKind, Slot};
 
 /// An input, and the slots of its columns.
@@ -75,7 +76,8 @@ impl<'p> Operator<'p> for Append<'p> {
     }
 }
 
-/// INTERSECT or EXCEPT. It counts the right rows, then streams the left ones.
+/// INTERSECT or EXCEPT. It counts the right rows, then streams the left ones. Once its table is full, the rows with other
+/// keys are sorted, and matched at the end.
 pub(super) struct SetOperation<'p> {
     kind: SetKind,
     all: bool,
@@ -84,6 +86,11 @@ pub(super) struct SetOperation<'p> {
     keys: KeySet<'p>,
     /// For each key, the right rows that no left row has used up.
     counts: Vec<u64>,
+    /// The rows whose keys did not fit, each followed by whether it is a left one. The sort is stable.
+    postponed: Option<Sorter<'p>>,
+    sorted: Option<Sorted<'p>>,
+    /// The count for the key of the sorted rows that are being read.
+    count: u64,
     row: Vec<Datum>,
 }
 
@@ -103,52 +110,108 @@ impl<'p> SetOperation<'p> {
             slots,
             keys,
             counts: Vec::new(),
+            postponed: None,
+            sorted: None,
+            count: 0,
             row: Vec::new(),
         }
     }
 
-    fn keeps_row(&mut self) -> Result<bool> {
-        if self.kind == SetKind::Except && !self.all {
-            return Ok(self.keys.insert(&self.row)?.1);
+    /// The number of the current row's key, if that is in the table or `adds` it. `None` may leave the row postponed.
+    fn key(&mut self, env: &Env<'_, 'p>, adds: bool, is_left: bool) -> Result<Option<usize>> {
+        if self.postponed.is_none() && adds && self.keys.keys().is_full() {
+            let order = vec![Direction::default(); self.slots.len()];
+            self.postponed = Some(Sorter::new(env.run, order, self.slots.len() + 1));
         }
-        let count = self
-            .keys
-            .find(&self.row)
-            .map(|key| &mut self.counts[key])
-            .filter(|count| **count > 0);
-        let has_match = count.is_some();
-        if let Some(count) = count {
-            *count = if self.all { *count - 1 } else { 0 };
+        if self.postponed.is_none() && adds {
+            let (key, is_new) = self.keys.insert(&self.row)?;
+            self.counts.extend(is_new.then_some(0));
+            return Ok(Some(key));
         }
-        Ok(has_match == (self.kind == SetKind::Intersect))
-    }
-}
-
-impl<'p> Operator<'p> for SetOperation<'p> {
-    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        let [left, right] = self.inputs.as_mut_slice() else {
-            return Err(internal("INTERSECT and EXCEPT take two inputs"));
-        };
-        self.keys.clear();
-        self.counts.clear();
-        right.node.open(env)?;
-        while right.read(env, &mut self.row)? {
-            match self.keys.insert(&self.row)? {
-                (_, true) => self.counts.push(1),
-                (key, false) => self.counts[key] += 1,
-            }
+        let key = self.keys.find(&self.row);
+        if let (None, Some(postponed)) = (key, &mut self.postponed) {
+            postponed.push(env.waiter, self.row.drain(..).chain([Datum::Bool(is_left)]))?;
         }
-        left.node.open(env)
+        Ok(key)
     }
 
-    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+    fn next_streamed(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        let how = (self.kind, self.all);
         while self.inputs[0].read(env, &mut self.row)? {
-            if self.keeps_row()? {
-                restore(env.slots, self.slots, &self.row);
+            let is_kept = match self.key(env, how == (SetKind::Except, false), true)? {
+                Some(key) => keeps_left_row(how, &mut self.counts[key]),
+                None => self.postponed.is_none() && keeps_left_row(how, &mut 0),
+            };
+            if is_kept {
                 return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    fn next_sorted(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        while let Some(sorted) = &mut self.sorted
+            && let Some([key @ .., side]) = sorted.peek()
+        {
+            env.tick()?;
+            let is_left = *side == Datum::Bool(true);
+            if self.row != key {
+                self.count = 0;
+            }
+            key.clone_into(&mut self.row);
+            sorted.advance()?;
+            if !is_left {
+                self.count += 1;
+            } else if keeps_left_row((self.kind, self.all), &mut self.count) {
+                return Ok(true);
+            }
+        }
+        self.sorted = None;
+        Ok(false)
+    }
+}
+
+/// `count` is the number of equal right rows that no left row has used up.
+fn keeps_left_row((kind, all): (SetKind, bool), count: &mut u64) -> bool {
+    let has_match = *count > 0;
+    *count = match all {
+        true => count.saturating_sub(1),
+        // No equal row may follow.
+        false => u64::from(kind == SetKind::Except),
+    };
+    has_match == (kind == SetKind::Intersect)
+}
+
+impl<'p> Operator<'p> for SetOperation<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        if self.inputs.len() != 2 {
+            return Err(internal("INTERSECT and EXCEPT take two inputs"));
+        }
+        self.keys.clear();
+        self.counts.clear();
+        (self.postponed, self.sorted, self.count) = (None, None, 0);
+        self.inputs[1].node.open(env)?;
+        while self.inputs[1].read(env, &mut self.row)? {
+            if let Some(key) = self.key(env, true, false)? {
+                self.counts[key] += 1;
+            }
+        }
+        self.inputs[0].node.open(env)
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        let mut has_row = self.sorted.is_none() && self.next_streamed(env)?;
+        if !has_row {
+            if let Some(postponed) = self.postponed.take() {
+                self.keys = KeySet::new(&env.run.memory, self.slots.len());
+                self.sorted = Some(postponed.finish(env.waiter)?);
+            }
+            has_row = self.next_sorted(env)?;
+        }
+        if has_row {
+            restore(env.slots, self.slots, &self.row);
+        }
+        Ok(has_row)
     }
 }
 

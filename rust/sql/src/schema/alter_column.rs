@@ -9,12 +9,12 @@ use super::alter::Alteration;
 use super::columns::identity_start;
 use super::constraints::check_indexable;
 use super::create::check_width;
+use super::defaults::converted;
 use super::foreign_keys::{check_column, check_default};
 use super::names::check_new_column;
 use crate::bind::{bind_assigned, bind_default};
 use crate::catalog::{ColumnDefault, SqlColumn, short_name, visible_column};
 use crate::error::{cluster_cause, fail};
-use crate::execute::evaluate_constant;
 use crate::plan::Expr;
 use crate::syntax::{name_of, parse_expr, refuse};
 
@@ -302,7 +302,13 @@ impl Alteration<'_> {
             false => widens(old.stored, new.stored) && !is_indexed,
         };
         if is_plain && keeps_values {
-            return self.widen(old, new);
+            let default = new.default.clone();
+            self.widen(old, new)?;
+            // The engine has widened the default's binary digits.
+            return match (old.ty, &default) {
+                (Type::Float4, ColumnDefault::Value(_)) => self.set_default(position, default),
+                _ => Ok(()),
+            };
         }
         if is_indexed {
             check_indexable(&new)?;
@@ -331,8 +337,7 @@ impl Alteration<'_> {
     fn converted_default(&self, old: &SqlColumn, new: &SqlColumn) -> Result<ColumnDefault> {
         match &old.default {
             ColumnDefault::Value(value) => {
-                let (expr, slots) = bind_assigned((Expr::constant(value.clone(), old.ty), 0), new)?;
-                return evaluate_constant(&expr, slots, self.ddl.context).map(ColumnDefault::Value);
+                return converted(value, old.ty, new, self.ddl.context).map(ColumnDefault::Value);
             }
             ColumnDefault::Expression(text) => drop(bind_default(text, &parse_expr(text)?, new)?),
             ColumnDefault::Auto { .. } => refuse(&[(

@@ -217,7 +217,8 @@ pub(super) fn spec_of_columns(
         // The engine numbers one column. A serial column need not be unique, so a random id then completes the key.
         let serial = columns.iter().position(is_auto);
         key.extend(serial.into_iter().chain([columns.len()]));
-        columns.push(row_id(columns, serial.is_none())?);
+        let is_taken = |name: &str| columns.iter().any(|column| column.name == name);
+        columns.push(row_id(is_taken, serial.is_none())?);
     }
     check_width(columns.len())?;
     let stored = columns.iter().enumerate().map(|(position, column)| Column {
@@ -250,9 +251,9 @@ pub(super) fn spec_of_columns(
     Ok(spec)
 }
 
-fn row_id(columns: &[SqlColumn], is_numbered: bool) -> Result<SqlColumn> {
+pub(super) fn row_id(is_taken: impl Fn(&str) -> bool, is_numbered: bool) -> Result<SqlColumn> {
     let mut name = "rowid".to_owned();
-    while columns.iter().any(|column| column.name == name) {
+    while is_taken(&name) {
         name.push('_');
     }
     let (ty, default) = match is_numbered {

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Body, Context, Datum, Error, Result, SqlState};
+use aurora_datum::{Body, Context, Datum, Error, Modifier, Result, SqlState, Type};
 use aurora_engine::Table;
 use aurora_page::Value;
 use aurora_session::{Database, Transaction};
 use sqlparser::ast;
 
 use super::Ddl;
-use crate::bind::{bind_default, bind_new_default};
-use crate::catalog::{ColumnDefault, FullName, SearchPath, SqlColumn};
+use crate::bind::{bind_assigned, bind_default, bind_new_default};
+use crate::catalog::{ColumnDefault, FullName, SqlColumn};
 use crate::error::OrSql;
 use crate::execute::{Host, Via, evaluate_constant, evaluating};
 use crate::plan::{Expr, ExprKind};
@@ -40,7 +40,15 @@ pub fn computed_default(table: &Table, position: usize) -> Option<ComputedDefaul
 
 impl ComputedDefault {
     /// The value for one row of `table`. The time zone is UTC.
-    pub fn value(&self, db: &Database, table: &Table, host: &dyn Host) -> Result<Value> {
+    ///
+    /// `drafting` is the open transaction that has changed the table, and may have created its sequences.
+    pub fn value(
+        &self,
+        db: &Database,
+        drafting: Option<Arc<Transaction>>,
+        table: &Table,
+        host: &dyn Host,
+    ) -> Result<Value> {
         let (column, expr, slots) = self
             .0
             .as_ref()
@@ -55,19 +63,16 @@ impl ComputedDefault {
             return column.to_value(&evaluate_constant(expr, *slots, &context)?);
         }
         // A view takes no locks, so it cannot wait for the caller's own transaction.
-        let view = Arc::new(
-            Transaction::view(db.clone(), Via(host), None, None)
-                .or_sql()?
-                .0,
-        );
-        let path = SearchPath {
-            database: FullName::of_stored(&table.name).database,
-            ..SearchPath::default()
+        let view = match drafting {
+            Some(txn) => txn,
+            None => Arc::new(
+                Transaction::view(db.clone(), Via(host), None, None)
+                    .or_sql()?
+                    .0,
+            ),
         };
-        let settings = Arc::new(Settings {
-            path: Arc::new(path),
-            ..Settings::default()
-        });
+        let database = FullName::of_stored(&table.name).database;
+        let settings = Arc::new(Settings::in_database(&database));
         column.to_value(&evaluating(
             *slots,
             &context,
@@ -77,6 +82,25 @@ impl ComputedDefault {
     }
 }
 
+/// A constant default of type `from`, for a column of another type.
+pub(super) fn converted(
+    value: &Datum,
+    from: Type,
+    to: &SqlColumn,
+    context: &Context,
+) -> Result<Datum> {
+    let constant = match value {
+        // Its shortest digits are those that were written.
+        Datum::Float4(_) => {
+            let digits = value.to_text(context).unwrap_or_default();
+            Expr::constant(Datum::parse(context, &digits, Type::Float8)?, Type::Float8)
+        }
+        _ => Expr::constant(value.clone(), from),
+    };
+    let (expr, slots) = bind_assigned((constant, 0), to)?;
+    evaluate_constant(&expr, slots, context)
+}
+
 impl Ddl<'_> {
     /// The default that an expression gives a column.
     pub(super) fn default(&self, expr: &ast::Expr, column: &SqlColumn) -> Result<ColumnDefault> {
@@ -84,10 +108,12 @@ impl Ddl<'_> {
             self.binding(|names| bind_new_default((self.text, Some(names)), expr, column))?;
         refuse(&[(bound.has_subquery(), "a subquery in a default")])?;
         if bound.is_fixed() {
-            return Ok(match evaluate_constant(&bound, slots, self.context)? {
-                Datum::Null => ColumnDefault::None,
-                value => ColumnDefault::Value(value),
-            });
+            match evaluate_constant(&bound, slots, self.context)? {
+                Datum::Null => return Ok(ColumnDefault::None),
+                // Another type may keep more of its digits, so it stays as it was written.
+                value if self.is_rounded(expr, &value, column).unwrap_or(false) => {}
+                value => return Ok(ColumnDefault::Value(value)),
+            }
         }
         let text = expr.to_string();
         let reads_back = parse_expr(&text).is_ok_and(|again| again == *expr);
@@ -95,6 +121,21 @@ impl Ddl<'_> {
         // The stored text is bound without a session, so it cannot name a type.
         bind_default(self.text, expr, column)?;
         self.with_oids(&text).map(ColumnDefault::Expression)
+    }
+
+    /// Whether a constant has lost digits in becoming `value`, a value of the column.
+    fn is_rounded(&self, expr: &ast::Expr, value: &Datum, column: &SqlColumn) -> Result<bool> {
+        let ty = match (column.ty, column.modifier) {
+            (ty, _) if ty.is_integer() => Type::Numeric,
+            (Type::Numeric, _) => Type::Numeric,
+            (Type::Float4, _) => Type::Float8,
+            (ty, Modifier::Precision(_)) => ty,
+            _ => return Ok(false),
+        };
+        let exact = SqlColumn::new(column.name.clone(), ty, Modifier::None)?;
+        let (written, slots) = bind_default(self.text, expr, &exact)?;
+        let kept = converted(value, column.ty, &exact, self.context)?;
+        Ok(evaluate_constant(&written, slots, self.context)? != kept)
     }
 
     /// The value of a new column in the existing rows; `None` if each row needs its own.

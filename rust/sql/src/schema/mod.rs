@@ -19,6 +19,7 @@ mod names;
 mod objects;
 mod recompute;
 mod rewrite;
+mod row_api;
 
 use std::sync::Arc;
 
@@ -29,6 +30,7 @@ use sqlparser::ast::{self, Statement};
 
 pub use constraints::set_constraints;
 pub use defaults::{ComputedDefault, computed_default};
+pub use row_api::{claim_table, has_dependents, keyless_spec};
 
 use crate::bind::{Namespace, bind_on_row};
 use crate::catalog::{

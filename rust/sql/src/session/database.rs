@@ -145,11 +145,12 @@ impl SqlDatabase {
 
     /// Runs a statement in an open transaction or view, and fetches all its rows. A failed statement changes nothing.
     ///
-    /// `transaction_us` is the value of `now()`.
+    /// `transaction_us` is the value of `now()`. Without a `database`, it runs in the default one.
     pub fn run_in(
         &self,
         txn: &Arc<Transaction>,
         transaction_us: i64,
+        database: Option<&str>,
         request: Request<'_>,
     ) -> Result<Outcome> {
         let Options {
@@ -164,7 +165,7 @@ impl SqlDatabase {
                 read_only,
             },
             parallel_query: txn.parallel_query(),
-            ..Settings::default()
+            ..database.map_or_else(Settings::default, Settings::in_database)
         });
         let waiter = Via(request.host);
         let context = self.context(&settings, Some(transaction_us))?;

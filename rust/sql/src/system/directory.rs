@@ -18,8 +18,6 @@ use crate::settings::Settings;
 use crate::syntax::{relation_oids, with_column_names};
 
 pub(super) const FIRST_VIEW: u32 = 12_000;
-/// Hashed OIDs begin above those of all stored objects, and fit an `integer`.
-const FIRST_HASHED: u32 = 1 << 28;
 const SYSTEM_SCHEMAS: [(u32, &str); 2] = [(11, PG_CATALOG), (13_000, INFORMATION_SCHEMA)];
 
 /// A relation of the catalog itself.
@@ -276,16 +274,7 @@ impl Directory {
             .hashed
             .entry((id, kind, name.to_owned()))
             .or_insert_with(|| {
-                // FNV-1a. Stored text has these OIDs, so the function cannot change.
-                let bytes = id
-                    .to_le_bytes()
-                    .into_iter()
-                    .chain(kind.bytes())
-                    .chain(name.bytes());
-                let hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-                    (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)
-                });
-                let mut oid = FIRST_HASHED + (hash % u64::from(6 * FIRST_HASHED + 1)) as u32;
+                let mut oid = crate::catalog::hashed_oid(table, kind, name);
                 while !self.taken.insert(oid) {
                     oid += 1;
                 }

@@ -382,3 +382,34 @@ INSERT INTO two (c) SELECT generate_series(1, 3);
 SELECT currval('two_a_seq'), currval('two_b_seq');
 : currval bigint | currval bigint
 | 11 | 45
+
+CREATE TABLE counted (id serial);
+= CREATE TABLE
+CREATE VIEW counted_so_far AS SELECT last_value FROM counted_id_seq;
+= CREATE VIEW
+SELECT nextval('counted_id_seq'), nextval('public.counted_id_seq'::regclass);
+: nextval bigint | nextval bigint
+| 1 | 2
+SELECT last_value FROM counted_id_seq;
+: last_value bigint
+| 2
+ALTER SEQUENCE counted_id_seq RENAME TO counter_of_counted;
+= ALTER SEQUENCE
+SELECT last_value FROM counted_id_seq;
+! 42P01
+SELECT nextval('counted_id_seq');
+! 42P01
+ALTER TABLE counted RENAME TO recounted;
+= ALTER TABLE
+SELECT nextval('counter_of_counted');
+: nextval bigint
+| 3
+SELECT * FROM counted_so_far;
+: last_value bigint
+| 3
+DROP TABLE recounted;
+! 2BP01
+DROP TABLE recounted CASCADE;
+= DROP TABLE
+SELECT * FROM counted_so_far;
+! 42P01

@@ -220,3 +220,16 @@ INSERT INTO scores VALUES (2, 5000000000) RETURNING obj_description('halves'::re
 : obj_description text
 | kept
 = INSERT 0 1
+
+CREATE TABLE rounded (a numeric(6, 2) DEFAULT 1.2345, b integer DEFAULT 1.5, c real DEFAULT 0.1, d timestamp(0) DEFAULT '2020-01-01 00:00:00.25');
+= CREATE TABLE
+INSERT INTO rounded DEFAULT VALUES;
+= INSERT 0 1
+ALTER TABLE rounded ALTER a TYPE numeric(8, 4), ALTER b TYPE numeric(4, 1), ALTER c TYPE float8, ALTER d TYPE timestamp(3);
+= ALTER TABLE
+INSERT INTO rounded DEFAULT VALUES;
+= INSERT 0 1
+SELECT * FROM rounded ORDER BY a;
+: a numeric | b numeric | c double precision | d timestamp without time zone
+| 1.2300 | 2.0 | 0.10000000149011612 | 2020-01-01 00:00:00
+| 1.2345 | 1.5 | 0.1 | 2020-01-01 00:00:00.25

@@ -8,9 +8,12 @@ use aurora_session::Transaction;
 
 use super::call::{Scalar, Set, flag, integer, oid, text};
 use super::reflection::relation_oid;
-use crate::catalog::{Catalog, EngineCatalog, Objects, Sequence, no_relation};
+use crate::catalog::{
+    Catalog, EngineCatalog, FullName, Objects, PG_CATALOG, Sequence, Serial, SqlColumn, no_relation,
+};
 use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
+use crate::syntax::split_names;
 use crate::system::{self, Counter, Directory, Relation, RelationKind};
 
 /// A name is taken as text, because making a `regclass` of it needs the names of all relations.
@@ -75,6 +78,50 @@ fn with_table(catalog: &dyn Catalog, counter: &Counter) -> Result<(Sequence, Arc
     Ok((counter.sequence, table.table().clone()))
 }
 
+/// The sequence of a serial or identity column, if it can be found without the directory.
+fn serial(env: &mut Env<'_, '_>, argument: &Datum) -> Result<Option<(u32, Counter)>> {
+    let (objects, path) = (env.objects()?, &env.run.settings.path);
+    let (oid, name) = match argument {
+        Datum::Text(_) => (
+            text(argument).parse().ok(),
+            split_names(text(argument), '.'),
+        ),
+        _ => (Some(oid(argument)), None),
+    };
+    let parts = name.filter(|parts| oid.is_none() && !parts.is_empty());
+    let candidates = parts.map(|parts| objects.candidates(path, &parts));
+    // In a later schema, an index of an earlier one could hide it.
+    let name = candidates.transpose()?.into_iter().flatten().find(|name| {
+        name.schema != PG_CATALOG || system::relation(&name.schema, &name.name).is_some()
+    });
+    if oid.and_then(|oid| objects.get(oid)).is_some()
+        || name.as_ref().and_then(|name| objects.named(name)).is_some()
+    {
+        return Ok(None);
+    }
+    let mut tables = env.catalog()?.tables()?;
+    tables.retain(|table| {
+        let is_it = match oid {
+            Some(oid) => Serial::oid(table) == oid,
+            None => Serial::full_name(table) == name,
+        };
+        is_it && FullName::of_stored(&table.name).database == path.database
+    });
+    let [table] = &tables[..] else {
+        return Ok(None);
+    };
+    let Some(serial) = Serial::of(table) else {
+        return Ok(None);
+    };
+    let counter = Counter {
+        sequence: Sequence::counting(SqlColumn::of(table, serial.position)?.ty, serial.start),
+        table: table.name.clone(),
+        owner: None,
+        is_identity: serial.is_identity,
+    };
+    Ok(Some((Serial::oid(table), counter)))
+}
+
 /// A sequence in the newest state. Its counter at the statement's snapshot would repeat the values of a later one.
 fn newest(env: &Env<'_, '_>, oid: u32) -> Result<(Sequence, Arc<Table>)> {
     let db = env.run.transaction()?.database();
@@ -96,11 +143,16 @@ fn find(env: &mut Env<'_, '_>, argument: &Datum, changes: bool) -> Result<(Seque
     if let Some(known) = env.caches.catalog.sequences.get(argument) {
         return Ok(known.clone());
     }
-    let oid = match argument {
-        Datum::Text(_) => relation_oid(env, text(argument))?,
-        _ => oid(argument),
+    let (oid, counter) = match serial(env, argument)? {
+        Some(serial) => serial,
+        None => {
+            let oid = match argument {
+                Datum::Text(_) => relation_oid(env, text(argument))?,
+                _ => oid(argument),
+            };
+            (oid, counter_of(oid, &*env.objects()?, || env.directory())?)
+        }
     };
-    let counter = counter_of(oid, &*env.objects()?, || env.directory())?;
     let mut found = with_table(&env.catalog()?, &counter)?;
     if changes {
         // Another process may have set the counter since the transaction began, which ends this one's range.

@@ -96,7 +96,7 @@ fn views_reading(directory: &Directory, table: &Table, id: u16) -> Vec<Item> {
     })
 }
 
-/// The views and the defaults that have the OID of a relation in their text.
+/// The views that read a sequence or a view, and the views and defaults that have a relation's OID in their text.
 fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
     let names_it = |text: &str| relation_oids(text).contains(&oid);
     let views = directory
@@ -112,6 +112,9 @@ fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
     views
         .map(|view| Item::Object(view.oid))
         .chain(defaults)
+        .chain(views_that(directory, |used| {
+            used.target == Used::Relation(oid)
+        }))
         .collect()
 }
 
@@ -187,11 +190,7 @@ fn of_object(directory: &Directory, all: &[Arc<Table>], object: &Object) -> (Vec
     let others = match object.body {
         ObjectBody::Database => return (contents(), Vec::new()),
         ObjectBody::Schema => contents(),
-        ObjectBody::View(_) | ObjectBody::Sequence(..) => [
-            views_that(directory, |used| used.target == Used::Relation(object.oid)),
-            naming(directory, object.oid),
-        ]
-        .concat(),
+        ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),
         ObjectBody::Enum(_) => {
             let is_it =
                 |ty: aurora_datum::Type| ty.as_enum().is_some_and(|of| of.oid == object.oid);
@@ -220,6 +219,12 @@ fn of_object(directory: &Directory, all: &[Arc<Table>], object: &Object) -> (Vec
         }
     };
     (Vec::new(), others)
+}
+
+/// Whether a view, a sequence or a default depends on an item.
+pub(in crate::schema) fn has_dependents(directory: &Directory, item: &Item) -> bool {
+    let (owned, others) = dependents(directory, &[], item);
+    !owned.is_empty() || others.iter().any(|other| !other.is_part_of(item))
 }
 
 impl Ddl<'_> {

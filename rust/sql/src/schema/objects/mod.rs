@@ -15,7 +15,7 @@ mod views;
 
 use aurora_datum::{Result, SqlState};
 
-pub(super) use dependents::Item;
+pub(super) use dependents::{Item, has_dependents};
 
 use super::Ddl;
 use crate::catalog::{FullName, ObjectBody, PUBLIC, is_system_schema};

@@ -1,0 +1,83 @@
+//! What the Python API needs to create and drop tables among SQL's objects.
+
+use std::sync::Arc;
+
+use aurora_datum::{Context, Error, Result, SqlState};
+use aurora_engine::TableSpec;
+use aurora_page::{Column, KeyPart, Schema};
+use aurora_session::{Database, Transaction};
+
+use super::Ddl;
+use super::create::row_id;
+use super::objects::{self, Item};
+use crate::catalog::{Catalog, EngineCatalog, FullName};
+use crate::execute::{Host, Via};
+use crate::settings::Settings;
+use crate::system;
+
+/// A table with these columns and a hidden key after them. `auto` is the position of its auto-increment column.
+pub fn keyless_spec(schema: &Schema, auto: Option<u16>) -> Result<TableSpec> {
+    let hidden = row_id(|name| schema.column_index(name).is_some(), auto.is_none())?;
+    let (mut columns, position) = (schema.columns().to_vec(), schema.columns().len() as u16);
+    columns.push(Column {
+        id: schema.next_id() as u16,
+        name: hidden.name.clone(),
+        data_type: hidden.stored,
+        nullable: false,
+    });
+    let key = auto.into_iter().chain([position]).map(|column| KeyPart {
+        column,
+        descending: false,
+    });
+    let schema = Schema::new(1, columns, key.collect())
+        .map_err(|error| Error::new(SqlState::INVALID_TABLE_DEFINITION, error.to_string()))?;
+    Ok(TableSpec {
+        auto: auto.or(Some(position)),
+        declarations: vec![(hidden.name.clone(), hidden.declaration())],
+        ..TableSpec::new(schema)
+    })
+}
+
+/// Keeps the schema of a new table from being dropped, and refuses a name that anything but a table has.
+pub fn claim_table(txn: &Arc<Transaction>, host: &dyn Host, name: &FullName) -> Result<()> {
+    let ddl = Ddl {
+        txn,
+        is_alone: false,
+        waiter: Via(host),
+        text: "",
+        context: &Context::default(),
+        settings: &Arc::new(Settings::in_database(&name.database)),
+    };
+    ddl.new_full_name(&[name.schema.clone(), name.name.clone()])?;
+    match ddl.try_lock(&name.stored())? {
+        Some(_) => Ok(()),
+        None => ddl.names(&name.stored())?.claim_relation(&name.name),
+    }
+}
+
+/// Whether a view, a sequence or a default depends on a table or on one of its columns, in a transaction or else now.
+pub fn has_dependents(
+    (db, txn): (&Database, Option<&Transaction>),
+    host: &dyn Host,
+    table: &str,
+    column: Option<&str>,
+) -> Result<bool> {
+    let catalog = EngineCatalog::seen_by(db, txn, Via(host))?;
+    // Without objects, only a default can name another table's sequence.
+    let has_expression = |table: &Arc<aurora_engine::Table>| {
+        let mut declarations = table.definition.declarations.values();
+        declarations.any(|declaration| declaration.default.is_some())
+    };
+    if catalog.objects()?.1.is_none() && !catalog.tables()?.iter().any(has_expression) {
+        return Ok(false);
+    }
+    let settings = Arc::new(Settings::in_database(&FullName::of_stored(table).database));
+    let item = match column {
+        Some(column) => Item::Column(table.to_owned(), column.to_owned()),
+        None => Item::Table(table.to_owned()),
+    };
+    Ok(objects::has_dependents(
+        &system::directory(&catalog, &settings)?,
+        &item,
+    ))
+}
