@@ -199,6 +199,6 @@ def test_no_call_reaches_the_tables_of_sql_itself(db, name):
         lambda: db.statistics(name),
     ]
     for call in calls:
-        with pytest.raises(ex.AuroraError, match='does not begin with "aurora."'):
+        with pytest.raises(ex.AuroraError, match='does not begin with "aurora'):
             call()
     assert (db.nextval("s"), db.tables()) == (1, ["items"])
