@@ -14,7 +14,7 @@ use super::constraints::{Constraint, Kind, Target};
 use super::names::{Names, check_new_column};
 use crate::catalog::{ColumnDefault, SqlColumn, short_name};
 use crate::error::{OrSql, fail};
-use crate::syntax::refuse;
+use crate::syntax::{name_parts, refuse};
 
 /// The engine's limit.
 const COLUMNS_MAX: usize = 1024;
@@ -168,6 +168,7 @@ fn check_clauses(create: &ast::CreateTable) -> Result<()> {
         .columns(create.columns.clone())
         .constraints(create.constraints.clone())
         .query(create.query.clone())
+        .table_options(create.table_options.clone())
         .with_data(
             create
                 .with_data
@@ -184,11 +185,23 @@ fn check_clauses(create: &ast::CreateTable) -> Result<()> {
             "partitioning",
         ),
         (
-            create.table_options != CreateTableOptions::None,
-            "a storage option of a table",
+            !has_default_storage(&create.table_options),
+            "a storage option of a table other than fillfactor = 100",
         ),
         (handled != *create, "this form of CREATE TABLE"),
     ])
+}
+
+/// No page keeps room for updates, which is what a fill factor of 100 asks for.
+fn has_default_storage(options: &CreateTableOptions) -> bool {
+    let is_default = |option: &ast::SqlOption| {
+        matches!(option, ast::SqlOption::KeyValue { key, value }
+            if name_parts(key).is_ok_and(|key| key == ["fillfactor"]) && value.to_string().trim_matches('\'') == "100")
+    };
+    match options {
+        CreateTableOptions::With(options) => options.iter().all(is_default),
+        other => *other == CreateTableOptions::None,
+    }
 }
 
 pub(super) fn check_width(columns: usize) -> Result<()> {

@@ -5,6 +5,7 @@
 
 mod alter;
 mod alter_column;
+mod analyze;
 mod columns;
 mod constraints;
 mod copy;
@@ -40,7 +41,6 @@ use crate::error::{OrSql, fail};
 use crate::execute::{Evaluate, Via, evaluating};
 use crate::plan::Expr;
 use crate::settings::Settings;
-use crate::syntax::refuse;
 use crate::system::{self, Directory};
 
 /// Whether [`Ddl::run`] takes the statement.
@@ -248,49 +248,6 @@ impl<'a> Ddl<'a> {
                 .try_for_each(|name| self.try_lock(name).map(drop))?;
             locked.extend(new);
         }
-    }
-
-    /// A list of columns is validated, and all columns are analyzed.
-    fn analyze(&self, analyze: &ast::Analyze) -> Result<()> {
-        let ast::Analyze {
-            table_name: name,
-            partitions,
-            for_columns,
-            columns,
-            cache_metadata,
-            noscan,
-            compute_statistics,
-            has_table_keyword,
-        } = analyze;
-        let has_options = partitions.is_some()
-            || *for_columns
-            || *cache_metadata
-            || *noscan
-            || *compute_statistics;
-        reject(&[
-            (*has_table_keyword, "ANALYZE TABLE"),
-            (has_options, "this option of ANALYZE"),
-        ])?;
-        refuse(&[(
-            name.as_ref()
-                .is_some_and(|name| name.to_string().eq_ignore_ascii_case("verbose")),
-            "ANALYZE VERBOSE",
-        )])?;
-        let tables = match name {
-            Some(name) => {
-                let table = self.table(&self.table_name(name)?)?;
-                self.positions(&table.columns, columns)?;
-                vec![table.table().clone()]
-            }
-            None => self
-                .tables()?
-                .into_iter()
-                .filter(|table| FullName::of_stored(&table.name).database == self.path().database)
-                .collect(),
-        };
-        // Only committed rows and definitions are analyzed.
-        let mut committed = tables.iter().filter(|table| !table.is_draft());
-        committed.try_for_each(|table| self.db().analyze(self.waiter, &table.name).or_sql())
     }
 }
 

@@ -11,6 +11,7 @@ mod script;
 mod stored;
 mod tokens;
 mod types;
+mod vacuum;
 
 use aurora_datum::{Error, Result, SqlState};
 use sqlparser::ast;

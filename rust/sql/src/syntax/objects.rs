@@ -70,6 +70,8 @@ pub enum ObjectStatement {
         part: Option<Part>,
         text: Option<String>,
     },
+    /// Without `tables`, it is about all of the database.
+    Vacuum { tables: Vec<Path>, analyzes: bool },
 }
 
 #[derive(Debug)]
@@ -140,6 +142,7 @@ impl ObjectStatement {
             ObjectStatement::Alter { kind, .. } => ("alter", *kind),
             ObjectStatement::Drop { kind, .. } => ("drop", *kind),
             ObjectStatement::Comment { .. } => return "COMMENT".to_owned(),
+            ObjectStatement::Vacuum { .. } => return "VACUUM".to_owned(),
         };
         format!("{verb} {kind}").to_ascii_uppercase()
     }
@@ -167,6 +170,8 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Objec
         reader.drop()?
     } else if reader.take("comment on") {
         Some(reader.comment()?)
+    } else if reader.take("vacuum") {
+        Some(reader.vacuum()?)
     } else {
         None
     };
@@ -539,7 +544,7 @@ impl Reader<'_> {
         }
     }
 
-    fn path(&mut self) -> Result<Path> {
+    pub(super) fn path(&mut self) -> Result<Path> {
         let mut parts = vec![self.identifier()?];
         while self.take_token(&Token::Period) {
             parts.push(self.name()?);

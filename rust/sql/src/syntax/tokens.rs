@@ -12,7 +12,7 @@ const PARSED: &str = "select insert update delete with values table explain crea
 
 /// The first words of PostgreSQL's other statements.
 const REFUSED: &str = "call checkpoint close cluster declare do fetch grant import listen load merge \
-    move notify reassign refresh reindex revoke security unlisten vacuum";
+    move notify reassign refresh reindex revoke security unlisten";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
 const REFUSED_OBJECTS: &str = "access aggregate cast collation conversion default domain event extension \

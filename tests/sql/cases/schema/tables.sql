@@ -110,3 +110,24 @@ CREATE TABLE t (other text);
 = CREATE TABLE
 SELECT * FROM t;
 : other text
+
+CREATE TABLE filled (n integer) WITH (fillfactor = 100);
+= CREATE TABLE
+VACUUM;
+= VACUUM
+VACUUM filled;
+= VACUUM
+VACUUM ANALYZE filled, public.filled;
+= VACUUM
+VACUUM (ANALYZE) filled;
+= VACUUM
+VACUUM nowhere;
+! 42P01
+VACUUM filled filled;
+! 42601
+BEGIN;
+= BEGIN
+VACUUM filled;
+! 25001
+ROLLBACK;
+= ROLLBACK

@@ -61,6 +61,7 @@ impl Ddl<'_> {
                 part,
                 text,
             } => self.comment(*kind, name, part.as_ref(), text.clone()),
+            ObjectStatement::Vacuum { tables, analyzes } => self.vacuum(tables, *analyzes),
         }?;
         Ok(statement.tag())
     }
