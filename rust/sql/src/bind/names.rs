@@ -11,12 +11,12 @@ use crate::bind::literal::text_constant;
 use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows};
 use crate::catalog::{
-    Catalog, FullName, OBJECTS_TABLE, Object, Objects, SearchPath, Serial, SqlTable, Use, Used,
-    UsedColumn, View, is_system_schema, missing, no_relation,
+    Catalog, FullName, Guarded, OBJECTS_TABLE, Object, Objects, SearchPath, Serial, SqlTable, Use,
+    Used, UsedColumn, View, is_system_schema, missing, no_relation,
 };
 use crate::error::fail;
 use crate::plan::{Access, Expr, Plan, Scan, SetCall, Slot};
-use crate::syntax::{self, ObjectKind, name_parts, parse_query};
+use crate::syntax::{self, ObjectKind, Privileges, name_parts, parse_query};
 use crate::system;
 
 /// Each view is bound again wherever it is used, so a few definitions could make a huge plan.
@@ -137,6 +137,7 @@ impl<'a> Binder<'a> {
                 names.objects.named(name).cloned().map(Found::Object)
             };
             if let Some(found) = found {
+                self.need_schema_of(name);
                 return Ok((name.clone(), found));
             }
         }
@@ -146,6 +147,7 @@ impl<'a> Binder<'a> {
             Some((tables.iter().find(has_it)?, name))
         });
         let (table, name) = serial.ok_or_else(|| no_relation(&parts.join(".")))?;
+        self.need_schema_of(&name);
         // The name is a part of the table's definition.
         self.assumed.push((table.name.clone(), Some(table.clone())));
         Ok((name, Found::Serial(Serial::oid(table))))
@@ -200,6 +202,20 @@ impl<'a> Binder<'a> {
         table.map_err(|error| self.locate(error, name))
     }
 
+    /// A sequence is checked by the function that reads it.
+    fn need_to_read(&mut self, found: &Found) {
+        match found {
+            Found::Table(table) => {
+                self.need(Guarded::Table(table.table().clone()), Privileges::SELECT)
+            }
+            Found::Object(view) if view.as_view().is_some() => {
+                self.need(Guarded::Object(view.clone()), Privileges::SELECT)
+            }
+            Found::System(function) if function.name == system::PASSWORDS => self.need_passwords(),
+            _ => {}
+        }
+    }
+
     /// The rows of a relation. `alias` names its columns in a plan.
     pub(super) fn relation_rows(&mut self, parts: &[String], alias: &str) -> Result<Named> {
         let recorded = self.recorded(parts, false);
@@ -207,6 +223,7 @@ impl<'a> Binder<'a> {
             Some(used) => (used.name.clone(), self.find_used(used)?),
             None => self.find(parts)?,
         };
+        self.need_to_read(&found);
         let (mut table, mut table_oid) = (None, None);
         let (rows, target) = match found {
             Found::Table(found) => {

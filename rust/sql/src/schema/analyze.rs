@@ -42,9 +42,10 @@ impl Ddl<'_> {
             Some(name) => {
                 let table = self.table(&self.table_name(name)?)?;
                 self.positions(&table.columns, columns)?;
+                self.require_owner_of(table.table())?;
                 vec![table.table().clone()]
             }
-            None => self.tables_of_database()?,
+            None => self.own_tables()?,
         };
         self.analyze_tables(&tables)
     }
@@ -52,17 +53,21 @@ impl Ddl<'_> {
     /// No dead rows stay in a table, so there is nothing to reclaim.
     pub(super) fn vacuum(&self, names: &[Vec<String>], analyzes: bool) -> Result<()> {
         self.check_alone("VACUUM")?;
-        let table = |name: &Vec<String>| Ok(self.table(&self.stored_name(name)?)?.table().clone());
+        let table = |name: &Vec<String>| {
+            let table = self.table(&self.stored_name(name)?)?.table().clone();
+            self.require_owner_of(&table).map(|()| table)
+        };
         let tables = match names {
-            [] => self.tables_of_database()?,
+            [] => self.own_tables()?,
             names => names.iter().map(table).collect::<Result<_>>()?,
         };
         self.analyze_tables(if analyzes { &tables } else { &[] })
     }
 
-    fn tables_of_database(&self) -> Result<Vec<Arc<Table>>> {
+    fn own_tables(&self) -> Result<Vec<Arc<Table>>> {
         let mut tables = self.tables()?;
         tables.retain(|table| FullName::of_stored(&table.name).database == self.path().database);
+        tables.retain(|table| self.require_owner_of(table).is_ok());
         Ok(tables)
     }
 

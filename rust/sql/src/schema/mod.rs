@@ -13,7 +13,9 @@ mod create;
 mod create_as;
 mod defaults;
 mod drop;
+mod faults;
 mod foreign_keys;
+mod guard;
 mod index;
 mod lock;
 mod names;
@@ -31,6 +33,7 @@ use sqlparser::ast::{self, Statement};
 
 pub use constraints::set_constraints;
 pub use defaults::{ComputedDefault, computed_default};
+pub use faults::inject_fault;
 pub use row_api::{claim_table, has_dependents, keyless_spec};
 
 use crate::bind::{Namespace, bind_on_row};
@@ -83,6 +86,7 @@ impl<'a> Ddl<'a> {
     /// Runs a statement, and returns its command tag.
     pub fn run(&self, tree: &Statement) -> Result<String> {
         self.begin(!only_reads(tree))?;
+        self.check_copy(tree)?;
         let tag = match tree {
             Statement::CreateTable(create) => return self.create_table(create),
             Statement::Copy { .. } => return Ok(format!("COPY {}", self.copy(tree)?)),

@@ -16,7 +16,7 @@ use super::prepared::Prepared;
 use super::request::{Explain, Request, Tree, command_name};
 use super::retry::{RETRIES_MAX, retrying};
 use crate::bind::Namespace;
-use crate::catalog::{EngineCatalog, SearchPath};
+use crate::catalog::{EngineCatalog, Identity, SearchPath};
 use crate::error::{OrSql, cluster_cause};
 use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
 use crate::optimize::{SampleCache, Statistics};
@@ -33,6 +33,7 @@ pub(super) enum Command {
 }
 
 pub(super) enum SchemaChange {
+    Fault(crate::syntax::FaultStatement),
     Tree(Tree),
     Object(Box<ObjectStatement>),
 }
@@ -71,7 +72,12 @@ impl SqlDatabase {
     }
 
     /// The database as it was at a point in time.
-    pub(super) fn at(&self, host: &dyn Host, target: Target) -> Result<SqlDatabase> {
+    pub(super) fn at(
+        &self,
+        host: &dyn Host,
+        target: Target,
+        identity: &Identity,
+    ) -> Result<SqlDatabase> {
         let (lsn, _) = self
             .db
             .call(
@@ -82,6 +88,14 @@ impl SqlDatabase {
             )
             .or_sql()?;
         let (db, at) = match self.db.call(Via(host), admin::CheckReadable { lsn }) {
+            // On an abandoned timeline, the id of a table may be that of another in the present, with other privileges.
+            Err(aurora_session::Error::Cluster(ClusterError::OutsideWindow { .. }))
+                if !self.is_superuser(identity, host)? =>
+            {
+                let message =
+                    "permission denied to read outside the backtrack window; it needs a superuser";
+                return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+            }
             // Only a clone can read a snapshot that is older than the window, or an abandoned timeline.
             Err(aurora_session::Error::Cluster(ClusterError::OutsideWindow { .. })) => (
                 self.db
@@ -114,7 +128,7 @@ impl SqlDatabase {
     /// Uses the cache for a path: the same text has another meaning in each.
     #[inline]
     fn with_plans<T>(&self, path: &Arc<SearchPath>, work: impl FnOnce(&PlanCache) -> T) -> T {
-        const PATHS_MAX: usize = 16;
+        const PATHS_MAX: usize = 64;
         if Arc::ptr_eq(path, &self.defaults.path) || *path == self.defaults.path {
             return work(&self.plans);
         }
@@ -244,6 +258,7 @@ impl SqlDatabase {
         }
         self.db.cluster().or_sql()?;
         let command = match with_large_stack(|| syntax::parse(request.text))? {
+            Parsed::Fault(statement) => Command::SchemaChange(SchemaChange::Fault(statement)),
             Parsed::Empty => Command::Empty,
             Parsed::Control(control) => Command::Control(control),
             Parsed::Sql(tree) if schema::is_schema_change(&tree) => {
@@ -294,6 +309,9 @@ impl SqlDatabase {
             );
             let outcome = change_schema(request, tree, (&txn, true), settings, &context)?;
             txn.commit(Via(request.host)).or_sql()?;
+            if let SchemaChange::Fault(statement) = tree {
+                schema::inject_fault(txn.database(), Via(request.host), statement)?;
+            }
             Ok(outcome)
         })
     }
@@ -510,6 +528,7 @@ fn change_schema(
 ) -> Result<Outcome> {
     match tree {
         _ if !settings.modes.read_only && !txn.options.read_only => {}
+        SchemaChange::Fault(_) => return Err(read_only("ALTER SYSTEM")),
         SchemaChange::Tree(tree) if tree.with(schema::only_reads) => {}
         SchemaChange::Tree(tree) => return Err(read_only(&tree.with(command_name))),
         SchemaChange::Object(statement) => return Err(read_only(&statement.tag())),
@@ -531,6 +550,7 @@ fn change_schema(
         settings,
     };
     let tag = match tree {
+        SchemaChange::Fault(_) => ddl.permit_fault(),
         SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
         SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
     };

@@ -2,11 +2,14 @@
 
 mod control;
 mod dialect;
+mod faults;
 mod from_items;
 mod limits;
 mod names;
 mod objects;
+mod privileges;
 mod reader;
+mod roles;
 mod script;
 mod stored;
 mod tokens;
@@ -19,6 +22,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use control::{Control, TransactionModes};
+pub use faults::{FaultStatement, Simulated};
 pub use from_items::{Mentions, with_from_items};
 pub use limits::with_large_stack;
 pub use names::{is_reserved, name_of, name_parts, split_names};
@@ -26,6 +30,8 @@ pub use objects::{
     Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions,
     parse_sequence_options,
 };
+pub use privileges::{Privileges, Securable};
+pub use roles::{GrantTarget, Granting, RoleName, RoleOptions, RoleStatement, may_hold_password};
 pub use script::split;
 pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
@@ -40,6 +46,7 @@ use dialect::Postgres;
 pub enum Parsed {
     Sql(Box<ast::Statement>),
     Control(Control),
+    Fault(FaultStatement),
     Object(Box<ObjectStatement>),
     /// The text has only white space, comments and semicolons.
     Empty,
@@ -47,6 +54,13 @@ pub enum Parsed {
 
 /// Parses one statement. Call it, and drop the tree, inside [`with_large_stack`].
 pub fn parse(text: &str) -> Result<Parsed> {
+    parse_statement(text).map_err(|error| match may_hold_password(text) {
+        true => roles::without_token(error),
+        false => error,
+    })
+}
+
+fn parse_statement(text: &str) -> Result<Parsed> {
     let tokens = tokens::of_statement(text)?;
     if tokens.is_empty() {
         return Ok(Parsed::Empty);
@@ -56,6 +70,9 @@ pub fn parse(text: &str) -> Result<Parsed> {
     }
     if let Some(statement) = objects::parse(text, &tokens)? {
         return Ok(Parsed::Object(Box::new(statement)));
+    }
+    if let Some(statement) = faults::parse(text, &tokens)? {
+        return Ok(Parsed::Fault(statement));
     }
     tokens::check_kind(text, &tokens)?;
     let statement =

@@ -1,7 +1,7 @@
 //! The comments on all objects.
 
 use super::directory::Directory;
-use super::oids::{PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_TYPE};
+use super::oids::{PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_TYPE};
 use crate::catalog::ObjectBody;
 
 /// A comment.
@@ -18,6 +18,7 @@ pub struct Described<'d> {
 pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
     let objects = d.objects.all().filter_map(|of| match of.body {
         ObjectBody::Database => Some((of.oid, PG_DATABASE, 0, &of.comment)),
+        ObjectBody::Role(_) => Some((of.oid, PG_AUTHID, 0, &of.comment)),
         _ if of.name.database != d.database() => None,
         ObjectBody::Schema => Some((of.oid, PG_NAMESPACE, 0, &of.comment)),
         ObjectBody::Enum(_) => Some((of.oid, PG_TYPE, 0, &of.comment)),

@@ -6,12 +6,14 @@
 //! | `procedures` | names and definitions of functions |
 //! | `reflection` | names and definitions of objects |
 //! | `introspection` | sizes, default privileges, and the objects that cannot exist here |
+//! | `privileges` | what a role may do |
 //! | `sequences` | `nextval` and its relatives |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
 
 mod call;
 mod cluster;
 mod introspection;
+mod privileges;
 mod procedures;
 mod reflection;
 mod sequences;
@@ -26,7 +28,8 @@ use super::env::{Env, internal};
 use crate::system::{self, FIRST_RELATION};
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 5] = [
+const SCALARS: [&[(&str, Scalar)]; 6] = [
+    privileges::FUNCTIONS,
     reflection::FUNCTIONS,
     introspection::FUNCTIONS,
     procedures::FUNCTIONS,
