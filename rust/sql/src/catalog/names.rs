@@ -59,6 +59,7 @@ impl FullName {
         }
     }
 
+    /// A role belongs to no database.
     pub fn of_role(name: &str) -> FullName {
         FullName::new("", "", name)
     }

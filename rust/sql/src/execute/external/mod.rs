@@ -8,6 +8,7 @@
 //! | `introspection` | sizes, default privileges, and the objects that cannot exist here |
 //! | `privileges` | what a role may do |
 //! | `sequences` | `nextval` and its relatives |
+//! | `session` | settings, advisory locks and signals to connections |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
 
 mod call;
@@ -17,6 +18,7 @@ mod privileges;
 mod procedures;
 mod reflection;
 mod sequences;
+mod session;
 
 use std::sync::{Arc, LazyLock};
 
@@ -28,7 +30,8 @@ use super::env::{Env, internal};
 use crate::system::{self, FIRST_RELATION};
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 6] = [
+const SCALARS: [&[(&str, Scalar)]; 7] = [
+    session::FUNCTIONS,
     privileges::FUNCTIONS,
     reflection::FUNCTIONS,
     introspection::FUNCTIONS,

@@ -174,7 +174,11 @@ impl Ddl<'_> {
                 found => found?,
             };
             match found {
-                None if is_optional => return Ok(None),
+                None if is_optional => {
+                    self.settings
+                        .notify_skipped(format_args!("{kind} \"{shown}\" does not exist"));
+                    return Ok(None);
+                }
                 None => return Err(missing(kind, &shown)),
                 Some(found) if found.kind() != kind && !is_any => {
                     return fail(
