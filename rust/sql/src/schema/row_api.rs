@@ -45,6 +45,7 @@ pub fn claim_table(txn: &Arc<Transaction>, host: &dyn Host, name: &FullName) -> 
         is_alone: false,
         waiter: Via(host),
         text: "",
+        client: None,
         context: &Context::default(),
         settings: &Arc::new(Settings::in_database(&name.database)),
     };
