@@ -1,0 +1,111 @@
+"""Watching and stopping connections, advisory locks, and a server on a replica."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import psycopg
+import pytest
+from psycopg import errors
+
+import aurora_engine as au
+from tests.server.running import serving
+from tests.support import PATIENCE_S, eventually
+
+
+def value(connection, query, *parameters):
+    return connection.execute(query, parameters or None).fetchone()[0]
+
+
+def state_of(observer, connection):
+    return value(observer, "select state from pg_stat_activity where pid = %s", connection.info.backend_pid)
+
+
+def test_activity_shows_each_connection_to_those_who_may_see_it(served, connection):
+    connection.execute("create user ann")
+    with served.connect(user="ann", application_name="shop", autocommit=False) as ann:
+        pid = value(ann, "select pg_backend_pid()")
+        columns = "pid, usename, datname, application_name, client_addr, state, query, xact_start <= query_start"
+        assert served.db.sql(f"select {columns} from pg_stat_activity where usename = 'ann'").to_list() == [
+            (pid, "ann", "aurora", "shop", "127.0.0.1", "idle in transaction", "select pg_backend_pid()", True)
+        ]
+        assert value(ann, "select query from pg_stat_activity where usename = 'admin'") == "<insufficient privilege>"
+        with pytest.raises(errors.InsufficientPrivilege):
+            ann.execute("select pg_terminate_backend(%s)", [connection.info.backend_pid])
+        assert state_of(connection, ann) == "idle in transaction (aborted)"
+    assert eventually(lambda: value(connection, "select count(*) from pg_stat_activity") == 1)
+
+
+@pytest.mark.parametrize("statement", ["select count(*) from generate_series(1, 1000000000000)", "delete from t"])
+def test_a_statement_is_canceled_or_terminated(served, connection, statement):
+    connection.execute("create table t (a int primary key); insert into t values (1)")
+    connection.execute("begin; select from t for update")
+    with ThreadPoolExecutor(1) as pool, served.connect() as victim:
+        pid = victim.info.backend_pid
+        for stop, error in [
+            (victim.cancel_safe, errors.QueryCanceled),
+            (lambda: connection.execute("select pg_cancel_backend(%s)", [pid]), errors.QueryCanceled),
+            (lambda: connection.execute("select pg_terminate_backend(%s)", [pid]), errors.AdminShutdown),
+        ]:
+            running = pool.submit(victim.execute, statement)
+            assert eventually(lambda: state_of(connection, victim) == "active")
+            stop()
+            assert isinstance(running.exception(PATIENCE_S), error)
+
+
+def test_stopping_the_server_rolls_its_clients_back(served, connection):
+    connection.execute("create table t (a int primary key)")
+    connection.execute("begin; insert into t values (1)")
+    served.server.stop()
+    served.db.sql("insert into t values (1)")
+    with pytest.raises(psycopg.OperationalError):
+        connection.execute("commit")
+
+
+def test_advisory_locks_hold_between_the_writers_of_a_cluster(tmp_path):
+    options = {"shared": True, "lease": PATIENCE_S}
+    with (
+        au.open(tmp_path, **options) as one,
+        au.open(tmp_path, **options) as two,
+        serving(one) as first,
+        serving(two) as second,
+        first.connect() as a,
+        second.connect() as b,
+    ):
+        a.execute("select pg_advisory_lock(1), pg_advisory_lock(1), pg_advisory_lock_shared(2, 3)")
+        a.execute("begin; select pg_advisory_xact_lock(4), pg_advisory_xact_lock(1)")
+        tries = "select pg_try_advisory_lock(1), pg_try_advisory_xact_lock(4), pg_try_advisory_xact_lock_shared(2, 3)"
+        assert b.execute(tries).fetchone() == (False, False, True)
+        a.execute("select pg_advisory_unlock_all()")
+        assert b.execute(tries).fetchone() == (False, False, True)
+        a.execute("commit")
+        b.execute("select pg_advisory_lock(1), pg_advisory_lock(4), pg_advisory_lock(2, 3)")
+
+
+def test_a_deadlock_between_advisory_locks_of_transactions_is_found(served, connection):
+    def cross(one, key):
+        try:
+            one.execute(f"select pg_advisory_xact_lock({key})")
+        except errors.DeadlockDetected:
+            return "victim"
+        return "done"
+
+    with ThreadPoolExecutor(1) as pool, served.connect() as other:
+        connection.execute("begin; select pg_advisory_xact_lock(1)")
+        other.execute("begin; select pg_advisory_xact_lock(2)")
+        theirs = pool.submit(cross, other, 1)
+        assert sorted([cross(connection, 2), theirs.result(PATIENCE_S)]) == ["done", "victim"]
+
+
+def test_a_replica_says_that_it_is_one_and_refuses_writes(tmp_path):
+    options = {"shared": True, "lease": PATIENCE_S}
+    with au.open(tmp_path, role="writer", **options) as writer:
+        writer.sql("create table t (a int primary key)")
+        with au.open(tmp_path, role="replica", **options) as replica, serving(replica) as served:
+            with served.connect(target_session_attrs="standby") as connection:
+                assert value(connection, "select pg_is_in_recovery()")
+                assert value(connection, "show transaction_read_only") == "on"
+                for statement in ("insert into t values (1)", "create table u (a int)", "begin; delete from t"):
+                    with pytest.raises(errors.ReadOnlySqlTransaction):
+                        connection.execute(statement)
+            with pytest.raises(psycopg.OperationalError, match="read-only"):
+                served.connect(target_session_attrs="read-write")
+        assert writer.sql("select pg_is_in_recovery()").to_list() == [(False,)]

@@ -1,0 +1,146 @@
+"""Passwords, TLS, and what a client that has logged in may not do."""
+
+import datetime as dt
+import ipaddress
+import logging
+import subprocess
+import sys
+import textwrap
+
+import psycopg
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from psycopg import errors
+
+import aurora_engine as au
+from aurora_engine.exceptions import InvalidOption
+from tests.server.running import HOST, serving
+from tests.support import PATIENCE_S, eventually
+
+
+@pytest.fixture(scope="module")
+def tls(tmp_path_factory):
+    """The options for a certificate that signs itself."""
+    key, now = ec.generate_private_key(ec.SECP256R1()), dt.datetime.now(dt.UTC)
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "test")])
+    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now - dt.timedelta(1), now + dt.timedelta(1))
+    names = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address(HOST))])
+    certificate = builder.add_extension(names, critical=False).sign(key, hashes.SHA256())
+    directory, pem = tmp_path_factory.mktemp("tls"), serialization.Encoding.PEM
+    (directory / "cert").write_bytes(certificate.public_bytes(pem))
+    (directory / "key").write_bytes(
+        key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    )
+    return {"tls_cert": str(directory / "cert"), "tls_key": str(directory / "key")}
+
+
+@pytest.fixture
+def guarded(tls):
+    with au.open(memory=True) as db, serving(db, trust=False, password="of admin", slow_query=0, **tls) as running:
+        db.sql("create user ann password 'of ann'")
+        db.sql("create user no_password")
+        yield running
+
+
+@pytest.mark.parametrize("sslmode", ["disable", "require"])
+def test_only_the_right_password_logs_in(guarded, sslmode):
+    with guarded.connect(user="ann", password="of ann", sslmode=sslmode) as connection:
+        assert connection.execute("select current_user").fetchone() == ("ann",)
+        assert connection.info.parameter_status("is_superuser") == "off"
+    for user in ("ann", "no_password", "nobody"):
+        with pytest.raises(psycopg.OperationalError, match=f'password authentication failed for user "{user}"'):
+            guarded.connect(user=user, password="of admin", sslmode=sslmode)
+
+
+def test_tls_is_verified_and_bound_to_the_login(guarded, tls):
+    options = {"sslmode": "verify-full", "sslrootcert": tls["tls_cert"], "channel_binding": "require"}
+    with guarded.connect(password="of admin", **options) as connection:
+        assert connection.pgconn.ssl_in_use
+        text = "x" * 1_000_000
+        assert connection.execute("select %s::text", [text]).fetchone() == (text,)
+        connection.execute("create table t (a int)")
+        with connection.cursor().copy("copy t from stdin") as copy:
+            copy.write("1\n" * 20_000)
+        assert connection.execute("select count(*) from t").fetchone() == (20_000,)
+
+
+def test_a_key_that_does_not_fit_is_refused(tls):
+    with au.open(memory=True) as db, pytest.raises(InvalidOption, match="key"):
+        db.serve(HOST, 0, trust=True, tls_cert=tls["tls_cert"], tls_key=tls["tls_cert"])
+
+
+def test_another_address_needs_tls(tls):
+    program = f"""
+        import fcntl, socket, struct
+        import psycopg
+        import aurora_engine as au
+
+        # Gives the namespace's own interface an address that is not a loopback one, and brings it up.
+        address = "192.0.2.1"
+        with socket.socket() as control:
+            fcntl.ioctl(control, 0x8916, struct.pack("16sH2x4s16x", b"lo", socket.AF_INET, socket.inet_aton(address)))
+            fcntl.ioctl(control, 0x8914, struct.pack("16sH22x", b"lo", 0x49))
+        with au.open(memory=True) as db, db.serve(address, 0, password="p", **{tls!r}) as server:
+            for mode in ("require", "disable"):
+                try:
+                    options = dict(user="admin", password="p", dbname="aurora", sslmode=mode)
+                    psycopg.connect(host=address, port=server.port, **options).close()
+                    print(mode, "connects")
+                except psycopg.OperationalError as error:
+                    print(mode, "needs TLS" in str(error))
+    """
+    unshare = ["unshare", "--map-root-user", "--net"]
+    if subprocess.call([*unshare, "true"], stderr=subprocess.DEVNULL) != 0:
+        pytest.skip("this system allows no network namespace")
+    output = subprocess.check_output(
+        [*unshare, sys.executable, "-c", textwrap.dedent(program)], text=True, timeout=PATIENCE_S
+    )
+    assert output == "require connects\ndisable True\n"
+
+
+def test_sql_cannot_reach_the_files_of_the_server(connection, tmp_path):
+    connection.execute("create table t (a text)")
+    (tmp_path / "in").write_text("secret\n")
+    for statement in (f"copy t from '{tmp_path}/in'", f"copy t to '{tmp_path}/out'", "copy t to program 'true'"):
+        with pytest.raises((errors.InsufficientPrivilege, errors.FeatureNotSupported)):
+            connection.execute(statement)
+    assert not (tmp_path / "out").exists()
+
+
+def test_privileges_hold_on_each_path_of_the_protocol(served, connection):
+    connection.execute("create user ann; create table t (a int); grant select on t to ann")
+    with served.connect(user="ann") as ann:
+        ann.execute("select a from t", prepare=True)
+        ann.execute("prepare p as select a from t")
+        connection.execute("revoke select on t from ann")
+        for reset in ("reset all", "reset role"):
+            ann.execute(reset)
+        for statement in ("select a from t", "execute p", "declare c cursor with hold for table t", "set role admin"):
+            with pytest.raises(errors.InsufficientPrivilege):
+                ann.execute(statement)
+        for statement in ("copy t to stdout", "copy t from stdin"):
+            with pytest.raises(errors.InsufficientPrivilege), ann.cursor().copy(statement):
+                pass
+        ann.execute("discard all")
+        assert ann.execute("select current_user").fetchone() == ("ann",)
+    with pytest.raises(psycopg.OperationalError, match="permission denied"):
+        served.connect(user="ann", options="-c role=admin")
+
+
+def test_no_password_is_logged_or_shown(guarded, caplog):
+    caplog.set_level(logging.DEBUG, "aurora_engine.server")
+    with guarded.connect(password="of admin") as admin, guarded.connect(password="of admin") as other:
+        admin.execute("create table users (password text)")
+        with pytest.raises(errors.SyntaxError):
+            admin.execute("alter role ann password hunter2")
+        for statement in ("update users set password = 'hunter2'", "alter role ann password $$hunter2$$"):
+            admin.execute(statement)
+            shown = other.execute("select query from pg_stat_activity where state = 'idle'").fetchone()[0]
+            assert shown.endswith("<hidden>")
+        admin.execute("select 'the end'")
+    assert eventually(lambda: "the end" in caplog.text)
+    assert "alter role ann <hidden>" in caplog.text
+    assert "hunter2" not in caplog.text
+    assert "of admin" not in caplog.text
