@@ -26,7 +26,10 @@ SIZES = {
     "seconds": (0.6, "length of one contestant's turn in a round"),
     "updates": (2_000_000, "small updates in bytes; backtrack undoes at most half as many commits"),
     "volume_gb": (5.0, "size of the large volume in reopen, clone and restore, and at most 1 GB of it in reprotect"),
-    "scale": (1.0, "TPC-H scale factor in load, tpch, sql_tpch, scan, busy, replica_scan; large_tpch multiplies it"),
+    "scale": (
+        1.0,
+        "TPC-H scale factor in load, tpch, sql_tpch, server_copy, scan and others; large_tpch multiplies it",
+    ),
 }
 """The options that decide how much a run does, with their defaults."""
 

@@ -14,6 +14,7 @@ SECTIONS = {
     "Loads": ("load", "insert_many"),
     "Queries": ("tpch", "large_tpch", "scan"),
     "SQL": ("sql_lookups", "sql_tpch"),
+    "The PostgreSQL server": ("server_pgbench", "server_copy"),
     "Mixed workloads": ("mixes", "sysbench"),
     "Startup, disk space and memory": ("open", "reopen", "bytes", "rss"),
     "Replicas and failover": ("replica_lag", "replica_scan", "failover", "postgres_replication"),

@@ -77,6 +77,8 @@ def lag_of(
 class Replicated(Postgres):
     """A primary with its standbys, each a server of its own."""
 
+    primary_buffers = "32MB"
+
     def __init__(self, folder: Path) -> None:
         self._standbys: dict[str, subprocess.Popen[bytes]] = {}
         self.writer = "primary"
@@ -94,7 +96,8 @@ class Replicated(Postgres):
         self._socket(name).mkdir(exist_ok=True)
         self._hand_over(self._socket(name))
         options = {
-            "listen_addresses": "", "unix_socket_directories": self._socket(name), "shared_buffers": "32MB",
+            "listen_addresses": "", "unix_socket_directories": self._socket(name),
+            "shared_buffers": self.primary_buffers if name == "primary" else "32MB",
             "max_wal_senders": 12, "wal_level": "replica", "hot_standby": "on",
         }  # fmt: skip
         pairs = [part for option, value in options.items() for part in ("-c", f"{option}={value}")]

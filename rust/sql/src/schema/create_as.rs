@@ -66,7 +66,7 @@ impl Ddl<'_> {
             .or_sql()?;
         let mut tag = "CREATE TABLE AS".to_owned();
         if create.with_data.is_none_or(|with| with.data) {
-            let count = self.each_row(statement, |row| {
+            let count = self.each_row(self.start_query(statement)?, |row| {
                 let values = columns
                     .iter()
                     .zip(row)
@@ -117,12 +117,8 @@ impl Ddl<'_> {
         Ok(statement)
     }
 
-    /// Runs a query, and returns the number of its rows.
-    pub(super) fn each_row(
-        &self,
-        statement: Statement,
-        mut visit: impl FnMut(&[Datum]) -> Result<()>,
-    ) -> Result<u64> {
+    /// Starts a query, which checks its privileges. Returns it with the number of its columns.
+    pub(super) fn start_query(&self, statement: Statement) -> Result<(Execution, usize)> {
         let width = statement.columns.as_ref().map_or(0, Vec::len);
         let inputs = Inputs {
             statement: Arc::new(statement),
@@ -132,8 +128,16 @@ impl Ddl<'_> {
             settings: self.settings.clone(),
             analyze: false,
         };
-        let (mut execution, mut data, mut count) =
-            (Execution::start(inputs, self.waiter.0)?, Vec::new(), 0);
+        Ok((Execution::start(inputs, self.waiter.0)?, width))
+    }
+
+    /// Reads the rows of a query, and returns their number.
+    pub(super) fn each_row(
+        &self,
+        (mut execution, width): (Execution, usize),
+        mut visit: impl FnMut(&[Datum]) -> Result<()>,
+    ) -> Result<u64> {
+        let (mut data, mut count) = (Vec::new(), 0);
         loop {
             data.clear();
             let fetched = execution.fetch(self.waiter.0, BATCH_ROWS, &mut data)?;

@@ -282,7 +282,10 @@ impl Session {
         let number = self.portals.make_room(&name)?;
         let described = self.describe(query)?;
         if described.is_change {
-            return fail(SqlState::SYNTAX_ERROR, "a cursor needs a query, not a data change");
+            return fail(
+                SqlState::SYNTAX_ERROR,
+                "a cursor needs a query, not a data change",
+            );
         }
         let outcome = self.dispatch(query)?;
         let statement = Arc::new(PreparedStatement {

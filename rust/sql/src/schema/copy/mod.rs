@@ -128,6 +128,7 @@ impl Ddl<'_> {
         let columns = statement.columns.clone().unwrap_or_default();
         let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
         let quoted = chosen(&options.force_quote, &names)?;
+        let rows = self.start_query(statement)?;
         let (mut output, mut record) = (end.output(names.len(), options.is_binary)?, Vec::new());
         if options.is_binary {
             // Clients expect it in the message of the first row.
@@ -139,7 +140,7 @@ impl Ddl<'_> {
             );
             output.write(&mut record)?;
         }
-        let count = self.each_row(statement, |row| {
+        let count = self.each_row(rows, |row| {
             if options.is_binary {
                 binary::write(row, &columns, self.context, &mut record)?;
             } else {

@@ -1,0 +1,89 @@
+"""Servers that speak PostgreSQL's protocol, each in processes of its own, and pgbench on them."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+import secrets
+import socket
+import subprocess
+import sys
+from itertools import takewhile
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from benches.peers.postgres_replication import Replicated
+from benches.peers.sysbench import Postgres, program
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+BUFFERS = "1GB"
+"""PostgreSQL's cache. It holds all of pgbench's tables."""
+
+
+@contextlib.contextmanager
+def our_server(folder: Path) -> Iterator[tuple[str, int]]:
+    """Run `aurora-engine serve` with its defaults. Yields its URL and its process id."""
+    command = [sys.executable, "-m", "aurora_engine", "serve", str(folder), "--pg-port=0", "--trust", "--json"]
+    with subprocess.Popen([*command, "--log-level=error"], stdout=subprocess.PIPE, text=True) as process:
+        try:
+            lines = list(takewhile(lambda line: line != "}\n", process.stdout or ()))
+            yield json.loads("".join([*lines, "}"]))["url"], process.pid
+        finally:
+            process.terminate()
+
+
+class Single(Postgres):
+    """One PostgreSQL server on a loopback port, as ours is."""
+
+    def __init__(self, folder: Path) -> None:
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            port = free.getsockname()[1]
+        self._password = secrets.token_hex()
+        self.url = f"postgresql://bench:{self._password}@127.0.0.1:{port}/postgres"
+        self.settings = ("listen_addresses=127.0.0.1", f"port={port}", f"shared_buffers={BUFFERS}")
+        super().__init__(folder, 0)
+
+    def make(self) -> None:
+        password = self._folder / "password"
+        password.write_text(self._password)
+        self._hand_over(password)
+        password.chmod(0o600)
+        options = ("-U", "bench", "--auth=scram-sha-256", f"--pwfile={password}", "-E", "UTF8", "--no-locale")
+        self.run(self._initdb, "-D", self._folder / "data", *options)
+
+    def connect(self) -> Any:
+        return self._driver.connect(self.url)
+
+
+class Quorum(Replicated):
+    """PostgreSQL with four of six synchronous copies. Clients reach it by a Unix socket, which is faster than TCP."""
+
+    primary_buffers = BUFFERS
+
+    @property
+    def url(self) -> str:
+        """The primary, as libpq takes it."""
+        return f"host={self._socket('primary')} user=bench dbname=postgres"
+
+
+def pgbench(url: str, *options: object) -> str:
+    """Run pgbench, and return what it has printed."""
+    command = [program(("pgbench",), ("usr/lib/postgresql/*/bin",), "postgresql"), *map(str, options), url]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise RuntimeError(f"pgbench has failed:\n{done.stderr[-2_000:]}")
+    return done.stdout
+
+
+def transaction_rate(url: str, seconds: int, clients: int, *options: str) -> float:
+    """Return the transactions per second, without the time to connect."""
+    output = pgbench(url, "--no-vacuum", f"--time={seconds}", f"--client={clients}", "--jobs=2", *options)
+    return float(re.findall(r"tps = ([\d.]+)", output)[0])
+
+
+def resident_kb(pid: int) -> int:
+    """Return the memory of a process."""
+    return int(re.findall(r"VmRSS:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[0])
