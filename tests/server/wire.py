@@ -49,7 +49,7 @@ class Wire:
         if log_in:
             assert self.ask(startup())[-1] == "Z I"
 
-    def __enter__(self) -> "Wire":
+    def __enter__(self):
         return self
 
     def __exit__(self, *_exc) -> None:
