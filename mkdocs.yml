@@ -40,6 +40,7 @@ nav:
       - how-to/bulk-load.md
       - how-to/asyncio.md
       - how-to/serve.md
+      - how-to/move-from-postgresql.md
       - how-to/web-services.md
       - how-to/replicas-and-failover.md
       - how-to/backup-and-restore.md

@@ -87,6 +87,14 @@ class Server:
     def connect(self, database: str = "postgres") -> psycopg.Connection:
         return psycopg.connect(**self._address, dbname=database, autocommit=True, prepare_threshold=None)
 
+    def url(self, database: str, user: str = _USER) -> str:
+        return "postgresql://{user}:{password}@{host}:{port}/".format(**self._address | {"user": user}) + database
+
+    def create_superuser(self, name: str) -> None:
+        """It has the password of the first one."""
+        with self.connect() as connection:
+            connection.execute(f"CREATE ROLE {name} SUPERUSER LOGIN PASSWORD '{self._address['password']}'")
+
     def is_ready(self) -> bool:
         try:
             self.connect().close()

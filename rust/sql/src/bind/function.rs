@@ -2,12 +2,14 @@
 
 use std::cmp::Ordering;
 
-use aurora_datum::{Array, Body, Datum, Resolved, Result, SqlState, Type, resolve_function};
+use aurora_datum::{
+    Array, Body, Coercion, Datum, Modifier, Resolved, Result, SqlState, Type, resolve_function,
+};
 use sqlparser::ast::{
     self, FunctionArg, FunctionArgExpr, FunctionArgumentClause, FunctionArguments,
 };
 
-use crate::bind::coerce::folded;
+use crate::bind::coerce::{folded, modified};
 use crate::bind::compare::check_comparable;
 use crate::bind::expr::record;
 use crate::bind::literal::{array_of, integer_constant, text_constant};
@@ -324,6 +326,26 @@ impl Binder<'_> {
             ("current_setting", [name]) => {
                 let name = self.expect(name.clone(), Type::Text, "current_setting")?;
                 Expr::new(ExprKind::Setting(Box::new(name)), Type::Text)
+            }
+            (
+                "current_timestamp" | "localtimestamp" | "localtime",
+                [
+                    Expr {
+                        kind: ExprKind::Constant(Datum::Int(digits)),
+                        ..
+                    },
+                ],
+            ) => {
+                let now = self.call(
+                    if name == "current_timestamp" {
+                        "now"
+                    } else {
+                        name
+                    },
+                    Vec::new(),
+                )?;
+                let modifier = Modifier::new(now.ty, &[*digits])?;
+                modified(now, modifier, Coercion::Explicit)
             }
             ("current_timestamp", []) => self.call("now", Vec::new())?,
             ("version", []) => text_constant(concat!(

@@ -5,6 +5,7 @@ use aurora_datum::{Modifier, Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::bind::compare::check_comparable;
+use crate::bind::expr::without_parentheses;
 use crate::bind::function::function_name;
 use crate::bind::group::Groups;
 use crate::bind::order::{Tail, directed, find_output};
@@ -290,10 +291,15 @@ impl Binder<'_> {
                 Some(ty) if value.ty == Type::Unknown => self.cast(value, *ty)?,
                 _ => self.typed(value)?,
             };
+            let modifier = match without_parentheses(tree) {
+                // The cast of a constant is folded, which leaves no trace of the length.
+                ast::Expr::Cast { data_type, .. } => self.type_of(data_type)?.1,
+                _ => self.modifier_of(&value),
+            };
             outputs.push(Output {
                 name: Some(name),
                 tree: Some(tree),
-                modifier: self.modifier_of(&value),
+                modifier,
                 value,
             });
         }

@@ -34,8 +34,8 @@ pub use names::{
     User, generated_name, is_system_schema, short_name,
 };
 pub use objects::{
-    OBJECTS_TABLE, Object, ObjectBody, Objects, Use, Used, UsedColumn, View, ViewColumn, denied,
-    internal_name, missing, no_relation,
+    OBJECTS_TABLE, Object, ObjectBody, Objects, PUBLIC_COMMENT, Use, Used, UsedColumn, View,
+    ViewColumn, denied, internal_name, missing, no_relation,
 };
 pub use rights::{EVERYONE, Grant, Rights};
 pub use role::{Membership, Role};

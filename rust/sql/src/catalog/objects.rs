@@ -174,6 +174,9 @@ pub struct Objects {
     by_name: [FxHashMap<FullName, u32>; 2],
 }
 
+/// PostgreSQL's comment on a new schema `public`. `pg_dump` takes any other for a change.
+pub const PUBLIC_COMMENT: &str = "standard public schema";
+
 /// What a cluster has before its first object, with PostgreSQL's OIDs.
 static INITIAL: LazyLock<Arc<Objects>> = LazyLock::new(|| {
     let object = |oid, schema, body| Object {
@@ -185,7 +188,10 @@ static INITIAL: LazyLock<Arc<Objects>> = LazyLock::new(|| {
     };
     Arc::new(Objects::new(vec![
         object(5, "", ObjectBody::Database),
-        object(2200, PUBLIC, ObjectBody::Schema),
+        Object {
+            comment: Some(PUBLIC_COMMENT.to_owned()),
+            ..object(2200, PUBLIC, ObjectBody::Schema)
+        },
     ]))
 });
 

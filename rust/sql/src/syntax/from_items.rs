@@ -78,7 +78,7 @@ impl Scan {
             _ if is(&["from"]) && level.is_select && !follows(&["distinct"]) => {
                 (level.is_in_from, self.expects_item) = (true, true);
             }
-            _ if is(&["join", "only", "table"]) => self.expects_item = true,
+            _ if is(&["join", "table"]) => self.expects_item = true,
             _ if is(AFTER_FROM) => level.is_in_from = false,
             _ if level.with.is_some()
                 && follows(&["with", "recursive", ","])
@@ -107,8 +107,11 @@ pub fn with_from_items(text: &str, replace: &dyn Fn(&[String], bool) -> Option<S
         expects_item: false,
     };
     edited(text, |pieces, at| {
-        let path = scan.advance(pieces, at).then(|| path_at(pieces, at))?;
-        let count = (2 * path.len()).checked_sub(1)?;
+        let is_item = scan.advance(pieces, at);
+        // No table has descendants, and ONLY cannot stand before all that may replace a name.
+        let skipped = usize::from(is_at(pieces, Some(at), &["only"]));
+        let path = is_item.then(|| path_at(pieces, at + skipped))?;
+        let count = (2 * path.len()).checked_sub(1)? + skipped;
         let next = Some(at + count);
         if is_at(pieces, next, &["("]) || scan.is_common_table(&path) {
             return None;

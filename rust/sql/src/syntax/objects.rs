@@ -252,6 +252,7 @@ impl Reader<'_> {
             match (option.as_str(), value.to_ascii_lowercase().as_str()) {
                 (_, "default")
                 | ("encoding", "utf8" | "utf-8")
+                | ("locale_provider", "libc")
                 | ("template", "template0" | "template1")
                 | ("locale" | "lc_collate", "c" | "posix") => {}
                 _ => {

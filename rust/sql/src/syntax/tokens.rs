@@ -246,6 +246,8 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             Some((1, vec![word("IS"), word("NULL")]))
         } else if index == 0 && is_word(&rest[0], "table") {
             Some((1, vec![word("SELECT"), Token::Mul, word("FROM")]))
+        } else if let Some(operator) = quantified_operator(rest) {
+            Some((6, vec![operator.clone()]))
         } else if !is_word(&rest[0], "for") {
             None
         } else if begins_with(rest, "for no key update") {
@@ -268,6 +270,20 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         index += taken;
     }
     respelled
+}
+
+/// The operator of `OPERATOR(pg_catalog.=) ANY`, if the tokens begin so. The parser takes only a plain one there.
+fn quantified_operator(tokens: &[TokenWithSpan]) -> Option<&Token> {
+    let [word, open, schema, period, operator, close, quantifier, ..] = tokens else {
+        return None;
+    };
+    let is_it = is_word(word, "operator")
+        && is_word(schema, "pg_catalog")
+        && is_among(quantifier, "any all some")
+        && [&open.token, &period.token, &close.token]
+            == [&Token::LParen, &Token::Period, &Token::RParen]
+        && !matches!(operator.token, Token::Word(_));
+    is_it.then_some(&operator.token)
 }
 
 /// The parser takes only a literal or a parameter as the count of FETCH. So parentheses around one are dropped, and

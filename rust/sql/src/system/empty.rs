@@ -49,6 +49,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "oid:oid oprname:name oprnamespace:oid oprowner:oid oprkind:\"char\" oprcanmerge:bool oprcanhash:bool \
          oprleft:oid oprright:oid oprresult:oid oprcom:oid oprnegate:oid oprcode:regproc oprrest:regproc \
          oprjoin:regproc"),
+    empty(6243, "pg_parameter_acl", "oid:oid parname:text paracl:text[]"),
     empty(3350, "pg_partitioned_table",
         "partrelid:oid partstrat:\"char\" partnatts:int2 partdefid:oid partattrs:int2vector partclass:oidvector \
          partcollation:oidvector partexprs:text"),
@@ -96,4 +97,5 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(FIRST + 3, "pg_rules", "schemaname:name tablename:name rulename:name definition:text"),
     empty(FIRST + 4, "pg_seclabels",
         "objoid:oid classoid:oid objsubid:int4 objtype:text objnamespace:oid objname:text provider:text label:text"),
+    empty(FIRST + 5, "pg_user_mappings", "umid:oid srvid:oid srvname:name umuser:oid usename:name umoptions:text[]"),
 ];

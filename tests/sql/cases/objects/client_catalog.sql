@@ -302,3 +302,18 @@ DROP TABLE dumped;
 SELECT to_regclass('others');
 : to_regclass regclass
 | NULL
+
+-- Other forms of a dump.
+SELECT 'r' OPERATOR(pg_catalog.=) ANY (ARRAY['r', 'S']), 1 OPERATOR(pg_catalog.<) ALL ('{2,1}');
+: ?column? boolean | ?column? boolean
+| t | f
+SELECT current_timestamp(0) = date_trunc('second', current_timestamp(0)), pg_typeof(localtime(2)), pg_typeof(localtimestamp(2));
+: ?column? boolean | pg_typeof regtype | pg_typeof regtype
+| t | time without time zone | timestamp without time zone
+CREATE VIEW placeholder AS SELECT NULL::varchar(3) AS word, NULL::numeric(4, 1) AS number;
+= CREATE VIEW
+CREATE OR REPLACE VIEW placeholder AS SELECT b::varchar(3) AS word, a::numeric(4, 1) AS number FROM kids;
+= CREATE VIEW
+SELECT obj_description('public'::regnamespace, 'pg_namespace');
+: obj_description text
+| standard public schema

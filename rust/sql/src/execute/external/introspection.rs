@@ -25,7 +25,10 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     // PostgreSQL gives null for an OID that no such object has.
     ("pg_get_triggerdef(oid, bool?) text stable", |_, _| Ok(Datum::Null)),
     ("pg_get_partkeydef pg_get_statisticsobjdef pg_get_statisticsobjdef_columns(oid) text stable", |_, _| Ok(Datum::Null)),
-    ("pg_statistics_obj_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
+    ("pg_statistics_obj_is_visible pg_ts_config_is_visible pg_ts_dict_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
+    // No function is written in SQL, and the only tablespace is the default one, which has no location of its own.
+    ("pg_get_function_sqlbody(oid) text stable", |_, _| Ok(Datum::Null)),
+    ("pg_tablespace_location(oid) text stable", |_, _| Ok(Datum::text(""))),
 ];
 
 #[rustfmt::skip]

@@ -21,7 +21,7 @@ pub(super) use dependents::Item;
 pub(super) use sequences::is_owned_by;
 
 use super::Ddl;
-use crate::catalog::{FullName, ObjectBody, PUBLIC, is_system_schema};
+use crate::catalog::{FullName, Object, ObjectBody, PUBLIC, PUBLIC_COMMENT, is_system_schema};
 use crate::error::fail;
 use crate::syntax::{
     Creation, ObjectAction, ObjectKind, ObjectStatement, Privileges, RoleName, Securable,
@@ -79,9 +79,14 @@ impl Ddl<'_> {
         self.claim_container(&name)?;
         let rights = self.first_owner(owner)?;
         let shared = rights.clone().shared(Securable::Schema, Privileges::USAGE);
-        self.create_owned(FullName::new(&name.database, PUBLIC, ""), shared, |_| {
-            Ok(ObjectBody::Schema)
-        })?;
+        let public = FullName::new(&name.database, PUBLIC, "");
+        self.create_owned(public.clone(), shared, |_| Ok(ObjectBody::Schema))?;
+        if let Some(schema) = self.objects()?.named(&public) {
+            self.store(&Object {
+                comment: Some(PUBLIC_COMMENT.to_owned()),
+                ..Object::clone(schema)
+            })?;
+        }
         self.create_owned(name, rights, |_| Ok(ObjectBody::Database))
     }
 

@@ -8,6 +8,7 @@ use aurora_engine::{Index, IndexSource, Subject, Table, Timing};
 use super::Directory;
 use super::build::{noted, number_of};
 use super::entries::{Attribute, Constraint, ConstraintKind, IndexEntry, IndexPart, RelationKind};
+use super::row_expressions::sql_text;
 use crate::catalog::{
     FullName, SqlColumn, has_key, is_unique_constraint, key_name, note, visible_indexes,
 };
@@ -107,7 +108,7 @@ impl Directory {
         for check in table.checks.iter().filter(|check| !check.is_implied) {
             let kind = ConstraintKind::Check(
                 member_text(self, table, &check.name, note::CONDITION)
-                    .unwrap_or_else(|| check.text(table)),
+                    .unwrap_or_else(|| sql_text(&check.condition, &table.schema)),
             );
             let columns = check
                 .condition
@@ -226,7 +227,7 @@ fn index_entry(directory: &Directory, table: &Table, owner: u32, index: &Index) 
             },
             IndexSource::Expr(expr) => {
                 let text = member_text(directory, table, index.name(), &note::expression(at))
-                    .unwrap_or_else(|| expr.expr().with_names(&table.schema).to_string());
+                    .unwrap_or_else(|| sql_text(expr, &table.schema));
                 IndexPart {
                     column: 0,
                     text,
@@ -246,7 +247,7 @@ fn index_entry(directory: &Directory, table: &Table, owner: u32, index: &Index) 
         parts: index.parts().enumerate().map(part).collect(),
         condition: index.filter().map(|filter| {
             member_text(directory, table, index.name(), note::CONDITION)
-                .unwrap_or_else(|| filter.expr().with_names(&table.schema).to_string())
+                .unwrap_or_else(|| sql_text(filter, &table.schema))
         }),
     }
 }

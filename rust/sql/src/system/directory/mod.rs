@@ -4,11 +4,13 @@
 //! |---|---|
 //! | `entries` | relations, their columns and their constraints |
 //! | `build` | collects tables, views and sequences |
+//! | `row_expressions` | the Python API's expressions as SQL text |
 //! | `members` | collects indexes and constraints |
 
 mod build;
 mod entries;
 mod members;
+mod row_expressions;
 
 use std::sync::Arc;
 

@@ -1,0 +1,135 @@
+"""The real ``pg_dump`` and ``pg_restore`` move a database to PostgreSQL and back."""
+
+import re
+from decimal import Decimal
+from typing import Annotated
+
+import pytest
+
+import aurora_engine as au
+from aurora_engine import col
+from tests.server.twins import twins_of
+
+RELATIONS = ["customer", 'sales."Order"', "log", "parts", "contents", "happy", "sales.totals", "everything", "annals"]
+# They take the next value of each sequence, and meet each kind of constraint.
+CHANGES = [
+    "INSERT INTO customer (name) VALUES ('Cy') RETURNING id, ticket, mood, tier, born, active, tags",
+    'INSERT INTO sales."Order" (customer) VALUES (3) RETURNING id, number, state, total, change',
+    'INSERT INTO sales."Order" (id, customer) VALUES (9, 1)',
+    'INSERT INTO sales."Order" (customer) VALUES (99)',
+    "SELECT nextval('unused'), pg_get_serial_sequence('customer', 'id')",
+    "INSERT INTO customer (id, name) VALUES (1, 'Di')",
+    "INSERT INTO customer (name, email) VALUES ('Di', 'a@example.com')",
+    "INSERT INTO customer (name, mood) VALUES ('Di', 'sad')",
+    "INSERT INTO parts (code) VALUES ('z')",
+    "UPDATE parts SET code = 'c' WHERE code = 'b'",
+    "SELECT code, within FROM parts ORDER BY 1",
+    "DELETE FROM customer WHERE id = 1",
+    'SELECT customer FROM sales."Order" ORDER BY 1',
+]
+formats = pytest.mark.parametrize("form", ["plain", "custom"])
+
+
+@pytest.fixture(scope="module")
+def twins(served_module):
+    with twins_of(served_module) as both:
+        yield both
+
+
+@pytest.fixture
+def move(twins, tmp_path):
+    """Restores a dump of a database into a new one, and returns that."""
+
+    def move(source, side, form="plain", *options):
+        target, file = twins.new_database(side), tmp_path / "dump"
+        twins.run("pg_dump", source, f"--format={form}", "--file", file, *options)
+        if form == "plain":
+            twins.psql(target, "--file", file)
+        else:
+            # Several jobs keep only the order that the dump's dependencies demand.
+            twins.run("pg_restore", target, "--exit-on-error", "--jobs=3", file)
+        return target
+
+    return move
+
+
+def dump_of(twins, url):
+    """Without the random key that guards a script."""
+    return re.sub(r"(?m)^\\(un)?restrict .*$", "", twins.run("pg_dump", url))
+
+
+@formats
+def test_a_dump_gives_postgresql_the_database_that_the_same_statements_would(twins, move, form):
+    assert dump_of(twins, move(twins.ours, "theirs", form)) == dump_of(twins, twins.theirs)
+
+
+@formats
+def test_a_dump_of_postgresql_restores_here(twins, move, form):
+    ours, theirs = move(twins.theirs, "ours", form), move(twins.theirs, "theirs")
+    # The way back shows that no definition, comment or grant was lost. PostgreSQL respells a check each time.
+    assert dump_of(twins, move(ours, "theirs")) == dump_of(twins, theirs)
+    for statement in [*(f"SELECT * FROM {name} ORDER BY 1" for name in RELATIONS), *CHANGES]:
+        assert twins.query(ours, statement) == twins.query(theirs, statement), statement
+
+
+def test_a_dump_restores_here_too(twins, move):
+    assert dump_of(twins, move(twins.ours, "ours", "plain", "--inserts")) == dump_of(twins, twins.ours)
+
+
+def test_one_table_can_be_chosen(twins, move):
+    ours, theirs = (move(source, "theirs", "plain", "--table=log") for source in (twins.ours, twins.theirs))
+    assert twins.query(ours, "SELECT note FROM log") == [("two\nlines",)]
+    assert dump_of(twins, ours) == dump_of(twins, theirs)
+
+
+@pytest.mark.usefixtures("twins")
+def test_the_roles_can_be_dumped(served_module):
+    done = served_module.run("pg_dumpall", "--globals-only", "--database=aurora")
+    assert done.returncode == 0, done.stderr
+    assert (
+        "CREATE ROLE clerk;\nALTER ROLE clerk WITH NOSUPERUSER INHERIT NOCREATEROLE NOCREATEDB NOLOGIN" in done.stdout
+    )
+
+
+def test_a_dump_can_replace_what_it_has_restored(twins, move, tmp_path):
+    target = move(twins.theirs, "ours", "custom")
+    before = dump_of(twins, target)
+    twins.query(target, "DELETE FROM log")
+    twins.run("pg_restore", target, "--clean", "--if-exists", "--single-transaction", tmp_path / "dump")
+    assert dump_of(twins, target) == before
+
+
+class Account(
+    au.Row,
+    key="id",
+    indexes=[au.index("by_lower_email", col("Email").str.to_lowercase(), unique=True)],
+    constraints=[
+        au.check("solvent", col("balance") >= 0),
+        au.check("known", col("branch").is_in(list(range(-12, 12)))),
+        au.check("odd", col("branch") % 2 == 1),
+        au.check("address", (col("Email") + "!").str.contains("@", literal=True) | col("Email").is_null()),
+    ],
+):
+    Email: str | None
+    branch: int
+    id: int = au.auto()
+    balance: Annotated[Decimal, au.precision(18, 2)] = Decimal(0)
+
+
+def test_the_rules_of_a_typed_table_keep_their_meaning_in_postgresql(twins, move, served_module):
+    accounts = served_module.db.create_table("bank.accounts", Account)
+    with served_module.db.transaction() as tx:
+        tx.insert(accounts, Account("Ann@example.com", 11))
+    ours = served_module.url()
+    theirs = move(ours, "theirs")
+    answers = {
+        "'ann@example.com', 1, 0": "23505",
+        "'bob@example.com', 1, -1": "23514",
+        "'bob@example.com', 13, 0": "23514",
+        "'bob@example.com', 2, 0": "23514",
+        "'bob', 1, 0": "23514",
+        "NULL, -3, 0": "INSERT 0 1",
+    }
+    for values, answer in answers.items():
+        statement = f'INSERT INTO "bank.accounts" ("Email", branch, balance) VALUES ({values})'
+        assert twins.query(ours, statement) == twins.query(theirs, statement) == answer, values

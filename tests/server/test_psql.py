@@ -1,0 +1,94 @@
+"""The commands of the real ``psql`` print what they print for PostgreSQL."""
+
+import re
+
+import pytest
+
+from tests.server.twins import twins_of
+
+SAME = r"""
+\d
+\d customer
+\d+ customer
+\d sales."Order"
+\d+ log
+\d happy
+\d sales.totals
+\d ticket
+\d customer_id_seq
+\d sales."Order_id_seq"
+\d customer_pkey
+\d customer_lower
+\d+ customer_recent
+\dt
+\dt sales.*
+\di
+\dv
+\ds
+\df
+\df lpad
+\dn
+\dn+ sales
+\dT
+\dT+
+\dT sales.*
+\l shop
+\du clerk
+\dp
+\dd
+\ddp
+\deu
+\dD
+\dy
+\dRp
+\des
+""".strip().splitlines()
+
+
+@pytest.fixture(scope="module")
+def twins(served_module):
+    with twins_of(served_module) as both:
+        yield both
+
+
+@pytest.mark.parametrize("command", SAME)
+def test_a_command_prints_the_same(twins, command):
+    assert twins.psql(twins.ours, "--command", command) == twins.psql(twins.theirs, "--command", command)
+
+
+@pytest.mark.parametrize("command", [r"\dt+", r"\di+", r"\dv+", r"\ds+", r"\l+ shop"])
+def test_a_list_differs_only_in_its_sizes(twins, command):
+    ours, theirs = (twins.psql(url, "--csv", "--command", command) for url in (twins.ours, twins.theirs))
+    size = re.compile(r",\d+ (bytes|kB|MB),")
+    assert size.search(ours)
+    assert size.sub(",size,", ours) == size.sub(",size,", theirs)
+
+
+def test_a_view_and_a_check_are_shown_as_they_were_written(twins):
+    shown = twins.psql(twins.ours, "--command", r"\d+ happy", "--command", r"\d parts")
+    assert "View definition:\n SELECT id, name FROM customer WHERE mood <> 'sad'::mood;" in shown
+    assert """"parts_code_check" CHECK (code IN ('a', 'b', 'c'))""" in shown
+
+
+@pytest.mark.parametrize("options", ["", "(FORMAT csv, HEADER)", "(FORMAT binary)"])
+def test_copy_moves_rows_through_a_file_of_the_client(twins, tmp_path, options):
+    ours, theirs = tmp_path / "ours", tmp_path / "theirs"
+    twins.psql(twins.ours, "--command", rf"\copy log TO '{ours}' {options}")
+    twins.psql(twins.theirs, "--command", rf"\copy log TO '{theirs}' {options}")
+    assert ours.read_bytes() == theirs.read_bytes()
+    script = rf"""
+        BEGIN;
+        CREATE TABLE copied AS SELECT * FROM log WHERE false;
+        \copy copied FROM '{theirs}' {options}
+        TABLE copied;
+        ROLLBACK;
+    """
+    assert twins.psql(twins.ours, "--quiet", input=script) == twins.psql(twins.theirs, "--command", "TABLE log")
+
+
+def test_a_vector_of_the_catalog_is_sent_in_binary(twins):
+    statement = "COPY (SELECT indkey, indcollation FROM pg_index WHERE indexrelid = 'customer_recent'::regclass)"
+    command = ["--command", f"{statement} TO STDOUT (FORMAT binary)"]
+    assert twins.psql(twins.ours, *command, encoding="latin-1") == twins.psql(
+        twins.theirs, *command, encoding="latin-1"
+    )
