@@ -14,7 +14,7 @@ use super::constraints::{Constraint, Kind, Target};
 use super::names::{Names, check_new_column};
 use crate::catalog::{ColumnDefault, SqlColumn, short_name};
 use crate::error::{OrSql, fail};
-use crate::syntax::refuse;
+use crate::syntax::{name_parts, refuse};
 
 /// The engine's limit.
 const COLUMNS_MAX: usize = 1024;
@@ -173,6 +173,7 @@ fn check_clauses(create: &ast::CreateTable) -> Result<()> {
         .columns(create.columns.clone())
         .constraints(create.constraints.clone())
         .query(create.query.clone())
+        .table_options(create.table_options.clone())
         .with_data(
             create
                 .with_data
@@ -189,11 +190,23 @@ fn check_clauses(create: &ast::CreateTable) -> Result<()> {
             "partitioning",
         ),
         (
-            create.table_options != CreateTableOptions::None,
-            "a storage option of a table",
+            !has_default_storage(&create.table_options),
+            "a storage option of a table other than fillfactor = 100",
         ),
         (handled != *create, "this form of CREATE TABLE"),
     ])
+}
+
+/// No page keeps room for updates, which is what a fill factor of 100 asks for.
+fn has_default_storage(options: &CreateTableOptions) -> bool {
+    let is_default = |option: &ast::SqlOption| {
+        matches!(option, ast::SqlOption::KeyValue { key, value }
+            if name_parts(key).is_ok_and(|key| key == ["fillfactor"]) && value.to_string().trim_matches('\'') == "100")
+    };
+    match options {
+        CreateTableOptions::With(options) => options.iter().all(is_default),
+        other => *other == CreateTableOptions::None,
+    }
 }
 
 pub(super) fn check_width(columns: usize) -> Result<()> {
@@ -222,7 +235,8 @@ pub(super) fn spec_of_columns(
         // The engine numbers one column. A serial column need not be unique, so a random id then completes the key.
         let serial = columns.iter().position(is_auto);
         key.extend(serial.into_iter().chain([columns.len()]));
-        columns.push(row_id(columns, serial.is_none())?);
+        let is_taken = |name: &str| columns.iter().any(|column| column.name == name);
+        columns.push(row_id(is_taken, serial.is_none())?);
     }
     check_width(columns.len())?;
     let stored = columns.iter().enumerate().map(|(position, column)| Column {
@@ -255,9 +269,9 @@ pub(super) fn spec_of_columns(
     Ok(spec)
 }
 
-fn row_id(columns: &[SqlColumn], is_numbered: bool) -> Result<SqlColumn> {
+pub(super) fn row_id(is_taken: impl Fn(&str) -> bool, is_numbered: bool) -> Result<SqlColumn> {
     let mut name = "rowid".to_owned();
-    while columns.iter().any(|column| column.name == name) {
+    while is_taken(&name) {
         name.push('_');
     }
     let (ty, default) = match is_numbered {

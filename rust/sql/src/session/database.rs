@@ -168,11 +168,12 @@ impl SqlDatabase {
 
     /// Runs a statement in an open transaction or view, and fetches all its rows. A failed statement changes nothing.
     ///
-    /// `transaction_us` is the value of `now()`.
+    /// `transaction_us` is the value of `now()`. Without a `database`, it runs in the default one.
     pub fn run_in(
         &self,
         txn: &Arc<Transaction>,
         transaction_us: i64,
+        database: Option<&str>,
         request: Request<'_>,
     ) -> Result<Outcome> {
         let Options {
@@ -187,6 +188,10 @@ impl SqlDatabase {
                 read_only,
             },
             parallel_query: txn.parallel_query(),
+            path: match database {
+                Some(database) => Settings::in_database(database).path,
+                None => self.defaults.path.clone(),
+            },
             ..Settings::clone(&self.defaults)
         });
         let waiter = Via(request.host);
