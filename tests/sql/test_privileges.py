@@ -218,6 +218,31 @@ def test_only_a_superuser_in_process_uses_files(db, tmp_path):
         assert local.sql(f"COPY t FROM '{path}'").status == "COPY 1"
 
 
+def test_an_error_shows_only_values_that_the_role_may_read(db):
+    run(
+        db,
+        "CREATE TABLE vault (code text PRIMARY KEY, n int CHECK (n > length(code)))",
+        "CREATE TABLE child (code text REFERENCES vault DEFERRABLE INITIALLY DEFERRED)",
+        "INSERT INTO vault VALUES ('hunter2', 100)",
+        "INSERT INTO child VALUES ('hunter2')",
+        "GRANT UPDATE, DELETE ON vault TO ann, bob",
+        "GRANT SELECT ON vault TO bob",
+    )
+
+    def failure(session, *statements):
+        with pytest.raises(au.AuroraError) as caught:
+            run(session, *statements)
+        session.sql("ROLLBACK")
+        return caught.value.sqlstate, "hunter2" in f"{caught.value} {vars(caught.value)}"
+
+    for user, is_shown in [("ann", False), ("bob", True)]:
+        with db.sql_session(user=user) as session, db.sql_session() as holder:
+            assert failure(session, "UPDATE vault SET n = 0") == ("23514", is_shown)
+            assert failure(session, "BEGIN", "DELETE FROM vault", "COMMIT") == ("23503", is_shown)
+            run(holder, "BEGIN", "SELECT FROM vault FOR UPDATE")
+            assert failure(session, "SET lock_timeout = 1", "UPDATE vault SET n = 50") == ("55P03", is_shown)
+
+
 def test_no_name_reaches_the_internal_tables(db):
     with db.sql_session(user="ann") as ann:
         for name in ('"aurora.internal.objects"', 'public."aurora.internal.objects"'):

@@ -167,7 +167,8 @@ impl Session {
     pub fn run(&mut self, request: Request<'_>) -> Result<Outcome> {
         let outcome = self
             .dispatch(request)
-            .and_then(|outcome| self.apply_assignments(request.host).map(|()| outcome));
+            .and_then(|outcome| self.apply_assignments(request.host).map(|()| outcome))
+            .map_err(|error| self.redact(error, request.host));
         if outcome.is_err() {
             self.fail();
         } else if self.block.is_none() {
@@ -206,7 +207,9 @@ impl Session {
     /// Ends the transaction block, if any. Returns false if the block had failed and was rolled back instead.
     pub fn commit(&mut self, host: &dyn Host) -> Result<bool> {
         self.portals.end_transaction();
-        let committed = self.commit_block(host);
+        let committed = self
+            .commit_block(host)
+            .map_err(|error| self.redact(error, host));
         self.rollback();
         committed
     }

@@ -17,6 +17,7 @@
 //! | `statements`, `cursor`, `portals` | prepared statements and cursors |
 //! | `client` | what a server needs besides |
 //! | `login` | the role that a session acts as |
+//! | `redact` | keeps unreadable values out of errors |
 
 mod cache;
 mod client;
@@ -27,6 +28,7 @@ mod login;
 mod outcome;
 mod portals;
 mod prepared;
+mod redact;
 mod request;
 mod retry;
 mod statements;

@@ -1,0 +1,99 @@
+//! Keeps the values of rows out of an error, unless the session may read their table.
+//!
+//! A role that may only update a table could otherwise read it, by violating a check with each row.
+
+use aurora_datum::{Error, Result};
+use aurora_engine::EngineError;
+use aurora_runtime::Error as ClusterError;
+
+use super::connection::Session;
+use crate::catalog::{Catalog, EngineCatalog, Rights, present_objects};
+use crate::error::{OrSql, cluster_cause};
+use crate::execute::{Host, Via};
+use crate::syntax::{Privileges, Securable};
+
+const HIDDEN: &str = "(hidden)";
+
+impl Session {
+    #[cold]
+    pub(super) fn redact(&self, error: Error, host: &dyn Host) -> Error {
+        let mut cause = match cluster_cause(&error) {
+            Some(ClusterError::Engine(cause)) if !self.settings.identity.is_admin() => {
+                cause.clone()
+            }
+            _ => return error,
+        };
+        hide_values(&mut cause, &|table| {
+            !self.may_read(table, host).unwrap_or(false)
+        });
+        match cluster_cause(&error) {
+            Some(ClusterError::Engine(old)) if *old == cause => error,
+            _ => Err::<(), _>(ClusterError::Engine(cause))
+                .or_sql()
+                .err()
+                .unwrap_or(error),
+        }
+    }
+
+    /// Whether the current user may read the committed table that has this name in the engine.
+    fn may_read(&self, table: &str, host: &dyn Host) -> Result<bool> {
+        let (db, waiter, user) = (
+            &self.database.db,
+            Via(host),
+            self.settings.identity.current(),
+        );
+        let (objects, catalog) = (
+            present_objects(db, None, waiter)?,
+            EngineCatalog {
+                db,
+                waiter,
+                at: None,
+                txn: None,
+            },
+        );
+        let rights = catalog
+            .table(table)?
+            .map(|of| Rights::of_table(of.table()))
+            .unwrap_or_default();
+        Ok(objects.role_of(user).is_some()
+            && objects.allows(user.oid, (Securable::Table, &rights), Privileges::SELECT))
+    }
+}
+
+fn hide_values(error: &mut EngineError, is_secret: &dyn Fn(&str) -> bool) {
+    use EngineError as E;
+    // The lock of a whole table has no key.
+    let hide = |table: &str, key: &mut String| {
+        if !key.is_empty() && is_secret(table) {
+            HIDDEN.clone_into(key);
+        }
+    };
+    match error {
+        E::CheckViolation {
+            table, key, got, ..
+        }
+        | E::IndexExpr {
+            table, key, got, ..
+        } if is_secret(table) => {
+            (*key, *got) = (HIDDEN.into(), HIDDEN.into());
+        }
+        E::DuplicateKey { table, key, .. }
+        | E::LoadDuplicate { table, key, .. }
+        | E::ParentMissing { table, key, .. }
+        | E::ParentReferenced {
+            parent: table, key, ..
+        }
+        | E::RowTooLarge { table, key, .. }
+        | E::WriteConflict { table, key, .. }
+        | E::SerializationFailure {
+            table, what: key, ..
+        }
+        | E::LockNotAvailable { table, key, .. }
+        | E::LockTimeout { table, key, .. } => hide(table, key),
+        E::Deadlock { cycle } => cycle
+            .iter_mut()
+            .for_each(|wait| hide(&wait.lock.table, &mut wait.lock.key)),
+        E::RowBreaks { source, .. } | E::LoadRow { source, .. } => hide_values(source, is_secret),
+        _ => {}
+    }
+}
