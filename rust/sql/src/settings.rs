@@ -214,6 +214,18 @@ pub fn canonical_name(name: &str) -> Result<&'static str> {
 }
 
 impl Settings {
+    /// The defaults of a session in a database.
+    pub fn in_database(database: &str) -> Settings {
+        let path = SearchPath {
+            database: database.to_owned(),
+            ..SearchPath::default()
+        };
+        Settings {
+            path: Arc::new(path),
+            ..Settings::default()
+        }
+    }
+
     /// The search path follows the current user.
     pub fn set_identity(&mut self, identity: Identity) {
         self.path = Arc::new(self.path.for_user(identity.current()));

@@ -41,12 +41,16 @@ pub fn is_system_schema(schema: &str) -> bool {
 /// A schema has an empty `name`, and a database an empty `schema` too. A role has only a `name`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct FullName {
+    /// The database.
     pub database: String,
+    /// The schema in it.
     pub schema: String,
+    /// The name in that schema.
     pub name: String,
 }
 
 impl FullName {
+    /// The name with these parts.
     pub fn new(database: &str, schema: &str, name: &str) -> FullName {
         FullName {
             database: database.to_owned(),
@@ -55,6 +59,7 @@ impl FullName {
         }
     }
 
+    /// A role belongs to no database.
     pub fn of_role(name: &str) -> FullName {
         FullName::new("", "", name)
     }
