@@ -78,11 +78,11 @@ demo: $(VENV)/.engine ## Load TPC-H data, commit from threads, lose an AZ, kill 
 # Each kind of test leaves cores idle while it waits for disks, timers or its last case, so they run side by side.
 # The steps that compile share a side, because cargo locks the build directory.
 .PHONY: test
-test: | $(PY) ## Lints and every test, the random ones with small, seeded counts (what CI runs)
+test: clients | $(PY) ## Lints and every test, the random ones with small, seeded counts (what CI runs)
 	@tools/run_steps.sh build+dev-tools lint,test-rust,sim+test-python
 
 .PHONY: test-full
-test-full: postgres ## The same tests with the full counts of random cases, and generated SQL against PostgreSQL
+test-full: clients ## The same tests with the full counts of random cases, and generated SQL against PostgreSQL
 	@AURORA_TEST_TIER=full tools/run_steps.sh build+dev-tools test-rust,sim+test-python
 
 .PHONY: test-long
@@ -189,14 +189,22 @@ fmt: $(VENV)/.dev ## Format Rust and Python
 record-sql: debug-engine postgres ## Record PostgreSQL's answers in tests/sql/cases; FILES=path for some files
 	$(PY) -m tests.sql.record $(FILES)
 
+# Installs a package of Debian's.
+APT_INSTALL = { \
+	command -v apt-get >/dev/null || { echo "$(1) is needed: install it with your system's packages" >&2; exit 1; }; \
+	sudo=$$(test "$$EUID" = 0 || echo sudo); \
+	$$sudo apt-get update --quiet; \
+	$$sudo env DEBIAN_FRONTEND=noninteractive apt-get install --quiet --yes --no-install-recommends $(1); }
+
 # The places are those in which tests/sql/postgres.py looks.
 .PHONY: postgres
 postgres: ## Install Debian's PostgreSQL, the reference for the SQL tests, if there is none
-	@compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || { \
-		command -v apt-get >/dev/null || { echo "PostgreSQL is needed: install it and put initdb on PATH" >&2; exit 1; }; \
-		sudo=$$(test "$$EUID" = 0 || echo sudo); \
-		$$sudo apt-get update --quiet; \
-		$$sudo env DEBIAN_FRONTEND=noninteractive apt-get install --quiet --yes --no-install-recommends postgresql; }
+	@compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || $(call APT_INSTALL,postgresql)
+
+.PHONY: clients
+clients: postgres ## Install the clients that the server's tests run, where they are missing; JDBC_JAR=path names the driver
+	@command -v javac >/dev/null || $(call APT_INSTALL,default-jdk-headless)
+	@test -f "$${JDBC_JAR:-/usr/share/java/postgresql.jar}" || $(call APT_INSTALL,libpostgresql-jdbc-java)
 
 .PHONY: wheel
 wheel: $(VENV)/.dev ## Build the wheel into dist/ (abi3, link-time optimised)

@@ -87,7 +87,7 @@ class WriteConflict(Retryable):
 
 
 class HistoryChanged(Retryable):
-    """A backtrack invalidated the snapshot of this transaction or view. Start again on the current timeline."""
+    """A backtrack or a change of the writer invalidated the snapshot of this transaction or view. Start again."""
 
     lsn: int | None
 

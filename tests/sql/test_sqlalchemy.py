@@ -89,7 +89,7 @@ def test_the_orm_stores_and_queries_related_objects(engine):
         facts = Book.facts
         wanted = facts["n"].as_integer() == 2, facts.contains({"tags": ["a"]}), facts["tags", 0].astext == "a"
         book = session.scalars(sa.select(Book).where(*wanted, facts.has_any(postgresql.array(["n"])))).one()
-        assert (book.price, book.added.tzinfo, session.get(Author, 1).moods) == (3, dt.UTC, [Mood.sad])
+        assert (book.price, book.added.utcoffset(), session.get(Author, 1).moods) == (3, dt.timedelta(0), [Mood.sad])
         session.delete(session.get(Author, 1))
         assert session.scalar(sa.select(sa.func.count()).select_from(Book)) == 1
     Base.metadata.drop_all(engine)

@@ -390,25 +390,47 @@ impl Binder<'_> {
         };
         let mut subscripts = Vec::new();
         for step in chain {
-            match (step, &value.kind) {
-                (ast::AccessExpr::Subscript(subscript), _) => subscripts.push(subscript),
-                (
-                    ast::AccessExpr::Dot(ast::Expr::Identifier(name)),
-                    ExprKind::Record(names, fields),
-                ) if subscripts.is_empty() => {
-                    let name = name_of(name);
-                    let Some(position) = names.iter().position(|field| *field == name) else {
-                        return fail(
-                            SqlState::UNDEFINED_COLUMN,
-                            format!("the record has no column \"{name}\""),
-                        );
-                    };
-                    value = fields[position].clone();
+            match step {
+                ast::AccessExpr::Subscript(subscript) => subscripts.push(subscript),
+                ast::AccessExpr::Dot(ast::Expr::Identifier(name)) if subscripts.is_empty() => {
+                    value = self.field(value, &name_of(name))?
                 }
-                _ => return unsupported("a field of a computed record"),
+                ast::AccessExpr::Dot(_) => return unsupported("a field of a computed record"),
             }
         }
         self.subscripted(value, &subscripts)
+    }
+
+    /// The names and types of a record's fields, if they are known.
+    pub(super) fn fields_of(&self, value: &Expr) -> Option<Vec<(String, Type)>> {
+        match &value.kind {
+            ExprKind::Record(names, fields) => {
+                let types = fields.iter().map(|field| field.ty);
+                Some(names.iter().cloned().zip(types).collect())
+            }
+            _ => self.records.get(&value.as_slot()?).cloned(),
+        }
+    }
+
+    fn field(&self, record: Expr, name: &str) -> Result<Expr> {
+        let Some(fields) = self.fields_of(&record) else {
+            return unsupported("a field of a computed record");
+        };
+        let Some(position) = fields.iter().position(|(field, _)| field == name) else {
+            return fail(
+                SqlState::UNDEFINED_COLUMN,
+                format!("the record has no column \"{name}\""),
+            );
+        };
+        Ok(match (record.kind, fields[position].1) {
+            (ExprKind::Record(_, mut values), _) => values.swap_remove(position),
+            (kind, ty) => {
+                let record = Box::new(Expr::new(kind, record.ty));
+                // A literal in the record is text by now.
+                let ty = if ty == Type::Unknown { Type::Text } else { ty };
+                Expr::new(ExprKind::Field(record, position), ty)
+            }
+        })
     }
 
     fn subscripted(&mut self, value: Expr, subscripts: &[&ast::Subscript]) -> Result<Expr> {

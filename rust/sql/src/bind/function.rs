@@ -51,6 +51,9 @@ pub(super) fn function_name(name: &ast::ObjectName) -> Result<String> {
     match &name_parts(name)?[..] {
         [name] => Ok(name.clone()),
         [schema, name] if schema == "pg_catalog" => Ok(name.clone()),
+        [schema, name] if schema == "information_schema" && name == "_pg_expandarray" => {
+            Ok(name.clone())
+        }
         _ => fail(
             SqlState::UNDEFINED_FUNCTION,
             format!("function {name} does not exist"),
@@ -141,6 +144,10 @@ impl Binder<'_> {
         {
             return Ok(value);
         }
+        let arguments = match (name, &arguments[..]) {
+            ("_pg_expandarray", [vector]) => vec![self.vector_as_array(vector.clone())?],
+            _ => arguments,
+        };
         let resolved = resolve(name, &arguments)?;
         match resolved.function.body {
             Body::Aggregate(_) => self.aggregate(call, arguments),

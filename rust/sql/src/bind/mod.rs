@@ -28,6 +28,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, Type};
 use aurora_engine::Table;
+use rustc_hash::FxHashMap;
 use sqlparser::ast::{self, Spanned};
 
 use crate::bind::scope::{Clause, Column, Level, Relation, Scope};
@@ -77,6 +78,8 @@ struct Binder<'a> {
     uses: Vec<(Use, Vec<Slot>)>,
     /// The slots that a select list passes on without an expression.
     passed: SlotSet,
+    /// The names and types of the fields of the records that select lists have put into slots.
+    records: FxHashMap<Slot, Vec<(String, Type)>>,
     /// The innermost query, and those around it, outermost first.
     level: Level,
     outer: Vec<Level>,
@@ -186,6 +189,7 @@ impl<'a> Binder<'a> {
             view_count: 0,
             uses: Vec::new(),
             passed: SlotSet::new(),
+            records: FxHashMap::default(),
             slot_names: Vec::new(),
             shared: Vec::new(),
             tables: Vec::new(),

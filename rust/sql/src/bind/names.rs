@@ -11,8 +11,8 @@ use crate::bind::literal::text_constant;
 use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows};
 use crate::catalog::{
-    Catalog, FullName, Guarded, OBJECTS_TABLE, Object, Objects, SearchPath, Serial, SqlTable, Use,
-    Used, UsedColumn, View, is_system_schema, missing, no_relation,
+    Catalog, FullName, Guarded, MAINTENANCE_DATABASE, OBJECTS_TABLE, Object, Objects, SearchPath,
+    Serial, SqlTable, Use, Used, UsedColumn, View, is_system_schema, missing, no_relation,
 };
 use crate::error::fail;
 use crate::plan::{Access, Expr, Plan, Scan, SetCall, Slot};
@@ -34,7 +34,7 @@ pub struct Namespace<'a> {
 impl<'a> Namespace<'a> {
     pub fn new(catalog: &'a dyn Catalog, path: &'a SearchPath) -> Result<Namespace<'a>> {
         let (objects, objects_table) = catalog.objects()?;
-        if objects.named(&path.name("", "")).is_none() {
+        if objects.named(&path.name("", "")).is_none() && path.database != MAINTENANCE_DATABASE {
             return Err(missing(ObjectKind::Database, &path.database));
         }
         Ok(Namespace {

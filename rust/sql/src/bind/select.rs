@@ -495,6 +495,9 @@ impl Binder<'_> {
                 .filter(|slot| own.contains(slot) && !slots.contains(slot))
                 .unwrap_or_else(|| {
                     let slot = self.new_slot(name.as_deref().unwrap_or("key"));
+                    if let Some(fields) = self.fields_of(&value) {
+                        self.records.insert(slot, fields);
+                    }
                     computed.push((slot, value));
                     slot
                 });

@@ -11,6 +11,8 @@ use crate::syntax::split_names;
 
 /// The database and the schema of the Python API's tables.
 pub const DEFAULT_DATABASE: &str = "aurora";
+/// Clients connect to it to create and drop the others. Unless it has been created, it has no schema and takes none.
+pub const MAINTENANCE_DATABASE: &str = "postgres";
 pub const PUBLIC: &str = "public";
 pub const PG_CATALOG: &str = "pg_catalog";
 pub const INFORMATION_SCHEMA: &str = "information_schema";

@@ -123,6 +123,9 @@ impl<'p> Printer<'p> {
             ),
             ExprKind::Slice(operands, given) => self.slice(operands, given),
             ExprKind::Record(_, fields) => format!("ROW({})", self.join(fields, ", ")),
+            ExprKind::Field(record, position) => {
+                format!("({}).f{}", self.expr(record), position + 1)
+            }
             ExprKind::Setting(name) => format!("current_setting({})", self.expr(name)),
             ExprKind::Subquery(subquery) => self.subquery(subquery),
         })

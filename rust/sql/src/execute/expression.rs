@@ -168,6 +168,10 @@ impl<'p> Env<'_, 'p> {
                 names: names.clone(),
                 values: self.list(fields)?,
             }))),
+            ExprKind::Field(record, position) => Ok(match self.value(record)? {
+                Datum::Record(record) => record.values.get(*position).cloned().unwrap_or_default(),
+                _ => Datum::Null,
+            }),
             ExprKind::Setting(name) => match self.value(name)? {
                 Datum::Text(name) => self.run.settings.show(&name).map(Datum::text),
                 _ => Ok(Datum::Null),

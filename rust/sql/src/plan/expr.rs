@@ -58,6 +58,8 @@ pub enum ExprKind {
     /// An array, then the bounds that are given. The flags say which are, for each dimension.
     Slice(Vec<Expr>, Vec<(bool, bool)>),
     Record(std::sync::Arc<[String]>, Vec<Expr>),
+    /// The field of a record at a position.
+    Field(Box<Expr>, usize),
     /// The value of the session variable with this name.
     Setting(Box<Expr>),
     Subquery(Box<Subquery>),
@@ -90,6 +92,7 @@ macro_rules! operands {
             | ExprKind::Modify(operand, ..)
             | ExprKind::IsNull(operand)
             | ExprKind::Not(operand)
+            | ExprKind::Field(operand, _)
             | ExprKind::Setting(operand) => $visit(operand),
             ExprKind::Compare(_, left, right)
             | ExprKind::Same(left, right)

@@ -8,13 +8,12 @@ use aurora_session::{Thread, Transaction};
 use super::connection::Session;
 use super::database::SqlDatabase;
 use crate::catalog::{
-    FullName, Guarded, INVALID_AUTHORIZATION, Identity, denied, living_role, missing,
-    present_objects,
+    FullName, Guarded, INVALID_AUTHORIZATION, Identity, denied, living_role, present_objects,
 };
 use crate::error::fail;
 use crate::execute::{Host, Via};
 use crate::password::Verifier;
-use crate::syntax::{ObjectKind, Privileges, Securable};
+use crate::syntax::{Privileges, Securable};
 
 impl SqlDatabase {
     /// What is stored of a role's password. `None` if there is no such role, or if it has no password.
@@ -96,13 +95,13 @@ impl Session {
             }
             Err(error) => return fail(INVALID_AUTHORIZATION, error.to_string()),
         };
-        let found = objects.named(&FullName::new(name, "", ""));
-        let found = found.ok_or_else(|| missing(ObjectKind::Database, name))?;
-        if !objects.allows(
-            user.oid,
-            (Securable::Database, &found.rights),
-            Privileges::CONNECT,
-        ) {
+        if let Some(found) = objects.named(&FullName::new(name, "", ""))
+            && !objects.allows(
+                user.oid,
+                (Securable::Database, &found.rights),
+                Privileges::CONNECT,
+            )
+        {
             return Err(denied(&Guarded::Object(found.clone()), Privileges::CONNECT));
         }
         let identity = Identity {

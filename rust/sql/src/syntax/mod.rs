@@ -27,7 +27,7 @@ pub use cursors::{Direction, Named};
 pub use faults::{FaultStatement, Simulated};
 pub use from_items::{Mentions, with_from_items};
 pub use limits::with_large_stack;
-pub use names::{is_reserved, name_of, name_parts, split_names};
+pub use names::{RESERVED, is_reserved, name_of, name_parts, split_names};
 pub use objects::{
     Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions,
     parse_sequence_options,

@@ -95,3 +95,17 @@ SELECT id FROM post WHERE unnest(tags) = 'a';
 ! 0A000
 SELECT CASE WHEN true THEN unnest(tags) END FROM post;
 ! 0A000
+
+SELECT (keys).x, (s.keys).n, m FROM (SELECT information_schema._pg_expandarray('5 7'::int2vector) AS keys, (information_schema._pg_expandarray(ARRAY['a', 'b'])).x AS m) s ORDER BY 1;
+: x smallint | n integer | m text
+| 5 | 1 | a
+| 7 | 2 | b
+SELECT (pair).f1 + 1, (pair).f2 FROM (VALUES (1), (2)) v (n) LEFT JOIN (SELECT ROW(1, 'a'::text) AS pair) s ON n = 1 ORDER BY n;
+: ?column? integer | f2 text
+| 2 | a
+| NULL | NULL
+SELECT (pair).f3 FROM (SELECT ROW(1, 2) AS pair) s;
+! 42703
+SELECT word, catcode::text, catdesc FROM pg_get_keywords() WHERE word = 'select';
+: word text | catcode text | catdesc text
+| select | R | reserved

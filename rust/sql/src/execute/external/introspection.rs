@@ -7,7 +7,7 @@ use super::call::{Scalar, Set, oid, text};
 use crate::catalog::{Catalog, FullName, ObjectBody, missing};
 use crate::error::fail;
 use crate::execute::env::Env;
-use crate::syntax::ObjectKind;
+use crate::syntax::{ObjectKind, RESERVED};
 use crate::system::{Relation, RelationKind};
 
 #[rustfmt::skip]
@@ -33,6 +33,10 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
 
 #[rustfmt::skip]
 pub(super) const SETS: &[(&str, Set)] = &[
+    ("_pg_expandarray(T[]) x:T n:int4 stable for int2 int4 int8 oid text", numbered_items),
+    ("pg_get_keywords() word:text catcode:text catdesc:text stable", |_, _| {
+        Ok(RESERVED.iter().map(|word| [*word, "R", "reserved"].map(Datum::text).into()).collect())
+    }),
     // A table that is no partition has none.
     ("pg_partition_ancestors(regclass) relid:regclass stable", |_, _| Ok(Vec::new())),
     ("pg_options_to_table(text[]) option_name:text option_value:text stable", |_, a| {
@@ -43,6 +47,19 @@ pub(super) const SETS: &[(&str, Set)] = &[
         }).collect())
     }),
 ];
+
+/// Each item of an array with its number, counted from 1.
+fn numbered_items(_: &mut Env<'_, '_>, a: &[Datum]) -> Result<Vec<Vec<Datum>>> {
+    let items = if let Datum::Array(array) = &a[0] {
+        array.items()
+    } else {
+        &[]
+    };
+    let numbered = items.iter().zip(1..);
+    Ok(numbered
+        .map(|(item, n)| vec![item.clone(), Datum::Int(n)])
+        .collect())
+}
 
 fn size_of_table(env: &Env<'_, '_>, table: &Table) -> Result<TableSize> {
     env.step(|engine, _| engine.table_size(table, engine.readable()))

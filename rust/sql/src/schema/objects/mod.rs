@@ -109,6 +109,8 @@ impl Ddl<'_> {
             return Ok(());
         }
         self.claim_container(&name)?;
+        // The session's database may have been dropped, or never created.
+        self.container(&self.path().name("", ""))?;
         self.create_owned(name, self.first_owner(owner)?, |_| Ok(ObjectBody::Schema))
     }
 
