@@ -54,6 +54,7 @@ nav:
       - reference/files.md
       - reference/expressions.md
       - reference/sql.md
+      - reference/server.md
       - reference/s3.md
       - reference/errors.md
       - reference/status-events-metrics.md

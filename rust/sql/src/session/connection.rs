@@ -11,7 +11,7 @@ use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_engine::Savepoint;
 use aurora_session::Transaction;
 
-use super::database::{Command, SqlDatabase, set_constraints, show};
+use super::database::{Command, SqlDatabase};
 use super::outcome::Outcome;
 use super::portals::Portals;
 use super::request::Request;
@@ -20,8 +20,8 @@ use crate::catalog::SearchPath;
 use crate::client::{SessionState, is_standby};
 use crate::error::OrSql;
 use crate::execute::{Host, Via, target_of};
-use crate::settings::{IDENTITY, LastValues, Modes, Settings};
-use crate::syntax::{Control, TransactionModes};
+use crate::settings::Settings;
+use crate::syntax::Control;
 
 /// Whether a session is in a transaction block.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,28 +34,28 @@ pub enum TransactionStatus {
     Failed,
 }
 
-struct Block {
+pub(super) struct Block {
     /// It begins with the first query or data change, which takes the snapshot.
-    txn: Option<Arc<Transaction>>,
-    began_us: i64,
-    is_failed: bool,
+    pub txn: Option<Arc<Transaction>>,
+    pub began_us: i64,
+    pub is_failed: bool,
     /// Whether it only holds the statements of one request together, and has had no `BEGIN`.
-    is_implicit: bool,
-    first_portal: u64,
-    marks: Vec<Mark>,
-    after_rollback: Arc<Settings>,
+    pub is_implicit: bool,
+    pub first_portal: u64,
+    pub marks: Vec<Mark>,
+    pub after_rollback: Arc<Settings>,
     /// The current settings without those of `SET LOCAL`.
-    after_commit: Arc<Settings>,
+    pub after_commit: Arc<Settings>,
 }
 
 /// A savepoint, with the settings that a rollback to it restores.
-struct Mark {
-    name: String,
+pub(super) struct Mark {
+    pub name: String,
     /// `None` until the transaction begins.
-    savepoint: Option<Savepoint>,
-    first_portal: u64,
-    settings: Arc<Settings>,
-    after_commit: Arc<Settings>,
+    pub savepoint: Option<Savepoint>,
+    pub first_portal: u64,
+    pub settings: Arc<Settings>,
+    pub after_commit: Arc<Settings>,
 }
 
 /// The state of one connection. Dropping it rolls its transaction back.
@@ -70,9 +70,9 @@ pub struct Session {
     pub(super) state: Arc<SessionState>,
     pub(super) statements: Statements,
     pub(super) portals: Portals,
-    block: Option<Block>,
+    pub(super) block: Option<Block>,
     /// The state that `aurora_read_at` named when it was last used, with the setting's text.
-    past: Option<(String, Arc<SqlDatabase>)>,
+    pub(super) past: Option<(String, Arc<SqlDatabase>)>,
 }
 
 impl Session {
@@ -237,7 +237,7 @@ impl Session {
     }
 
     /// Sets the settings that apply between transactions.
-    fn restore(&mut self, mut settings: Arc<Settings>) {
+    pub(super) fn restore(&mut self, mut settings: Arc<Settings>) {
         if settings.modes != settings.default_modes {
             Arc::make_mut(&mut settings).modes = settings.default_modes;
         }
@@ -326,7 +326,7 @@ impl Session {
         }
     }
 
-    fn begin(&mut self) -> Result<()> {
+    pub(super) fn begin(&mut self) -> Result<()> {
         self.begin_as(false)
     }
 
@@ -366,307 +366,4 @@ impl Session {
         };
         Ok((txn.clone(), block.began_us))
     }
-
-    fn control(&mut self, request: Request<'_>, control: Control) -> Result<Outcome> {
-        let host = request.host;
-        let tag = match control {
-            Control::Show(name) => return show(&name, &self.settings),
-            Control::Named(statement) => return self.named(request, statement),
-            Control::Nothing(tag) => tag,
-            Control::DiscardAll => self.discard_all(host).map(|()| "DISCARD ALL")?,
-            Control::DiscardSequences => {
-                self.discard_sequences();
-                "DISCARD SEQUENCES"
-            }
-            Control::SetConstraints { .. }
-                if self.block.is_none() || !self.settings.read_at.is_empty() =>
-            {
-                "SET CONSTRAINTS"
-            }
-            Control::SetConstraints { names, deferred } => {
-                return set_constraints(
-                    &self.transaction(host)?.0,
-                    host,
-                    names.as_deref(),
-                    deferred,
-                );
-            }
-            Control::Begin(modes) => {
-                if self.is_in_explicit_block() {
-                    self.settings.notify(
-                        "WARNING",
-                        SqlState::ACTIVE_SQL_TRANSACTION,
-                        "there is already a transaction in progress",
-                    );
-                }
-                self.begin()?;
-                self.set(true, |settings| apply(modes, &mut settings.modes))?;
-                if request.starts_with("START") {
-                    "START TRANSACTION"
-                } else {
-                    "BEGIN"
-                }
-            }
-            Control::Commit { chain } => self.end(host, true, chain)?,
-            Control::Rollback { chain } => self.end(host, false, chain)?,
-            Control::Savepoint(name) => {
-                let block = in_block(&mut self.block, "SAVEPOINT")?;
-                let savepoint = block
-                    .txn
-                    .as_ref()
-                    .map(|txn| txn.savepoint(Via(host), None))
-                    .transpose()
-                    .or_sql()?;
-                let (settings, after_commit) = (self.settings.clone(), block.after_commit.clone());
-                block.marks.push(Mark {
-                    name,
-                    savepoint,
-                    first_portal: self.portals.next,
-                    settings,
-                    after_commit,
-                });
-                "SAVEPOINT"
-            }
-            Control::Release(name) => {
-                let block = in_block(&mut self.block, "RELEASE SAVEPOINT")?;
-                let index = block.find(&name)?;
-                if let (Some(txn), Some(savepoint)) = (&block.txn, block.marks[index].savepoint) {
-                    txn.release(Via(host), savepoint).or_sql()?;
-                }
-                block.marks.truncate(index);
-                "RELEASE"
-            }
-            Control::RollbackTo(name) => {
-                self.rollback_to(host, &name)?;
-                "ROLLBACK"
-            }
-            Control::SetTransaction(modes) => {
-                self.set(true, |settings| apply(modes, &mut settings.modes))?;
-                "SET"
-            }
-            Control::SetSessionCharacteristics(modes) => {
-                self.set(false, |settings| apply(modes, &mut settings.default_modes))?;
-                "SET"
-            }
-            Control::Set { name, value, local } => {
-                self.assign(host, &name, value, local)?;
-                if request.starts_with("RESET") {
-                    "RESET"
-                } else {
-                    "SET"
-                }
-            }
-            Control::ResetAll => self.reset_all().map(|()| "RESET")?,
-        };
-        Ok(Outcome::command(tag))
-    }
-
-    fn is_in_explicit_block(&self) -> bool {
-        self.block.as_ref().is_some_and(|block| !block.is_implicit)
-    }
-
-    /// Changes a setting. Without a value, it returns to the one that the session began with.
-    pub(super) fn assign(
-        &mut self,
-        host: &dyn Host,
-        name: &str,
-        value: Option<String>,
-        is_local: bool,
-    ) -> Result<()> {
-        if IDENTITY.contains(&name) {
-            return self.assume(host, (name, value.as_deref()), is_local);
-        }
-        let value = value.or_else(|| self.initial.as_ref()?.show(name).ok());
-        self.set(is_local, |settings| settings.set(name, value.as_deref()))?;
-        if name == "aurora_read_at" && self.block.as_ref().is_none_or(|block| block.txn.is_none()) {
-            // A snapshot may have been replaced, and a clone holds memory.
-            self.past = None;
-        }
-        Ok(())
-    }
-
-    /// Carries out the calls of `set_config`.
-    #[inline]
-    pub(super) fn apply_assignments(&mut self, host: &dyn Host) -> Result<()> {
-        let assignments = std::mem::take(&mut *self.state.assignments.lock());
-        assignments
-            .into_iter()
-            .try_for_each(|call| self.assign(host, &call.name, call.value, call.is_local))
-    }
-
-    fn reset_all(&mut self) -> Result<()> {
-        let initial = self
-            .initial
-            .as_ref()
-            .unwrap_or(&self.database.defaults)
-            .clone();
-        self.set(false, |settings| {
-            let identity = settings.identity.clone();
-            *settings = Settings {
-                modes: settings.modes,
-                path: Arc::new(SearchPath {
-                    database: settings.path.database.clone(),
-                    ..SearchPath::clone(&initial.path)
-                }),
-                last_values: settings.last_values.clone(),
-                session: settings.session.clone(),
-                is_standby: settings.is_standby,
-                ..Settings::clone(&initial)
-            };
-            settings.set_identity(identity);
-            Ok(())
-        })
-    }
-
-    fn discard_sequences(&self) {
-        self.settings
-            .last_values
-            .iter()
-            .for_each(|values| *values.lock() = LastValues::default());
-    }
-
-    /// Returns the session to the state in which it began.
-    fn discard_all(&mut self, host: &dyn Host) -> Result<()> {
-        if self.block.is_some() {
-            return Err(Error::new(
-                SqlState::ACTIVE_SQL_TRANSACTION,
-                "DISCARD ALL cannot run inside a transaction block",
-            ));
-        }
-        self.portals.close_from(0);
-        self.deallocate(None)?;
-        self.state.advisory_locks.lock().clear();
-        self.discard_sequences();
-        self.assume(host, ("session_authorization", None), false)?;
-        self.reset_all()
-    }
-
-    /// Runs `COMMIT` or `ROLLBACK`, and returns its tag.
-    fn end(&mut self, host: &dyn Host, commits: bool, chain: bool) -> Result<&'static str> {
-        let modes = self.settings.modes;
-        if chain {
-            in_block(&mut self.block, "AND CHAIN")?;
-        }
-        if !self.is_in_explicit_block() {
-            self.settings.notify(
-                "WARNING",
-                SqlState::NO_ACTIVE_SQL_TRANSACTION,
-                "there is no transaction in progress",
-            );
-        }
-        let is_committed = commits && self.commit(host)?;
-        self.rollback();
-        if chain {
-            self.begin()?;
-            Arc::make_mut(&mut self.settings).modes = modes;
-        }
-        Ok(if is_committed { "COMMIT" } else { "ROLLBACK" })
-    }
-
-    fn rollback_to(&mut self, host: &dyn Host, name: &str) -> Result<()> {
-        let block = in_block(&mut self.block, "ROLLBACK TO SAVEPOINT")?;
-        let index = block.find(name)?;
-        block.marks.truncate(index + 1);
-        let mark = &block.marks[index];
-        self.portals.close_from(mark.first_portal);
-        if let (Some(txn), Some(savepoint)) = (&block.txn, mark.savepoint) {
-            txn.rollback_to(Via(host), savepoint).or_sql()?;
-        }
-        let read_at = self.settings.read_at.clone();
-        self.settings = mark.settings.clone();
-        if block.txn.is_some() && self.settings.read_at != read_at {
-            // The transaction stays at the state where it began.
-            Arc::make_mut(&mut self.settings).read_at = read_at;
-        }
-        block.after_commit = mark.after_commit.clone();
-        block.is_failed = false;
-        Ok(())
-    }
-
-    /// Changes one of the settings that say who the session is.
-    fn assume(
-        &mut self,
-        host: &dyn Host,
-        setting: (&str, Option<&str>),
-        local: bool,
-    ) -> Result<()> {
-        let (database, txn) = (
-            self.database.clone(),
-            self.block.as_ref().and_then(|block| block.txn.clone()),
-        );
-        self.set(local, |settings| {
-            settings.set_identity(database.assumed_identity(
-                &settings.identity,
-                setting,
-                txn.as_deref(),
-                host,
-            )?);
-            Ok(())
-        })
-    }
-
-    /// Changes the settings. A local change lasts until the end of the transaction.
-    pub(super) fn set(
-        &mut self,
-        local: bool,
-        change: impl Fn(&mut Settings) -> Result<()>,
-    ) -> Result<()> {
-        let mut changed = Settings::clone(&self.settings);
-        change(&mut changed)?;
-        let Some(block) = &mut self.block else {
-            if !local {
-                self.restore(Arc::new(changed));
-            }
-            return Ok(());
-        };
-        let (old, new) = (self.settings.modes, changed.modes);
-        let is_late = block.txn.is_some() || !block.marks.is_empty();
-        if is_late && (new.isolation != old.isolation || (old.read_only && !new.read_only)) {
-            let message = "the isolation level and READ WRITE must be set before the transaction's first query or savepoint";
-            return Err(Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
-        }
-        if block.txn.is_some() && changed.read_at != self.settings.read_at {
-            let message = "aurora_read_at must be set before the transaction's first query";
-            return Err(Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
-        }
-        if !local {
-            change(Arc::make_mut(&mut block.after_commit))?;
-        }
-        self.settings = Arc::new(changed);
-        Ok(())
-    }
-}
-
-impl Block {
-    /// The index of the newest savepoint with this name.
-    fn find(&self, name: &str) -> Result<usize> {
-        self.marks
-            .iter()
-            .rposition(|mark| mark.name == name)
-            .ok_or_else(|| {
-                let message = format!("savepoint \"{name}\" does not exist");
-                Error::new(SqlState::INVALID_SAVEPOINT_SPECIFICATION, message)
-            })
-    }
-}
-
-fn in_block<'a>(block: &'a mut Option<Block>, what: &str) -> Result<&'a mut Block> {
-    block
-        .as_mut()
-        .filter(|block| !block.is_implicit)
-        .ok_or_else(|| {
-            let message =
-                format!("{what} can only be used in a transaction block; run BEGIN first");
-            Error::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
-        })
-}
-
-#[expect(
-    clippy::unnecessary_wraps,
-    reason = "it is one of the changes that `Session::set` takes"
-)]
-fn apply(given: TransactionModes, modes: &mut Modes) -> Result<()> {
-    given.level.and_then(|level| modes.set_level(level));
-    modes.read_only = given.read_only.unwrap_or(modes.read_only);
-    Ok(())
 }

@@ -13,7 +13,8 @@
 //! | `prepared` | a plan, and the check that it is still valid |
 //! | `cache` | the plans of a database |
 //! | `database` | runs single statements |
-//! | `connection` | transaction blocks and settings |
+//! | `connection` | transaction blocks |
+//! | `control`, `variables` | `BEGIN`, `SET` and their relatives |
 //! | `statements`, `cursor`, `portals` | prepared statements and cursors |
 //! | `client` | what a server needs besides |
 //! | `login` | the role that a session acts as |
@@ -21,6 +22,7 @@
 mod cache;
 mod client;
 mod connection;
+mod control;
 mod cursor;
 mod database;
 mod login;
@@ -30,6 +32,7 @@ mod prepared;
 mod request;
 mod retry;
 mod statements;
+mod variables;
 
 pub use connection::{Session, TransactionStatus};
 pub use database::SqlDatabase;

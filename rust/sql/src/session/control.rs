@@ -1,0 +1,190 @@
+//! Runs the statements that control a session.
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState};
+
+use super::connection::{Block, Mark, Session};
+use super::database::{set_constraints, show};
+use super::outcome::Outcome;
+use super::request::Request;
+use crate::error::OrSql;
+use crate::execute::{Host, Via};
+use crate::settings::Modes;
+use crate::syntax::{Control, TransactionModes};
+
+impl Session {
+    pub(super) fn control(&mut self, request: Request<'_>, control: Control) -> Result<Outcome> {
+        let host = request.host;
+        let tag = match control {
+            Control::Show(name) => return show(&name, &self.settings),
+            Control::Named(statement) => return self.named(request, statement),
+            Control::Nothing(tag) => tag,
+            Control::DiscardAll => self.discard_all(host).map(|()| "DISCARD ALL")?,
+            Control::DiscardSequences => {
+                self.discard_sequences();
+                "DISCARD SEQUENCES"
+            }
+            Control::SetConstraints { .. }
+                if self.block.is_none() || !self.settings.read_at.is_empty() =>
+            {
+                "SET CONSTRAINTS"
+            }
+            Control::SetConstraints { names, deferred } => {
+                return set_constraints(
+                    &self.transaction(host)?.0,
+                    host,
+                    names.as_deref(),
+                    deferred,
+                );
+            }
+            Control::Begin(modes) => {
+                if self.is_in_explicit_block() {
+                    self.settings.notify(
+                        "WARNING",
+                        SqlState::ACTIVE_SQL_TRANSACTION,
+                        "there is already a transaction in progress",
+                    );
+                }
+                self.begin()?;
+                self.set(true, |settings| apply(modes, &mut settings.modes))?;
+                if request.starts_with("START") {
+                    "START TRANSACTION"
+                } else {
+                    "BEGIN"
+                }
+            }
+            Control::Commit { chain } => self.end(host, true, chain)?,
+            Control::Rollback { chain } => self.end(host, false, chain)?,
+            Control::Savepoint(name) => {
+                let block = in_block(&mut self.block, "SAVEPOINT")?;
+                let savepoint = block
+                    .txn
+                    .as_ref()
+                    .map(|txn| txn.savepoint(Via(host), None))
+                    .transpose()
+                    .or_sql()?;
+                let (settings, after_commit) = (self.settings.clone(), block.after_commit.clone());
+                block.marks.push(Mark {
+                    name,
+                    savepoint,
+                    first_portal: self.portals.next,
+                    settings,
+                    after_commit,
+                });
+                "SAVEPOINT"
+            }
+            Control::Release(name) => {
+                let block = in_block(&mut self.block, "RELEASE SAVEPOINT")?;
+                let index = block.find(&name)?;
+                if let (Some(txn), Some(savepoint)) = (&block.txn, block.marks[index].savepoint) {
+                    txn.release(Via(host), savepoint).or_sql()?;
+                }
+                block.marks.truncate(index);
+                "RELEASE"
+            }
+            Control::RollbackTo(name) => {
+                self.rollback_to(host, &name)?;
+                "ROLLBACK"
+            }
+            Control::SetTransaction(modes) => {
+                self.set(true, |settings| apply(modes, &mut settings.modes))?;
+                "SET"
+            }
+            Control::SetSessionCharacteristics(modes) => {
+                self.set(false, |settings| apply(modes, &mut settings.default_modes))?;
+                "SET"
+            }
+            Control::Set { name, value, local } => {
+                self.assign(host, &name, value, local)?;
+                if request.starts_with("RESET") {
+                    "RESET"
+                } else {
+                    "SET"
+                }
+            }
+            Control::ResetAll => self.reset_all().map(|()| "RESET")?,
+        };
+        Ok(Outcome::command(tag))
+    }
+
+    /// Runs `COMMIT` or `ROLLBACK`, and returns its tag.
+    fn end(&mut self, host: &dyn Host, commits: bool, chain: bool) -> Result<&'static str> {
+        let modes = self.settings.modes;
+        if chain {
+            in_block(&mut self.block, "AND CHAIN")?;
+        }
+        if !self.is_in_explicit_block() {
+            self.settings.notify(
+                "WARNING",
+                SqlState::NO_ACTIVE_SQL_TRANSACTION,
+                "there is no transaction in progress",
+            );
+        }
+        let is_committed = commits && self.commit(host)?;
+        self.rollback();
+        if chain {
+            self.begin()?;
+            Arc::make_mut(&mut self.settings).modes = modes;
+        }
+        Ok(if is_committed { "COMMIT" } else { "ROLLBACK" })
+    }
+
+    fn rollback_to(&mut self, host: &dyn Host, name: &str) -> Result<()> {
+        let block = in_block(&mut self.block, "ROLLBACK TO SAVEPOINT")?;
+        let index = block.find(name)?;
+        block.marks.truncate(index + 1);
+        let mark = &block.marks[index];
+        self.portals.close_from(mark.first_portal);
+        if let (Some(txn), Some(savepoint)) = (&block.txn, mark.savepoint) {
+            txn.rollback_to(Via(host), savepoint).or_sql()?;
+        }
+        let read_at = self.settings.read_at.clone();
+        self.settings = mark.settings.clone();
+        if block.txn.is_some() && self.settings.read_at != read_at {
+            // The transaction stays at the state where it began.
+            Arc::make_mut(&mut self.settings).read_at = read_at;
+        }
+        block.after_commit = mark.after_commit.clone();
+        block.is_failed = false;
+        Ok(())
+    }
+
+    fn is_in_explicit_block(&self) -> bool {
+        self.block.as_ref().is_some_and(|block| !block.is_implicit)
+    }
+}
+
+impl Block {
+    /// The index of the newest savepoint with this name.
+    fn find(&self, name: &str) -> Result<usize> {
+        self.marks
+            .iter()
+            .rposition(|mark| mark.name == name)
+            .ok_or_else(|| {
+                let message = format!("savepoint \"{name}\" does not exist");
+                Error::new(SqlState::INVALID_SAVEPOINT_SPECIFICATION, message)
+            })
+    }
+}
+
+fn in_block<'a>(block: &'a mut Option<Block>, what: &str) -> Result<&'a mut Block> {
+    block
+        .as_mut()
+        .filter(|block| !block.is_implicit)
+        .ok_or_else(|| {
+            let message =
+                format!("{what} can only be used in a transaction block; run BEGIN first");
+            Error::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
+        })
+}
+
+#[expect(
+    clippy::unnecessary_wraps,
+    reason = "it is one of the changes that `Session::set` takes"
+)]
+fn apply(given: TransactionModes, modes: &mut Modes) -> Result<()> {
+    given.level.and_then(|level| modes.set_level(level));
+    modes.read_only = given.read_only.unwrap_or(modes.read_only);
+    Ok(())
+}

@@ -1,0 +1,141 @@
+//! Changes the settings of a session, and resets its state.
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState};
+
+use super::connection::Session;
+use crate::catalog::SearchPath;
+use crate::execute::Host;
+use crate::settings::{IDENTITY, LastValues, Settings};
+
+impl Session {
+    /// Changes a setting. Without a value, it returns to the one that the session began with.
+    pub(super) fn assign(
+        &mut self,
+        host: &dyn Host,
+        name: &str,
+        value: Option<String>,
+        is_local: bool,
+    ) -> Result<()> {
+        if IDENTITY.contains(&name) {
+            return self.assume(host, (name, value.as_deref()), is_local);
+        }
+        let value = value.or_else(|| self.initial.as_ref()?.show(name).ok());
+        self.set(is_local, |settings| settings.set(name, value.as_deref()))?;
+        if name == "aurora_read_at" && self.block.as_ref().is_none_or(|block| block.txn.is_none()) {
+            // A snapshot may have been replaced, and a clone holds memory.
+            self.past = None;
+        }
+        Ok(())
+    }
+
+    /// Carries out the calls of `set_config`.
+    #[inline]
+    pub(super) fn apply_assignments(&mut self, host: &dyn Host) -> Result<()> {
+        let assignments = std::mem::take(&mut *self.state.assignments.lock());
+        assignments
+            .into_iter()
+            .try_for_each(|call| self.assign(host, &call.name, call.value, call.is_local))
+    }
+
+    pub(super) fn reset_all(&mut self) -> Result<()> {
+        let initial = self
+            .initial
+            .as_ref()
+            .unwrap_or(&self.database.defaults)
+            .clone();
+        self.set(false, |settings| {
+            let identity = settings.identity.clone();
+            *settings = Settings {
+                modes: settings.modes,
+                path: Arc::new(SearchPath {
+                    database: settings.path.database.clone(),
+                    ..SearchPath::clone(&initial.path)
+                }),
+                last_values: settings.last_values.clone(),
+                session: settings.session.clone(),
+                is_standby: settings.is_standby,
+                ..Settings::clone(&initial)
+            };
+            settings.set_identity(identity);
+            Ok(())
+        })
+    }
+
+    pub(super) fn discard_sequences(&self) {
+        self.settings
+            .last_values
+            .iter()
+            .for_each(|values| *values.lock() = LastValues::default());
+    }
+
+    /// Returns the session to the state in which it began.
+    pub(super) fn discard_all(&mut self, host: &dyn Host) -> Result<()> {
+        if self.block.is_some() {
+            return Err(Error::new(
+                SqlState::ACTIVE_SQL_TRANSACTION,
+                "DISCARD ALL cannot run inside a transaction block",
+            ));
+        }
+        self.portals.close_from(0);
+        self.deallocate(None)?;
+        self.state.advisory_locks.lock().clear();
+        self.discard_sequences();
+        self.assume(host, ("session_authorization", None), false)?;
+        self.reset_all()
+    }
+
+    /// Changes one of the settings that say who the session is.
+    fn assume(
+        &mut self,
+        host: &dyn Host,
+        setting: (&str, Option<&str>),
+        local: bool,
+    ) -> Result<()> {
+        let (database, txn) = (
+            self.database.clone(),
+            self.block.as_ref().and_then(|block| block.txn.clone()),
+        );
+        self.set(local, |settings| {
+            settings.set_identity(database.assumed_identity(
+                &settings.identity,
+                setting,
+                txn.as_deref(),
+                host,
+            )?);
+            Ok(())
+        })
+    }
+
+    /// Changes the settings. A local change lasts until the end of the transaction.
+    pub(super) fn set(
+        &mut self,
+        local: bool,
+        change: impl Fn(&mut Settings) -> Result<()>,
+    ) -> Result<()> {
+        let mut changed = Settings::clone(&self.settings);
+        change(&mut changed)?;
+        let Some(block) = &mut self.block else {
+            if !local {
+                self.restore(Arc::new(changed));
+            }
+            return Ok(());
+        };
+        let (old, new) = (self.settings.modes, changed.modes);
+        let is_late = block.txn.is_some() || !block.marks.is_empty();
+        if is_late && (new.isolation != old.isolation || (old.read_only && !new.read_only)) {
+            let message = "the isolation level and READ WRITE must be set before the transaction's first query or savepoint";
+            return Err(Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        }
+        if block.txn.is_some() && changed.read_at != self.settings.read_at {
+            let message = "aurora_read_at must be set before the transaction's first query";
+            return Err(Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        }
+        if !local {
+            change(Arc::make_mut(&mut block.after_commit))?;
+        }
+        self.settings = Arc::new(changed);
+        Ok(())
+    }
+}
