@@ -73,6 +73,11 @@ pub enum ObjectStatement {
         part: Option<Part>,
         text: Option<String>,
     },
+    /// Without `tables`, it is about all of the database.
+    Vacuum {
+        tables: Vec<Path>,
+        analyzes: bool,
+    },
     Role(RoleStatement),
 }
 
@@ -146,6 +151,7 @@ impl ObjectStatement {
             ObjectStatement::Alter { kind, .. } => ("alter", *kind),
             ObjectStatement::Drop { kind, .. } => ("drop", *kind),
             ObjectStatement::Comment { .. } => return "COMMENT".to_owned(),
+            ObjectStatement::Vacuum { .. } => return "VACUUM".to_owned(),
             ObjectStatement::Role(statement) => return statement.tag().to_owned(),
         };
         format!("{verb} {kind}").to_ascii_uppercase()
@@ -176,6 +182,8 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Objec
         reader.drop()?
     } else if reader.take("comment on") {
         Some(reader.comment()?)
+    } else if reader.take("vacuum") {
+        Some(reader.vacuum()?)
     } else {
         None
     };
@@ -252,6 +260,7 @@ impl Reader<'_> {
             match (option.as_str(), value.to_ascii_lowercase().as_str()) {
                 (_, "default")
                 | ("encoding", "utf8" | "utf-8")
+                | ("locale_provider", "libc")
                 | ("template", "template0" | "template1")
                 | ("locale" | "lc_collate", "c" | "posix") => {}
                 _ => {
