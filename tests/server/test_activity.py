@@ -77,6 +77,12 @@ def test_advisory_locks_hold_between_the_writers_of_a_cluster(tmp_path):
         a.execute("select pg_advisory_unlock_all()")
         assert b.execute(tries).fetchone() == (False, False, True)
         a.execute("commit")
+        for turn in range(50):
+            for take in (
+                "select pg_try_advisory_lock(9) and pg_advisory_unlock(9)",
+                "select pg_try_advisory_xact_lock(9)",
+            ):
+                assert value((a, b)[turn % 2], take)
         b.execute("select pg_advisory_lock(1), pg_advisory_lock(4), pg_advisory_lock(2, 3)")
 
 

@@ -144,3 +144,25 @@ def test_no_password_is_logged_or_shown(guarded, caplog):
     assert "alter role ann <hidden>" in caplog.text
     assert "hunter2" not in caplog.text
     assert "of admin" not in caplog.text
+
+
+def test_a_grant_on_a_view_does_not_open_its_earlier_query(served, connection):
+    connection.execute("create user ann; create table t as select 'secret' as a; create view v as select a from t")
+    lsn = connection.execute("select aurora_lsn()").fetchone()[0]
+    connection.execute("create or replace view v as select 'hidden' as a; grant select on v to ann")
+    with served.connect(user="ann") as ann:
+        ann.execute(f"set aurora_read_at = {lsn}")
+        with pytest.raises(errors.InsufficientPrivilege):
+            ann.execute("select a from v")
+
+
+def test_a_session_does_not_move_to_a_new_database_with_the_name_of_its_own(served, connection):
+    connection.execute("create user ann")
+    connection.execute("create database shop")
+    with served.db.sql_session(database="shop", user="ann") as ann, served.connect("shop") as client:
+        connection.execute("drop database shop with (force)")
+        connection.execute("create database shop")
+        with pytest.raises(psycopg.OperationalError):
+            client.execute("select 1")
+        with pytest.raises(au.AuroraError, match="was dropped"):
+            ann.sql("select 1")

@@ -1,6 +1,7 @@
 """The protocol message by message, and clients that break it."""
 
 import contextlib
+import datetime as dt
 import random
 import socket
 import struct
@@ -11,6 +12,8 @@ import aurora_engine as au
 from tests.server.running import serving
 from tests.server.wire import FLUSH, SYNC, TLS_REQUEST, Wire, bind, execute, message, parse, query, startup
 from tests.support import eventually, size
+
+HUGE_NUMBERS = struct.pack("!5I", 1, 0, 1700, 1000, 1) + struct.pack("!I5H", 10, 1, 32767, 0, 0, 1) * 1000
 
 
 @pytest.fixture
@@ -68,6 +71,9 @@ def test_a_change_runs_once_however_often_its_portal_is_executed(served, connect
         ([message("F", bytes(10))], ["ERROR 0A000"]),
         ([query("select 1; savepoint a")], ["T", "D 1", "C SELECT 1", "ERROR 25P01"]),
         ([parse("fetch c", "f"), SYNC], ["ERROR 34000"]),
+        ([query("begin; commit; selec")], ["ERROR 42601"]),
+        ([parse("vacuum"), bind(), execute(), FLUSH, SYNC], ["1", "2", "C VACUUM"]),
+        ([parse("select $1", oids=(1231,)), bind(HUGE_NUMBERS, binary=1), SYNC], ["1", "ERROR 54000"]),
     ],
 )
 def test_unusual_messages_leave_the_connection_usable(wire, messages, answers):
@@ -102,6 +108,44 @@ def test_a_later_version_of_the_protocol_is_talked_down(served_module):
     with Wire(served_module.port, log_in=False) as wire:
         answers = wire.ask(startup(version=3 << 16 | 2, **{"_pq_.option": "1"}))
         assert (answers[0], answers[-1]) == ("v", "Z I")
+
+
+def test_statements_cannot_execute_each_other(wire):
+    wire.ask(parse("select 1", "b"), parse("execute b", "a"), message("C", b"S", "b"), parse("execute a", "b"), SYNC)
+    assert wire.ask(query("execute a")) == ["ERROR 0A000", "Z I"]
+
+
+def test_the_parameters_of_open_portals_are_limited(wire):
+    binds = [bind(b"x" * (16 << 20), portal=str(number)) for number in range(5)]
+    assert wire.ask(parse("select $1"), *binds, SYNC)[-3:] == ["2", "ERROR 54000", "Z I"]
+
+
+def test_an_error_in_unread_rows_waits_for_their_reader(wire):
+    wire.ask(query("begin isolation level repeatable read"))
+    wire.ask(parse("select 1 / (1500 - n) from generate_series(1, 2000) n"), bind(portal="p"), execute("p", 1), SYNC)
+    assert wire.ask(parse("select 41 + 1"), bind(), execute(), SYNC, query("create table u (a int)"))[2] == "D 42"
+    assert wire.ask() == ["C CREATE TABLE", "Z T"]
+    assert wire.ask(execute("p"), SYNC)[-2:] == ["ERROR 22012", "Z E"]
+
+
+def test_a_copy_that_waits_for_data_times_out(wire):
+    wire.ask(query("begin; create table u (a int); set local statement_timeout = 50"))
+    assert wire.ask(query("copy u from stdin"))[-2:] == ["ERROR 57014", "Z E"]
+
+
+def test_a_write_that_has_committed_is_not_reported_as_canceled(served, connection):
+    connection.execute("create table t (a int)")
+    with Wire(served.port) as wire:
+        wire.send(query("insert into t select generate_series(1, 300) returning repeat('x', 100000)"))
+        assert wire.receive() == "T"
+        connection.execute("select pg_cancel_backend(%s)", [int.from_bytes(wire.key[:4])])
+        assert wire.ask()[-2:] == ["C INSERT 0 300", "Z I"]
+        with served.db.faults.pause(interval=dt.timedelta(hours=1)):
+            numbered = served.db.status().points.numbered
+            wire.send(query("insert into t values (0)"))
+            assert eventually(lambda: served.db.status().points.numbered > numbered)
+            served.db.sql("select pg_cancel_backend($1)", [int.from_bytes(wire.key[:4])])
+            assert wire.ask() == ["ERROR 08007", "Z I"]
 
 
 def test_only_the_right_secret_cancels(served, connection):

@@ -21,6 +21,7 @@ from aurora_engine.status.metrics import Metric
 
 _TICK_S = 0.1
 _PING_S = 1.0
+_PINGS_BEFORE_PASSED_OVER = 3
 _UNANSWERED_PINGS_MAX = 30
 """Counted in pings, so that a pause of the supervisor is not held against a member."""
 _HOLD_S = 30.0
@@ -157,6 +158,7 @@ class Supervisor:
     def _choose(self, client: Client) -> Child | None:
         """Members take turns. One that is slow to answer is passed over."""
         replicas = [] if client.needs_writer else [child for child in self._children if child.role == "replica"]
+        replicas = [child for child in replicas if child.unanswered_pings < _PINGS_BEFORE_PASSED_OVER]
         able = replicas or [child for child in self._children if child.role == "writer"]
         able = [child for child in able if len(child.offered) < _OFFERED_MAX]
         return min(able, key=lambda child: (len(child.offered), self._last_offer.get(child, 0)), default=None)

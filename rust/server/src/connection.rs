@@ -193,30 +193,34 @@ impl Connection<'_> {
     fn query(&mut self, text: &str) -> Result<()> {
         self.session.close_statement("");
         self.session.close_portal("");
-        let statements = aurora_sql::statements(text);
-        let mut counted = 0;
-        for (index, statement) in statements.iter().enumerate() {
-            let start = statement.as_ptr().addr() - text.as_ptr().addr();
-            self.offset += text[std::mem::replace(&mut counted, start)..start]
-                .chars()
-                .count();
-            if statements.len() > 1 {
+        let mut statements = aurora_sql::statements(text).peekable();
+        if statements.peek().is_none() {
+            self.session.end_implicit(self.peer)?;
+            self.peer.out().bare(Bare::EmptyQuery);
+        }
+        let has_several = statements.clone().nth(1).is_some();
+        // Nothing runs if any of the statements has a syntax error.
+        for statement in statements.clone().take_while(|_| has_several) {
+            self.peer.interruption().map_or(Ok(()), Err)?;
+            aurora_sql::check_syntax(statement)
+                .inspect_err(|_| self.offset = offset_of(statement, text))?;
+        }
+        while let Some(statement) = statements.next() {
+            let is_last = statements.peek().is_none();
+            if has_several {
                 self.session.begin_implicit()?;
             }
             let tag = self.timed(statement, |session, peer| {
                 let tag = session.query(statement, peer, peer)?;
                 // A client must not see the last statement succeed before its commit has.
-                if index + 1 == statements.len() {
+                if is_last {
                     session.end_implicit(peer)?;
                 }
                 Ok(tag)
-            })?;
+            });
+            let tag = tag.inspect_err(|_| self.offset = offset_of(statement, text))?;
             self.peer.out().complete(&tag);
             self.peer.flush_if_full()?;
-        }
-        if statements.is_empty() {
-            self.session.end_implicit(self.peer)?;
-            self.peer.out().bare(Bare::EmptyQuery);
         }
         Ok(())
     }
@@ -249,6 +253,7 @@ impl Connection<'_> {
         let statement = self.session.portal(name)?.statement.clone();
         // A client expects no answer before its next message, except to a COPY.
         if self.session.status() == TransactionStatus::Idle
+            && !statement.runs_alone
             && (statement.is_copy || self.peer.peek()? != b'S')
         {
             self.session.begin_implicit()?;
@@ -333,6 +338,13 @@ impl Connection<'_> {
         self.peer.incoming.borrow_mut().shrink();
         Ok(())
     }
+}
+
+/// The number of characters before a part of a text.
+fn offset_of(part: &str, text: &str) -> usize {
+    text[..part.as_ptr().addr() - text.as_ptr().addr()]
+        .chars()
+        .count()
 }
 
 fn is_statement(target: u8) -> Result<bool> {

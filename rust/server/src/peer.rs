@@ -50,14 +50,12 @@ impl Peer {
         self.out().send(&mut self.socket.borrow_mut())
     }
 
-    /// Waits for a client that reads slowly, so that the buffer stays small.
+    /// Waits for a client that reads slowly, so that the buffer stays small. It ignores a request to cancel, because the
+    /// statement may have committed.
     #[inline]
     pub fn flush_if_full(&self) -> Result<()> {
-        if !self.out().is_full() {
-            return Ok(());
-        }
-        self.flush()?;
-        self.interruption().map_or(Ok(()), Err)
+        let is_full = self.out().is_full();
+        if is_full { self.flush() } else { Ok(()) }
     }
 
     pub fn frame(&self) -> Result<BytesMut> {
@@ -159,11 +157,9 @@ impl Client for Peer {
         self.flush()
     }
 
-    fn receive(&self) -> Result<Option<Vec<u8>>> {
+    fn receive(&self, check: &dyn Fn() -> Result<()>) -> Result<Option<Vec<u8>>> {
         loop {
-            if let Some(error) = self.interruption() {
-                return Err(error);
-            }
+            check()?;
             if self.incoming.borrow().is_empty()
                 && !self.socket.borrow().is_readable(CHECK_INTERVAL)
             {

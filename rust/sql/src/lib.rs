@@ -50,7 +50,7 @@ pub use plan::OutputColumn;
 pub use schema::{ComputedDefault, claim_table, computed_default, has_dependents, keyless_spec};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
-pub use syntax::{split, statements};
+pub use syntax::{check_syntax, split, statements};
 
 /// Runs one level of a recursion over a tree, on an additional stack if little of the current one is left.
 #[inline]

@@ -115,7 +115,8 @@ impl<'a> Input<'a> {
             bounds.push((self.i32()?.into(), length));
             count = count.saturating_mul(length);
         }
-        let mut items = Vec::new();
+        // A few bytes can stand for a number of a hundred thousand digits.
+        let (mut items, mut room) = (Vec::new(), 64 * self.0.len() + (128 << 10));
         for _ in 0..count {
             items.push(match self.i32()? {
                 -1 => Datum::Null,
@@ -125,6 +126,12 @@ impl<'a> Input<'a> {
                     element,
                 )?,
             });
+            room = room
+                .checked_sub(items.last().map_or(0, Datum::heap_bytes))
+                .ok_or_else(|| {
+                    SqlState::PROGRAM_LIMIT_EXCEEDED
+                        .error("the elements of a binary array have too many digits")
+                })?;
         }
         Array::with_bounds(&bounds, items).map(Datum::from)
     }

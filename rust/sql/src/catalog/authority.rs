@@ -79,6 +79,16 @@ impl<'a, W: Waiter> Authority<'a, W> {
             Some(objects) => objects.clone(),
             None => EngineCatalog::of(txn, waiter)?.objects()?.0,
         };
+        if !identity.is_admin()
+            && identity
+                .database
+                .is_some_and(|oid| objects.get(oid).is_none())
+        {
+            return fail(
+                SqlState::INVALID_CATALOG_NAME,
+                "the session's database was dropped; connect again",
+            );
+        }
         Ok(Authority {
             role: identity.current().oid,
             is_superuser: living_role(&objects, identity.current())?.is_superuser,
@@ -202,6 +212,11 @@ impl<'a, W: Waiter> Authority<'a, W> {
             Guarded::Object(object) => self
                 .objects
                 .get(object.oid)
+                // A grant on a view is for its present query. An earlier one may have shown more.
+                .filter(|present| {
+                    present.as_view().map(|view| &view.query)
+                        == object.as_view().map(|view| &view.query)
+                })
                 .map(|object| object.rights.clone()),
         };
         Ok(Cow::Owned(rights.unwrap_or(Rights {

@@ -16,6 +16,8 @@ pub struct Identity {
     /// What SET ROLE has chosen.
     pub role: Option<User>,
     pub is_remote: bool,
+    /// The OID of the database that it was allowed to connect to. Another may get that name.
+    pub database: Option<u32>,
     /// The cluster whose roles these are. A statement that reads the past may run in a clone of it.
     pub home: Option<Database>,
 }

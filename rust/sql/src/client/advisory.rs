@@ -6,7 +6,7 @@ use std::fmt;
 
 use aurora_datum::{Error, Result};
 use aurora_engine::{Isolation, LockMode, LockWaiting};
-use aurora_session::{Database, Options, Transaction, Waiter};
+use aurora_session::{Database, Options, Thread, Transaction, Waiter};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::error::{OrSql, cluster_cause};
@@ -30,6 +30,8 @@ struct Held {
 pub struct AdvisoryLocks {
     of_session: FxHashMap<String, Held>,
     of_transaction: FxHashSet<String>,
+    /// Set from the first lock on.
+    db: Option<Database>,
 }
 
 /// Returns false if the lock is busy and the caller does not wait.
@@ -67,6 +69,7 @@ impl AdvisoryLocks {
         name: String,
         how: (LockMode, LockWaiting),
     ) -> Result<bool> {
+        self.db.get_or_insert_with(|| db.clone());
         if self.of_transaction.contains(&name) {
             return Err(Error::unsupported(
                 "locking a key for the session after locking it for the transaction",
@@ -106,6 +109,7 @@ impl AdvisoryLocks {
         name: String,
         how: (LockMode, LockWaiting),
     ) -> Result<bool> {
+        self.db.get_or_insert_with(|| txn.database().clone());
         if let Some(held) = self.held(&name, how.0)? {
             held.is_pinned = true;
             return Ok(true);
@@ -134,26 +138,39 @@ impl AdvisoryLocks {
             return false;
         };
         held.count -= 1;
-        if held.count == 0 && !held.is_pinned {
-            self.of_session.remove(name);
-        }
+        self.release_unused(false);
         true
     }
 
     pub fn unlock_all(&mut self) {
-        self.of_session.retain(|_, held| {
-            held.count = 0;
-            held.is_pinned
-        });
+        self.of_session.values_mut().for_each(|held| held.count = 0);
+        self.release_unused(false);
     }
 
+    /// Call it after the transaction has released its own locks.
     #[inline]
     pub fn end_transaction(&mut self) {
-        self.of_transaction.clear();
-        self.of_session.retain(|_, held| {
-            held.is_pinned = false;
-            held.count > 0
-        });
+        if self.db.is_some() {
+            self.of_session
+                .values_mut()
+                .for_each(|held| held.is_pinned = false);
+            let has_released = !std::mem::take(&mut self.of_transaction).is_empty();
+            self.release_unused(has_released);
+        }
+    }
+
+    fn release_unused(&mut self, has_released: bool) {
+        let before = self.of_session.len();
+        self.of_session
+            .retain(|_, held| held.count > 0 || held.is_pinned);
+        if let Some(db) = self
+            .db
+            .as_ref()
+            .filter(|_| has_released || self.of_session.len() < before)
+        {
+            // The owner of a shared cluster answers after it has taken the release. One that fails loses all locks.
+            let _ = db.sync(Thread);
+        }
     }
 
     /// Lets the holders give up their old snapshots. Fails if a failover has taken a lock away.

@@ -46,8 +46,8 @@ pub trait Client {
     /// Asks for the data of a `COPY FROM STDIN`.
     fn begin_copy_in(&self, columns: usize, is_binary: bool) -> Result<()>;
 
-    /// The next part of that data; `None` at its end.
-    fn receive(&self) -> Result<Option<Vec<u8>>>;
+    /// The next part of that data; `None` at its end. An error of `check` ends the wait.
+    fn receive(&self, check: &dyn Fn() -> Result<()>) -> Result<Option<Vec<u8>>>;
 
     /// Announces the data of a `COPY TO STDOUT`.
     fn begin_copy_out(&self, columns: usize, is_binary: bool);

@@ -8,10 +8,10 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Error, Result, SqlState};
-use aurora_engine::Savepoint;
+use aurora_engine::{Isolation, Savepoint};
 use aurora_session::Transaction;
 
-use super::database::{Command, SqlDatabase};
+use super::database::{Command, Data, SqlDatabase, commit};
 use super::outcome::Outcome;
 use super::portals::Portals;
 use super::request::Request;
@@ -222,7 +222,7 @@ impl Session {
         let (txn, settings) = (block.txn.clone(), block.after_commit.clone());
         self.detach_cursors(host)?;
         if let Some(txn) = txn {
-            txn.commit(Via(host)).or_sql()?;
+            commit(&txn, host)?;
         }
         self.block = None;
         self.restore(settings);
@@ -319,7 +319,10 @@ impl Session {
                 self.source().autocommit(request, data, &self.settings)
             }
             command => {
-                self.detach_cursors(request.host)?;
+                let only_reads = matches!(&command, Command::Data(Data::Planned(prepared)) if !prepared.writes());
+                if !only_reads || self.settings.modes.isolation == Isolation::ReadCommitted {
+                    self.detach_cursors(request.host)?;
+                }
                 let (txn, began_us) = self.transaction(request.host)?;
                 let context = self.database.context(&self.settings, Some(began_us))?;
                 // A failed statement needs no savepoint of its own: the only way on is a rollback to an earlier one.

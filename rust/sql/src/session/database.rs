@@ -1,7 +1,7 @@
 //! Runs single statements, in a transaction of their own or in the caller's.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_engine::{Attempt, EngineError, Isolation};
@@ -13,16 +13,17 @@ use parking_lot::Mutex;
 use super::cache::PlanCache;
 use super::outcome::Outcome;
 use super::prepared::Prepared;
-use super::request::{Explain, Reading, Request, Tree, command_name};
+use super::request::{Explain, Reading, Request, Tree};
 use super::retry::{RETRIES_MAX, retrying};
+use super::schema_change::{SchemaChange, change_schema};
 use crate::bind::Namespace;
 use crate::catalog::{EngineCatalog, Identity, SearchPath};
 use crate::error::{OrSql, cluster_cause};
-use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
+use crate::execute::{self, Execution, Host, Inputs, Via};
 use crate::optimize::{SampleCache, Statistics};
-use crate::schema::{self, Ddl};
+use crate::schema;
 use crate::settings::{Modes, Settings, canonical_name};
-use crate::syntax::{self, Control, Named, ObjectStatement, Parsed, with_large_stack};
+use crate::syntax::{self, Control, Named, Parsed, with_large_stack};
 
 /// What a text asks for.
 pub(super) enum Command {
@@ -30,18 +31,6 @@ pub(super) enum Command {
     Control(Control),
     SchemaChange(SchemaChange),
     Data(Data),
-}
-
-pub(super) enum SchemaChange {
-    Fault(crate::syntax::FaultStatement),
-    Tree(Tree),
-    Object(Box<ObjectStatement>),
-}
-
-impl SchemaChange {
-    pub fn is_copy(&self) -> bool {
-        matches!(self, SchemaChange::Tree(tree) if tree.with(|tree| matches!(tree, sqlparser::ast::Statement::Copy { .. })))
-    }
 }
 
 /// A query or a data change.
@@ -350,34 +339,6 @@ impl SqlDatabase {
         })
     }
 
-    /// Runs a schema change in a transaction of its own.
-    pub(super) fn autocommit_schema(
-        &self,
-        request: Request<'_>,
-        tree: &SchemaChange,
-        settings: &Arc<Settings>,
-    ) -> Result<Outcome> {
-        let mut own = Settings::clone(settings);
-        own.modes.isolation = Isolation::ReadCommitted;
-        let attempt = || {
-            let (txn, context) = (
-                self.begin(request.host, &own, own.modes.read_only)?,
-                self.context(settings, None)?,
-            );
-            let outcome = change_schema(request, tree, (&txn, true), settings, &context)?;
-            txn.commit(Via(request.host)).or_sql()?;
-            if let SchemaChange::Fault(statement) = tree {
-                schema::inject_fault(txn.database(), Via(request.host), statement)?;
-            }
-            Ok(outcome)
-        };
-        // A client sends the rows of a COPY only once.
-        match request.client.is_some() && tree.is_copy() {
-            true => attempt(),
-            false => retrying(request.host, own.modes.isolation, attempt),
-        }
-    }
-
     fn statistics<'a>(&'a self, host: &'a dyn Host) -> Statistics<'a> {
         Statistics {
             db: &self.db,
@@ -450,7 +411,9 @@ impl SqlDatabase {
     ) -> Result<(Arc<Prepared>, u64)> {
         let cluster = self.db.cluster().or_sql()?;
         let checked = txn.step(Via(request.host), |engine, txn| {
-            engine.begin_statement(txn);
+            if !request.keeps_snapshot {
+                engine.begin_statement(txn);
+            }
             let is_valid = match &data {
                 // Plans are made at the writer, and `engine` may be a replica.
                 Data::Planned(prepared) => {
@@ -515,7 +478,7 @@ impl SqlDatabase {
             return self.start(request, &prepared, &txn, settings, context);
         }
         let outcome = self.run_whole(request, &prepared, &txn, settings, context)?;
-        txn.commit(Via(request.host)).or_sql()?;
+        commit(&txn, request.host)?;
         Ok(outcome)
     }
 
@@ -588,46 +551,6 @@ impl SqlDatabase {
     }
 }
 
-fn change_schema(
-    request: Request<'_>,
-    tree: &SchemaChange,
-    (txn, is_alone): (&Arc<Transaction>, bool),
-    settings: &Arc<Settings>,
-    context: &Context,
-) -> Result<Outcome> {
-    match tree {
-        _ if !settings.modes.read_only && !txn.options.read_only => {}
-        SchemaChange::Fault(_) => return Err(read_only("ALTER SYSTEM")),
-        SchemaChange::Tree(tree) if tree.with(schema::only_reads) => {}
-        SchemaChange::Tree(tree) => return Err(read_only(&tree.with(command_name))),
-        SchemaChange::Object(statement) => return Err(read_only(&statement.tag())),
-    }
-    let deadline = settings
-        .statement_timeout
-        .and_then(|limit| Instant::now().checked_add(limit));
-    let timed = Timed {
-        host: request.host,
-        deadline,
-        lock_timeout: settings.lock_timeout,
-    };
-    let ddl = Ddl {
-        txn,
-        is_alone,
-        waiter: Via(&timed),
-        text: request.text,
-        client: request.client,
-        context,
-        settings,
-    };
-    let tag = match tree {
-        SchemaChange::Fault(_) => ddl.permit_fault(),
-        SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
-        SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
-    };
-    tag.map(Outcome::command)
-        .map_err(|error| timed.explain(error))
-}
-
 pub(super) fn set_constraints(
     txn: &Transaction,
     host: &dyn Host,
@@ -636,11 +559,6 @@ pub(super) fn set_constraints(
 ) -> Result<Outcome> {
     schema::set_constraints(txn, host, names, deferred)
         .map(|()| Outcome::command("SET CONSTRAINTS"))
-}
-
-fn read_only(what: &str) -> Error {
-    let message = format!("cannot execute {what} in a read-only transaction");
-    Error::new(SqlState::READ_ONLY_SQL_TRANSACTION, message)
 }
 
 pub(super) fn show(name: &str, settings: &Settings) -> Result<Outcome> {
@@ -668,4 +586,21 @@ fn without_session(control: &Control, settings: &Settings) -> Result<Outcome> {
         return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     };
     show(name, settings)
+}
+
+pub(super) fn read_only(what: &str) -> Error {
+    let message = format!("cannot execute {what} in a read-only transaction");
+    Error::new(SqlState::READ_ONLY_SQL_TRANSACTION, message)
+}
+
+/// Commits. An interrupt can end the wait, but not take the commit back, so it is not reported as a cancellation.
+pub(super) fn commit(txn: &Transaction, host: &dyn Host) -> Result<()> {
+    let submitted = txn.submit(Via(host)).or_sql()?;
+    txn.wait_committed(Via(host), submitted).or_sql().map(drop).map_err(|error| match error.state() {
+        SqlState::QUERY_CANCELED => Error::new(
+            SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
+            "the wait for the commit was canceled, and the commit may still take effect; check before you repeat it",
+        ),
+        _ => error,
+    })
 }

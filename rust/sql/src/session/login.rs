@@ -110,6 +110,7 @@ impl Session {
             session: user,
             role: None,
             is_remote: true,
+            database: Some(found.oid),
             home: Some(database.db.clone()),
         };
         let mut session = Session::connect(database, name, host)?;

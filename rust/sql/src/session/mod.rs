@@ -12,7 +12,7 @@
 //! | `request` | parameters, and what kind of statement a text is |
 //! | `prepared` | a plan, and the check that it is still valid |
 //! | `cache` | the plans of a database |
-//! | `database` | runs single statements |
+//! | `database`, `schema_change` | runs single statements |
 //! | `connection` | transaction blocks |
 //! | `control`, `variables` | `BEGIN`, `SET` and their relatives |
 //! | `statements`, `cursor`, `portals` | prepared statements and cursors |
@@ -33,6 +33,7 @@ mod prepared;
 mod redact;
 mod request;
 mod retry;
+mod schema_change;
 mod statements;
 mod variables;
 

@@ -21,7 +21,8 @@ enum Source {
 enum Rest {
     None,
     Unread(Box<Execution>),
-    Failed,
+    /// With the error, if nobody has got it yet.
+    Failed(Option<Error>),
 }
 
 /// The result of a statement.
@@ -199,6 +200,26 @@ impl Outcome {
         Ok(())
     }
 
+    /// Whether it still has to read from a transaction block.
+    pub(super) fn needs_block(&self) -> bool {
+        self.reads_block && matches!(self.rest, Rest::Unread(_))
+    }
+
+    /// Fetches all that it needs from the block. An error waits for whoever reads that far, unless it is an interrupt.
+    pub(super) fn detach(&mut self, host: &dyn Host) -> Result<()> {
+        if self.needs_block()
+            && let Err(error) = self.fetch_all(host)
+        {
+            if error.state() == SqlState::QUERY_CANCELED {
+                return Err(error);
+            }
+            self.values
+                .truncate((self.end_row - self.first_row) * self.columns().map_or(0, <[_]>::len));
+            self.rest = Rest::Failed(Some(error));
+        }
+        Ok(())
+    }
+
     /// Refuses to keep this many bytes of rows.
     pub(super) fn check_size(&self, bytes: usize) -> Result<()> {
         if bytes <= self.memory_bytes {
@@ -213,18 +234,17 @@ impl Outcome {
         let execution = match &mut self.rest {
             Rest::None => return Ok(()),
             Rest::Unread(execution) => execution,
-            Rest::Failed => {
-                return Err(Error::new(
-                    INVALID_CURSOR_STATE,
-                    "the query has failed; run it again",
-                ));
+            Rest::Failed(error) => {
+                let reported =
+                    || Error::new(INVALID_CURSOR_STATE, "the query has failed; run it again");
+                return Err(error.take().unwrap_or_else(reported));
             }
         };
         let fetched = execution.fetch(host, BATCH_ROWS, &mut self.values);
         match fetched {
             Ok(BATCH_ROWS) => {}
             Ok(_) => self.rest = Rest::None,
-            Err(_) => self.rest = Rest::Failed,
+            Err(_) => self.rest = Rest::Failed(None),
         }
         self.end_row += fetched?;
         Ok(())

@@ -16,6 +16,8 @@ use crate::execute::Host;
 use crate::syntax::{Direction, Named};
 
 const PORTALS_MAX: usize = 1000;
+/// No portal is added while the others have more than this in their parameters.
+const PARAMETER_BYTES_MAX: usize = 64 << 20;
 
 /// A statement that is ready to run, or is running.
 pub struct Portal {
@@ -24,6 +26,7 @@ pub struct Portal {
     /// For each column, whether the client wants its binary form. It may be empty if none is.
     pub binary: Vec<bool>,
     parameters: Vec<Parameter>,
+    parameter_bytes: usize,
     /// `None` until it starts.
     cursor: Option<Cursor>,
     /// Whether it outlives the commit of its transaction.
@@ -50,6 +53,14 @@ impl Portals {
         self.by_name.retain(|_, portal| portal.is_held);
     }
 
+    /// Whether one has unread rows that come from the transaction block.
+    pub fn read_block(&self) -> bool {
+        self.by_name
+            .values()
+            .filter_map(|portal| portal.cursor.as_ref())
+            .any(|cursor| cursor.outcome.needs_block())
+    }
+
     fn make_room(&mut self, name: &str) -> Result<u64> {
         if name.is_empty() {
             self.by_name.remove(name);
@@ -62,6 +73,18 @@ impl Portals {
             return fail(
                 SqlState::PROGRAM_LIMIT_EXCEEDED,
                 format!("the session has {PORTALS_MAX} open cursors; close some"),
+            );
+        }
+        if self
+            .by_name
+            .values()
+            .map(|portal| portal.parameter_bytes)
+            .sum::<usize>()
+            > PARAMETER_BYTES_MAX
+        {
+            return fail(
+                SqlState::PROGRAM_LIMIT_EXCEEDED,
+                "the parameters of the session's open portals exceed 64 MiB; close some",
             );
         }
         self.next += 1;
@@ -108,8 +131,13 @@ impl Session {
             .take(statement.used)
             .enumerate()
             .map(read)
-            .collect::<Result<_>>()?;
+            .collect::<Result<Vec<_>>>()?;
+        let parameter_bytes = parameters
+            .iter()
+            .map(|parameter| size_of::<Parameter>() + parameter.value.heap_bytes())
+            .sum();
         let portal = Portal {
+            parameter_bytes,
             statement,
             binary,
             parameters,
@@ -210,15 +238,12 @@ impl Session {
     /// Fetches the remaining rows of the cursors that read from the transaction block, before that goes on.
     #[inline]
     pub(super) fn detach_cursors(&mut self, host: &dyn Host) -> Result<()> {
-        let cursors = self
+        let mut cursors = self
             .portals
             .by_name
             .values_mut()
             .filter_map(|portal| portal.cursor.as_mut());
-        for cursor in cursors.filter(|cursor| cursor.outcome.reads_block) {
-            cursor.outcome.fetch_all(host)?;
-        }
-        Ok(())
+        cursors.try_for_each(|cursor| cursor.outcome.detach(host))
     }
 
     /// Runs a statement about a cursor or a prepared statement.
@@ -302,6 +327,11 @@ impl Session {
             statement,
             binary: Vec::new(),
             parameters: Vec::new(),
+            parameter_bytes: query
+                .parameters
+                .iter()
+                .map(|parameter| parameter.value.heap_bytes())
+                .sum(),
             cursor: Some(cursor),
             is_held,
             number,

@@ -34,7 +34,10 @@ pub struct PreparedStatement {
     pub columns: Option<Vec<OutputColumn>>,
     /// Whether it is a `COPY`.
     pub is_copy: bool,
+    /// Whether it cannot be part of a transaction block.
+    pub runs_alone: bool,
     pub(super) is_change: bool,
+    pub(super) is_execute: bool,
     /// A client may declare more parameters than the text has.
     pub(super) used: usize,
 }
@@ -225,12 +228,12 @@ impl Session {
             Command::Data(data) => {
                 let source = self.source().clone();
                 let txn = match self.is_in_block() {
-                    true => {
-                        // Planning moves the snapshot.
-                        self.detach_cursors(request.host)?;
-                        self.transaction(request.host)?.0
-                    }
+                    true => self.transaction(request.host)?.0,
                     false => source.begin(request.host, &self.settings, true)?,
+                };
+                let request = Request {
+                    keeps_snapshot: self.portals.read_block(),
+                    ..request
                 };
                 let context = source.context(&self.settings, None)?;
                 let (prepared, _) =
@@ -260,11 +263,15 @@ impl Session {
                     .clone_from(&self.portal(&name)?.statement.columns);
             }
             Command::Control(Control::Named(Named::Execute { name, .. })) => {
+                statement.is_execute = true;
                 statement
                     .columns
                     .clone_from(&self.statement(&name)?.columns);
             }
-            Command::SchemaChange(change) => statement.is_copy = change.is_copy(),
+            Command::SchemaChange(change) => {
+                (statement.is_copy, statement.runs_alone) = (change.is_copy(), change.runs_alone())
+            }
+            Command::Control(Control::DiscardAll) => statement.runs_alone = true,
             Command::Empty | Command::Control(_) => {}
         }
         Ok(statement)
@@ -278,6 +285,12 @@ impl Session {
         arguments: Option<&str>,
     ) -> Result<Outcome> {
         let statement = self.statement(name)?.clone();
+        // Two of these could name each other.
+        if statement.is_execute {
+            return Err(Error::unsupported(
+                "EXECUTE of a statement that is itself an EXECUTE",
+            ));
+        }
         let mut parameters = match arguments {
             Some(arguments) => {
                 self.arguments(&statement, Request::new(arguments, &[], request.host))?

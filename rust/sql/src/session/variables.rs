@@ -80,7 +80,7 @@ impl Session {
         }
         self.portals.close_from(0);
         self.deallocate(None)?;
-        self.state.advisory_locks.lock().clear();
+        self.state.advisory_locks.lock().unlock_all();
         self.discard_sequences();
         self.assume(host, ("session_authorization", None), false)?;
         self.reset_all()

@@ -86,6 +86,14 @@ fn parse_statement(text: &str) -> Result<Parsed> {
     Ok(Parsed::Sql(Box::new(statement)))
 }
 
+/// Fails if a statement has a syntax error.
+pub fn check_syntax(text: &str) -> Result<()> {
+    match with_large_stack(|| parse(text).map(drop)) {
+        Err(error) if error.state() == SqlState::SYNTAX_ERROR => Err(error),
+        _ => Ok(()),
+    }
+}
+
 /// Parses an expression, such as a stored default.
 pub fn parse_expr(text: &str) -> Result<ast::Expr> {
     parse_all(text, tokens::of_statement(text)?, |parser| {

@@ -61,6 +61,7 @@ pub enum ObjectStatement {
         is_optional: bool,
         action: ObjectAction,
     },
+    /// For a database, `cascade` stands for FORCE.
     Drop {
         kind: ObjectKind,
         names: Vec<Path>,
@@ -522,8 +523,15 @@ impl Reader<'_> {
         while kind != ObjectKind::Database && self.take_token(&Token::Comma) {
             names.push(self.name_of(kind)?);
         }
-        let cascade =
-            kind != ObjectKind::Database && !self.take("restrict") && self.take("cascade");
+        let cascade = match kind {
+            ObjectKind::Database => {
+                self.take("with");
+                self.take_token(&Token::LParen)
+                    && self.take("force")
+                    && self.take_token(&Token::RParen)
+            }
+            _ => !self.take("restrict") && self.take("cascade"),
+        };
         if kind == ObjectKind::Database && !self.rest.is_empty() {
             return Err(Error::unsupported("an option of DROP DATABASE"));
         }

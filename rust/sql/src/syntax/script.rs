@@ -2,25 +2,33 @@
 
 /// The complete statements, each with its semicolon, and the rest of the text.
 pub fn split(text: &str) -> (Vec<&str>, &str) {
-    let bytes = text.as_bytes();
-    let (mut statements, mut start, mut at) = (Vec::new(), 0, 0);
-    while let Some(length) = token_length(&bytes[at..]) {
-        let is_end = bytes[at] == b';';
+    let mut rest = text;
+    (
+        std::iter::from_fn(|| take_complete(&mut rest)).collect(),
+        rest,
+    )
+}
+
+fn take_complete<'a>(text: &mut &'a str) -> Option<&'a str> {
+    let (bytes, mut at) = (text.as_bytes(), 0);
+    loop {
+        let length = token_length(&bytes[at..])?;
         at += length;
-        if is_end {
-            statements.push(&text[start..at]);
-            start = at;
+        if bytes[at - length] == b';' {
+            let statement;
+            (statement, *text) = text.split_at(at);
+            return Some(statement);
         }
     }
-    (statements, &text[start..])
 }
 
 /// The statements of a script, without those that have only white space and comments. The last needs no semicolon.
-pub fn statements(text: &str) -> Vec<&str> {
-    let (mut statements, rest) = split(text);
-    statements.push(rest);
-    statements.retain(|statement| !is_blank(statement.as_bytes()));
-    statements
+pub fn statements(mut text: &str) -> impl Iterator<Item = &str> + Clone {
+    let next = move || {
+        (!text.is_empty())
+            .then(|| take_complete(&mut text).unwrap_or_else(|| std::mem::take(&mut text)))
+    };
+    std::iter::from_fn(next).filter(|statement| !is_blank(statement.as_bytes()))
 }
 
 fn is_blank(mut bytes: &[u8]) -> bool {

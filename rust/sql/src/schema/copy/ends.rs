@@ -4,11 +4,13 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Cursor, Read, Write};
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_session::Waiter;
 use sqlparser::ast::CopyTarget;
 
 use super::format::io_error;
 use crate::client::Client;
-use crate::error::fail;
+use crate::error::{OrSql, fail};
+use crate::execute::Via;
 
 #[derive(Clone, Copy)]
 pub(super) enum End<'a> {
@@ -37,7 +39,12 @@ impl<'a> End<'a> {
         }
     }
 
-    pub fn input(self, columns: usize, is_binary: bool) -> Result<Box<dyn BufRead + 'a>> {
+    pub fn input(
+        self,
+        waiter: Via<'a>,
+        columns: usize,
+        is_binary: bool,
+    ) -> Result<Box<dyn BufRead + 'a>> {
         Ok(match self {
             End::File(path) => Box::new(BufReader::new(
                 File::open(path).map_err(|error| io_error(error, path))?,
@@ -46,6 +53,7 @@ impl<'a> End<'a> {
                 client.begin_copy_in(columns, is_binary)?;
                 Box::new(Received {
                     client: Some(client),
+                    waiter,
                     part: Cursor::default(),
                 })
             }
@@ -69,6 +77,7 @@ impl<'a> End<'a> {
 /// What a client sends. The client is `None` after its end.
 struct Received<'a> {
     client: Option<&'a dyn Client>,
+    waiter: Via<'a>,
     part: Cursor<Vec<u8>>,
 }
 
@@ -77,7 +86,10 @@ impl BufRead for Received<'_> {
         while let Some(client) = self.client
             && self.part.fill_buf()?.is_empty()
         {
-            match client.receive().map_err(io::Error::other)? {
+            match client
+                .receive(&|| self.waiter.check_interrupt().or_sql())
+                .map_err(io::Error::other)?
+            {
                 Some(part) => self.part = Cursor::new(part),
                 None => self.client = None,
             }

@@ -203,7 +203,10 @@ impl Ddl<'_> {
                 },
             );
         }
-        let (mut input, path) = (end.input(names.len(), options.is_binary)?, end.name());
+        let (mut input, path) = (
+            end.input(self.waiter, names.len(), options.is_binary)?,
+            end.name(),
+        );
         let mut records = Reader::new(&mut *input, path, options)?;
         let (mut rows, mut count) = (self.edit().append(table.table().clone()), 0);
         let read = self.evaluating(slots, |evaluate| {

@@ -15,14 +15,19 @@ mod sequences;
 mod store;
 mod views;
 
+use std::time::{Duration, Instant};
+
 use aurora_datum::{Result, SqlState};
+use aurora_session::Waiter;
 
 pub(super) use dependents::{Item, has_dependents};
 pub(super) use sequences::is_owned_by;
 
 use super::Ddl;
+use crate::catalog::Guarded;
 use crate::catalog::{FullName, Object, ObjectBody, PUBLIC, PUBLIC_COMMENT, is_system_schema};
-use crate::error::fail;
+use crate::client::Signal;
+use crate::error::{OrSql, fail};
 use crate::syntax::{
     Creation, ObjectAction, ObjectKind, ObjectStatement, Privileges, RoleName, Securable,
 };
@@ -56,12 +61,10 @@ impl Ddl<'_> {
                 names,
                 is_optional,
                 cascade,
-            } => {
-                if *kind == ObjectKind::Database {
-                    self.check_alone("DROP DATABASE")?;
-                }
-                self.drop_objects(*kind, names, *is_optional, *cascade)
-            }
+            } => match kind {
+                ObjectKind::Database => self.drop_database(names, *is_optional, *cascade),
+                _ => self.drop_objects(*kind, names, *is_optional, *cascade),
+            },
             ObjectStatement::Comment {
                 kind,
                 name,
@@ -72,6 +75,45 @@ impl Ddl<'_> {
             ObjectStatement::Role(statement) => self.run_on_roles(statement),
         }?;
         Ok(statement.tag())
+    }
+
+    /// The clients of this instance get a moment to leave the database. With `forces`, they are terminated.
+    fn drop_database(&self, names: &[Vec<String>], is_optional: bool, forces: bool) -> Result<()> {
+        const PATIENCE: Duration = Duration::from_secs(5);
+        self.check_alone("DROP DATABASE")?;
+        let (name, began) = (&names[0][0], Instant::now());
+        if let Some(database) = self.objects()?.named(&FullName::new(name, "", ""))
+            && *name != self.path().database
+        {
+            self.authority()?
+                .require_owner(&Guarded::Object(database.clone()))?;
+            let clients = || {
+                self.settings
+                    .activities
+                    .iter()
+                    .flat_map(|all| all.list())
+                    .filter(|client| client.progress.lock().database == *name)
+            };
+            while clients().next().is_some() {
+                for client in clients().filter(|_| forces) {
+                    if client.progress.lock().user_oid != self.settings.identity.current().oid {
+                        self.require_superuser("another user's connection")?;
+                    }
+                    client.send(Signal::Terminate);
+                }
+                if !forces && began.elapsed() > PATIENCE {
+                    return fail(
+                        SqlState::OBJECT_IN_USE,
+                        format!(
+                            "database \"{name}\" is being accessed by other users; disconnect them, or add WITH (FORCE)"
+                        ),
+                    );
+                }
+                self.waiter.check_interrupt().or_sql()?;
+                std::thread::sleep(Duration::from_millis(10));
+            }
+        }
+        self.drop_objects(ObjectKind::Database, names, is_optional, false)
     }
 
     fn create_database(&self, name: &str, owner: Option<&RoleName>) -> Result<()> {

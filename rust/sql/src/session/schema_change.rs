@@ -1,0 +1,120 @@
+//! Runs the statements that have no plan: schema changes, COPY and the like.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use aurora_datum::{Context, Result};
+use aurora_engine::Isolation;
+use aurora_session::Transaction;
+use sqlparser::ast;
+
+use super::database::{SqlDatabase, commit, read_only};
+use super::outcome::Outcome;
+use super::request::{Request, Tree, command_name};
+use super::retry::retrying;
+use crate::execute::{Timed, Via};
+use crate::schema::{self, Ddl};
+use crate::settings::Settings;
+use crate::syntax::{Creation, FaultStatement, ObjectKind, ObjectStatement, with_large_stack};
+
+pub(super) enum SchemaChange {
+    Fault(FaultStatement),
+    Tree(Tree),
+    Object(Box<ObjectStatement>),
+}
+
+impl SchemaChange {
+    pub fn is_copy(&self) -> bool {
+        matches!(self, SchemaChange::Tree(tree) if tree.with(|tree| matches!(tree, ast::Statement::Copy { .. })))
+    }
+
+    /// Whether it cannot be part of a transaction block.
+    pub fn runs_alone(&self) -> bool {
+        match self {
+            SchemaChange::Fault(_) => true,
+            SchemaChange::Tree(tree) => tree.with(
+                |tree| matches!(tree, ast::Statement::CreateIndex(index) if index.concurrently),
+            ),
+            SchemaChange::Object(statement) => matches!(
+                **statement,
+                ObjectStatement::Create {
+                    what: Creation::Database(_),
+                    ..
+                } | ObjectStatement::Drop {
+                    kind: ObjectKind::Database,
+                    ..
+                } | ObjectStatement::Vacuum { .. }
+            ),
+        }
+    }
+}
+
+impl SqlDatabase {
+    /// Runs a schema change in a transaction of its own.
+    pub(super) fn autocommit_schema(
+        &self,
+        request: Request<'_>,
+        tree: &SchemaChange,
+        settings: &Arc<Settings>,
+    ) -> Result<Outcome> {
+        let mut own = Settings::clone(settings);
+        own.modes.isolation = Isolation::ReadCommitted;
+        let attempt = || {
+            let (txn, context) = (
+                self.begin(request.host, &own, own.modes.read_only)?,
+                self.context(settings, None)?,
+            );
+            let outcome = change_schema(request, tree, (&txn, true), settings, &context)?;
+            commit(&txn, request.host)?;
+            if let SchemaChange::Fault(statement) = tree {
+                schema::inject_fault(txn.database(), Via(request.host), statement)?;
+            }
+            Ok(outcome)
+        };
+        // A client sends the rows of a COPY only once.
+        match request.client.is_some() && tree.is_copy() {
+            true => attempt(),
+            false => retrying(request.host, own.modes.isolation, attempt),
+        }
+    }
+}
+
+pub(super) fn change_schema(
+    request: Request<'_>,
+    tree: &SchemaChange,
+    (txn, is_alone): (&Arc<Transaction>, bool),
+    settings: &Arc<Settings>,
+    context: &Context,
+) -> Result<Outcome> {
+    match tree {
+        _ if !settings.modes.read_only && !txn.options.read_only => {}
+        SchemaChange::Fault(_) => return Err(read_only("ALTER SYSTEM")),
+        SchemaChange::Tree(tree) if tree.with(schema::only_reads) => {}
+        SchemaChange::Tree(tree) => return Err(read_only(&tree.with(command_name))),
+        SchemaChange::Object(statement) => return Err(read_only(&statement.tag())),
+    }
+    let deadline = settings
+        .statement_timeout
+        .and_then(|limit| Instant::now().checked_add(limit));
+    let timed = Timed {
+        host: request.host,
+        deadline,
+        lock_timeout: settings.lock_timeout,
+    };
+    let ddl = Ddl {
+        txn,
+        is_alone,
+        waiter: Via(&timed),
+        text: request.text,
+        client: request.client,
+        context,
+        settings,
+    };
+    let tag = match tree {
+        SchemaChange::Fault(_) => ddl.permit_fault(),
+        SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
+        SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
+    };
+    tag.map(Outcome::command)
+        .map_err(|error| timed.explain(error))
+}
