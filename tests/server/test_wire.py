@@ -141,9 +141,9 @@ def test_a_write_that_has_committed_is_not_reported_as_canceled(served, connecti
         connection.execute("select pg_cancel_backend(%s)", [int.from_bytes(wire.key[:4])])
         assert wire.ask()[-2:] == ["C INSERT 0 300", "Z I"]
         with served.db.faults.pause(interval=dt.timedelta(hours=1)):
-            numbered = served.db.status().points.numbered
+            numbered = served.db.status().points.allocated
             wire.send(query("insert into t values (0)"))
-            assert eventually(lambda: served.db.status().points.numbered > numbered)
+            assert eventually(lambda: served.db.status().points.allocated > numbered)
             served.db.sql("select pg_cancel_backend($1)", [int.from_bytes(wire.key[:4])])
             assert wire.ask() == ["ERROR 08007", "Z I"]
 
