@@ -12,8 +12,9 @@
 //! | `request` | parameters, and what kind of statement a text is |
 //! | `prepared` | a plan, and the check that it is still valid |
 //! | `cache` | the plans of a database |
-//! | `database` | runs single statements |
-//! | `connection` | transaction blocks and settings |
+//! | `database`, `schema_change` | runs single statements |
+//! | `connection` | transaction blocks |
+//! | `control`, `variables` | `BEGIN`, `SET` and their relatives |
 //! | `statements`, `cursor`, `portals` | prepared statements and cursors |
 //! | `client` | what a server needs besides |
 //! | `login` | the role that a session acts as |
@@ -22,6 +23,7 @@
 mod cache;
 mod client;
 mod connection;
+mod control;
 mod cursor;
 mod database;
 mod login;
@@ -31,7 +33,9 @@ mod prepared;
 mod redact;
 mod request;
 mod retry;
+mod schema_change;
 mod statements;
+mod variables;
 
 pub use connection::{Session, TransactionStatus};
 pub use database::SqlDatabase;
