@@ -95,7 +95,8 @@ impl Session {
             }
             Err(error) => return fail(INVALID_AUTHORIZATION, error.to_string()),
         };
-        if let Some(found) = objects.named(&FullName::new(name, "", ""))
+        let found = objects.named(&FullName::new(name, "", ""));
+        if let Some(found) = found
             && !objects.allows(
                 user.oid,
                 (Securable::Database, &found.rights),
@@ -109,7 +110,7 @@ impl Session {
             session: user,
             role: None,
             is_remote: true,
-            database: Some(found.oid),
+            database: found.map(|found| found.oid),
             home: Some(database.db.clone()),
         };
         let mut session = Session::connect(database, name, host)?;
