@@ -19,8 +19,8 @@ def manage(served_module, tmp_path_factory):
     def manage(*arguments):
         done = subprocess.run(
             [sys.executable, "-m", "django", *arguments, "--settings=settings"], cwd=site,
-            env=os.environ | {"DATABASE_PORT": str(served_module.port)}, capture_output=True, text=True, timeout=PATIENCE_S,
-            check=False,
+            env=os.environ | {"DATABASE_PORT": str(served_module.port)}, capture_output=True, text=True,
+            timeout=PATIENCE_S, check=False,
         )  # fmt: skip
         assert done.returncode == 0, done.stderr[-20_000:]
         return done.stdout + done.stderr
@@ -60,7 +60,10 @@ def test_the_test_runner_creates_and_drops_a_database(manage, connection):
 
 
 def test_the_maintenance_database_stores_nothing_until_it_is_created(served):
-    with served.connect("postgres") as connection:
+    served.db.sql("CREATE ROLE runner LOGIN CREATEDB")
+    with served.connect("postgres") as connection, served.connect("postgres", "runner") as runner:
+        runner.execute("CREATE DATABASE test")
+        runner.execute("DROP DATABASE test")
         with pytest.raises(psycopg.errors.InvalidSchemaName):
             connection.execute("CREATE TABLE t ()")
         with pytest.raises(psycopg.errors.InvalidCatalogName):
@@ -68,4 +71,6 @@ def test_the_maintenance_database_stores_nothing_until_it_is_created(served):
         assert connection.execute("SELECT datname FROM pg_database").fetchall() == [("aurora",)]
         connection.execute("CREATE DATABASE postgres")
         connection.execute("CREATE TABLE t ()")
+        with pytest.raises(psycopg.errors.InvalidCatalogName, match="connect again"):
+            runner.execute("TABLE t")
     assert served.db.table("t", database="postgres").name in served.db.tables()

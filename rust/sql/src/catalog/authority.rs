@@ -12,7 +12,7 @@ use aurora_session::{Database, Transaction, Waiter};
 
 use super::guarded::{Guarded, Need, Needs};
 use super::identity::Identity;
-use super::names::{ADMIN, User};
+use super::names::{ADMIN, FullName, MAINTENANCE_DATABASE, User};
 use super::objects::{OBJECTS_TABLE, Objects, denied};
 use super::rights::{EVERYONE, Rights};
 use super::role::Role;
@@ -79,14 +79,18 @@ impl<'a, W: Waiter> Authority<'a, W> {
             Some(objects) => objects.clone(),
             None => EngineCatalog::of(txn, waiter)?.objects()?.0,
         };
-        if !identity.is_admin()
-            && identity
-                .database
-                .is_some_and(|oid| objects.get(oid).is_none())
-        {
+        let is_replaced = match identity.database {
+            Some(oid) => objects.get(oid).is_none(),
+            // Nobody has checked its right to connect to the database that now has the name.
+            None if identity.is_remote => objects
+                .named(&FullName::new(MAINTENANCE_DATABASE, "", ""))
+                .is_some(),
+            None => false,
+        };
+        if is_replaced && !identity.is_admin() {
             return fail(
                 SqlState::INVALID_CATALOG_NAME,
-                "the session's database was dropped; connect again",
+                "the session's database was dropped or replaced; connect again",
             );
         }
         Ok(Authority {
