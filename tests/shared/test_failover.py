@@ -137,8 +137,9 @@ def test_a_killed_owner_loses_no_commit_and_open_writes_are_retryable(processes:
     epoch = owner.run("tx = begin(); tx.update(accounts, 0, balance=0); db.status().epoch")
     first.run("tx = begin(); tx.update(accounts, 1, balance=0)")
     owner.kill()
-    with pytest.raises(ex.Retryable):
+    with pytest.raises(ex.Retryable) as ended:
         first.run("tx.commit()")
+    assert "backtrack" not in str(ended.value)
     assert second.run("balances()") == {0: 100, 1: 100, 2: 100}
     second.run("put(0, 1); put(1, 1)")
     assert first.run("balances()") == {0: 1, 1: 1, 2: 100}

@@ -88,7 +88,7 @@ pub enum EngineError {
     },
     /// What the transaction or view reads was left by a backtrack, or the volume goes over to another branch.
     #[error(
-        "the cluster was backtracked or recovered after the snapshot at LSN {at} was taken; start a new transaction or view"
+        "the snapshot at LSN {at} is no longer valid, because the writer or the timeline has changed; start a new transaction or view"
     )]
     Branched {
         /// What was read.
@@ -399,7 +399,7 @@ pub enum EngineError {
     },
     /// A parent that is to be deleted, or to change its key, while rows refer to it.
     #[error(
-        "cannot {verb} key {key} {} table {parent:?}: table {table:?} still references it (foreign key {constraint:?}, on {verb} restrict)",
+        "cannot {verb} key {key} {} table {parent:?}: table {table:?} still references it (foreign key {constraint:?})",
         if *is_update { "in" } else { "from" },
         verb = if *is_update { "update" } else { "delete" }
     )]

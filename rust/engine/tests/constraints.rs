@@ -299,7 +299,7 @@ fn each_violation_says_what_and_where_and_leaves_the_transaction_usable() {
     assert_eq!(
         refused.to_string(),
         "cannot delete key (1) from table \"parents\": table \"children\" still references it (foreign key \
-         \"to_parent\", on delete restrict)"
+         \"to_parent\")"
     );
     // A null passes a check.
     insert(
