@@ -165,6 +165,13 @@ impl Error {
         self
     }
 
+    /// Removes the position.
+    #[must_use]
+    pub fn without_position(mut self) -> Error {
+        self.0.position = None;
+        self
+    }
+
     /// The position in the statement, if it is known.
     pub fn position(&self) -> Option<usize> {
         self.0.position

@@ -45,7 +45,28 @@ impl Fault {
     }
 }
 
+/// The days of a valid date that is written as `YYYY-MM-DD`, as nearly all in bulk data are.
+fn plain_date(text: &str) -> Option<i64> {
+    let &[y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2] = text.as_bytes() else {
+        return None;
+    };
+    let number = |digits: &[u8]| {
+        digits.iter().try_fold(0, |sum, digit| {
+            Some(sum * 10 + i64::from(char::from(*digit).to_digit(10)?))
+        })
+    };
+    let date = Civil::new(
+        number(&[y1, y2, y3, y4]).filter(|year| *year > 0)?,
+        number(&[m1, m2])?,
+        number(&[d1, d2])?,
+    );
+    date.is_valid().then(|| date.days())
+}
+
 pub(crate) fn date(context: &Context, text: &str) -> Result<i32> {
+    if let Some(days) = plain_date(text) {
+        return checked_date(days);
+    }
     let fields = Fields::read(context, text, Type::Date)?;
     match fields.infinite {
         Some(is_negative) => Ok(if is_negative { i32::MIN } else { i32::MAX }),

@@ -295,8 +295,17 @@ impl SqlDatabase {
             .transpose()
     }
 
+    #[inline]
+    pub(super) fn cached_plan(
+        &self,
+        request: Request<'_>,
+        path: &Arc<SearchPath>,
+    ) -> Option<Arc<Prepared>> {
+        self.with_plans(path, |plans| plans.get(request))
+    }
+
     pub(super) fn command(&self, request: Request<'_>, path: &Arc<SearchPath>) -> Result<Command> {
-        if let Some(prepared) = self.with_plans(path, |plans| plans.get(request)) {
+        if let Some(prepared) = self.cached_plan(request, path) {
             return Ok(Command::Data(Data::Planned(prepared)));
         }
         self.db.cluster().or_sql()?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_datum::{Datum, Error, Result, SqlState, Type};
 use rustc_hash::FxHashMap;
 
 use super::connection::Session;
@@ -13,7 +13,7 @@ use super::statements::PreparedStatement;
 use crate::client::Client;
 use crate::error::fail;
 use crate::execute::Host;
-use crate::syntax::{Direction, Named};
+use crate::syntax::{Direction, Named, lift_literals};
 
 const PORTALS_MAX: usize = 1000;
 /// No portal is added while the others have more than this in their parameters.
@@ -102,18 +102,59 @@ fn unknown(name: &str) -> Error {
 impl Session {
     /// Runs a statement, sends its rows as text, and returns its command tag.
     pub fn query(&mut self, text: &str, host: &dyn Host, client: &dyn Client) -> Result<String> {
+        let lifted = self.with_shared_plan(text, host);
+        let (text, parameters) = lifted
+            .as_ref()
+            .map_or((text, &[][..]), |(shape, parameters)| (shape, parameters));
         let request = Request {
             client: Some(client),
             reading: Reading::AtOnce,
-            ..Request::new(text, &[], host)
+            ..Request::new(text, parameters, host)
         };
-        let mut cursor = Cursor::new(self.run(request)?);
+        // A position would be one in the text with parameters.
+        let outcome = self.run(request).map_err(|error| {
+            if lifted.is_some() {
+                error.without_position()
+            } else {
+                error
+            }
+        });
+        let mut cursor = Cursor::new(outcome?);
         if let Some(columns) = cursor.outcome.columns() {
             client.columns(columns);
         }
         send_rows(&mut cursor, usize::MAX, &[], host, client)?;
         self.apply_assignments(host)?;
         Ok(cursor.outcome.tag())
+    }
+
+    /// The statement with parameters in place of its literals, if one plan is the best for all their values. Planning costs
+    /// several times as much as a lookup by key.
+    fn with_shared_plan(
+        &mut self,
+        text: &str,
+        host: &dyn Host,
+    ) -> Option<(String, Vec<Parameter>)> {
+        let (shape, values) = lift_literals(text)?;
+        let parameters: Vec<_> = values
+            .into_iter()
+            .map(|(value, ty)| Parameter { value, ty })
+            .collect();
+        let request = Request::new(&shape, &parameters, host);
+        let prepared = self
+            .source()
+            .cached_plan(request, &self.settings.path)
+            .or_else(|| {
+                // The statement as it was written reports any error.
+                self.describe(request).ok()?;
+                self.source().cached_plan(request, &self.settings.path)
+            })?;
+        let is_valid = || request.values(&prepared.statement.parameters, &self.context()?);
+        let has_strings = parameters
+            .iter()
+            .any(|parameter| parameter.ty == Type::Unknown);
+        (prepared.fits_all_values && (!has_strings || is_valid().is_ok()))
+            .then_some((shape, parameters))
     }
 
     /// Makes a portal. Each parameter comes with whether its form is binary.

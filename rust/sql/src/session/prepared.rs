@@ -14,7 +14,7 @@ use crate::bind::{Namespace, bind};
 use crate::catalog::{EngineCatalog, SearchPath};
 use crate::error::OrSql;
 use crate::optimize::{Sizes, Statistics, optimize};
-use crate::plan::{OutputColumn, Statement};
+use crate::plan::{Action, OutputColumn, Plan, Statement};
 use crate::syntax::highest_placeholder;
 
 /// A plan is replaced when one of its tables has grown or shrunk by this factor.
@@ -28,6 +28,8 @@ const ESTIMATE_INTERVAL_US: u64 = 10_000;
 pub(super) struct Prepared {
     pub statement: Arc<Statement>,
     pub explain: Option<Explain>,
+    /// Whether no value of a parameter could have a better plan.
+    pub fits_all_values: bool,
     /// Table ids and versions are reused on another branch.
     branch: u64,
     /// The last read point that had the plan's table definitions.
@@ -62,6 +64,7 @@ impl Prepared {
         }
         let sizes = optimize(&mut statement, statistics)?;
         Ok(Prepared {
+            fits_all_values: reads_only_keys(&statement),
             statement: Arc::new(statement),
             explain,
             branch,
@@ -136,4 +139,22 @@ impl Prepared {
         self.estimated_us.store(now_us, Ordering::Relaxed);
         Ok(true)
     }
+}
+
+/// Whether a statement has one table, and reads it only by its whole primary key.
+fn reads_only_keys(statement: &Statement) -> bool {
+    let plan = match &statement.action {
+        Action::Query(query) => &query.plan,
+        Action::Change(change) => &change.source.plan,
+    };
+    let mut only_keys = statement.tables.len() == 1
+        && statement.shared.is_empty()
+        && !plan.contains(&|expr| expr.has_subquery());
+    plan.walk(&mut |part| {
+        if let Plan::Scan(scan) = part {
+            only_keys &=
+                scan.access.index.is_none() && scan.access.equal.len() == scan.table.key().len();
+        }
+    });
+    only_keys
 }

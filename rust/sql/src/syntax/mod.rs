@@ -6,6 +6,7 @@ mod dialect;
 mod faults;
 mod from_items;
 mod limits;
+mod literals;
 mod names;
 mod objects;
 mod privileges;
@@ -27,6 +28,7 @@ pub use cursors::{Direction, Named};
 pub use faults::{FaultStatement, Simulated};
 pub use from_items::{Mentions, with_from_items};
 pub use limits::with_large_stack;
+pub use literals::lift_literals;
 pub use names::{RESERVED, is_reserved, name_of, name_parts, split_names};
 pub use objects::{
     Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions,

@@ -63,7 +63,7 @@ pub fn highest_placeholder(text: &str) -> usize {
 }
 
 /// The length of the first string, comment, word or other byte. `None` if the text ends before it does.
-fn token_length(bytes: &[u8]) -> Option<usize> {
+pub(super) fn token_length(bytes: &[u8]) -> Option<usize> {
     let is_letter = |byte: &u8| byte.is_ascii_alphabetic() || *byte == b'_' || !byte.is_ascii();
     let is_in_name = |byte: &u8| is_letter(byte) || byte.is_ascii_digit();
     match bytes {

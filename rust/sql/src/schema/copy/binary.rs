@@ -4,7 +4,7 @@ use std::io::{BufRead, ErrorKind, Read};
 
 use aurora_datum::{Context, Datum, Error, Result};
 
-use super::format::{BAD_FORMAT, RECORD_BYTES_MAX, io_error};
+use super::format::{BAD_FORMAT, RECORD_BYTES_MAX, Record, io_error};
 use crate::error::fail;
 use crate::plan::OutputColumn;
 
@@ -28,8 +28,6 @@ pub(super) fn write(
 pub(super) struct Tuples<'a> {
     input: &'a mut dyn BufRead,
     path: &'a str,
-    /// The bytes that the current row may still have.
-    room: usize,
 }
 
 fn cut_short() -> Error {
@@ -38,11 +36,7 @@ fn cut_short() -> Error {
 
 impl<'a> Tuples<'a> {
     pub fn new(input: &'a mut dyn BufRead, path: &'a str) -> Result<Tuples<'a>> {
-        let mut tuples = Tuples {
-            input,
-            path,
-            room: RECORD_BYTES_MAX,
-        };
+        let mut tuples = Tuples { input, path };
         // A reader may ignore the last 16 of the flags.
         if tuples.take::<15>()?[..13] != HEADER[..13] {
             return fail(
@@ -50,7 +44,7 @@ impl<'a> Tuples<'a> {
                 "the data does not begin with the header of COPY's binary format",
             );
         }
-        tuples.field()?;
+        tuples.field(&mut Record::default())?;
         Ok(tuples)
     }
 
@@ -71,34 +65,37 @@ impl<'a> Tuples<'a> {
             .map_err(|error| io_error(error, self.path))
     }
 
-    fn field(&mut self) -> Result<Option<Vec<u8>>> {
+    /// Appends a field to the record.
+    fn field(&mut self, record: &mut Record) -> Result<()> {
+        let start = record.bytes.len();
         let length = match i32::from_be_bytes(self.take()?) {
-            -1 => return Ok(None),
-            length @ 0.. if length as usize <= self.room => length as usize,
+            -1 => None,
+            length @ 0.. if start + length as usize <= RECORD_BYTES_MAX => Some(length as usize),
             length => return fail(BAD_FORMAT, format!("a field cannot have {length} bytes")),
         };
-        self.room -= length;
-        let mut bytes = Vec::new();
-        let read = Read::take(&mut *self.input, length as u64).read_to_end(&mut bytes);
-        match read.map_err(|error| io_error(error, self.path))? == length {
-            true => Ok(Some(bytes)),
+        let read =
+            Read::take(&mut *self.input, length.unwrap_or(0) as u64).read_to_end(&mut record.bytes);
+        record
+            .fields
+            .push(length.map(|length| start..start + length));
+        match read.map_err(|error| io_error(error, self.path))? == length.unwrap_or(0) {
+            true => Ok(()),
             false => Err(cut_short()),
         }
     }
 
-    /// The fields of the next row.
-    pub fn next(&mut self) -> Result<Option<Vec<Option<Vec<u8>>>>> {
+    /// Reads the next row. Returns false at the end.
+    pub fn next(&mut self, record: &mut Record) -> Result<bool> {
+        record.clear();
         if self.is_at_end()? {
-            return Ok(None);
+            return Ok(false);
         }
-        self.room = RECORD_BYTES_MAX;
         match self.take()? {
-            TRAILER if self.is_at_end()? => Ok(None),
+            TRAILER if self.is_at_end()? => Ok(false),
             TRAILER => fail(BAD_FORMAT, "data follows the end marker"),
             count => (0..u16::from_be_bytes(count))
-                .map(|_| self.field())
-                .collect::<Result<_>>()
-                .map(Some),
+                .try_for_each(|_| self.field(record))
+                .map(|()| true),
         }
     }
 }

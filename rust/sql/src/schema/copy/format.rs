@@ -1,6 +1,7 @@
 //! COPY's text and CSV formats.
 
 use std::io::{BufRead, Read};
+use std::ops::Range;
 
 use aurora_datum::{Error, Result, SqlState};
 
@@ -47,6 +48,36 @@ pub(super) fn io_error(error: std::io::Error, path: &str) -> Error {
     Error::new(state, format!("cannot use file \"{path}\": {error}"))
 }
 
+/// The fields of one record. Its buffers serve all records of a file.
+#[derive(Default)]
+pub(super) struct Record {
+    pub bytes: Vec<u8>,
+    /// `None` for null.
+    pub fields: Vec<Option<Range<usize>>>,
+}
+
+impl Record {
+    pub fn clear(&mut self) {
+        self.bytes.clear();
+        self.fields.clear();
+    }
+
+    pub fn field(&self, index: usize) -> Option<&[u8]> {
+        self.fields[index].clone().map(|range| &self.bytes[range])
+    }
+
+    fn add(&mut self, field: Option<Range<usize>>) -> Result<()> {
+        self.fields.push(field);
+        match self.fields.len() > FIELDS_MAX {
+            true => Err(Error::new(
+                BAD_FORMAT,
+                "the line has more fields than a table can have columns",
+            )),
+            false => Ok(()),
+        }
+    }
+}
+
 /// Reads the records of a file.
 pub(super) struct Records<'a, R> {
     pub format: &'a Format,
@@ -77,28 +108,61 @@ impl<R: BufRead> Records<'_, R> {
         Ok(read > 0)
     }
 
-    /// The fields of the next record.
-    pub fn next(&mut self, rules: &[NullRule]) -> Result<Option<Vec<Option<Vec<u8>>>>> {
-        let mut bytes = Vec::new();
-        if !self.read_line(&mut bytes)? || matches!(&bytes[..], b"\\." | b"\\.\n" | b"\\.\r\n") {
-            return Ok(None);
+    /// Reads the next record. Returns false at the end.
+    pub fn next(&mut self, rules: &[NullRule], record: &mut Record) -> Result<bool> {
+        record.clear();
+        if !self.read_line(&mut record.bytes)?
+            || matches!(&record.bytes[..], b"\\." | b"\\.\n" | b"\\.\r\n")
+        {
+            return Ok(false);
         }
-        let (mut fields, mut at) = (Vec::new(), 0);
+        let escape = self.format.csv.map_or(b'\\', |(quote, _)| quote);
+        match record.bytes.contains(&escape) || record.bytes.contains(&b'\r') {
+            true => self.unescape(rules, record),
+            false => self.split(rules, record),
+        }
+        .map(|()| true)
+    }
+
+    /// Splits a line whose fields stand in it as they are.
+    fn split(&self, rules: &[NullRule], record: &mut Record) -> Result<()> {
+        let (end, mut start) = (
+            record.bytes.len() - usize::from(record.bytes.ends_with(b"\n")),
+            0,
+        );
+        while start <= end {
+            let rest = &record.bytes[start..end];
+            let length = rest
+                .iter()
+                .position(|byte| *byte == self.format.delimiter)
+                .unwrap_or(rest.len());
+            let is_null = rest[..length] == *self.format.null.as_bytes()
+                && rules.get(record.fields.len()).is_none_or(|rule| rule.0);
+            record.add((!is_null).then_some(start..start + length))?;
+            start += length + 1;
+        }
+        Ok(())
+    }
+
+    /// Splits any other line, and reads further ones if a field goes on.
+    fn unescape(&mut self, rules: &[NullRule], record: &mut Record) -> Result<()> {
+        let (mut bytes, mut at) = (std::mem::take(&mut record.bytes), 0);
         loop {
-            let rule = rules.get(fields.len()).copied().unwrap_or((true, false));
+            let rule = rules
+                .get(record.fields.len())
+                .copied()
+                .unwrap_or((true, false));
             let field = match self.format.csv {
                 Some(marks) => self.csv_field(&mut bytes, &mut at, marks, rule)?,
                 None => self.text_field(&mut bytes, &mut at)?,
             };
-            fields.push(field);
-            if fields.len() > FIELDS_MAX {
-                return Err(Error::new(
-                    BAD_FORMAT,
-                    "the line has more fields than a table can have columns",
-                ));
-            }
+            let start = record.bytes.len();
+            record
+                .bytes
+                .extend_from_slice(field.as_deref().unwrap_or_default());
+            record.add(field.map(|_| start..record.bytes.len()))?;
             match &bytes[at..] {
-                [] | b"\n" | b"\r\n" => return Ok(Some(fields)),
+                [] | b"\n" | b"\r\n" => return Ok(()),
                 [b'\r', ..] => {
                     return Err(Error::new(
                         BAD_FORMAT,

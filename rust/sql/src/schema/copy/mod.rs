@@ -7,8 +7,10 @@ mod options;
 
 use std::io::{self, BufRead};
 
-use aurora_datum::{Coercion, Datum, Error, Result, SqlState, apply_modifier, decode_text};
-use aurora_page::Value;
+use aurora_datum::{
+    Coercion, Datum, Error, Modifier, Result, SqlState, Type, apply_modifier, decode_text,
+};
+use aurora_page::{DataType, Value};
 use aurora_session::Waiter;
 use sqlparser::ast::{self, CopySource};
 
@@ -21,7 +23,7 @@ use crate::plan::Expr;
 use crate::syntax::{self, Parsed, parse_expr};
 use binary::Tuples;
 use ends::End;
-use format::{BAD_FORMAT, NullRule, Records, io_error};
+use format::{BAD_FORMAT, NullRule, Record, Records, io_error};
 use options::Options;
 
 /// Rows between two checks for an interrupt.
@@ -54,12 +56,12 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn next(&mut self, rules: &[NullRule]) -> Result<Option<Vec<Option<Vec<u8>>>>> {
+    fn next(&mut self, rules: &[NullRule], record: &mut Record) -> Result<bool> {
         match self {
-            Reader::Text(records) => records.next(rules),
+            Reader::Text(records) => records.next(rules, record),
             Reader::Binary(tuples, row) => {
                 *row += 1;
-                tuples.next()
+                tuples.next(record)
             }
         }
     }
@@ -210,35 +212,47 @@ impl Ddl<'_> {
         let mut records = Reader::new(&mut *input, path, options)?;
         let (mut rows, mut count) = (self.edit().append(table.table().clone()), 0);
         let read = self.evaluating(slots, |evaluate| {
+            let mut record = Record::default();
             if options.has_header {
-                records.next(&[])?;
+                records.next(&[], &mut record)?;
             }
-            while let Some(fields) = records.next(&rules)? {
-                if fields.len() != names.len() {
+            while records.next(&rules, &mut record)? {
+                if record.fields.len() != names.len() {
                     return fail(
                         BAD_FORMAT,
-                        format!("expected {} fields, got {}", names.len(), fields.len()),
+                        format!(
+                            "expected {} fields, got {}",
+                            names.len(),
+                            record.fields.len()
+                        ),
                     );
                 }
-                let row = sources
-                    .iter()
-                    .enumerate()
-                    .map(|(position, source)| match source {
-                        Source::Field(field) => stored_value(
-                            &table,
-                            position,
-                            &self.read_field(
-                                fields[*field].as_deref(),
-                                &table.columns[position],
-                                options.is_binary,
+                let mut row = Vec::with_capacity(sources.len());
+                for (position, source) in sources.iter().enumerate() {
+                    let column = &table.columns[position];
+                    row.push(match source {
+                        Source::Field(field) => match record
+                            .field(*field)
+                            .and_then(|bytes| plain_text(bytes, column))
+                        {
+                            Some(text) => Value::Text(text.to_owned()),
+                            None => stored_value(
+                                &table,
+                                position,
+                                &self.read_field(
+                                    record.field(*field),
+                                    column,
+                                    options.is_binary,
+                                )?,
                             )?,
-                        ),
+                        },
                         Source::Default(expr) => {
-                            stored_value(&table, position, &evaluate(expr, &[])?)
+                            stored_value(&table, position, &evaluate(expr, &[])?)?
                         }
-                        Source::Number => Ok(Value::Null),
+                        Source::Number => Value::Null,
                     });
-                rows.push(row.collect::<Result<_>>()?).or_sql()?;
+                }
+                rows.push(row).or_sql()?;
                 count += 1;
                 if count % CHECK_ROWS == 0 {
                     self.waiter.check_interrupt().or_sql()?;
@@ -283,6 +297,14 @@ impl Ddl<'_> {
             )
         })
     }
+}
+
+/// The text of a field, if its column stores that as it is. This saves a copy.
+fn plain_text<'b>(bytes: &'b [u8], column: &SqlColumn) -> Option<&'b str> {
+    let fits = !matches!(column.modifier, Modifier::Length(most) if bytes.len() > most as usize);
+    let is_text =
+        matches!(column.ty, Type::Text | Type::Varchar) && column.stored == DataType::Text;
+    (is_text && fits).then(|| decode_text(bytes).ok())?
 }
 
 /// For each column, whether an option lists it.
