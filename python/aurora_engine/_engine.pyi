@@ -203,6 +203,8 @@ class Index(Generic[_R_co]):
     @property
     def ready(self) -> bool:
         """Whether the index was fully built when this handle was obtained."""
+    def nulls_last(self) -> Index[_R_co]:
+        """The same index for ``range``, with ``None`` last in the first column after the prefix. It takes no bounds."""
     @classmethod
     def __class_getitem__(cls, key: Any) -> Any: ...
 

@@ -112,3 +112,25 @@ def test_every_command_has_help_with_examples(capsys):
         with pytest.raises(SystemExit, match="0"):
             main([name, "--help"])
         assert f"examples:\n  aurora-engine {name} " in capsys.readouterr().out
+
+
+def test_a_snapshot_wins_over_an_lsn_and_a_lost_password_is_reported(cluster_dir, tmp_path, run, capsys):
+    with au.open(cluster_dir) as db:
+        create(db)
+        db.snapshot("1")
+        db.sql("ALTER ROLE admin PASSWORD 'later'")
+    assert ids(run("clone", cluster_dir, tmp_path / "then", "--at", "1")["path"]) == [1]
+    assert main(["snapshot", str(cluster_dir), "20240101"]) == 2
+    assert main(["backtrack", str(cluster_dir), "1"]) == 0
+    assert "admin had no password" in capsys.readouterr().err
+
+
+def test_load_finds_a_table_in_another_schema(cluster_dir, tmp_path, run):
+    with au.open(cluster_dir) as db:
+        db.sql("CREATE SCHEMA web")
+        db.sql("CREATE TABLE web.notes (id int PRIMARY KEY)")
+    (tmp_path / "more.csv").write_text("id\n2\n")
+    assert run("load", cluster_dir, "notes", tmp_path / "more.csv", "--schema", "web")["rows"] == 1
+    assert main(["load", str(cluster_dir), "web.notes", str(tmp_path / "more.csv"), "--key", "id"]) == 2
+    with au.open(cluster_dir) as db:
+        assert db.sql("SELECT id FROM web.notes").to_list() == [(2,)]

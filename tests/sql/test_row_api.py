@@ -202,3 +202,23 @@ def test_no_call_reaches_the_tables_of_sql_itself(db, name):
         with pytest.raises(ex.AuroraError, match='does not begin with "aurora'):
             call()
     assert (db.nextval("s"), db.tables()) == (1, ["items"])
+
+
+def test_a_range_of_an_index_can_give_its_nulls_last(db):
+    db.sql("CREATE TABLE scores (id int PRIMARY KEY, team int, points int)")
+    db.sql("CREATE INDEX by_team ON scores (team, points)")
+    db.sql("INSERT INTO scores VALUES (1, NULL, 1), (2, 7, NULL), (3, 7, 5), (4, 7, 2), (5, 8, NULL)")
+    index = db.table("scores").index("by_team").nulls_last()
+    with db.transaction() as tx:
+
+        def ids(**options):
+            return [row.id for row in tx.range(index, **options)]
+
+        assert ids() == [2, 4, 3, 5, 1]
+        assert ids(prefix=7) == [4, 3, 2]
+        assert ids(prefix=7, reverse=True) == [2, 3, 4]
+        assert ids(prefix=7, reverse=True, limit=2) == [2, 3]
+        assert ids(prefix=(7, 5)) == [3]
+        for refused in (lambda: ids(lo=7), lambda: tx.scan(index)):
+            with pytest.raises(ex.InvalidOption, match="nulls_last"):
+                refused()

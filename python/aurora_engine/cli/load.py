@@ -9,6 +9,8 @@ from typing import Any
 from aurora_engine._files.options import FileOptions
 from aurora_engine._schema.types import annotation_of
 from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, join_or_open, show
+from aurora_engine.cluster import Cluster
+from aurora_engine.exceptions import InvalidOption
 
 
 def add_commands(commands: Commands) -> None:
@@ -21,6 +23,8 @@ def add_commands(commands: Commands) -> None:
     add_directory(command, "the cluster's directory; with --key, a new cluster is created if there is none")
     add("table", help="the table's name")
     add("files", nargs="+", help="files, folders or patterns")
+    add("--schema", help="the SQL schema of an existing table (default: public)")
+    add("-d", "--database", metavar="NAME", help="the SQL database of an existing table (default: aurora)")
     add("--key", action="extend", type=_names, metavar="NAMES", help="create the table with these key columns")
     add("--type", dest="types", action="append", default=[], type=_typed, metavar="NAME=TYPE", help="such as zip=text")
     add("--on-conflict", choices=["error", "replace", "skip"], default="error", help="what to do if a key exists")
@@ -52,12 +56,27 @@ def _load(options: argparse.Namespace) -> int:
         raise NotADirectoryError(f"{options.directory} is not a directory; pass --key to create a cluster and a table")
     with join_or_open(options.directory, create=True, shared=options.shared) as db:
         rows = db.load(
-            options.table, options.files, key=tuple(options.key) if options.key else None, types=dict(options.types),
-            on_conflict=options.on_conflict, show_progress=False if options.quiet else None, **described,
+            _target(db, options), options.files, key=tuple(options.key) if options.key else None,
+            types=dict(options.types), on_conflict=options.on_conflict, show_progress=False if options.quiet else None,
+            **described,
         )  # fmt: skip
     text = f"Loaded {rows:,} {'row' if rows == 1 else 'rows'} into {options.table}."
     show(options, {"table": options.table, "rows": rows}, text)
     return 0
+
+
+def _target(db: Cluster, options: argparse.Namespace) -> str:
+    """Returns the stored name of the table."""
+    place = {name: value for name in ("schema", "database") if (value := getattr(options, name)) is not None}
+    if place:
+        return db.table(options.table, **place).name
+    # A name may have a dot, but one that SQL finds in a schema is probably meant so.
+    schema, dot, name = options.table.partition(".")
+    query = "SELECT 1 FROM pg_tables WHERE schemaname = $1 AND tablename = $2"
+    if dot and options.table not in db.tables() and db.sql(query, [schema, name]).to_list():
+        message = f"the table's name cannot include its schema; pass {name} --schema {schema}"
+        raise InvalidOption(message, option="table", expected=name, got=options.table)
+    return str(options.table)
 
 
 def _names(text: str) -> list[str]:

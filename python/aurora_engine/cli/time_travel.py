@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import argparse
+import datetime as dt
+import sys
 from dataclasses import asdict
 
 from aurora_engine._util.paths import location
 from aurora_engine.cli.common import POINT, Commands, add_command, add_directory, add_output, join_or_open, moment, show
+from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption
+from aurora_engine.server.password import has_password
 
 
 def add_commands(commands: Commands) -> None:
@@ -28,7 +32,7 @@ def add_commands(commands: Commands) -> None:
         "data/shop before-migration", "data/shop 2026-01-31T12:00:00+00:00", "data/shop",
     )  # fmt: skip
     add_directory(command)
-    command.add_argument("to", nargs="?", type=moment, help=f"{POINT}; without it, the window is shown")
+    command.add_argument("to", nargs="?", help=f"{POINT}; without it, the window is shown")
     command.add_argument(
         "--use-earliest", action="store_true", help="go to the earliest point if TO is older or absent"
     )
@@ -40,8 +44,13 @@ def add_commands(commands: Commands) -> None:
     )  # fmt: skip
     add_directory(command)
     command.add_argument("target", type=location, help="a new or empty directory")
-    command.add_argument("--at", type=moment, metavar="POINT", help=f"{POINT} (default: now)")
+    command.add_argument("--at", metavar="POINT", help=f"{POINT} (default: now)")
     add_output(command)
+
+
+def _point(db: Cluster, text: str | None) -> int | dt.datetime | str | None:
+    """As in SQL, the name of a snapshot wins over an LSN or a time."""
+    return text if text is None or any(one.name == text for one in db.snapshots()) else moment(text)
 
 
 def _snapshot(options: argparse.Namespace) -> int:
@@ -56,6 +65,9 @@ def _snapshot(options: argparse.Namespace) -> int:
         elif options.delete:
             db.delete_snapshot(options.name)
             show(options, {"deleted": options.name}, f"Deleted snapshot {options.name}.")
+        elif moment(options.name) != options.name:
+            message = f"restore would read the name {options.name} as an LSN or a time; begin it with a letter"
+            raise InvalidOption(message, option="name", expected="a name", got=options.name)
         else:
             made = db.snapshot(options.name, proof=options.proof)
             show(options, asdict(made), f"Took snapshot {made.name} at LSN {made.lsn}.")
@@ -69,14 +81,20 @@ def _backtrack(options: argparse.Namespace) -> int:
             text = f"The earliest point is {window.earliest.isoformat()}. The target window is {window.target}."
             show(options, asdict(window), text)
             return 0
-        done = db.backtrack(options.to, use_earliest=options.use_earliest)
+        had_password = has_password(db)
+        done = db.backtrack(_point(db, options.to), use_earliest=options.use_earliest)
+        if had_password and not has_password(db):
+            print(
+                "admin had no password at that point; set one with the sql command: ALTER ROLE admin PASSWORD '...'",
+                file=sys.stderr,
+            )
     text = f"Backtracked to {done.backtrack_to.isoformat()} (LSN {done.lsn}). To undo it, backtrack to {done.from_lsn}."
     show(options, asdict(done), text)
     return 0
 
 
 def _clone(options: argparse.Namespace) -> int:
-    with join_or_open(options.directory) as db, db.clone(options.target, at=options.at) as clone:
+    with join_or_open(options.directory) as db, db.clone(options.target, at=_point(db, options.at)) as clone:
         result = {"path": clone.path, "cluster": clone.status().cluster}
     show(options, result, f"Cloned {options.directory} to {options.target}.")
     return 0

@@ -45,7 +45,11 @@ class ServerOptions:
         """Returns the PEM certificate chain and key, if TLS is on."""
         if self.tls_cert is None or self.tls_key is None:
             return None
-        return Path(self.tls_cert).read_bytes(), Path(self.tls_key).read_bytes()
+        try:
+            return Path(self.tls_cert).read_bytes(), Path(self.tls_key).read_bytes()
+        except OSError as error:
+            message = f"cannot read the TLS file {error.filename}: {error.strerror}; pass a PEM certificate and its key"
+            raise InvalidOption(message, option="tls_cert", expected="a file", got=str(error.filename)) from None
 
     def check_exposed(self, host: str) -> None:
         """Rejects options that are unsafe on an address that other machines can reach."""

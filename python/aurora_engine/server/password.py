@@ -26,7 +26,7 @@ def provide_password(cluster: _engine.Cluster, password: str | None, *, trust: b
     if is_writable and os.environ.get(VARIABLE):
         _set(cluster, os.environ[VARIABLE])
         return None
-    if trust or cluster.sql("SELECT 1 FROM pg_authid WHERE rolname = 'admin' AND rolpassword IS NULL").to_list() == []:
+    if trust or has_password(cluster):
         return None
     if not is_writable:
         _log.warning("admin has no password and cannot log in; set one on the writer with ALTER ROLE")
@@ -35,6 +35,11 @@ def provide_password(cluster: _engine.Cluster, password: str | None, *, trust: b
     generated = secrets.token_hex(16)
     _set(cluster, generated)
     return generated
+
+
+def has_password(cluster: _engine.Cluster) -> bool:
+    """Returns whether ``admin`` has a password."""
+    return cluster.sql("SELECT 1 FROM pg_authid WHERE rolname = 'admin' AND rolpassword IS NULL").to_list() == []
 
 
 def announcement(password: str) -> str:

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_sql::Session;
+use aurora_sql::{DEFAULT_DATABASE, Session};
 use pgwire::api::auth::sasl::scram::{SCRAM_ITERATIONS, ScramSecret, ScramServerAuth};
 use pgwire::messages::startup::{GssEncRequest, PasswordMessageFamily, SslRequest, Startup};
 use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage};
@@ -45,7 +45,15 @@ pub(crate) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
     }
     peer.out().authentication(Authentication::Done, &[]);
     place.log_in()?;
-    let mut session = Session::login(server.database.clone(), &database, &user, peer)?;
+    let mut session = Session::login(server.database.clone(), &database, &user, peer).map_err(
+        |error| match error.state() {
+            state @ SqlState::INVALID_CATALOG_NAME => Error::new(
+                state,
+                format!("{error}; the first database is \"{DEFAULT_DATABASE}\""),
+            ),
+            _ => error,
+        },
+    )?;
     session.attach(&peer.activity, &settings(parameters)?, peer)?;
     peer.out().key(peer.activity.id, place.secret);
     place.log(

@@ -21,7 +21,7 @@ use crate::interpreter::progress_bar::Bar;
 use crate::query::answer::{AnswerIterator, Pending, Stream, dict};
 use crate::query::join::{column_or_expr, join_on};
 use crate::session::{Gil, OrRaise, from_python};
-use crate::statement::range::{RangeArgs, RowIterator};
+use crate::statement::range::{RangeArgs, RowIterator, with_nulls_last};
 use crate::statement::txn::Core;
 use crate::table::definition::replace;
 use crate::table::handle::PyTable;
@@ -45,6 +45,14 @@ impl Scan {
         args: RangeArgs<'_, '_>,
         (mode, memory_bytes, show_progress): (Option<PqMode>, Option<usize>, Option<bool>),
     ) -> PyResult<Scan> {
+        if with_nulls_last(of).is_some() {
+            return Err(invalid_option(
+                of.py(),
+                "scan",
+                "a table or an index",
+                "nulls_last(), which only range() takes",
+            ));
+        }
         let (table, order, range) = args.resolve(core, of, None)?;
         keep_a_while();
         let start_bar = move |table: &str| {

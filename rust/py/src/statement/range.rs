@@ -67,6 +67,42 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
         Ok((table, Order::Key, spec))
     }
 
+    /// Splits the range of an index with its nulls last into the parts that give that order.
+    fn in_parts(
+        &self,
+        of: &Bound<'py, PyAny>,
+        range: RangeSpec,
+    ) -> PyResult<(RangeSpec, Option<RangeSpec>)> {
+        let Some(index) = with_nulls_last(of) else {
+            return Ok((range, None));
+        };
+        if self.lo.is_some() || self.hi.is_some() {
+            return Err(invalid_option(
+                of.py(),
+                "range",
+                "at most a prefix with nulls_last()",
+                "lo or hi",
+            ));
+        }
+        let Some(null) = index.leading_nulls(of.py(), self.prefix)? else {
+            return Ok((range, None));
+        };
+        let nulls = RangeSpec {
+            reverse: range.reverse,
+            limit: range.limit,
+            ..RangeSpec::prefix(null.clone())
+        };
+        let others = RangeSpec {
+            low: Limit::Excluded(null),
+            ..range
+        };
+        Ok(if self.reverse {
+            (nulls, Some(others))
+        } else {
+            (others, Some(nulls))
+        })
+    }
+
     /// The range, with its bounds encoded by `encode`.
     fn encode_by(
         &self,
@@ -93,6 +129,14 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
             limit,
         })
     }
+}
+
+/// The index, if this is one with its nulls last.
+pub fn with_nulls_last<'a>(of: &'a Bound<'_, PyAny>) -> Option<&'a PyIndex> {
+    of.cast::<PyIndex>()
+        .ok()
+        .map(Bound::get)
+        .filter(|index| index.has_nulls_last)
 }
 
 fn row_limit(limit: &Bound<'_, PyAny>) -> PyResult<usize> {
@@ -143,7 +187,9 @@ impl RowIterator {
         let table = handle.get();
         let part = table.part(columns)?;
         let filter = condition.map(|given| filter_of(table, given));
-        let cursor = RowCursor::new(table.table.clone(), order, range, filter.transpose()?);
+        let (range, second) = args.in_parts(of, range)?;
+        let cursor = RowCursor::new(table.table.clone(), order, range, filter.transpose()?)
+            .followed_by(second);
         Ok(RowIterator::of(
             core.txn.clone(),
             handle.unbind(),

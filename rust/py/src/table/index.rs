@@ -22,6 +22,7 @@ use crate::table::spec::{TIMINGS, name_of};
 pub struct PyIndex {
     table: Py<PyTable>,
     index: Arc<Index>,
+    pub has_nulls_last: bool,
 }
 
 #[pymethods]
@@ -72,6 +73,14 @@ impl PyIndex {
         self.index.is_ready()
     }
 
+    /// The same index, whose ranges give the rows with a null in the first column after the prefix last.
+    fn nulls_last(&self, py: Python<'_>) -> PyIndex {
+        PyIndex {
+            has_nulls_last: true,
+            ..PyIndex::new(self.table.bind(py), self.index.clone())
+        }
+    }
+
     fn __repr__(&self) -> String {
         let unique = if self.unique() { ", unique" } else { "" };
         let building = if self.ready() { "" } else { " (being built)" };
@@ -89,7 +98,11 @@ impl PyIndex {
 impl PyIndex {
     pub fn new(table: &Bound<'_, PyTable>, index: Arc<Index>) -> PyIndex {
         let table = table.clone().unbind();
-        PyIndex { table, index }
+        PyIndex {
+            table,
+            index,
+            has_nulls_last: false,
+        }
     }
 
     /// The handle of its table.
@@ -117,6 +130,29 @@ impl PyIndex {
             Ok(_) => Err(self.wrong(object, "a tuple of at most", most)),
             Err(_) => self.encode(&PyTuple::new(object.py(), [object])?),
         }
+    }
+
+    /// The key of the entries that have a null after a prefix, if such entries are stored first.
+    pub fn leading_nulls(
+        &self,
+        py: Python<'_>,
+        prefix: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<Option<KeyBuf>> {
+        let mut values: Vec<Py<PyAny>> =
+            match prefix.map(|prefix| (prefix, prefix.cast::<PyTuple>())) {
+                Some((_, Ok(values))) => values.iter().map(Bound::unbind).collect(),
+                Some((value, Err(_))) => vec![value.clone().unbind()],
+                None => Vec::new(),
+            };
+        let schema = &self.index.tree.schema;
+        let next = schema.key().get(values.len());
+        let are_first = next.is_some_and(|part| {
+            !part.descending && schema.columns()[usize::from(part.column)].nullable
+        });
+        values.push(py.None());
+        are_first
+            .then(|| self.encode(&PyTuple::new(py, values)?))
+            .transpose()
     }
 
     /// A lookup of one value for each of its columns.

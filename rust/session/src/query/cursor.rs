@@ -79,6 +79,9 @@ pub struct RowCursor {
     filter: Option<Filter>,
     locking: Option<(LockMode, LockWaiting)>,
     source: Option<ForkSafe<Source>>,
+    /// A second range, which is opened with the first and read after it.
+    second_range: Option<RangeSpec>,
+    second: Option<ForkSafe<Source>>,
     /// The fetched rows after `current`.
     rows: ForkSafe<IntoIter<RowView>>,
     current: Option<RowView>,
@@ -106,11 +109,25 @@ impl RowCursor {
             filter,
             locking: None,
             source: None,
+            second_range: None,
+            second: None,
             rows: ForkSafe::new(Vec::new().into_iter()),
             current: None,
             at: Lsn::NONE,
             left: left.unwrap_or(usize::MAX),
             long: LongValues::default(),
+        }
+    }
+
+    /// Makes it go on with another range. The limit of the first counts the rows of both.
+    #[must_use]
+    pub fn followed_by(mut self, range: Option<RangeSpec>) -> RowCursor {
+        if range.is_some() {
+            self.left = self.range.limit.unwrap_or(self.left);
+        }
+        RowCursor {
+            second_range: range,
+            ..self
         }
     }
 
@@ -166,7 +183,7 @@ impl RowCursor {
     /// Ends the iteration and releases its pages.
     pub fn close(&mut self) {
         self.discard();
-        self.source = None;
+        (self.source, self.second) = (None, None);
         self.rows = ForkSafe::new(Vec::new().into_iter());
         self.left = 0;
     }
@@ -185,7 +202,12 @@ impl RowCursor {
             Some(source) => source,
             None => {
                 engine.begin_statement(txn);
-                let source = self.open(engine, txn)?;
+                let source = self.open(engine, txn, &self.range)?;
+                let second = self
+                    .second_range
+                    .as_ref()
+                    .map(|range| self.open(engine, txn, range));
+                self.second = second.transpose()?.map(ForkSafe::new);
                 self.source.insert(ForkSafe::new(source))
             }
         };
@@ -214,13 +236,14 @@ impl RowCursor {
         };
         match fetched {
             Some((rows, at)) => (self.rows, self.at) = (ForkSafe::new(rows.into_iter()), at),
+            None if self.second.is_some() => self.source = self.second.take(),
             None => self.left = 0,
         }
         Ok(())
     }
 
-    fn open(&self, engine: &Engine, txn: &Txn) -> Tried<Source> {
-        let (table, range) = (&self.table, self.range.clone());
+    fn open(&self, engine: &Engine, txn: &Txn, range: &RangeSpec) -> Tried<Source> {
+        let (table, range) = (&self.table, range.clone());
         Ok(match (&self.order, self.locking) {
             (Order::Key, None) => Source::Plain(engine.range(txn, table, range)?),
             (Order::Index(index), None) => {

@@ -250,7 +250,12 @@ impl<'a> Ddl<'a> {
         else {
             return fail(
                 SqlState::INVALID_SCHEMA_NAME,
-                "no schema of search_path exists; create one, or name a schema",
+                match self.path().database == crate::catalog::MAINTENANCE_DATABASE {
+                    true => {
+                        "no schema of search_path exists; connect to the database \"aurora\", or create a database"
+                    }
+                    false => "no schema of search_path exists; create one, or name a schema",
+                },
             );
         };
         if is_system_schema(&schema) {

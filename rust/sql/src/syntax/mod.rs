@@ -8,6 +8,7 @@ mod from_items;
 mod limits;
 mod literals;
 mod names;
+mod object_tree;
 mod objects;
 mod privileges;
 mod reader;
@@ -30,10 +31,8 @@ pub use from_items::{Mentions, with_from_items};
 pub use limits::with_large_stack;
 pub use literals::lift_literals;
 pub use names::{RESERVED, is_reserved, name_of, name_parts, split_names};
-pub use objects::{
-    Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions,
-    parse_sequence_options,
-};
+pub use object_tree::{Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions};
+pub use objects::parse_sequence_options;
 pub use privileges::{Privileges, Securable};
 pub use roles::{GrantTarget, Granting, RoleName, RoleOptions, RoleStatement, may_hold_password};
 pub use script::{highest_placeholder, split, statements};

@@ -2,173 +2,18 @@
 //!
 //! `sqlparser` lacks many of their forms, and none of them contains an expression.
 
-use std::fmt;
-
 use aurora_datum::{Error, Result, SqlState, Type};
 use sqlparser::ast::Ident;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::names::is_reserved;
+use super::object_tree::{
+    Creation, KINDS, ObjectAction, ObjectKind, ObjectStatement, Part, Path, SequenceOptions,
+};
 use super::reader::Reader;
-use super::roles::{RoleName, RoleStatement};
+use super::roles::RoleName;
 use super::tokens::{begins_with, of_statement};
 use crate::error::fail;
-
-/// The parts of a name that may be qualified.
-pub type Path = Vec<String>;
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum ObjectKind {
-    Database,
-    Schema,
-    Table,
-    View,
-    Sequence,
-    Type,
-    Index,
-    Role,
-}
-
-const KINDS: [(&str, ObjectKind); 8] = [
-    ("database", ObjectKind::Database),
-    ("schema", ObjectKind::Schema),
-    ("table", ObjectKind::Table),
-    ("view", ObjectKind::View),
-    ("sequence", ObjectKind::Sequence),
-    ("type", ObjectKind::Type),
-    ("index", ObjectKind::Index),
-    ("role", ObjectKind::Role),
-];
-
-impl fmt::Display for ObjectKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(KINDS[*self as usize].0)
-    }
-}
-
-#[derive(Debug)]
-pub enum ObjectStatement {
-    /// `is_optional` stands for IF NOT EXISTS.
-    Create {
-        name: Path,
-        is_optional: bool,
-        what: Creation,
-    },
-    /// `is_optional` stands for IF EXISTS.
-    Alter {
-        kind: ObjectKind,
-        name: Path,
-        is_optional: bool,
-        action: ObjectAction,
-    },
-    /// For a database, `cascade` stands for FORCE.
-    Drop {
-        kind: ObjectKind,
-        names: Vec<Path>,
-        is_optional: bool,
-        cascade: bool,
-    },
-    Comment {
-        kind: ObjectKind,
-        name: Path,
-        part: Option<Part>,
-        text: Option<String>,
-    },
-    /// Without `tables`, it is about all of the database.
-    Vacuum {
-        tables: Vec<Path>,
-        analyzes: bool,
-    },
-    Role(RoleStatement),
-}
-
-#[derive(Debug)]
-pub enum Creation {
-    /// These two may name their owner.
-    Database(Option<RoleName>),
-    Schema(Option<RoleName>),
-    Sequence(SequenceOptions),
-    Enum(Vec<String>),
-}
-
-#[derive(Debug)]
-pub enum ObjectAction {
-    Rename(String),
-    SetSchema(String),
-    SetOwner(RoleName),
-    Sequence(SequenceOptions),
-    /// `beside` has a label, and whether the new one follows it.
-    AddLabel {
-        label: String,
-        is_optional: bool,
-        beside: Option<(String, bool)>,
-    },
-    RenameLabel(String, String),
-    RenameColumn(String, String),
-    AlterIdentity {
-        column: String,
-        always: Option<bool>,
-        options: SequenceOptions,
-    },
-    /// ADD GENERATED with SEQUENCE NAME, which the parser lacks.
-    AddIdentity {
-        column: String,
-        always: bool,
-        sequence: Path,
-        options: SequenceOptions,
-    },
-    DropIdentity {
-        column: String,
-        is_optional: bool,
-    },
-}
-
-/// The part of a relation that a comment is about.
-#[derive(Debug)]
-pub enum Part {
-    Column(String),
-    Constraint(String),
-}
-
-/// The options that are given. An inner `None` stands for NO MINVALUE, NO MAXVALUE, a bare RESTART or OWNED BY NONE.
-#[derive(Clone, Default, PartialEq, Debug)]
-pub struct SequenceOptions {
-    pub ty: Option<Type>,
-    pub increment: Option<i64>,
-    pub min: Option<Option<i64>>,
-    pub max: Option<Option<i64>>,
-    pub start: Option<i64>,
-    pub restart: Option<Option<i64>>,
-    pub cache: Option<i64>,
-    pub cycles: Option<bool>,
-    pub owner: Option<Option<Path>>,
-}
-
-impl ObjectStatement {
-    /// Its command tag.
-    pub fn tag(&self) -> String {
-        let (verb, kind) = match self {
-            ObjectStatement::Create { what, .. } => ("create", what.kind()),
-            ObjectStatement::Alter { kind, .. } => ("alter", *kind),
-            ObjectStatement::Drop { kind, .. } => ("drop", *kind),
-            ObjectStatement::Comment { .. } => return "COMMENT".to_owned(),
-            ObjectStatement::Vacuum { .. } => return "VACUUM".to_owned(),
-            ObjectStatement::Role(statement) => return statement.tag().to_owned(),
-        };
-        format!("{verb} {kind}").to_ascii_uppercase()
-    }
-}
-
-impl Creation {
-    fn kind(&self) -> ObjectKind {
-        match self {
-            Creation::Database(_) => ObjectKind::Database,
-            Creation::Schema(_) => ObjectKind::Schema,
-            Creation::Sequence(_) => ObjectKind::Sequence,
-            Creation::Enum(_) => ObjectKind::Type,
-        }
-    }
-}
 
 /// Returns `None` for any other kind of statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<ObjectStatement>> {

@@ -3,7 +3,7 @@
 use aurora_datum::{Error, Result};
 use sqlparser::tokenizer::Token;
 
-use super::objects::ObjectStatement;
+use super::object_tree::ObjectStatement;
 use super::reader::Reader;
 
 impl Reader<'_> {

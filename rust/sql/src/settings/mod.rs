@@ -1,5 +1,8 @@
 //! Session variables: what `SET` changes and `SHOW` reports.
 
+mod names;
+mod values;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -10,97 +13,15 @@ use aurora_runtime::PqMode;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
+pub use names::{IDENTITY, canonical_name};
+
 use crate::catalog::{Identity, SearchPath};
 use crate::client::{Activities, Notice, SessionState};
+use names::{FIXED, SEVERITIES, WITHOUT_EFFECT, check_fixed, names, severity_rank};
+use values::{BYTES, MILLISECONDS, format_quantity, parse_boolean, parse_quantity};
 
-/// The settings that `SET` can change.
-const VARIABLE: [&str; 15] = [
-    "TimeZone",
-    "application_name",
-    "aurora_parallel_query",
-    "aurora_query_memory",
-    "aurora_read_at",
-    "client_min_messages",
-    "default_transaction_isolation",
-    "default_transaction_read_only",
-    "idle_in_transaction_session_timeout",
-    "in_hot_standby",
-    "lock_timeout",
-    "search_path",
-    "statement_timeout",
-    "transaction_isolation",
-    "transaction_read_only",
-];
-
-/// The settings that say who a session is. Changing them needs the catalog, and RESET ALL leaves them alone.
-pub const IDENTITY: [&str; 2] = ["role", "session_authorization"];
-
-/// The settings that have one value, with other spellings of it. Clients set them when they connect.
-const FIXED: [(&str, &str, &[&str]); 21] = [
-    ("DateStyle", "ISO, MDY", &["iso"]),
-    ("IntervalStyle", "postgres", &[]),
-    ("bytea_output", "hex", &[]),
-    (
-        "client_encoding",
-        "UTF8",
-        &["utf-8", "'utf-8'", "utf_8", "unicode", "sql_ascii"],
-    ),
-    ("default_table_access_method", "heap", &[]),
-    ("default_tablespace", "", &[]),
-    ("default_transaction_deferrable", "off", &["false"]),
-    ("default_with_oids", "off", &["false"]),
-    ("extra_float_digits", "1", &["2", "3"]),
-    ("integer_datetimes", "on", &["true"]),
-    ("lc_collate", "C", &[]),
-    ("lc_ctype", "C", &[]),
-    ("lc_messages", "C", &[]),
-    ("max_identifier_length", "63", &[]),
-    ("max_index_keys", "32", &[]),
-    ("password_encryption", "scram-sha-256", &[]),
-    ("server_encoding", "UTF8", &[]),
-    ("server_version", "15.0", &[]),
-    ("server_version_num", "150000", &[]),
-    ("standard_conforming_strings", "on", &["true"]),
-    ("transaction_timeout", "0", &[]),
-];
-
-/// Settings that no result depends on, with their defaults and their other values. They are about features that do not
-/// exist here, or allow the server to promise less than it does.
-const WITHOUT_EFFECT: [(&str, &[&str]); 6] = [
-    ("check_function_bodies", &["on", "off"]),
-    ("jit", &["off", "on"]),
-    ("row_security", &["on", "off"]),
-    ("synchronize_seqscans", &["on", "off"]),
-    (
-        "synchronous_commit",
-        &["on", "off", "local", "remote_write", "remote_apply"],
-    ),
-    ("xmloption", &["content", "document"]),
-];
-
-/// The values of `client_min_messages`, least severe first.
-const SEVERITIES: [&str; 9] = [
-    "debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error",
-];
 /// The most bytes of the names and values of an application's own settings.
 const CUSTOM_BYTES_MAX: usize = 1 << 20;
-
-/// Units with their sizes in the smallest one, largest first.
-type Units = [(&'static str, u64); 5];
-const MILLISECONDS: Units = [
-    ("d", 86_400_000),
-    ("h", 3_600_000),
-    ("min", 60_000),
-    ("s", 1000),
-    ("ms", 1),
-];
-const BYTES: Units = [
-    ("TB", 1 << 40),
-    ("GB", 1 << 30),
-    ("MB", 1 << 20),
-    ("kB", 1 << 10),
-    ("B", 1),
-];
 
 /// The variables of a session.
 #[derive(Clone, Debug)]
@@ -157,20 +78,6 @@ pub struct Modes {
 static DEFAULT_PATH: LazyLock<Arc<SearchPath>> = LazyLock::new(Arc::default);
 static NO_OTHERS: LazyLock<Arc<BTreeMap<String, String>>> = LazyLock::new(Arc::default);
 
-fn severity_rank(severity: &str) -> Option<usize> {
-    SEVERITIES
-        .iter()
-        .position(|known| known.eq_ignore_ascii_case(severity))
-}
-
-fn names() -> impl Iterator<Item = &'static str> {
-    let others = FIXED
-        .map(|(name, ..)| name)
-        .into_iter()
-        .chain(WITHOUT_EFFECT.map(|(name, _)| name));
-    VARIABLE.into_iter().chain(IDENTITY).chain(others)
-}
-
 impl Default for Settings {
     fn default() -> Settings {
         let modes = Modes {
@@ -199,18 +106,6 @@ impl Default for Settings {
             others: NO_OTHERS.clone(),
         }
     }
-}
-
-/// The name of a setting as PostgreSQL spells it.
-pub fn canonical_name(name: &str) -> Result<&'static str> {
-    names()
-        .find(|known| known.eq_ignore_ascii_case(name))
-        .ok_or_else(|| {
-            let message = format!(
-                "unrecognized configuration parameter \"{name}\"; SHOW ALL lists the parameters"
-            );
-            Error::new(SqlState::UNDEFINED_OBJECT, message)
-        })
 }
 
 impl Settings {
@@ -423,29 +318,6 @@ impl Settings {
     }
 }
 
-fn check_fixed(name: &str, value: &str) -> Result<()> {
-    let is_given = |known: &&str| {
-        known
-            .replace(' ', "")
-            .eq_ignore_ascii_case(&value.replace(' ', ""))
-    };
-    match FIXED.iter().find(|fixed| fixed.0 == name) {
-        Some((_, only, spellings)) if !is_given(only) && !spellings.iter().any(is_given) => {
-            let is_constant = name.starts_with("server_") || name == "integer_datetimes";
-            let state = if is_constant {
-                SqlState::CANT_CHANGE_RUNTIME_PARAM
-            } else {
-                SqlState::FEATURE_NOT_SUPPORTED
-            };
-            Err(Error::new(
-                state,
-                format!("parameter \"{name}\" cannot be changed; its value is {only}"),
-            ))
-        }
-        _ => Ok(()),
-    }
-}
-
 impl Modes {
     fn level(self) -> &'static str {
         match self.isolation {
@@ -466,38 +338,5 @@ impl Modes {
         };
         self.is_uncommitted = name == "read uncommitted";
         Some(())
-    }
-}
-
-fn parse_boolean(text: &str) -> Option<bool> {
-    match text {
-        "on" | "true" | "t" | "yes" | "y" | "1" => Some(true),
-        "off" | "false" | "f" | "no" | "n" | "0" => Some(false),
-        _ => None,
-    }
-}
-
-/// Reads a number with an optional unit. `bare` is the size of the unit that applies without one.
-fn parse_quantity(text: &str, units: Units, bare: u64) -> Option<u64> {
-    let text = text.trim();
-    let (number, unit) = text.split_at(text.trim_end_matches(char::is_alphabetic).len());
-    let size = match unit {
-        "" => bare,
-        _ => units.iter().find(|(name, _)| *name == unit)?.1,
-    };
-    let quantity = number.trim().parse::<f64>().ok()? * size as f64;
-    (0.0..1e18)
-        .contains(&quantity)
-        .then(|| quantity.round() as u64)
-}
-
-/// Writes a quantity in the largest unit that divides it.
-fn format_quantity(quantity: u64, units: Units) -> String {
-    match units
-        .iter()
-        .find(|(_, size)| quantity > 0 && quantity.is_multiple_of(*size))
-    {
-        Some((name, size)) => format!("{}{name}", quantity / size),
-        None => "0".to_owned(),
     }
 }
