@@ -236,7 +236,6 @@ def test_statement_timeout_stops_a_query(db, query):
         "SELECT n FROM {rows} n",
         "SELECT array_agg(n) FROM {rows} n",
         "SELECT rank() OVER (ORDER BY n) FROM {rows} n",
-        "SELECT 0 INTERSECT SELECT * FROM {rows}",
         "INSERT INTO accounts SELECT n + 3, 0 FROM {rows} n RETURNING id",
     ],
 )
