@@ -196,6 +196,10 @@ fn what_has_come_is_what_a_whole_restore_has() {
     let mut compared = 0;
     for path in files(&node_dir(&whole, 0)) {
         let inside = path.strip_prefix(node_dir(&whole, 0)).unwrap();
+        // A merge is still writing this one.
+        if inside.to_string_lossy().starts_with("layers/new-") {
+            continue;
+        }
         for node in 0..6 {
             // Background work may have merged one of them on either side since.
             let (ours, theirs) = (
