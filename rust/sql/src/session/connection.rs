@@ -11,8 +11,9 @@ use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_engine::{Isolation, Savepoint};
 use aurora_session::Transaction;
 
-use super::database::{Command, Data, SqlDatabase, commit};
+use super::database::{SqlDatabase, commit};
 use super::outcome::Outcome;
+use super::planning::{Command, Data};
 use super::portals::Portals;
 use super::request::Request;
 use super::statements::Statements;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use aurora_datum::{Error, Result, SqlState};
 
 use super::connection::{Block, Mark, Session};
-use super::database::{set_constraints, show};
 use super::outcome::Outcome;
 use super::request::Request;
+use super::running::{set_constraints, show};
 use crate::error::OrSql;
 use crate::execute::{Host, Via};
 use crate::settings::Modes;

@@ -12,7 +12,9 @@
 //! | `request` | parameters, and what kind of statement a text is |
 //! | `prepared` | a plan, and the check that it is still valid |
 //! | `cache` | the plans of a database |
-//! | `database`, `schema_change` | runs single statements |
+//! | `database` | what sessions share, and how a transaction begins and commits |
+//! | `planning` | the kind of a statement, and its plan |
+//! | `running`, `schema_change` | runs single statements |
 //! | `connection` | transaction blocks |
 //! | `control`, `variables` | `BEGIN`, `SET` and their relatives |
 //! | `statements`, `cursor`, `portals` | prepared statements and cursors |
@@ -28,11 +30,13 @@ mod cursor;
 mod database;
 mod login;
 mod outcome;
+mod planning;
 mod portals;
 mod prepared;
 mod redact;
 mod request;
 mod retry;
+mod running;
 mod schema_change;
 mod statements;
 mod variables;

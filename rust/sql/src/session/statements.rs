@@ -8,9 +8,10 @@ use aurora_datum::{
 use rustc_hash::FxHashMap;
 
 use super::connection::Session;
-use super::database::{Command, show};
 use super::outcome::Outcome;
+use super::planning::Command;
 use super::request::{Parameter, Request};
+use super::running::show;
 use crate::error::fail;
 use crate::execute::Host;
 use crate::plan::{Action, OutputColumn};

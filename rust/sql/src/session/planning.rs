@@ -1,0 +1,165 @@
+//! Finds out what a text asks for, and a plan for it that is valid in its transaction.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_datum::{Context, Error, Result, SqlState};
+use aurora_engine::Attempt;
+use aurora_page::Lsn;
+use aurora_session::Transaction;
+
+use super::cache::PlanCache;
+use super::database::SqlDatabase;
+use super::prepared::Prepared;
+use super::request::{Request, Tree};
+use super::schema_change::SchemaChange;
+use crate::catalog::SearchPath;
+use crate::error::OrSql;
+use crate::execute::{Host, Via};
+use crate::optimize::Statistics;
+use crate::schema;
+use crate::syntax::{self, Control, Named, Parsed, with_large_stack};
+
+/// What a text asks for.
+pub(super) enum Command {
+    Empty,
+    Control(Control),
+    SchemaChange(SchemaChange),
+    Data(Data),
+}
+
+/// A query or a data change.
+pub(super) enum Data {
+    /// Its plan was in the cache, but may be out of date.
+    Planned(Arc<Prepared>),
+    Parsed(Tree),
+}
+
+impl SqlDatabase {
+    /// Uses the cache for a path: the same text has another meaning in each.
+    #[inline]
+    fn with_plans<T>(&self, path: &Arc<SearchPath>, work: impl FnOnce(&PlanCache) -> T) -> T {
+        const PATHS_MAX: usize = 64;
+        if Arc::ptr_eq(path, &self.defaults.path) || *path == self.defaults.path {
+            return work(&self.plans);
+        }
+        // A fork may inherit the mutex locked, and must then do without the cache.
+        let Some(mut others) = self.other_plans.try_lock_for(Duration::from_millis(1)) else {
+            return work(&PlanCache::new());
+        };
+        let entry = match others.iter().position(|(known, _)| known == path) {
+            Some(at) => others.remove(at),
+            None => (path.clone(), Arc::new(PlanCache::new())),
+        };
+        let plans = entry.1.clone();
+        others.insert(0, entry);
+        others.truncate(PATHS_MAX);
+        drop(others);
+        work(&plans)
+    }
+
+    #[inline]
+    pub(super) fn cached_plan(
+        &self,
+        request: Request<'_>,
+        path: &Arc<SearchPath>,
+    ) -> Option<Arc<Prepared>> {
+        self.with_plans(path, |plans| plans.get(request))
+    }
+
+    pub(super) fn command(&self, request: Request<'_>, path: &Arc<SearchPath>) -> Result<Command> {
+        if let Some(prepared) = self.cached_plan(request, path) {
+            return Ok(Command::Data(Data::Planned(prepared)));
+        }
+        self.db.cluster().or_sql()?;
+        let command = match with_large_stack(|| syntax::parse(request.text))? {
+            Parsed::Fault(statement) => Command::SchemaChange(SchemaChange::Fault(statement)),
+            Parsed::Empty => Command::Empty,
+            Parsed::Control(declare @ Control::Named(Named::Declare { .. })) => {
+                return Ok(Command::Control(declare));
+            }
+            Parsed::Control(control) => Command::Control(control),
+            Parsed::Sql(tree) if schema::is_schema_change(&tree) => {
+                Command::SchemaChange(SchemaChange::Tree(Tree::new(tree)))
+            }
+            Parsed::Object(statement) => Command::SchemaChange(SchemaChange::Object(statement)),
+            Parsed::Sql(tree) => return Ok(Command::Data(Data::Parsed(Tree::new(tree)))),
+        };
+        if !request.parameters.is_empty() {
+            let message =
+                "this statement takes no parameters; only SELECT, INSERT, UPDATE and DELETE do";
+            return Err(Error::new(SqlState::SYNTAX_ERROR, message));
+        }
+        Ok(command)
+    }
+
+    fn statistics<'a>(&'a self, host: &'a dyn Host) -> Statistics<'a> {
+        Statistics {
+            db: &self.db,
+            waiter: Via(host),
+            samples: &self.samples,
+        }
+    }
+
+    pub(super) fn plan(
+        &self,
+        request: Request<'_>,
+        data: Data,
+        seen_by: Option<(&Transaction, Lsn)>,
+        path: &Arc<SearchPath>,
+    ) -> Result<Arc<Prepared>> {
+        let tree = match data {
+            Data::Parsed(tree) => tree,
+            Data::Planned(_) => match with_large_stack(|| syntax::parse(request.text))? {
+                Parsed::Sql(tree) => Tree::new(tree),
+                _ => unreachable!("only queries and data changes have plans"),
+            },
+        };
+        tree.with(|tree| {
+            let prepared = Arc::new(Prepared::new(
+                self.statistics(request.host),
+                request,
+                tree,
+                seen_by,
+                path,
+            )?);
+            if prepared.explain.is_none() {
+                self.with_plans(path, |plans| plans.insert(request, &prepared));
+            }
+            Ok(prepared)
+        })
+    }
+
+    /// Takes the statement's snapshot, and returns a plan that is valid there, with the count of the transaction's changes so far.
+    pub(super) fn begin_statement(
+        &self,
+        request: Request<'_>,
+        data: Data,
+        txn: &Transaction,
+        context: &Context,
+        path: &Arc<SearchPath>,
+    ) -> Result<(Arc<Prepared>, u64)> {
+        let cluster = self.db.cluster().or_sql()?;
+        let checked = txn.step(Via(request.host), |engine, txn| {
+            if !request.keeps_snapshot {
+                engine.begin_statement(txn);
+            }
+            let is_valid = match &data {
+                // Plans are made at the writer, and `engine` may be a replica.
+                Data::Planned(prepared) => {
+                    prepared.is_valid_in(engine, cluster.engine().branch(), txn)?
+                }
+                Data::Parsed(_) => false,
+            };
+            Attempt::Ok((txn.snapshot(), txn.edits(), is_valid))
+        });
+        let (at, edits, is_valid) = checked.or_sql()?;
+        let fits = |prepared: &Prepared| {
+            prepared.fits_table_sizes(self.statistics(request.host), context.statement_us)
+        };
+        match data {
+            Data::Planned(prepared) if is_valid && fits(&prepared)? => Ok((prepared, edits)),
+            data => Ok((self.plan(request, data, Some((txn, at)), path)?, edits)),
+        }
+    }
+}

@@ -1,0 +1,327 @@
+//! Runs single statements, in a transaction of their own or in the caller's.
+
+use std::sync::Arc;
+
+use aurora_datum::{Context, Error, Result, SqlState};
+use aurora_engine::{Attempt, EngineError, Isolation};
+use aurora_runtime::Error as ClusterError;
+use aurora_session::{Options, Transaction};
+
+use super::database::{SqlDatabase, commit, read_only};
+use super::outcome::Outcome;
+use super::planning::{Command, Data};
+use super::prepared::Prepared;
+use super::request::{Explain, Reading, Request};
+use super::retry::{RETRIES_MAX, retrying};
+use super::schema_change::change_schema;
+use crate::error::{OrSql, cluster_cause};
+use crate::execute::{self, Execution, Host, Inputs, Via};
+use crate::schema;
+use crate::settings::{Modes, Settings, canonical_name};
+use crate::syntax::Control;
+
+impl SqlDatabase {
+    /// Runs a statement and commits it. The rows of a query are streamed from a snapshot.
+    pub fn run(&self, request: Request<'_>) -> Result<Outcome> {
+        match self.command(request, &self.defaults.path)? {
+            Command::Empty => Ok(Outcome::command("")),
+            Command::Control(control) => without_session(&control, &self.defaults),
+            Command::SchemaChange(tree) => self.autocommit_schema(request, &tree, &self.defaults),
+            Command::Data(data) => self.autocommit(request, data, &self.defaults),
+        }
+    }
+
+    /// Runs a statement in an open transaction or view, and fetches all its rows. A failed statement changes nothing.
+    ///
+    /// `transaction_us` is the value of `now()`. Without a `database`, it runs in the default one.
+    pub fn run_in(
+        &self,
+        txn: &Arc<Transaction>,
+        transaction_us: i64,
+        database: Option<&str>,
+        request: Request<'_>,
+    ) -> Result<Outcome> {
+        let Options {
+            isolation,
+            read_only,
+            ..
+        } = txn.options;
+        let settings = Arc::new(Settings {
+            modes: Modes {
+                isolation,
+                is_uncommitted: false,
+                read_only,
+            },
+            parallel_query: txn.parallel_query(),
+            path: match database {
+                Some(database) => Settings::in_database(database).path,
+                None => self.defaults.path.clone(),
+            },
+            ..Settings::clone(&self.defaults)
+        });
+        let waiter = Via(request.host);
+        let context = self.context(&settings, Some(transaction_us))?;
+        let command = match self.command(request, &settings.path)? {
+            Command::Empty => return Ok(Outcome::command("")),
+            Command::Control(Control::SetConstraints { names, deferred }) => {
+                return set_constraints(txn, request.host, names.as_deref(), deferred);
+            }
+            Command::Control(control) => return without_session(&control, &settings),
+            command => command,
+        };
+        let only_reads = read_only
+            || matches!(&command, Command::Data(Data::Planned(prepared)) if !prepared.writes());
+        let savepoint = (!only_reads)
+            .then(|| txn.savepoint(waiter, None))
+            .transpose()
+            .or_sql()?;
+        let outcome = self.run_in_block(request, command, txn, &settings, context);
+        if let Some(savepoint) = savepoint {
+            txn.leave_savepoint(waiter, savepoint, outcome.is_err())
+                .or_sql()?;
+        }
+        outcome
+    }
+
+    /// Runs a query, a data change or a schema change to its end. The caller undoes it if it fails.
+    pub(super) fn run_in_block(
+        &self,
+        request: Request<'_>,
+        command: Command,
+        txn: &Arc<Transaction>,
+        settings: &Arc<Settings>,
+        context: Context,
+    ) -> Result<Outcome> {
+        let mut data = match command {
+            Command::Data(data) => data,
+            Command::SchemaChange(tree) => {
+                return change_schema(request, &tree, (txn, false), settings, &context);
+            }
+            Command::Empty | Command::Control(_) => unreachable!("the caller runs these"),
+        };
+        let mut replans = RETRIES_MAX;
+        loop {
+            let (prepared, edits) =
+                self.begin_statement(request, data, txn, &context, &settings.path)?;
+            if request.reading == Reading::InParts
+                && edits == 0
+                && !prepared.writes()
+                && let Some(outcome) =
+                    self.start_apart(request, &prepared, txn, settings, &context)?
+            {
+                return Ok(outcome);
+            }
+            let error = match self.run_whole(request, &prepared, txn, settings, context.clone()) {
+                Err(error)
+                    if replans > 0 && settings.modes.isolation == Isolation::ReadCommitted =>
+                {
+                    error
+                }
+                outcome => return outcome,
+            };
+            // It has waited for another transaction's schema change, and written nothing yet.
+            let has_changed = matches!(
+                cluster_cause(&error),
+                Some(ClusterError::Engine(
+                    EngineError::SchemaChanged { .. } | EngineError::TableDropped { .. }
+                ))
+            );
+            if !has_changed
+                || txn
+                    .step(Via(request.host), |_, txn| Attempt::Ok(txn.edits()))
+                    .or_sql()?
+                    != edits
+            {
+                return Err(error);
+            }
+            (data, replans) = (Data::Planned(prepared), replans - 1);
+        }
+    }
+
+    /// Starts a query of a block that has changed no rows in a snapshot of its own, if that gives the same rows. Then the
+    /// block can go on while they are read.
+    fn start_apart(
+        &self,
+        request: Request<'_>,
+        prepared: &Arc<Prepared>,
+        block: &Transaction,
+        settings: &Arc<Settings>,
+        context: &Context,
+    ) -> Result<Option<Outcome>> {
+        let state = |txn: &Transaction| {
+            txn.step(Via(request.host), |_, txn| {
+                Attempt::Ok((txn.snapshot(), txn.has_drafts()))
+            })
+            .or_sql()
+        };
+        let (snapshot, has_drafts) = state(block)?;
+        if has_drafts || settings.modes.isolation != Isolation::ReadCommitted {
+            return Ok(None);
+        }
+        let txn = self.begin(request.host, settings, true)?;
+        let (prepared, _) = self.begin_statement(
+            request,
+            Data::Planned(prepared.clone()),
+            &txn,
+            context,
+            &settings.path,
+        )?;
+        (state(&txn)?.0 >= snapshot)
+            .then(|| self.start(request, &prepared, &txn, settings, context.clone()))
+            .transpose()
+    }
+
+    /// Runs a statement in a transaction of its own, and again if it fails through no fault of the caller.
+    pub(super) fn autocommit(
+        &self,
+        request: Request<'_>,
+        data: Data,
+        settings: &Arc<Settings>,
+    ) -> Result<Outcome> {
+        let prepared = match data {
+            Data::Planned(prepared) => prepared,
+            // The present may lack its tables.
+            parsed @ Data::Parsed(_) if self.past.is_some() => {
+                let (txn, context) = (
+                    self.begin(request.host, settings, true)?,
+                    self.context(settings, None)?,
+                );
+                self.begin_statement(request, parsed, &txn, &context, &settings.path)?
+                    .0
+            }
+            parsed @ Data::Parsed(_) => self.plan(request, parsed, None, &settings.path)?,
+        };
+        retrying(request.host, settings.modes.isolation, || {
+            self.attempt(request, prepared.clone(), settings)
+        })
+    }
+
+    fn attempt(
+        &self,
+        request: Request<'_>,
+        prepared: Arc<Prepared>,
+        settings: &Arc<Settings>,
+    ) -> Result<Outcome> {
+        let context = self.context(settings, None)?;
+        let writes = prepared.writes();
+        let txn = self.begin(request.host, settings, !writes)?;
+        let (prepared, _) = self.begin_statement(
+            request,
+            Data::Planned(prepared),
+            &txn,
+            &context,
+            &settings.path,
+        )?;
+        if !writes {
+            return self.start(request, &prepared, &txn, settings, context);
+        }
+        let outcome = self.run_whole(request, &prepared, &txn, settings, context)?;
+        commit(&txn, request.host)?;
+        Ok(outcome)
+    }
+
+    /// Runs a statement to its end, so that later changes of the transaction cannot affect its rows. A caller that
+    /// takes care of that reads the rows of a query as they come.
+    fn run_whole(
+        &self,
+        request: Request<'_>,
+        prepared: &Prepared,
+        txn: &Arc<Transaction>,
+        settings: &Arc<Settings>,
+        context: Context,
+    ) -> Result<Outcome> {
+        let mut outcome = self.start(request, prepared, txn, settings, context)?;
+        match request.reading == Reading::Whenever || prepared.writes() {
+            true => outcome.fetch_all(request.host)?,
+            false => outcome.reads_block = true,
+        }
+        Ok(outcome)
+    }
+
+    fn start(
+        &self,
+        request: Request<'_>,
+        prepared: &Prepared,
+        txn: &Arc<Transaction>,
+        settings: &Arc<Settings>,
+        context: Context,
+    ) -> Result<Outcome> {
+        if prepared.writes() {
+            if settings.modes.read_only || self.past.is_some() {
+                return Err(read_only(
+                    "a statement that changes or locks rows or sequences",
+                ));
+            }
+            self.db.cluster().or_sql()?.check_writable().or_sql()?;
+        }
+        let (statement, host) = (&prepared.statement, request.host);
+        if prepared.explain.is_none() {
+            request.check_columns(statement.columns.as_deref())?;
+        }
+        let inputs = Inputs {
+            statement: statement.clone(),
+            txn: Some(txn.clone()),
+            parameters: request.values(&statement.parameters, &context)?,
+            context: context.clone(),
+            settings: settings.clone(),
+            analyze: prepared.explain == Some(Explain::Analyze),
+        };
+        let lines = match prepared.explain {
+            None => {
+                let execution = Execution::start(inputs, host)?;
+                return Outcome::start(
+                    statement.clone(),
+                    execution,
+                    context,
+                    settings.memory_bytes,
+                    host,
+                );
+            }
+            Some(Explain::Plan) => execute::explain(inputs, host)?,
+            Some(Explain::Analyze) => {
+                const ROWS: usize = 1000;
+                let mut execution = Execution::start(inputs, host)?;
+                while execution.fetch(host, ROWS, &mut Vec::new())? == ROWS {}
+                execution.explain(host)?
+            }
+        };
+        Ok(Outcome::text("EXPLAIN", &["QUERY PLAN"], lines))
+    }
+}
+
+pub(super) fn set_constraints(
+    txn: &Transaction,
+    host: &dyn Host,
+    names: Option<&[String]>,
+    deferred: bool,
+) -> Result<Outcome> {
+    schema::set_constraints(txn, host, names, deferred)
+        .map(|()| Outcome::command("SET CONSTRAINTS"))
+}
+
+pub(super) fn show(name: &str, settings: &Settings) -> Result<Outcome> {
+    if name.eq_ignore_ascii_case("all") {
+        let values = settings
+            .show_all()?
+            .into_iter()
+            .flat_map(|(name, value)| [name.to_owned(), value]);
+        return Ok(Outcome::text(
+            "SHOW",
+            &["name", "setting"],
+            values.collect(),
+        ));
+    }
+    Ok(Outcome::text(
+        "SHOW",
+        &[canonical_name(name).unwrap_or(name)],
+        vec![settings.show(name)?],
+    ))
+}
+
+fn without_session(control: &Control, settings: &Settings) -> Result<Outcome> {
+    let Control::Show(name) = control else {
+        let message = "transaction control, SET, cursors and PREPARE need a session; run the statement on db.sql_session()";
+        return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    };
+    show(name, settings)
+}
