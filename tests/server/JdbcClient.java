@@ -20,6 +20,7 @@ public class JdbcClient {
             preparedStatements(db);
             transactionsAndFetchSize(db);
             metaData(db);
+            updatableResults(db);
         }
         System.out.println(failed ? "failed" : "passed");
     }
@@ -118,6 +119,17 @@ public class JdbcClient {
         expect(true, meta.getMaxColumnNameLength() >= 63);
         ResultSetMetaData result = db.createStatement().executeQuery("SELECT id, price FROM pets").getMetaData();
         expect("numeric 8 2", result.getColumnTypeName(2) + " " + result.getPrecision(2) + " " + result.getScale(2));
+        expect("pets true 0 1", result.getTableName(1) + " " + result.isAutoIncrement(1) + " " + result.isNullable(1)
+            + " " + result.isNullable(2));
+    }
+
+    static void updatableResults(Connection db) throws SQLException {
+        Statement statement = db.createStatement(ResultSet.TYPE_FORWARD_ONLY, ResultSet.CONCUR_UPDATABLE);
+        ResultSet row = statement.executeQuery("SELECT id, name FROM owners WHERE id = 1");
+        row.next();
+        row.updateString("name", "Anna");
+        row.updateRow();
+        expect("Anna", statement.executeQuery("SELECT name FROM owners WHERE id = 1"), "name");
     }
 
     static String text(ResultSet rows, String... columns) throws SQLException {

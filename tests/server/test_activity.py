@@ -1,5 +1,6 @@
 """Watching and stopping connections, advisory locks, and a server on a replica."""
 
+import datetime as dt
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
@@ -86,19 +87,55 @@ def test_advisory_locks_hold_between_the_writers_of_a_cluster(tmp_path):
         b.execute("select pg_advisory_lock(1), pg_advisory_lock(4), pg_advisory_lock(2, 3)")
 
 
-def test_a_deadlock_between_advisory_locks_of_transactions_is_found(served, connection):
+@pytest.mark.parametrize(
+    ("held", "wanted"),
+    [("xact_lock", "xact_lock"), ("lock", "lock"), ("lock_shared", "xact_lock"), ("xact_lock", "lock_shared")],
+)
+def test_a_deadlock_between_advisory_locks_has_one_victim(served, held, wanted):
     def cross(one, key):
-        try:
-            one.execute(f"select pg_advisory_xact_lock({key})")
-        except errors.DeadlockDetected:
-            return "victim"
-        return "done"
+        with one:
+            try:
+                one.execute(f"select pg_advisory_{wanted}({key})")
+            except errors.DeadlockDetected:
+                return "victim"
+            return "done"
 
-    with ThreadPoolExecutor(1) as pool, served.connect() as other:
-        connection.execute("begin; select pg_advisory_xact_lock(1)")
-        other.execute("begin; select pg_advisory_xact_lock(2)")
-        theirs = pool.submit(cross, other, 1)
-        assert sorted([cross(connection, 2), theirs.result(PATIENCE_S)]) == ["done", "victim"]
+    ring = [served.connect() for _ in range(3)]
+    for key, one in enumerate(ring):
+        one.execute(f"begin; select pg_advisory_{held}({key})")
+    with ThreadPoolExecutor(3) as pool:
+        assert sorted(pool.map(cross, ring, [1, 2, 0], timeout=PATIENCE_S)) == ["done", "done", "victim"]
+
+
+def test_a_wait_for_an_advisory_lock_that_has_ended_is_no_part_of_a_deadlock(served, connection):
+    with served.connect() as other:
+        for key, one in enumerate((connection, other)):
+            one.execute(f"set lock_timeout = 1; select pg_advisory_lock({key})")
+        for key, one in enumerate((other, connection)):
+            with pytest.raises(errors.LockNotAvailable):
+                one.execute(f"select pg_advisory_lock({key})")
+
+
+@pytest.mark.parametrize("form", ["", "instance", "node"])
+def test_a_crash_of_the_instance_ends_its_connections_and_one_of_the_dispatcher_does_not(form):
+    with au.open(memory=True, detection=dt.timedelta(milliseconds=100)) as db, serving(db) as served:
+        with served.connect() as connection, served.connect() as other:
+            assert db.status().instances[0].connections == 2
+            connection.execute("alter system crash dispatcher")
+            other.execute("create table t (a int)")
+            connection.execute(f"alter system crash {form}")
+            for one in (connection, other):
+                with pytest.raises(psycopg.OperationalError):
+                    one.execute("select 1")
+                assert one.closed
+        with served.connect() as connection:
+            connection.execute("insert into t values (1)")
+
+
+def test_a_cluster_that_is_open_read_only_is_no_primary(tmp_path):
+    au.open(tmp_path).close()
+    with au.open(tmp_path, read_only=True) as db, serving(db) as served:
+        served.connect(target_session_attrs="standby").close()
 
 
 def test_a_replica_says_that_it_is_one_and_refuses_writes(tmp_path):

@@ -76,6 +76,20 @@ def test_an_error_has_its_code_position_and_constraint(connection):
     assert raised.value.diag.constraint_name == "positive"
 
 
+@pytest.mark.parametrize(("key", "name"), [("primary key", "t_pkey"), ("constraint own primary key", "own")])
+def test_a_duplicate_key_names_the_primary_key(connection, key, name):
+    def copy():
+        with connection.cursor().copy("copy t from stdin") as rows:
+            rows.write("1\n1\n")
+
+    create, insert = f"create table t (a int {key})", "insert into t values (1), (1)"
+    for write in (lambda: connection.execute(f"{create}; {insert}"), lambda: connection.execute(insert), copy):
+        with pytest.raises(errors.UniqueViolation) as raised:
+            write()
+        assert raised.value.diag.constraint_name == name
+        connection.execute(create.replace("table", "table if not exists"))
+
+
 def test_the_statements_of_one_message_are_one_transaction(connection):
     connection.execute("create table t (a int primary key)")
     with pytest.raises(errors.UniqueViolation):

@@ -139,7 +139,7 @@ class InstanceStatus:
     rejoins: int
     """How many times it fell too far behind, dropped its cache and resumed from the newest change."""
     connections: int
-    """The number of views and transactions that are open through its endpoints."""
+    """The number of its PostgreSQL clients, and of views and transactions that are open through its endpoints."""
     cache: CacheStatus
     """Its buffer pool."""
 

@@ -60,6 +60,7 @@ states! {
     READ_ONLY_SQL_TRANSACTION = "25006",
     NO_ACTIVE_SQL_TRANSACTION = "25P01",
     IN_FAILED_SQL_TRANSACTION = "25P02",
+    INVALID_AUTHORIZATION = "28000",
     DEPENDENT_OBJECTS_STILL_EXIST = "2BP01",
     INVALID_SAVEPOINT_SPECIFICATION = "3B001",
     INVALID_CATALOG_NAME = "3D000",
@@ -130,6 +131,7 @@ struct Details {
     state: SqlState,
     message: String,
     position: Option<usize>,
+    constraint: Option<String>,
     cause: Option<Cause>,
 }
 
@@ -141,6 +143,7 @@ impl Error {
             state,
             message: message.into(),
             position: None,
+            constraint: None,
             cause: None,
         }))
     }
@@ -175,6 +178,18 @@ impl Error {
     /// The position in the statement, if it is known.
     pub fn position(&self) -> Option<usize> {
         self.0.position
+    }
+
+    /// Names the constraint that was violated.
+    #[must_use]
+    pub fn with_constraint(mut self, name: Option<String>) -> Error {
+        self.0.constraint = name;
+        self
+    }
+
+    /// The name of the constraint that was violated, if it is known.
+    pub fn constraint(&self) -> Option<&str> {
+        self.0.constraint.as_deref()
     }
 
     /// Attaches the error of a lower layer.

@@ -16,7 +16,6 @@ use crate::shared::{Event, Level, Place, Shared};
 
 const VERSION: u32 = 3 << 16;
 const CANCEL_REQUEST: u32 = 80_877_102;
-const INVALID_AUTHORIZATION: SqlState = SqlState("28000");
 const INVALID_PASSWORD: SqlState = SqlState("28P01");
 const SCRAM: &str = "SCRAM-SHA-256";
 const SCRAM_WITH_BINDING: &str = "SCRAM-SHA-256-PLUS";
@@ -31,11 +30,15 @@ pub(crate) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
     if !is_local && !peer.socket.borrow().is_encrypted() {
         let message =
             "a connection from another address needs TLS; connect with sslmode=verify-full";
-        return Err(Error::new(INVALID_AUTHORIZATION, message));
+        return Err(Error::new(SqlState::INVALID_AUTHORIZATION, message));
     }
     let user = parameters.remove("user").filter(|user| !user.is_empty());
-    let user =
-        user.ok_or_else(|| Error::new(INVALID_AUTHORIZATION, "the connection names no user"))?;
+    let user = user.ok_or_else(|| {
+        Error::new(
+            SqlState::INVALID_AUTHORIZATION,
+            "the connection names no user",
+        )
+    })?;
     let database = parameters
         .remove("database")
         .filter(|name| !name.is_empty())

@@ -1,7 +1,7 @@
 //! The server's messages. They are written straight into the send buffer, so that a row costs no allocation.
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
-use aurora_sql::{OutputColumn, RESULT_CHANGED, TransactionStatus, violated_constraint};
+use aurora_sql::{OutputColumn, RESULT_CHANGED, TransactionStatus};
 use bytes::BufMut;
 
 use crate::socket::Socket;
@@ -154,8 +154,9 @@ impl Outgoing {
             out.put_u16(columns.len() as u16);
             for (index, column) in columns.iter().enumerate() {
                 put_text(out, &column.name);
-                // The table and the column that it comes from are not known.
-                out.put_bytes(0, 6);
+                let base = column.base.unwrap_or_default();
+                out.put_u32(base.relation);
+                out.put_u16(base.number);
                 out.put_u32(column.ty.oid());
                 out.put_i16(column.ty.length());
                 out.put_i32(column.modifier.code());
@@ -216,7 +217,7 @@ impl Outgoing {
         let fields = [
             (b'M', Some(&*message)),
             (b'P', position.as_deref()),
-            (b'n', violated_constraint(error)),
+            (b'n', error.constraint()),
             (b'R', routine),
         ];
         self.report(b'E', severity, error.state(), &fields);

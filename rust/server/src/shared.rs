@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_sql::{Activity, Signal, SqlDatabase};
-use parking_lot::{Condvar, Mutex};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use ring::rand::{SecureRandom, SystemRandom};
 use rustc_hash::FxHashMap;
 
@@ -17,6 +18,9 @@ use crate::config::Config;
 const EVENTS_MAX: usize = 10_000;
 /// At least this many connections may be logging in at a time.
 const STARTING_MIN: usize = 64;
+/// How long a stop waits for the answer to `aurora_failover()`, and how often it looks.
+const FAILOVER_ANSWER_MAX: Duration = Duration::from_secs(10);
+const ANSWER_CHECK: Duration = Duration::from_millis(10);
 
 /// How serious a line of the log is.
 #[derive(Clone, Copy, Debug)]
@@ -77,6 +81,20 @@ struct State {
     logged_in: usize,
     next_number: u64,
     is_stopping: bool,
+}
+
+impl State {
+    /// Ends the connections. Returns whether it has spared one that is failing over.
+    fn terminate(&self, spares_failover: bool) -> bool {
+        let mut has_spared = false;
+        for (activity, _) in self.connections.values() {
+            match spares_failover && activity.is_failing_over() {
+                true => has_spared = true,
+                false => activity.send(Signal::Terminate),
+            }
+        }
+        has_spared
+    }
 }
 
 pub(crate) struct Shared {
@@ -175,10 +193,11 @@ impl Shared {
     pub fn stop(&self) {
         let mut state = self.state.lock();
         state.is_stopping = true;
-        state
-            .connections
-            .values()
-            .for_each(|(activity, _)| activity.send(Signal::Terminate));
+        // A failover stops the old writer's server, but whoever has asked for it gets the answer first.
+        let deadline = Instant::now() + FAILOVER_ANSWER_MAX;
+        while state.terminate(Instant::now() < deadline) {
+            MutexGuard::unlocked(&mut state, || std::thread::sleep(ANSWER_CHECK));
+        }
         self.left
             .wait_while(&mut state, |state| !state.connections.is_empty());
         self.events.lock().1 = true;

@@ -43,21 +43,6 @@ pub fn cluster_cause(error: &Error) -> Option<&ClusterError> {
     }
 }
 
-/// The name of the constraint that caused an error, if the engine gives it.
-pub fn violated_constraint(error: &Error) -> Option<&str> {
-    use EngineError as E;
-    let ClusterError::Engine(error) = cluster_cause(error)? else {
-        return None;
-    };
-    match error {
-        E::DuplicateKey { index, .. } => index.as_deref(),
-        E::CheckViolation { constraint, .. }
-        | E::ParentMissing { constraint, .. }
-        | E::ParentReferenced { constraint, .. } => Some(constraint),
-        _ => None,
-    }
-}
-
 fn session_state(error: &SessionError) -> SqlState {
     use SessionError as E;
     match error {

@@ -42,11 +42,10 @@ mod syntax;
 mod system;
 
 pub use catalog::{DEFAULT_DATABASE, FullName, kind_of_object};
-pub use client::{Activity, Client, Notice, Signal};
-pub use error::violated_constraint;
+pub use client::{Activity, Client, Notice, Signal, is_standby};
 pub use execute::Host;
 pub use password::Verifier;
-pub use plan::OutputColumn;
+pub use plan::{BaseColumn, OutputColumn};
 pub use schema::{ComputedDefault, claim_table, computed_default, has_dependents, keyless_spec};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED};

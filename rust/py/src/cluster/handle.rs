@@ -232,7 +232,7 @@ impl Cluster {
             .member()
             .is_none_or(|member| member.own_cluster().is_some());
         let name = cluster.engine().name().to_owned();
-        Ok((name, cluster.check_writable().is_ok(), is_owner))
+        Ok((name, !aurora_sql::is_standby(cluster), is_owner))
     }
 
     /// The cluster's directory; None in memory.

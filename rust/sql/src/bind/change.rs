@@ -159,6 +159,7 @@ impl Binder<'_> {
             name: output.name.clone().unwrap_or_default(),
             ty: output.value.ty,
             modifier: output.modifier,
+            base: output.base,
         });
         let columns = returning.map(|_| columns.collect());
         let returning = outputs.into_iter().map(|output| output.value).collect();

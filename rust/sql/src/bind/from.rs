@@ -220,6 +220,10 @@ impl Binder<'_> {
                 slot,
                 ty,
                 modifier: Modifier::None,
+                base: [ours, theirs]
+                    .into_iter()
+                    .find(|side| side.slot == slot)
+                    .and_then(|side| side.base),
             });
         }
         joined
@@ -400,6 +404,7 @@ impl Binder<'_> {
                 slot,
                 ty,
                 modifier: Modifier::None,
+                base: None,
             });
             slot
         };

@@ -213,7 +213,7 @@ impl Binder<'_> {
             .table_alias
             .as_ref()
             .map_or(table.short_name().to_owned(), |alias| name_of(&alias.alias));
-        let (visible, slots) = self.table_columns(&alias, &table.columns);
+        let (visible, slots) = self.base_columns(&alias, &table);
         let origin = insert
             .table_alias
             .is_none()

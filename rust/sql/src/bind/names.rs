@@ -8,7 +8,7 @@ use sqlparser::ast;
 
 use crate::bind::function::resolve;
 use crate::bind::literal::text_constant;
-use crate::bind::scope::Column;
+use crate::bind::scope::{Column, set_base};
 use crate::bind::{Binder, Rows};
 use crate::catalog::{
     Catalog, FullName, Guarded, MAINTENANCE_DATABASE, OBJECTS_TABLE, Object, Objects, SearchPath,
@@ -225,7 +225,7 @@ impl<'a> Binder<'a> {
         };
         self.need_to_read(&found);
         let (mut table, mut table_oid) = (None, None);
-        let (rows, target) = match found {
+        let (mut rows, target) = match found {
             Found::Table(found) => {
                 let (rows, slots) = self.table_rows(found.clone(), alias);
                 (
@@ -247,6 +247,9 @@ impl<'a> Binder<'a> {
                 (rows, Used::System)
             }
         };
+        if let Used::Relation(oid) = target {
+            set_base(&mut rows.columns, oid);
+        }
         let mut named = Named {
             rows,
             name,
@@ -326,6 +329,7 @@ impl<'a> Binder<'a> {
                     slot: self.new_slot(&old.name),
                     ty: Type::Text,
                     modifier: Modifier::None,
+                    base: None,
                 }),
             }
         };
@@ -334,7 +338,7 @@ impl<'a> Binder<'a> {
 
     /// The visible columns of a table, and the slots of all.
     pub(super) fn table_rows(&mut self, table: Arc<SqlTable>, alias: &str) -> (Rows, Vec<Slot>) {
-        let (columns, slots) = self.table_columns(alias, &table.columns);
+        let (columns, slots) = self.base_columns(alias, &table);
         let scan = Scan {
             table,
             alias: alias.to_owned(),
@@ -372,6 +376,7 @@ impl<'a> Binder<'a> {
             slot: self.new_slot(format!("{alias}.{name}")),
             ty: *ty,
             modifier: Modifier::None,
+            base: None,
         };
         let columns: Vec<Column> = function.columns.iter().map(column).collect();
         let call = SetCall {

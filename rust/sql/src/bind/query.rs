@@ -121,6 +121,7 @@ impl Binder<'_> {
                 name,
                 ty,
                 modifier: Modifier::None,
+                base: None,
             });
         }
         let slots = columns.iter().map(|column| column.slot).collect();
@@ -171,6 +172,7 @@ impl Binder<'_> {
             if (column.ty, column.modifier) != (other.ty, other.modifier) {
                 column.modifier = Modifier::None;
             }
+            column.base = None;
             column.ty = common_type(&[column.ty, other.ty], &construct)?;
             if !all || kind != SetKind::Union {
                 check_comparable(column.ty)?;

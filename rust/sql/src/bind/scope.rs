@@ -6,9 +6,11 @@ use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::bind::{Binder, unsupported};
-use crate::catalog::{FullName, SqlColumn, SqlTable};
+use crate::catalog::{FullName, SqlColumn, SqlTable, hashed_oid};
 use crate::error::fail;
-use crate::plan::{AggregateCall, Expr, ExprKind, OutputColumn, SetCall, Slot, SlotSet, Window};
+use crate::plan::{
+    AggregateCall, BaseColumn, Expr, ExprKind, OutputColumn, SetCall, Slot, SlotSet, Window,
+};
 use crate::syntax::name_of;
 
 #[derive(Clone, Debug)]
@@ -17,6 +19,7 @@ pub(super) struct Column {
     pub slot: Slot,
     pub ty: Type,
     pub modifier: Modifier,
+    pub base: Option<BaseColumn>,
 }
 
 impl Column {
@@ -29,7 +32,15 @@ impl Column {
             name: self.name.clone(),
             ty: self.ty,
             modifier: self.modifier,
+            base: self.base,
         }
+    }
+}
+
+/// Marks columns as all those of the relation with this OID.
+pub(super) fn set_base(columns: &mut [Column], relation: u32) {
+    for (column, number) in columns.iter_mut().zip(1..=u16::MAX) {
+        column.base = Some(BaseColumn { relation, number });
     }
 }
 
@@ -243,9 +254,21 @@ impl Binder<'_> {
                     slot,
                     ty: column.ty,
                     modifier: column.modifier,
+                    base: None,
                 });
             }
         }
+        (visible, slots)
+    }
+
+    /// The same for a table whose columns can be part of a result.
+    pub(super) fn base_columns(
+        &mut self,
+        alias: &str,
+        table: &SqlTable,
+    ) -> (Vec<Column>, Vec<Slot>) {
+        let (mut visible, slots) = self.table_columns(alias, &table.columns);
+        set_base(&mut visible, hashed_oid(table.table(), "table", ""));
         (visible, slots)
     }
 
@@ -333,16 +356,18 @@ impl Binder<'_> {
     pub(super) fn modifier_of(&self, expr: &Expr) -> Modifier {
         match expr.kind {
             ExprKind::Modify(_, modifier, _) => modifier,
-            ExprKind::Slot(slot) => {
-                let mut columns = self
-                    .scopes()
-                    .flat_map(|scope| &scope.relations)
-                    .flat_map(|relation| &relation.columns);
-                columns
-                    .find(|column| column.slot == slot)
-                    .map_or(Modifier::None, |column| column.modifier)
-            }
-            _ => Modifier::None,
+            _ => (self.column_of(expr)).map_or(Modifier::None, |column| column.modifier),
         }
+    }
+
+    /// The column of a FROM clause that an expression only repeats.
+    pub(super) fn column_of(&self, expr: &Expr) -> Option<&Column> {
+        let ExprKind::Slot(slot) = expr.kind else {
+            return None;
+        };
+        self.scopes()
+            .flat_map(|scope| &scope.relations)
+            .flat_map(|relation| &relation.columns)
+            .find(|column| column.slot == slot)
     }
 }

@@ -12,7 +12,7 @@ use crate::bind::order::{Tail, directed, find_output};
 use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, Rows, syntax_error, unsupported};
 use crate::error::fail;
-use crate::plan::{Aggregate, Expr, JoinKind, Plan, SetCall, Slot, SlotSet, SortKey};
+use crate::plan::{Aggregate, BaseColumn, Expr, JoinKind, Plan, SetCall, Slot, SlotSet, SortKey};
 use crate::syntax::{name_of, name_parts, refuse, type_of};
 
 const OUTPUT_COLUMNS_MAX: usize = 1664;
@@ -24,6 +24,7 @@ pub(super) struct Output<'t> {
     pub tree: Option<&'t ast::Expr>,
     pub value: Expr,
     pub modifier: Modifier,
+    pub base: Option<BaseColumn>,
 }
 
 impl<'t> Output<'t> {
@@ -33,6 +34,7 @@ impl<'t> Output<'t> {
             tree: None,
             value: column.expr(),
             modifier: column.modifier,
+            base: column.base,
         }
     }
 }
@@ -296,7 +298,11 @@ impl Binder<'_> {
                 ast::Expr::Cast { data_type, .. } => self.type_of(data_type)?.1,
                 _ => self.modifier_of(&value),
             };
+            let base = (self.column_of(&value))
+                .filter(|column| (column.ty, column.modifier) == (value.ty, modifier))
+                .and_then(|column| column.base);
             outputs.push(Output {
+                base,
                 name: Some(name),
                 tree: Some(tree),
                 modifier,
@@ -350,6 +356,7 @@ impl Binder<'_> {
                                 tree: Some(tree),
                                 value,
                                 modifier: Modifier::None,
+                                base: None,
                             });
                             outputs.len() - 1
                         })
@@ -486,6 +493,7 @@ impl Binder<'_> {
             name,
             value,
             modifier,
+            base,
             tree: _,
         } in outputs
         {
@@ -508,6 +516,7 @@ impl Binder<'_> {
                 slot,
                 ty,
                 modifier,
+                base,
             }));
         }
         (

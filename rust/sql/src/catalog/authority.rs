@@ -20,8 +20,6 @@ use super::{Catalog, EngineCatalog};
 use crate::error::{OrSql, fail};
 use crate::syntax::Privileges;
 
-pub const INVALID_AUTHORIZATION: SqlState = SqlState("28000");
-
 pub struct Authority<'a, W: Waiter> {
     /// The OID of the current user.
     pub role: u32,
@@ -59,7 +57,7 @@ pub fn living_role<'o>(objects: &'o Objects, user: &User) -> Result<&'o Role> {
             "role \"{}\" was dropped or renamed; connect again",
             user.name
         );
-        Error::new(INVALID_AUTHORIZATION, message)
+        Error::new(SqlState::INVALID_AUTHORIZATION, message)
     })
 }
 

@@ -21,7 +21,7 @@ use aurora_engine::{Attempt, Table};
 use aurora_page::Lsn;
 use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
-pub use authority::{Authority, INVALID_AUTHORIZATION, living_role, present_objects};
+pub use authority::{Authority, living_role, present_objects};
 pub use column::{ColumnDefault, SqlColumn, visible_column};
 pub use guarded::{Guarded, Need, Needs};
 pub use identity::Identity;

@@ -35,6 +35,8 @@ pub struct Progress {
     pub transaction_us: Option<i64>,
     pub query_us: Option<i64>,
     pub changed_us: i64,
+    /// Set from a call of `aurora_failover` until the client gets its answer.
+    pub is_failing_over: bool,
 }
 
 /// A connection, as others see it.
@@ -103,10 +105,16 @@ impl Activity {
         without_passwords(self.progress.lock().query.trim())
     }
 
+    /// Whether it has asked for a failover, and has not answered its client yet.
+    pub fn is_failing_over(&self) -> bool {
+        self.progress.lock().is_failing_over
+    }
+
     pub(crate) fn wait(&self, state: &'static str, transaction_us: Option<i64>) {
         let mut progress = self.progress.lock();
         (progress.state, progress.changed_us, progress.transaction_us) =
             (state, wall_us(), transaction_us);
+        progress.is_failing_over = false;
     }
 }
 

@@ -5,10 +5,11 @@
 use std::fmt;
 
 use aurora_datum::{Error, Result};
-use aurora_engine::{Isolation, LockMode, LockWaiting};
+use aurora_engine::{Attempt, Isolation, LockMode, LockWaiting};
 use aurora_session::{Database, Options, Thread, Transaction, Waiter};
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
+use super::claims::{Claim, Claimant};
 use crate::error::{OrSql, cluster_cause};
 
 /// The name of the lock with a key.
@@ -17,6 +18,7 @@ pub fn lock_name(database: &str, key: &[i64]) -> String {
 }
 
 struct Held {
+    _claim: Claim,
     holder: Transaction,
     mode: LockMode,
     /// The unlocks that it waits for.
@@ -29,7 +31,8 @@ struct Held {
 #[derive(Default)]
 pub struct AdvisoryLocks {
     of_session: FxHashMap<String, Held>,
-    of_transaction: FxHashSet<String>,
+    of_transaction: FxHashMap<String, Claim>,
+    claimant: Claimant,
     /// Set from the first lock on.
     db: Option<Database>,
 }
@@ -61,6 +64,29 @@ fn take(
 }
 
 impl AdvisoryLocks {
+    pub(super) fn new(claimant: Claimant) -> AdvisoryLocks {
+        AdvisoryLocks {
+            claimant,
+            ..AdvisoryLocks::default()
+        }
+    }
+
+    /// As [`take`], for a lock that the session does not hold. It refuses a wait that would never end.
+    fn take_new(
+        &self,
+        txn: &Transaction,
+        waiter: impl Waiter,
+        name: &str,
+        how: (LockMode, LockWaiting),
+    ) -> Result<Option<Claim>> {
+        let id = txn.step(waiter, |_, txn| Attempt::Ok(txn.id())).or_sql()?;
+        let holds_others = !(self.of_session.is_empty() && self.of_transaction.is_empty());
+        let claim = self.claimant.claim(name, id, how, holds_others).or_sql()?;
+        Ok(take(txn, waiter, name, how)?
+            .then_some(claim)
+            .inspect(Claim::grant))
+    }
+
     /// Takes a lock until it is unlocked as often as it was taken.
     pub fn lock(
         &mut self,
@@ -70,7 +96,7 @@ impl AdvisoryLocks {
         how: (LockMode, LockWaiting),
     ) -> Result<bool> {
         self.db.get_or_insert_with(|| db.clone());
-        if self.of_transaction.contains(&name) {
+        if self.of_transaction.contains_key(&name) {
             return Err(Error::unsupported(
                 "locking a key for the session after locking it for the transaction",
             ));
@@ -86,19 +112,18 @@ impl AdvisoryLocks {
         };
         let holder = Transaction::new(db.clone(), None, options, None);
         holder.begin(waiter).or_sql()?;
-        let is_taken = take(&holder, waiter, &name, how)?;
-        if is_taken {
-            self.of_session.insert(
-                name,
-                Held {
-                    holder,
-                    mode: how.0,
-                    count: 1,
-                    is_pinned: false,
-                },
-            );
-        }
-        Ok(is_taken)
+        let Some(claim) = self.take_new(&holder, waiter, &name, how)? else {
+            return Ok(false);
+        };
+        let held = Held {
+            _claim: claim,
+            holder,
+            mode: how.0,
+            count: 1,
+            is_pinned: false,
+        };
+        self.of_session.insert(name, held);
+        Ok(true)
     }
 
     /// Takes a lock until the transaction ends.
@@ -114,9 +139,14 @@ impl AdvisoryLocks {
             held.is_pinned = true;
             return Ok(true);
         }
-        let is_taken = take(txn, waiter, &name, how)?;
-        self.of_transaction.extend(is_taken.then_some(name));
-        Ok(is_taken)
+        if self.of_transaction.contains_key(&name) {
+            return take(txn, waiter, &name, how);
+        }
+        let Some(claim) = self.take_new(txn, waiter, &name, how)? else {
+            return Ok(false);
+        };
+        self.of_transaction.insert(name, claim);
+        Ok(true)
     }
 
     fn held(&mut self, name: &str, mode: LockMode) -> Result<Option<&mut Held>> {
@@ -186,7 +216,7 @@ impl AdvisoryLocks {
     }
 
     pub fn clear(&mut self) {
-        *self = AdvisoryLocks::default();
+        *self = AdvisoryLocks::new(self.claimant.clone());
     }
 }
 

@@ -3,30 +3,36 @@
 //! | module | contents |
 //! |---|---|
 //! | `activity` | what each connection is doing, and signals to it |
+//! | `claims` | finds deadlocks among advisory locks |
 //! | `advisory` | advisory locks |
 
 mod activity;
 mod advisory;
+mod claims;
 
 use std::sync::{Arc, OnceLock};
 
 use aurora_datum::{Context, Datum, Result, SqlState};
-use aurora_session::Database;
+use aurora_session::Backend;
 use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
 
 pub use activity::{Activities, Activity, Signal, without_passwords};
 pub use advisory::{AdvisoryLocks, lock_name};
+pub use claims::Claims;
 
-use crate::error::OrSql;
 use crate::plan::OutputColumn;
 
 /// The most notices that one request gets.
 const NOTICES_MAX: usize = 1000;
 
-/// Whether this process is a replica or a reader of a shared cluster.
+/// Whether this process only reads: it is a replica, or has opened the cluster read-only.
 #[inline]
-pub fn is_standby(db: &Database) -> Result<bool> {
-    Ok(db.is_member() && !db.cluster().or_sql()?.engine().is_writer())
+pub fn is_standby(cluster: &Backend) -> bool {
+    match cluster {
+        Backend::Local(cluster, _) => cluster.read_only().is_some(),
+        Backend::Member(_) => !cluster.engine().is_writer(),
+    }
 }
 
 /// Where a session sends rows, and the other end of `COPY` with `STDIN` or `STDOUT`.
@@ -78,6 +84,14 @@ pub struct Assignment {
     pub is_local: bool,
 }
 
+/// The values that `currval` and `lastval` return.
+#[derive(Debug, Default)]
+pub struct LastValues {
+    /// By the stable id of the table that has the counter.
+    pub by_counter: FxHashMap<u64, i64>,
+    pub last_counter: Option<u64>,
+}
+
 /// What a session shares with its running statements.
 #[derive(Debug, Default)]
 pub struct SessionState {
@@ -85,10 +99,19 @@ pub struct SessionState {
     pub activity: OnceLock<Arc<Activity>>,
     pub assignments: Mutex<Vec<Assignment>>,
     pub advisory_locks: Mutex<AdvisoryLocks>,
+    pub last_values: Mutex<LastValues>,
     notices: Mutex<Vec<Notice>>,
 }
 
 impl SessionState {
+    /// The state of a new session, whose advisory locks are among these.
+    pub fn new(claims: &Arc<Claims>) -> SessionState {
+        SessionState {
+            advisory_locks: Mutex::new(AdvisoryLocks::new(claims.claimant())),
+            ..SessionState::default()
+        }
+    }
+
     /// Only a client on the network gets notices.
     pub fn notify(&self, notice: Notice) {
         let mut notices = self.notices.lock();

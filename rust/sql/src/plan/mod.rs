@@ -33,6 +33,17 @@ pub struct OutputColumn {
     pub ty: Type,
     /// Its length or precision, if it is a table's column or a cast.
     pub modifier: Modifier,
+    /// Set if it only repeats a column of a table, a view or a sequence.
+    pub base: Option<BaseColumn>,
+}
+
+/// A column of a relation, as `pg_attribute` identifies it.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct BaseColumn {
+    /// The relation's OID.
+    pub relation: u32,
+    /// Its number among the relation's columns, from 1.
+    pub number: u16,
 }
 
 impl OutputColumn {
@@ -41,6 +52,7 @@ impl OutputColumn {
             name: name.to_owned(),
             ty: Type::Text,
             modifier: Modifier::None,
+            base: None,
         }
     }
 }

@@ -52,7 +52,6 @@ impl Ddl<'_> {
 
     /// No dead rows stay in a table, so there is nothing to reclaim.
     pub(super) fn vacuum(&self, names: &[Vec<String>], analyzes: bool) -> Result<()> {
-        self.check_alone("VACUUM")?;
         let table = |name: &Vec<String>| {
             let table = self.table(&self.stored_name(name)?)?.table().clone();
             self.require_owner_of(&table).map(|()| table)

@@ -5,14 +5,15 @@ use aurora_runtime::Fault;
 use aurora_session::{Database, admin};
 
 use super::Ddl;
+use crate::client::Signal;
 use crate::error::{OrSql, fail};
 use crate::execute::Via;
+use crate::settings::Settings;
 use crate::syntax::{FaultStatement, Simulated};
 
 impl Ddl<'_> {
     /// Checks that the session may inject a fault, and returns the command tag.
     pub fn permit_fault(&self) -> Result<String> {
-        self.check_alone("ALTER SYSTEM")?;
         self.begin(true)?;
         self.require_superuser("ALTER SYSTEM")?;
         Ok("ALTER SYSTEM".to_owned())
@@ -20,19 +21,28 @@ impl Ddl<'_> {
 }
 
 /// Injects a fault. Call it after the statement's transaction: a crash would abort that, and a retry would crash again.
-pub fn inject_fault(db: &Database, waiter: Via<'_>, statement: &FaultStatement) -> Result<()> {
-    let FaultStatement::Simulate {
-        percent,
-        what,
-        interval,
-    } = statement
-    else {
-        return db
-            .call(waiter, admin::CrashWriter { at_commit: None })
-            .map(drop)
-            .or_sql();
+pub fn inject_fault(
+    db: &Database,
+    waiter: Via<'_>,
+    settings: &Settings,
+    statement: &FaultStatement,
+) -> Result<()> {
+    let (percent, what, interval) = match *statement {
+        FaultStatement::Simulate {
+            percent,
+            ref what,
+            interval,
+        } => (percent, what, interval),
+        FaultStatement::Crash { of_instance } => {
+            db.call(waiter, admin::CrashWriter { at_commit: None })
+                .or_sql()?;
+            if of_instance {
+                let clients = settings.activities.iter().flat_map(|all| all.list());
+                clients.for_each(|client| client.send(Signal::Terminate));
+            }
+            return Ok(());
+        }
     };
-    let (percent, interval) = (*percent, *interval);
     let name_of = |node: Option<u64>| node.map(|number| node_name(db, waiter, number)).transpose();
     let fault = match *what {
         Simulated::ReplicaFailure(ref to) => Fault::ReplicaFailure { to: to.clone() },

@@ -51,9 +51,6 @@ impl Ddl<'_> {
             (*nulls_distinct == Some(false), "NULLS NOT DISTINCT"),
             (!with.is_empty(), "a storage option of an index"),
         ])?;
-        if *concurrently {
-            self.check_alone("CREATE INDEX CONCURRENTLY")?;
-        }
         let on = self.table_name(on)?;
         let table = if *concurrently {
             self.check_table(&on, |table| self.require_owner_of(table))?;

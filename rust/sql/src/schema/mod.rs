@@ -41,7 +41,7 @@ use crate::catalog::{
     Catalog, EngineCatalog, FullName, SearchPath, SqlColumn, SqlTable, no_relation,
 };
 use crate::client::Client;
-use crate::error::{OrSql, fail};
+use crate::error::OrSql;
 use crate::execute::{Evaluate, Via, evaluating};
 use crate::plan::Expr;
 use crate::settings::Settings;
@@ -112,16 +112,6 @@ impl<'a> Ddl<'a> {
             Attempt::Ok(())
         };
         self.txn.step(self.waiter, begin).or_sql()
-    }
-
-    fn check_alone(&self, statement: &str) -> Result<()> {
-        match self.is_alone {
-            true => Ok(()),
-            false => fail(
-                SqlState::ACTIVE_SQL_TRANSACTION,
-                format!("{statement} cannot run inside a transaction block"),
-            ),
-        }
     }
 
     fn path(&self) -> &'a SearchPath {

@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_datum::Result;
+use aurora_runtime::Connection;
 
 use super::connection::{Session, TransactionStatus};
 use crate::client::{Activity, Notice};
+use crate::error::OrSql;
 use crate::execute::Host;
 
 /// The settings whose changes a client is told of.
@@ -30,7 +32,6 @@ impl Session {
     pub fn attach(
         &mut self,
         activity: &Arc<Activity>,
-
         settings: &[(String, String)],
         host: &dyn Host,
     ) -> Result<()> {
@@ -45,6 +46,8 @@ impl Session {
             (progress.user, progress.user_oid) = (user.name.to_string(), user.oid);
             progress.database.clone_from(&self.settings.path.database);
         }
+        let instance = self.database.db.cluster().or_sql()?.engine();
+        self.counted = Some(Connection::open(&instance));
         self.state.activity.get_or_init(|| activity.clone());
         self.settings
             .activities

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_engine::{Isolation, Savepoint};
+use aurora_runtime::Connection;
 use aurora_session::Transaction;
 
 use super::database::{SqlDatabase, commit};
@@ -69,6 +70,8 @@ pub struct Session {
     pub(super) initial: Option<Arc<Settings>>,
     pub(super) reported: Option<Arc<Settings>>,
     pub(super) state: Arc<SessionState>,
+    /// Counts a client on the network among the connections of its instance.
+    pub(super) counted: Option<Connection>,
     pub(super) statements: Statements,
     pub(super) portals: Portals,
     pub(super) block: Option<Block>,
@@ -79,9 +82,8 @@ pub struct Session {
 impl Session {
     /// A session with the default settings.
     pub fn new(database: Arc<SqlDatabase>) -> Session {
-        let state = Arc::<SessionState>::default();
+        let state = Arc::new(SessionState::new(&database.claims));
         let settings = Settings {
-            last_values: Some(Arc::default()),
             session: Some(state.clone()),
             ..Settings::clone(&database.defaults)
         };
@@ -91,6 +93,7 @@ impl Session {
             initial: None,
             reported: None,
             state,
+            counted: None,
             statements: Statements::default(),
             portals: Portals::default(),
             database,
@@ -169,7 +172,7 @@ impl Session {
         let outcome = self
             .dispatch(request)
             .and_then(|outcome| self.apply_assignments(request.host).map(|()| outcome))
-            .map_err(|error| self.redact(error, request.host));
+            .map_err(|error| self.report(error, request.host));
         if outcome.is_err() {
             self.fail();
         } else if self.block.is_none() {
@@ -210,7 +213,7 @@ impl Session {
         self.portals.end_transaction();
         let committed = self
             .commit_block(host)
-            .map_err(|error| self.redact(error, host));
+            .map_err(|error| self.report(error, host));
         self.rollback();
         committed
     }
@@ -259,7 +262,7 @@ impl Session {
     /// Notices a promotion or a demotion of this instance.
     #[inline]
     pub(super) fn refresh_role(&mut self) -> Result<()> {
-        let is_standby = is_standby(&self.database.db)?;
+        let is_standby = is_standby(self.database.db.cluster().or_sql()?);
         if self.settings.is_standby != is_standby {
             Arc::make_mut(&mut self.settings).is_standby = is_standby;
         }

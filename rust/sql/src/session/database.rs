@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use super::cache::PlanCache;
 use crate::bind::Namespace;
 use crate::catalog::{EngineCatalog, Identity, SearchPath};
+use crate::client::Claims;
 use crate::error::OrSql;
 use crate::execute::{Host, Via};
 use crate::optimize::SampleCache;
@@ -26,6 +27,7 @@ pub struct SqlDatabase {
     #[expect(clippy::option_option, reason = "the three cases are described above")]
     pub(super) past: Option<Option<Lsn>>,
     pub(super) samples: SampleCache,
+    pub(super) claims: Arc<Claims>,
     pub(super) defaults: Arc<Settings>,
 }
 
@@ -38,6 +40,7 @@ impl SqlDatabase {
             other_plans: Mutex::default(),
             past: None,
             samples: SampleCache::new(),
+            claims: Arc::default(),
             defaults: Arc::new(Settings {
                 activities: Some(Arc::default()),
                 ..Settings::default()

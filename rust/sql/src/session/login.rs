@@ -7,9 +7,7 @@ use aurora_session::{Thread, Transaction};
 
 use super::connection::Session;
 use super::database::SqlDatabase;
-use crate::catalog::{
-    FullName, Guarded, INVALID_AUTHORIZATION, Identity, denied, living_role, present_objects,
-};
+use crate::catalog::{FullName, Guarded, Identity, denied, living_role, present_objects};
 use crate::error::fail;
 use crate::execute::{Host, Via};
 use crate::password::Verifier;
@@ -89,11 +87,11 @@ impl Session {
             Ok((object, role)) if role.can_log_in => object.as_user(),
             Ok(_) => {
                 return fail(
-                    INVALID_AUTHORIZATION,
+                    SqlState::INVALID_AUTHORIZATION,
                     format!("role \"{user}\" is not permitted to log in"),
                 );
             }
-            Err(error) => return fail(INVALID_AUTHORIZATION, error.to_string()),
+            Err(error) => return fail(SqlState::INVALID_AUTHORIZATION, error.to_string()),
         };
         let found = objects.named(&FullName::new(name, "", ""));
         if let Some(found) = found

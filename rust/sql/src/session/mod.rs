@@ -20,7 +20,7 @@
 //! | `statements`, `cursor`, `portals` | prepared statements and cursors |
 //! | `client` | what a server needs besides |
 //! | `login` | the role that a session acts as |
-//! | `redact` | keeps unreadable values out of errors |
+//! | `redact`, `violation` | keeps unreadable values out of errors, and names their constraints |
 
 mod cache;
 mod client;
@@ -40,6 +40,7 @@ mod running;
 mod schema_change;
 mod statements;
 mod variables;
+mod violation;
 
 pub use connection::{Session, TransactionStatus};
 pub use database::SqlDatabase;

@@ -131,6 +131,7 @@ impl SqlDatabase {
     }
 
     /// Takes the statement's snapshot, and returns a plan that is valid there, with the count of the transaction's changes so far.
+    #[inline]
     pub(super) fn begin_statement(
         &self,
         request: Request<'_>,
@@ -139,9 +140,22 @@ impl SqlDatabase {
         context: &Context,
         path: &Arc<SearchPath>,
     ) -> Result<(Arc<Prepared>, u64)> {
+        self.valid_plan(request, data, txn, context, path, false)
+    }
+
+    /// The same, but a transaction from which a cursor still reads `keeps_snapshot`.
+    pub(super) fn valid_plan(
+        &self,
+        request: Request<'_>,
+        data: Data,
+        txn: &Transaction,
+        context: &Context,
+        path: &Arc<SearchPath>,
+        keeps_snapshot: bool,
+    ) -> Result<(Arc<Prepared>, u64)> {
         let cluster = self.db.cluster().or_sql()?;
         let checked = txn.step(Via(request.host), |engine, txn| {
-            if !request.keeps_snapshot {
+            if !keeps_snapshot {
                 engine.begin_statement(txn);
             }
             let is_valid = match &data {

@@ -92,6 +92,13 @@ impl Portals {
     }
 }
 
+fn bytes_of(parameters: &[Parameter]) -> usize {
+    let values = parameters
+        .iter()
+        .map(|parameter| parameter.value.heap_bytes());
+    size_of_val(parameters) + values.sum::<usize>()
+}
+
 fn unknown(name: &str) -> Error {
     Error::new(
         SqlState("34000"),
@@ -173,12 +180,8 @@ impl Session {
             .enumerate()
             .map(read)
             .collect::<Result<Vec<_>>>()?;
-        let parameter_bytes = parameters
-            .iter()
-            .map(|parameter| size_of::<Parameter>() + parameter.value.heap_bytes())
-            .sum();
         let portal = Portal {
-            parameter_bytes,
+            parameter_bytes: bytes_of(&parameters),
             statement,
             binary,
             parameters,
@@ -368,11 +371,7 @@ impl Session {
             statement,
             binary: Vec::new(),
             parameters: Vec::new(),
-            parameter_bytes: query
-                .parameters
-                .iter()
-                .map(|parameter| parameter.value.heap_bytes())
-                .sum(),
+            parameter_bytes: bytes_of(query.parameters),
             cursor: Some(cursor),
             is_held,
             number,

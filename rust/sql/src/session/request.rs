@@ -36,8 +36,6 @@ pub struct Request<'a> {
     /// The columns that the client was told to expect.
     pub(super) described: Option<&'a [OutputColumn]>,
     pub(super) reading: Reading,
-    /// Set to describe a statement while a cursor reads from the transaction.
-    pub(super) keeps_snapshot: bool,
 }
 
 /// When the rows of a query in a transaction block are read.
@@ -62,7 +60,6 @@ impl<'a> Request<'a> {
             client: None,
             described: None,
             reading: Reading::Whenever,
-            keeps_snapshot: false,
         }
     }
 

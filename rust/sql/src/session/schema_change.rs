@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use aurora_datum::{Context, Result};
+use aurora_datum::{Context, Result, SqlState};
 use aurora_engine::Isolation;
 use aurora_session::Transaction;
 use sqlparser::ast;
@@ -12,6 +12,7 @@ use super::database::{SqlDatabase, commit, read_only};
 use super::outcome::Outcome;
 use super::request::{Request, Tree, command_name};
 use super::retry::retrying;
+use crate::error::fail;
 use crate::execute::{Timed, Via};
 use crate::schema::{self, Ddl};
 use crate::settings::Settings;
@@ -28,23 +29,27 @@ impl SchemaChange {
         matches!(self, SchemaChange::Tree(tree) if tree.with(|tree| matches!(tree, ast::Statement::Copy { .. })))
     }
 
-    /// Whether it cannot be part of a transaction block.
-    pub fn runs_alone(&self) -> bool {
+    /// Its name, if it cannot be part of a transaction block.
+    pub fn runs_alone(&self) -> Option<&'static str> {
         match self {
-            SchemaChange::Fault(_) => true,
-            SchemaChange::Tree(tree) => tree.with(
-                |tree| matches!(tree, ast::Statement::CreateIndex(index) if index.concurrently),
-            ),
-            SchemaChange::Object(statement) => matches!(
-                **statement,
+            SchemaChange::Fault(_) => Some("ALTER SYSTEM"),
+            SchemaChange::Tree(tree) => tree
+                .with(
+                    |tree| matches!(tree, ast::Statement::CreateIndex(index) if index.concurrently),
+                )
+                .then_some("CREATE INDEX CONCURRENTLY"),
+            SchemaChange::Object(statement) => match **statement {
                 ObjectStatement::Create {
                     what: Creation::Database(_),
                     ..
-                } | ObjectStatement::Drop {
+                } => Some("CREATE DATABASE"),
+                ObjectStatement::Drop {
                     kind: ObjectKind::Database,
                     ..
-                } | ObjectStatement::Vacuum { .. }
-            ),
+                } => Some("DROP DATABASE"),
+                ObjectStatement::Vacuum { .. } => Some("VACUUM"),
+                _ => None,
+            },
         }
     }
 }
@@ -67,7 +72,7 @@ impl SqlDatabase {
             let outcome = change_schema(request, tree, (&txn, true), settings, &context)?;
             commit(&txn, request.host)?;
             if let SchemaChange::Fault(statement) = tree {
-                schema::inject_fault(txn.database(), Via(request.host), statement)?;
+                schema::inject_fault(txn.database(), Via(request.host), settings, statement)?;
             }
             Ok(outcome)
         };
@@ -92,6 +97,10 @@ pub(super) fn change_schema(
         SchemaChange::Tree(tree) if tree.with(schema::only_reads) => {}
         SchemaChange::Tree(tree) => return Err(read_only(&tree.with(command_name))),
         SchemaChange::Object(statement) => return Err(read_only(&statement.tag())),
+    }
+    if !is_alone && let Some(name) = tree.runs_alone() {
+        let message = format!("{name} cannot run inside a transaction block");
+        return fail(SqlState::ACTIVE_SQL_TRANSACTION, message);
     }
     let deadline = settings
         .statement_timeout

@@ -232,13 +232,10 @@ impl Session {
                     true => self.transaction(request.host)?.0,
                     false => source.begin(request.host, &self.settings, true)?,
                 };
-                let request = Request {
-                    keeps_snapshot: self.portals.read_block(),
-                    ..request
-                };
+                let (path, keeps_snapshot) = (&self.settings.path, self.portals.read_block());
                 let context = source.context(&self.settings, None)?;
                 let (prepared, _) =
-                    source.begin_statement(request, data, &txn, &context, &self.settings.path)?;
+                    source.valid_plan(request, data, &txn, &context, path, keeps_snapshot)?;
                 (statement.parameters, statement.columns) =
                     (prepared.statement.parameters.clone(), prepared.columns());
                 statement.is_change = matches!(prepared.statement.action, Action::Change(_));
@@ -270,7 +267,8 @@ impl Session {
                     .clone_from(&self.statement(&name)?.columns);
             }
             Command::SchemaChange(change) => {
-                (statement.is_copy, statement.runs_alone) = (change.is_copy(), change.runs_alone())
+                (statement.is_copy, statement.runs_alone) =
+                    (change.is_copy(), change.runs_alone().is_some())
             }
             Command::Control(Control::DiscardAll) => statement.runs_alone = true,
             Command::Empty | Command::Control(_) => {}

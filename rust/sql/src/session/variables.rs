@@ -6,8 +6,9 @@ use aurora_datum::{Error, Result, SqlState};
 
 use super::connection::Session;
 use crate::catalog::SearchPath;
+use crate::client::LastValues;
 use crate::execute::Host;
-use crate::settings::{IDENTITY, LastValues, Settings};
+use crate::settings::{IDENTITY, Settings};
 
 impl Session {
     /// Changes a setting. Without a value, it returns to the one that the session began with.
@@ -53,7 +54,6 @@ impl Session {
                     database: settings.path.database.clone(),
                     ..SearchPath::clone(&initial.path)
                 }),
-                last_values: settings.last_values.clone(),
                 session: settings.session.clone(),
                 is_standby: settings.is_standby,
                 ..Settings::clone(&initial)
@@ -64,10 +64,7 @@ impl Session {
     }
 
     pub(super) fn discard_sequences(&self) {
-        self.settings
-            .last_values
-            .iter()
-            .for_each(|values| *values.lock() = LastValues::default());
+        *self.state.last_values.lock() = LastValues::default();
     }
 
     /// Returns the session to the state in which it began.

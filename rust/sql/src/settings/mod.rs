@@ -10,8 +10,6 @@ use std::time::Duration;
 use aurora_datum::{Error, Result, SqlState, Zone};
 use aurora_engine::Isolation;
 use aurora_runtime::PqMode;
-use parking_lot::Mutex;
-use rustc_hash::FxHashMap;
 
 pub use names::{IDENTITY, canonical_name};
 
@@ -43,9 +41,7 @@ pub struct Settings {
     pub identity: Identity,
     /// The past state that transactions read: an LSN, a time or a snapshot's name. Empty for the present.
     pub read_at: String,
-    /// Only a session has them. Its copies of the settings share them, so no rollback takes them back.
-    pub last_values: Option<Arc<Mutex<LastValues>>>,
-    /// The same holds for this.
+    /// Only a session has it. Its copies of the settings share it, so no rollback takes it back.
     pub session: Option<Arc<SessionState>>,
     /// The connections to the database.
     pub activities: Option<Arc<Activities>>,
@@ -56,14 +52,6 @@ pub struct Settings {
     pub least_severity: usize,
     /// The settings without effect that were set, and those of the application, whose names have a dot.
     pub others: Arc<BTreeMap<String, String>>,
-}
-
-/// The values that `currval` and `lastval` return.
-#[derive(Debug, Default)]
-pub struct LastValues {
-    /// By the stable id of the table that has the counter.
-    pub by_counter: FxHashMap<u64, i64>,
-    pub last_counter: Option<u64>,
 }
 
 /// The isolation level and access mode of a transaction.
@@ -97,7 +85,6 @@ impl Default for Settings {
             path: DEFAULT_PATH.clone(),
             identity: Identity::default(),
             read_at: String::new(),
-            last_values: None,
             session: None,
             activities: None,
             idle_in_transaction_timeout: None,
@@ -129,8 +116,8 @@ impl Settings {
 
     /// Records the value that a sequence has given or was set to.
     pub fn note_value(&self, counter: u64, value: i64, is_next: bool) {
-        if let Some(values) = &self.last_values {
-            let mut values = values.lock();
+        if let Some(session) = &self.session {
+            let mut values = session.last_values.lock();
             values.by_counter.insert(counter, value);
             values.last_counter = is_next.then_some(counter).or(values.last_counter);
         }

@@ -23,7 +23,8 @@ const UNITS: [(&str, u64); 8] = [
 
 #[derive(Debug)]
 pub enum FaultStatement {
-    Crash,
+    /// The dispatcher is the part of the writer that sends redo to storage. The instance also has the connections.
+    Crash { of_instance: bool },
     Simulate {
         percent: u8,
         what: Simulated,
@@ -47,9 +48,9 @@ pub enum Simulated {
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<FaultStatement>> {
     let mut reader = Reader { text, rest: tokens };
     let statement = if reader.take("alter system crash") {
-        // The writer's engine and its dispatcher share their memory, so they crash together.
-        let _ = reader.take("instance") || reader.take("dispatcher") || reader.take("node");
-        FaultStatement::Crash
+        let of_instance =
+            reader.take("instance") || reader.take("node") || !reader.take("dispatcher");
+        FaultStatement::Crash { of_instance }
     } else if reader.take("alter system simulate") {
         reader.simulation()?
     } else {

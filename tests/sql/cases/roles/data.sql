@@ -318,3 +318,56 @@ SET ROLE d_user;
 TABLE open;
 : place text
 | hidden
+RESET ROLE;
+= RESET
+RESET search_path;
+= RESET
+CREATE SEQUENCE d_last;
+= CREATE SEQUENCE
+CREATE TABLE d_numbered (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY);
+= CREATE TABLE
+CREATE ROLE d_counter;
+= CREATE ROLE
+GRANT UPDATE ON d_last TO d_counter;
+= GRANT
+GRANT INSERT ON d_numbered TO d_counter;
+= GRANT
+SET ROLE d_counter;
+= SET
+SELECT nextval('d_last');
+: nextval bigint
+| 1
+SELECT lastval();
+! 42501
+RESET ROLE;
+= RESET
+GRANT SELECT ON d_last TO d_counter;
+= GRANT
+SET ROLE d_counter;
+= SET
+SELECT lastval();
+: lastval bigint
+| 1
+INSERT INTO d_numbered DEFAULT VALUES;
+= INSERT 0 1
+SELECT lastval();
+! 42501
+RESET ROLE;
+= RESET
+GRANT USAGE ON d_numbered_id_seq TO d_counter;
+= GRANT
+SET ROLE d_counter;
+= SET
+SELECT lastval();
+: lastval bigint
+| 1
+RESET ROLE;
+= RESET
+DROP TABLE d_numbered;
+= DROP TABLE
+SET ROLE d_counter;
+= SET
+SELECT lastval();
+! 55000
+RESET ROLE;
+= RESET

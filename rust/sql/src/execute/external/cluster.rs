@@ -88,6 +88,10 @@ fn ask<C: OwnerCall>(env: &Env<'_, '_>, call: C) -> Result<C::Reply> {
 /// Returns the name of the new writer.
 fn failover(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     check_control(env, "aurora_failover")?;
+    let session = env.run.settings.session.as_ref();
+    if let Some(activity) = session.and_then(|session| session.activity.get()) {
+        activity.progress.lock().is_failing_over = true;
+    }
     let (db, to) = (env.catalog()?.db, a.first().map(text));
     let done = match db.is_member() {
         true => db.hand_over(env.waiter, to.map(str::to_owned)),

@@ -24,15 +24,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         "setval(T, int8, bool?) int8 volatile for regclass text",
         set_value,
     ),
-    ("lastval() int8 volatile", |env, _| {
-        let last = env
-            .run
-            .settings
-            .last_values
-            .as_ref()
-            .and_then(|values| values.lock().last_counter);
-        noted_value(env, last, "lastval")
-    }),
+    ("lastval() int8 volatile", last_value),
 ];
 
 /// A query of a sequence calls it.
@@ -269,6 +261,31 @@ fn current_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     noted_value(env, Some(counter), "currval of this sequence")
 }
 
+fn last_value(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
+    let session = env.run.settings.session.as_ref();
+    let mut last = session.and_then(|session| session.last_values.lock().last_counter);
+    if let Some(counter) = last
+        && !env.is_superuser()?
+    {
+        match sequence_with(env, counter)? {
+            Some(oid) => env.require_on_sequence(oid, Privileges::USAGE | Privileges::SELECT)?,
+            None => last = None,
+        }
+    }
+    noted_value(env, last, "lastval")
+}
+
+/// The OID of the sequence whose counter is in the table with this stable id, unless it was dropped.
+fn sequence_with(env: &mut Env<'_, '_>, id: u64) -> Result<Option<u32>> {
+    let directory = env.directory()?;
+    for (relation, counter) in directory.counters() {
+        if with_table(&env.catalog()?, counter)?.1.stable_id().0 == id {
+            return Ok(Some(relation.oid));
+        }
+    }
+    Ok(None)
+}
+
 fn noted_value(env: &Env<'_, '_>, counter: Option<u64>, what: &str) -> Result<Datum> {
     let undefined = |remedy: &str| {
         Error::new(
@@ -279,9 +296,10 @@ fn noted_value(env: &Env<'_, '_>, counter: Option<u64>, what: &str) -> Result<Da
     let values = env
         .run
         .settings
-        .last_values
+        .session
         .as_ref()
         .ok_or_else(|| undefined("use db.sql_session(), or RETURNING"))?
+        .last_values
         .lock();
     counter
         .and_then(|counter| values.by_counter.get(&counter))

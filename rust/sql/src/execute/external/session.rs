@@ -10,7 +10,7 @@ use aurora_session::Waiter;
 
 use super::call::{Scalar, flag, integer, text};
 use crate::client::{Assignment, SessionState, Signal, is_standby, lock_name};
-use crate::error::fail;
+use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
 use crate::settings::Settings;
 
@@ -20,7 +20,7 @@ const WARNING: SqlState = SqlState("01000");
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("set_config(text, text, bool) text volatile nulls", set_config),
-    ("pg_is_in_recovery() bool volatile", |env, _| Ok(Datum::Bool(is_standby(env.catalog()?.db)?))),
+    ("pg_is_in_recovery() bool volatile", |env, _| Ok(Datum::Bool(is_standby(env.catalog()?.db.cluster().or_sql()?)))),
     ("pg_backend_pid() int4 stable", |env, _| {
         let activity = env.run.settings.session.as_ref().and_then(|session| session.activity.get());
         Ok(Datum::Int(activity.map_or(std::process::id().into(), |activity| activity.id.into())))

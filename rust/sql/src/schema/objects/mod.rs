@@ -80,7 +80,6 @@ impl Ddl<'_> {
     /// The clients of this instance get a moment to leave the database. With `forces`, they are terminated.
     fn drop_database(&self, names: &[Vec<String>], is_optional: bool, forces: bool) -> Result<()> {
         const PATIENCE: Duration = Duration::from_secs(5);
-        self.check_alone("DROP DATABASE")?;
         let (name, began) = (&names[0][0], Instant::now());
         if let Some(database) = self.objects()?.named(&FullName::new(name, "", ""))
             && *name != self.path().database
@@ -117,7 +116,6 @@ impl Ddl<'_> {
     }
 
     fn create_database(&self, name: &str, owner: Option<&RoleName>) -> Result<()> {
-        self.check_alone("CREATE DATABASE")?;
         let name = FullName::new(name, "", "");
         self.claim_container(&name)?;
         let rights = self.first_owner(owner)?;

@@ -152,7 +152,9 @@ impl Ddl<'_> {
         let is_only_password = password.is_some() && attributes.iter().all(|given| given.is_none());
         let (object, old) = self.lock_role(name, |object| match is_superuser {
             Some(_) => self.require_superuser("SUPERUSER and NOSUPERUSER"),
-            None if is_only_password && object.oid == self.authority()?.role => Ok(()),
+            None if is_only_password && object.oid == self.authority()?.role => {
+                self.check_own_password()
+            }
             None => self.require_manager(object),
         })?;
         let role = Role::with(Some(&old), options);
@@ -160,6 +162,15 @@ impl Ddl<'_> {
             return built_in("demoted");
         }
         self.store_role(&object, role)
+    }
+
+    /// Every role may change its password, but must not keep the lock on all objects for as long as it likes.
+    fn check_own_password(&self) -> Result<()> {
+        if self.is_alone || self.require_createrole().is_ok() {
+            return Ok(());
+        }
+        let message = "a role without CREATEROLE cannot change its password inside a transaction block; run the statement in autocommit mode";
+        fail(SqlState::ACTIVE_SQL_TRANSACTION, message)
     }
 
     fn is_in_use(&self, role: &Object) -> bool {

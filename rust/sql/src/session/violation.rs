@@ -1,0 +1,56 @@
+//! Completes the error of a statement or a commit for the session's client.
+
+use aurora_datum::Error;
+use aurora_engine::EngineError;
+use aurora_runtime::Error as ClusterError;
+
+use super::connection::Session;
+use crate::catalog::{Catalog, EngineCatalog};
+use crate::error::cluster_cause;
+use crate::execute::{Host, Via};
+
+impl Session {
+    /// Names the violated constraint, and hides the values that the session may not read.
+    #[cold]
+    pub(super) fn report(&self, error: Error, host: &dyn Host) -> Error {
+        let constraint = match cluster_cause(&error) {
+            Some(ClusterError::Engine(cause)) => self.violated_constraint(cause, host),
+            _ => return error,
+        };
+        self.redact(error, host).with_constraint(constraint)
+    }
+
+    fn violated_constraint(&self, error: &EngineError, host: &dyn Host) -> Option<String> {
+        use EngineError as E;
+        match error {
+            E::DuplicateKey {
+                index: Some(constraint),
+                ..
+            }
+            | E::CheckViolation { constraint, .. }
+            | E::ParentMissing { constraint, .. }
+            | E::ParentReferenced { constraint, .. } => Some(constraint.clone()),
+            E::DuplicateKey { table, .. }
+            | E::LoadDuplicate { table, .. }
+            | E::LoadRepeat { table, .. } => self.key_name(table, host),
+            E::RowBreaks { source, .. } | E::LoadRow { source, .. } => {
+                self.violated_constraint(source, host)
+            }
+            _ => None,
+        }
+    }
+
+    /// The engine's errors do not name a primary key. The table may be one that the open block has created.
+    fn key_name(&self, table: &str, host: &dyn Host) -> Option<String> {
+        let waiter = Via(host);
+        let catalog = (self.block.as_ref())
+            .and_then(|block| EngineCatalog::of(block.txn.as_ref()?, waiter).ok())
+            .unwrap_or(EngineCatalog {
+                db: &self.database.db,
+                waiter,
+                at: None,
+                txn: None,
+            });
+        Some(catalog.table(table).ok()??.key_name.clone())
+    }
+}
