@@ -5,10 +5,12 @@ from __future__ import annotations
 import contextlib
 import datetime as dt
 import json
+import sys
 
 import pytest
 
 import aurora_engine as au
+from aurora_engine._util import progress
 from aurora_engine.cli import main
 from tests.compat.surface import commands
 from tests.support import PATIENCE_S
@@ -63,6 +65,8 @@ def test_failover_promotes_a_replica_and_never_the_command_itself(cluster_dir, r
         assert main(["failover", str(cluster_dir)]) == 2
         assert "a is the only instance" in capsys.readouterr().err
         with au.open(cluster_dir, shared=True, role="replica", name="b"):
+            assert main(["failover", str(cluster_dir), "--to", "a"]) == 2
+            assert "a is the writer already" in capsys.readouterr().err
             done = run("failover", cluster_dir)
             assert (done["source"], done["target"], db.instances[0]) == ("a", "b", "b")
             assert main(["failover", str(cluster_dir), "--to", "a"]) == 0
@@ -120,7 +124,6 @@ def test_a_snapshot_wins_over_an_lsn_and_a_lost_password_is_reported(cluster_dir
         db.snapshot("1")
         db.sql("ALTER ROLE admin PASSWORD 'later'")
     assert ids(run("clone", cluster_dir, tmp_path / "then", "--at", "1")["path"]) == [1]
-    assert main(["snapshot", str(cluster_dir), "20240101"]) == 2
     assert main(["backtrack", str(cluster_dir), "1"]) == 0
     assert "admin had no password" in capsys.readouterr().err
 
@@ -134,3 +137,51 @@ def test_load_finds_a_table_in_another_schema(cluster_dir, tmp_path, run):
     assert main(["load", str(cluster_dir), "web.notes", str(tmp_path / "more.csv"), "--key", "id"]) == 2
     with au.open(cluster_dir) as db:
         assert db.sql("SELECT id FROM web.notes").to_list() == [(2,)]
+
+
+def test_restore_and_verify_prefer_a_snapshot_to_an_lsn(cluster_dir, tmp_path, run):
+    backup = tmp_path / "backup"
+    with au.open(cluster_dir, backup=backup) as db:
+        create(db)
+        first = db.snapshot("20240101").lsn
+        db.sql("INSERT INTO notes VALUES (2)")
+        last = db.vdl
+        db.backup_now(timeout=PATIENCE_S)
+    assert run("restore", backup, tmp_path / "named", "--at", "20240101")["lsn"] == first
+    assert run("restore", backup, tmp_path / "numbered", "--at", last)["lsn"] == last
+    assert [run("verify", source, "--at", "20240101")["lsn"] for source in (backup, cluster_dir)] == [first, first]
+
+
+def test_errors_name_flags_and_not_arguments_of_python(tmp_path, capsys, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with au.open("sealed", backup="backup", backup_key=bytes(32)) as db:
+        create(db)
+        db.backup_now(timeout=PATIENCE_S)
+    with au.open("plain") as db:
+        create(db)
+    (tmp_path / "more.csv").write_text("id,extra\n2,3\n")
+    for command, expected in {
+        "restore backup new": "pass its key as --key-file",
+        "load plain other more.csv": "pass --key to create it",
+        "load plain notes more.csv": "pass --column extra= to leave it out",
+        "load plain notes more.csv --skip-rows -1": ": --skip-rows: expected",
+        "backtrack plain 2020-01-01T12:00": "has no UTC offset; add one, as in 2020-01-01T12:00:00+00:00",
+    }.items():
+        assert main(command.split()) == 2
+        assert expected in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("arguments", [["failover"], ["snapshot", "two"], ["backtrack", "one"], ["clone", "other"]])
+def test_a_long_command_shows_progress_only_on_a_terminal(tmp_path, capsys, monkeypatch, arguments):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(progress, "LATE_AFTER", 0.0)
+    with au.open("cluster") as db:
+        db.snapshot("one")
+    name, *rest = arguments
+    for is_terminal, flags in [(True, []), (True, ["--json"]), (True, ["--quiet"]), (False, [])]:
+        monkeypatch.setattr(sys.stderr, "isatty", lambda answer=is_terminal: answer)
+        assert main([name, "cluster", *rest, *flags]) == 0
+        out, err = capsys.readouterr()
+        assert (f"\r{name}: | 00:0" in err) == (is_terminal and not flags)
+        assert "\r" not in out
+        rest = [f"{word}x" if name != "backtrack" else word for word in rest]

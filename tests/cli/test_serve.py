@@ -81,9 +81,9 @@ def test_a_second_server_is_a_replica_and_libpq_follows_the_writer(cluster_dir):
         (["--replicas", "16"], "0 to 15"),
         (["--replicas", "1", "--role", "writer"], "cannot be combined"),
         (["--reader-port", "0"], "also pass --replicas"),
-        (["--max-connections", "0"], "max_connections"),
-        (["--login-timeout", "nan"], "login_timeout"),
-        (["--pg-port", "65536"], "0 to 65535"),
+        (["--max-connections", "0"], "--max-connections: expected 1 to"),
+        (["--login-timeout", "nan"], "--login-timeout: expected"),
+        (["--pg-port", "65536"], "--pg-port: expected 0 to 65535"),
     ],
 )
 def test_unsafe_or_wrong_flags_are_refused_before_anything_starts(cluster_dir, capsys, flags, message):

@@ -7,6 +7,7 @@ import re
 import signal
 import subprocess
 import sys
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor, wait
 
 import psycopg
@@ -20,6 +21,20 @@ from tests.support import PATIENCE_S, QUICK, eventually
 
 ROLES = ("writer", "replica", "replica")
 IS_REPLICA = "SELECT pg_is_in_recovery()"
+NUMBERED_SCRIPT = r"""
+\set aid random(1, 100000)
+\set tid random(1, 10)
+\set delta random(-5000, 5000)
+\set number :number + 1
+BEGIN;
+UPDATE pgbench_accounts SET abalance = abalance + :delta WHERE aid = :aid;
+SELECT abalance FROM pgbench_accounts WHERE aid = :aid;
+UPDATE pgbench_tellers SET tbalance = tbalance + :delta WHERE tid = :tid;
+UPDATE pgbench_branches SET bbalance = bbalance + :delta WHERE bid = 1;
+INSERT INTO pgbench_history VALUES (:tid, 1, :aid, :delta, CURRENT_TIMESTAMP, ':run :client_id :number');
+END;
+"""
+"""pgbench's default script, which also stores the run, the client and the number of that client's transaction."""
 
 
 @pytest.fixture(scope="module")
@@ -53,6 +68,8 @@ def test_the_cluster_endpoint_reaches_the_writer_and_the_reader_endpoint_balance
     with connect(served.url) as writer, connect(served.reader_url) as one, connect(served.reader_url) as other:
         assert [each.execute(IS_REPLICA).fetchone()[0] for each in (writer, one, other)] == [False, True, True]
         assert eventually(lambda: connections(served) == dict.fromkeys(names, 1), every_s=0.1)
+        status = "SELECT server_id, connections FROM aurora_replica_status()"
+        assert eventually(lambda: dict(writer.execute(status).fetchall()) == dict.fromkeys(names, 1), every_s=0.1)
         with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
             one.execute("INSERT INTO notes VALUES (0)")
     assert "\nAuroraReplicaLagMaximum " in get(f"{served.http_url}/metrics")[1]
@@ -92,6 +109,42 @@ def test_a_writer_that_hangs_is_unhealthy_and_then_replaced(served):
     with deadline(30):
         assert ask(served.url, IS_REPLICA) is False
     assert has_exited(old["pid"])
+
+
+def test_the_reader_endpoint_passes_over_a_replica_that_hangs(served):
+    _, hung, other = served.instances(*ROLES)
+    logged = len(served.log)
+    os.kill(hung["pid"], signal.SIGSTOP)
+    try:
+        warning = f"{hung['name']} does not answer, and gets no new connections"
+        assert eventually(lambda: warning in served.log[logged:], every_s=0.1)
+        assert [ask(served.reader_url, IS_REPLICA) for _ in range(3)] == [True] * 3
+        # A connection that had gone to it would have waited until it was killed.
+        assert not has_exited(hung["pid"])
+    finally:
+        os.kill(hung["pid"], signal.SIGCONT)
+
+    def both_take_connections():
+        with connect(served.reader_url), connect(served.reader_url):
+            counts = connections(served)
+        return counts.get(hung["name"]) == counts.get(other["name"]) == 1
+
+    assert eventually(both_take_connections, every_s=0.1)
+
+
+def test_a_second_supervisor_is_refused(served, directory, capsys):
+    assert main(["serve", str(directory), "--pg-port", "0", "--replicas", "1"]) == 2
+    assert "is served already, by instance-1, instance-2; stop that server" in capsys.readouterr().err
+
+
+def test_a_failover_in_sql_answers_before_its_connection_ends(served):
+    for prepare in (False, True):
+        target = served.instances(*ROLES)[1]["name"]
+        with connect(served.url) as connection:
+            assert connection.execute(f"SELECT aurora_failover('{target}')", prepare=prepare).fetchone() == (target,)
+            with pytest.raises(psycopg.OperationalError):
+                eventually(lambda: not connection.execute("SELECT 1"))
+        assert eventually(lambda name=target: served.instances(*ROLES)[0]["name"] == name, every_s=0.1)
 
 
 def test_a_planned_failover_ends_the_connections_of_the_old_writer(served, directory):
@@ -157,22 +210,34 @@ def test_a_member_that_cannot_start_ends_the_command(cluster_dir):
 @pytest.mark.slow
 @pytest.mark.crash
 @pytest.mark.skipif(QUICK, reason="runs in the full tier")
-def test_pgbench_loses_no_acknowledged_transaction_when_the_writer_is_killed_five_times(served):
+def test_pgbench_loses_no_acknowledged_transaction_when_the_writer_is_killed_five_times(served, tmp_path):
     programs = find_programs() or pytest.skip(NOT_INSTALLED)
-    pgbench, history = programs / "pgbench", "SELECT count(*) FROM pgbench_history"
+    pgbench, script, clients = programs / "pgbench", tmp_path / "script.sql", 4
+    script.write_text(NUMBERED_SCRIPT)
     subprocess.run([pgbench, "--initialize", "--quiet", served.url], check=True, timeout=PATIENCE_S)
-    clients, recorded = 4, 0
-    for _ in range(5):
+    acknowledged = Counter()
+    for run in range(5):
         writer = served.instances(*ROLES)[0]
-        command = [pgbench, "--no-vacuum", f"--client={clients}", f"--time={PATIENCE_S}", served.url]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as run:
-            assert eventually(lambda least=recorded + 100: ask(served.url, history) >= least, every_s=0.1)
+        command = [pgbench, "--no-vacuum", f"--client={clients}", f"--time={PATIENCE_S}", f"--file={script}"]
+        command += [f"--define=run={run}", "--define=number=0", "--log", f"--log-prefix={tmp_path}/log{run}"]
+        with subprocess.Popen([*command, served.url], stdout=subprocess.PIPE, text=True) as process:
+            enough = f"SELECT count(*) >= 100 FROM pgbench_history WHERE filler LIKE '{run} %'"
+            assert eventually(lambda query=enough: ask(served.url, query), every_s=0.1)
             served.kill(writer)
-            output, _ = run.communicate(timeout=PATIENCE_S)
-        acknowledged = int(re.search(r"actually processed: (\d+)", output)[1])
-        before, recorded = recorded, ask(served.url, history)
-        # Each client may have had one commit whose acknowledgement was lost.
-        assert 0 < acknowledged <= recorded - before <= acknowledged + clients
+            output, _ = process.communicate(timeout=PATIENCE_S)
+        # The log has a line for each acknowledged commit, which begins with the client's number.
+        lines = (tmp_path / f"log{run}.{process.pid}").read_text().splitlines()
+        assert len(lines) == int(re.search(r"actually processed: (\d+)", output)[1]) > 0
+        acknowledged.update((run, int(line.split()[0])) for line in lines)
+
+    with connect(served.url) as connection:
+        rows = connection.execute("SELECT filler FROM pgbench_history").fetchall()
+    stored = Counter(tuple(map(int, filler.split())) for (filler,) in rows)
+    promised = {(*client, number + 1) for client, count in acknowledged.items() for number in range(count)}
+    assert promised - stored.keys() == set()
+    assert set(stored.values()) == {1}
+    # The acknowledgement of each client's last commit may have been lost.
+    assert all(number == acknowledged[run, client] + 1 for run, client, number in stored.keys() - promised)
     for table, key in (("accounts", "aid"), ("tellers", "tid"), ("branches", "bid")):
         with connect(served.url) as connection:
             balances = connection.execute(

@@ -201,7 +201,9 @@ class Supervisor:
             elif is_ping_due and child.has_served:
                 child.unanswered_pings += 1
                 child.channel.send("ping")
-                if child.unanswered_pings == _UNANSWERED_PINGS_MAX:
+                if child.unanswered_pings == _PINGS_BEFORE_PASSED_OVER and child.role == "replica":
+                    _log.warning("%s does not answer, and gets no new connections", child.instance.name)
+                elif child.unanswered_pings == _UNANSWERED_PINGS_MAX:
                     _log.error("%s does not answer, and is killed", child.instance.name)
                     child.process.kill()
 

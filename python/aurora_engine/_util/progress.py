@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
 import sys
+import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -14,6 +16,7 @@ Report = Callable[[str, int, int], None]
 
 LATE_AFTER = 1.0
 """The seconds before a query or a restore shows its bar."""
+_REDRAW_S = 0.2
 
 
 @dataclass
@@ -70,6 +73,35 @@ def byte_progress(title: str, *, shown: bool | None) -> Iterator[Callable[[int, 
         yield bar
     finally:
         bar.close()
+
+
+@contextmanager
+def time_progress(title: str, *, shown: bool | None) -> Iterator[None]:
+    """Shows how long a call has run whose amount of work is unknown. The line appears after a second."""
+    if not is_shown(shown):
+        yield
+        return
+    done = threading.Event()
+    drawer = threading.Thread(target=_draw_time, args=(title, done), name="aurora-progress", daemon=True)
+    drawer.start()
+    try:
+        yield
+    finally:
+        done.set()
+        drawer.join()
+
+
+def _draw_time(title: str, done: threading.Event) -> None:
+    began = time.monotonic()
+    if LATE_AFTER and done.wait(LATE_AFTER):
+        return
+    from tqdm import tqdm  # noqa: PLC0415 - imported where a bar is drawn, as it takes 30 ms
+
+    with tqdm(desc=title, bar_format="{desc}", leave=False) as line:
+        for mark in itertools.cycle("|/-\\"):
+            line.set_description_str(f"{title}: {mark} {tqdm.format_interval(time.monotonic() - began)}")
+            if done.wait(_REDRAW_S):
+                return
 
 
 class _Bar:

@@ -1,4 +1,4 @@
-"""The command line. Each module adds the commands of one topic, and ``common`` has what they share."""
+"""The command line. Each module adds the commands of one topic, and ``common`` and ``flags`` serve them all."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 from aurora_engine._engine import __version__
 from aurora_engine.cli import backup, failover, load, serve, sql, status, time_travel
+from aurora_engine.cli.flags import in_flags
 from aurora_engine.exceptions import AuroraError
 
 __all__ = ["main"]
@@ -30,7 +31,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         return int(options.run(options))
     except (AuroraError, OSError) as error:
-        print(f"{type(error).__name__}: {error}", file=sys.stderr)
+        print(f"{type(error).__name__}: {in_flags(str(error), options.parser)}", file=sys.stderr)
         return _NOT_DONE
     except KeyboardInterrupt:
         print("Canceled.", file=sys.stderr)

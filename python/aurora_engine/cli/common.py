@@ -5,14 +5,16 @@ from __future__ import annotations
 import argparse
 import datetime as dt
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TypeAlias
 
 from aurora_engine._util.paths import file_path, location
+from aurora_engine._util.progress import time_progress
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
-from aurora_engine.exceptions import AlreadyOpen
+from aurora_engine.exceptions import AlreadyOpen, InvalidOption
 
 Commands: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"  # noqa: SLF001 - it has no public name
 POINT = "an LSN, a time with a UTC offset (2026-01-31T12:00:00+00:00), or a snapshot name"
@@ -31,7 +33,7 @@ def add_command(
         epilog="\n  ".join(["examples:", *(f"aurora-engine {name} {example}" for example in examples)]),
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    command.set_defaults(run=run)
+    command.set_defaults(run=run, parser=command)
     return command
 
 
@@ -47,6 +49,18 @@ def add_output(command: argparse.ArgumentParser, *, progress: bool = False) -> N
         command.add_argument("--quiet", action="store_true", help="do not show a progress bar")
 
 
+def shows_progress(options: argparse.Namespace) -> bool | None:
+    """Returns false if the flags forbid a progress bar, and ``None`` if a terminal gets one."""
+    return False if options.quiet or options.json else None
+
+
+@contextmanager
+def operating(options: argparse.Namespace, title: str) -> Iterator[Cluster]:
+    """Opens or joins the command's cluster, and shows the time until it is closed again."""
+    with time_progress(title, shown=shows_progress(options)), join_or_open(options.directory) as db:
+        yield db
+
+
 def join_or_open(directory: str, *, create: bool = False, shared: bool = False) -> Cluster:
     """Opens a closed cluster for this process alone, and joins one that others share."""
     if not shared:
@@ -59,14 +73,20 @@ def join_or_open(directory: str, *, create: bool = False, shared: bool = False) 
     return open_cluster(directory, create=create, shared=True)
 
 
-def moment(text: str) -> int | dt.datetime | str:
-    """Parses a point in time."""
-    if text.isdecimal():
-        return int(text)
+def point(text: str | None, snapshots: Callable[[], Iterable[str]]) -> int | dt.datetime | str | None:
+    """Parses a point in time. As in SQL, the name of one of the snapshots wins over an LSN or a time."""
+    if text is None:
+        return None
     try:
-        return dt.datetime.fromisoformat(text)
+        found = int(text) if text.isdecimal() else dt.datetime.fromisoformat(text)
     except ValueError:
         return text
+    if text in snapshots():
+        return text
+    if isinstance(found, dt.datetime) and found.tzinfo is None:
+        message = f"the time {text} has no UTC offset; add one, as in {found.isoformat()}+00:00"
+        raise InvalidOption(message, option="at", expected="a time with an offset", got=text)
+    return found
 
 
 def read_key(path: str | None) -> bytes | None:

@@ -6,7 +6,7 @@ import argparse
 import dataclasses
 import os
 
-from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, join_or_open, show
+from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, operating, show
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption
 
@@ -17,11 +17,14 @@ def add_commands(commands: Commands) -> None:
     command = add_command(commands, "failover", _failover, summary, "data/shop", "data/shop --to instance-2")
     add_directory(command)
     command.add_argument("--to", metavar="NAME", help="the instance to promote (default: the one with the lowest tier)")
-    add_output(command)
+    add_output(command, progress=True)
 
 
 def _failover(options: argparse.Namespace) -> int:
-    with join_or_open(options.directory) as db:
+    with operating(options, "failover") as db:
+        if options.to == db.instances[0]:
+            message = f"{options.to} is the writer already; name another instance, or leave --to out"
+            raise InvalidOption(message, option="to", expected="another instance", got=options.to)
         if db._is_member:  # noqa: SLF001
             _check_successor(db)
         done = db.failover(options.to)

@@ -8,7 +8,15 @@ from typing import Any
 
 from aurora_engine._files.options import FileOptions
 from aurora_engine._schema.types import annotation_of
-from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, join_or_open, show
+from aurora_engine.cli.common import (
+    Commands,
+    add_command,
+    add_directory,
+    add_output,
+    join_or_open,
+    show,
+    shows_progress,
+)
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption
 
@@ -57,7 +65,7 @@ def _load(options: argparse.Namespace) -> int:
     with join_or_open(options.directory, create=True, shared=options.shared) as db:
         rows = db.load(
             _target(db, options), options.files, key=tuple(options.key) if options.key else None,
-            types=dict(options.types), on_conflict=options.on_conflict, show_progress=False if options.quiet else None,
+            types=dict(options.types), on_conflict=options.on_conflict, show_progress=shows_progress(options),
             **described,
         )  # fmt: skip
     text = f"Loaded {rows:,} {'row' if rows == 1 else 'rows'} into {options.table}."

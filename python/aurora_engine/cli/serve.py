@@ -18,9 +18,10 @@ from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.cluster.shared import WRITERS_MAX
 from aurora_engine.exceptions import InvalidOption
 from aurora_engine.server import Server
-from aurora_engine.server.binding import Binding
+from aurora_engine.server.binding import PORT_MAX, Binding
 from aurora_engine.server.options import HOST, LOGIN_TIMEOUT_S, MAX_CONNECTIONS, MAX_MESSAGE_BYTES, PORT, ServerOptions
 from aurora_engine.server.password import VARIABLE, announcement, provide_password
+from aurora_engine.status.server import live_status
 
 _log = logging.getLogger("aurora_engine.server")
 
@@ -74,6 +75,8 @@ def _serve(options: argparse.Namespace) -> int:
     if options.role is None and (options.writers or 1) > 1:
         instance = replace(instance, role="writer")
     server.read_tls()
+    if options.replicas is not None:
+        _check_not_served(options)
     try:
         with ExitStack() as stack:
             # The ports come first, so that a mistake there neither creates a cluster nor disturbs one.
@@ -93,6 +96,9 @@ def _given(kind: type[ServerOptions | InstanceOptions], options: argparse.Namesp
 
 
 def _check_flags(options: argparse.Namespace) -> None:
+    for flag in ("pg_port", "reader_port", "http_port"):
+        if (port := getattr(options, flag)) is not None:
+            check_number(flag, port, 0, PORT_MAX)
     if options.writers is not None:
         check_number("writers", options.writers, 1, WRITERS_MAX)
     if options.replicas is not None:
@@ -103,6 +109,22 @@ def _check_flags(options: argparse.Namespace) -> None:
     elif options.reader_port is not None:
         message = "only a supervised cluster has a reader endpoint; also pass --replicas"
         raise InvalidOption(message, option="reader_port", expected="--replicas", got="none")
+
+
+def _check_not_served(options: argparse.Namespace) -> None:
+    """Refuses a supervisor whose instances would have names that are in use."""
+    view = live_status(options.directory, open_cluster)
+    running = {one["name"] for one in view["instances"]} if view else set()
+    if taken := [name for name in _member_names(options) if name in running]:
+        message = (
+            f"{options.directory} is served already, by {', '.join(taken)}; "
+            "stop that server first, or add one instance with serve on another port and without --replicas"
+        )
+        raise InvalidOption(message, option="replicas", expected="a cluster that is not served", got=taken[0])
+
+
+def _member_names(options: argparse.Namespace) -> list[str]:
+    return [f"{options.name or NAME}-{n + 1}" for n in range((options.writers or 1) + options.replicas)]
 
 
 def _run_instance(
@@ -132,8 +154,8 @@ def _run_supervisor(
     writers = options.writers or 1
     # A single writer has no fixed role, so that it becomes a replica in a failover.
     roles = [instance.role] * writers + [None if writers == 1 else "replica"] * options.replicas
-    stem = options.name or NAME
-    first, *others = (replace(instance, name=f"{stem}-{n}", role=role) for n, role in enumerate(roles, 1))
+    names = _member_names(options)
+    first, *others = (replace(instance, name=name, role=role) for name, role in zip(names, roles, strict=True))
     port = options.reader_port if options.reader_port is not None else options.pg_port and options.pg_port + 1
     with ExitStack() as stack:
         reader = stack.enter_context(Binding(options.host, port, server.check_exposed))
@@ -147,6 +169,8 @@ def _run_supervisor(
             from aurora_engine.server.monitor import monitoring  # noqa: PLC0415 - importing HTTP takes 20 ms
 
             stack.enter_context(monitoring(http, supervisor.health, supervisor.metrics))
+        if all(one["role"] != "writer" for one in supervisor.instances()):
+            _log.warning("another process is the writer; only the reader endpoint answers until a failover")
         _announce(options, supervisor.instances(), postgres, reader, http, password)
         supervisor.run()
 

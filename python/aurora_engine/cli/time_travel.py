@@ -8,7 +8,7 @@ import sys
 from dataclasses import asdict
 
 from aurora_engine._util.paths import location
-from aurora_engine.cli.common import POINT, Commands, add_command, add_directory, add_output, join_or_open, moment, show
+from aurora_engine.cli.common import POINT, Commands, add_command, add_directory, add_output, operating, point, show
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption
 from aurora_engine.server.password import has_password
@@ -25,7 +25,7 @@ def add_commands(commands: Commands) -> None:
     action = command.add_mutually_exclusive_group()
     action.add_argument("--delete", action="store_true", help="delete the snapshot")
     action.add_argument("--proof", action="store_true", help="store each table's digest in the backup")
-    add_output(command)
+    add_output(command, progress=True)
 
     command = add_command(
         commands, "backtrack", _backtrack, "rewind a cluster in place to a point in time",
@@ -36,7 +36,7 @@ def add_commands(commands: Commands) -> None:
     command.add_argument(
         "--use-earliest", action="store_true", help="go to the earliest point if TO is older or absent"
     )
-    add_output(command)
+    add_output(command, progress=True)
 
     command = add_command(
         commands, "clone", _clone, "create a copy-on-write clone of a cluster",
@@ -45,56 +45,58 @@ def add_commands(commands: Commands) -> None:
     add_directory(command)
     command.add_argument("target", type=location, help="a new or empty directory")
     command.add_argument("--at", metavar="POINT", help=f"{POINT} (default: now)")
-    add_output(command)
+    add_output(command, progress=True)
 
 
 def _point(db: Cluster, text: str | None) -> int | dt.datetime | str | None:
-    """As in SQL, the name of a snapshot wins over an LSN or a time."""
-    return text if text is None or any(one.name == text for one in db.snapshots()) else moment(text)
+    return point(text, lambda: [one.name for one in db.snapshots()])
 
 
 def _snapshot(options: argparse.Namespace) -> int:
     if options.name is None and (options.delete or options.proof):
         message = "--delete and --proof apply to one snapshot; pass its name"
         raise InvalidOption(message, option="name", expected="a name", got="none")
-    with join_or_open(options.directory) as db:
+    result: object
+    with operating(options, "snapshot") as db:
         if options.name is None:
             found = db.snapshots()
             lines = [f"{one.created:%Y-%m-%d %H:%M:%S %Z}  LSN {one.lsn:<12}  {one.name}" for one in found]
-            show(options, [asdict(one) for one in found], "\n".join(lines) or "The cluster has no snapshots.")
+            result, text = [asdict(one) for one in found], "\n".join(lines) or "The cluster has no snapshots."
         elif options.delete:
             db.delete_snapshot(options.name)
-            show(options, {"deleted": options.name}, f"Deleted snapshot {options.name}.")
-        elif moment(options.name) != options.name:
-            message = f"restore would read the name {options.name} as an LSN or a time; begin it with a letter"
-            raise InvalidOption(message, option="name", expected="a name", got=options.name)
+            result, text = {"deleted": options.name}, f"Deleted snapshot {options.name}."
         else:
             made = db.snapshot(options.name, proof=options.proof)
-            show(options, asdict(made), f"Took snapshot {made.name} at LSN {made.lsn}.")
+            result, text = asdict(made), f"Took snapshot {made.name} at LSN {made.lsn}."
+    show(options, result, text)
+    return 0
+
+
+def _show_window(options: argparse.Namespace) -> int:
+    with operating(options, "backtrack") as db:
+        window = db.backtrack_window
+    text = f"The earliest point is {window.earliest.isoformat()}. The target window is {window.target}."
+    show(options, asdict(window), text)
     return 0
 
 
 def _backtrack(options: argparse.Namespace) -> int:
-    with join_or_open(options.directory) as db:
-        if options.to is None and not options.use_earliest:
-            window = db.backtrack_window
-            text = f"The earliest point is {window.earliest.isoformat()}. The target window is {window.target}."
-            show(options, asdict(window), text)
-            return 0
+    if options.to is None and not options.use_earliest:
+        return _show_window(options)
+    with operating(options, "backtrack") as db:
         had_password = has_password(db)
         done = db.backtrack(_point(db, options.to), use_earliest=options.use_earliest)
-        if had_password and not has_password(db):
-            print(
-                "admin had no password at that point; set one with the sql command: ALTER ROLE admin PASSWORD '...'",
-                file=sys.stderr,
-            )
+        has_lost_password = had_password and not has_password(db)
+    if has_lost_password:
+        remedy = "set one with the sql command: ALTER ROLE admin PASSWORD '...'"
+        print(f"admin had no password at that point; {remedy}", file=sys.stderr)
     text = f"Backtracked to {done.backtrack_to.isoformat()} (LSN {done.lsn}). To undo it, backtrack to {done.from_lsn}."
     show(options, asdict(done), text)
     return 0
 
 
 def _clone(options: argparse.Namespace) -> int:
-    with join_or_open(options.directory) as db, db.clone(options.target, at=_point(db, options.at)) as clone:
+    with operating(options, "clone") as db, db.clone(options.target, at=_point(db, options.at)) as clone:
         result = {"path": clone.path, "cluster": clone.status().cluster}
     show(options, result, f"Cloned {options.directory} to {options.target}.")
     return 0

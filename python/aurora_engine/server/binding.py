@@ -11,6 +11,7 @@ from typing import Self
 from aurora_engine._util.arguments import check_number, invalid_option
 from aurora_engine.exceptions import InvalidOption
 
+PORT_MAX = 65_535
 _BACKLOG = 4096
 _WILDCARDS = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 
@@ -22,7 +23,7 @@ class Binding:
     """
 
     def __init__(self, host: str, port: int, check_exposed: Callable[[str], None] | None = None) -> None:
-        check_number("port", port, 0, 65_535)
+        check_number("port", port, 0, PORT_MAX)
         addresses = _resolve(host)
         if check_exposed and not all(ipaddress.ip_address(address).is_loopback for _, address in addresses):
             check_exposed(host)
