@@ -1,5 +1,5 @@
 site_name: aurora-engine
-site_description: An embedded transactional database for Python that implements Amazon Aurora's storage design
+site_description: A transactional database for Python and PostgreSQL clients that implements Amazon Aurora's storage design
 docs_dir: docs
 site_dir: site
 exclude_docs: |
@@ -32,6 +32,10 @@ plugins:
 nav:
   - Start: index.md
   - Tutorial: tutorial.md
+  - PostgreSQL clients:
+      - how-to/serve.md
+      - how-to/django-and-sqlalchemy.md
+      - how-to/move-from-postgresql.md
   - How-to guides:
       - how-to/schema.md
       - how-to/transactions.md
@@ -39,9 +43,6 @@ nav:
       - how-to/sql.md
       - how-to/bulk-load.md
       - how-to/asyncio.md
-      - how-to/serve.md
-      - how-to/django-and-sqlalchemy.md
-      - how-to/move-from-postgresql.md
       - how-to/web-services.md
       - how-to/replicas-and-failover.md
       - how-to/backup-and-restore.md
