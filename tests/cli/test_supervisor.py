@@ -22,7 +22,7 @@ from tests.support import PATIENCE_S, QUICK, eventually
 ROLES = ("writer", "replica", "replica")
 IS_REPLICA = "SELECT pg_is_in_recovery()"
 NUMBERED_SCRIPT = r"""
-\set aid random(1, 100000)
+\set aid random(1, 1000)
 \set tid random(1, 10)
 \set delta random(-5000, 5000)
 \set number :number + 1
@@ -214,17 +214,22 @@ def test_pgbench_loses_no_acknowledged_transaction_when_the_writer_is_killed_fiv
     programs = find_programs() or pytest.skip(NOT_INSTALLED)
     pgbench, script, clients = programs / "pgbench", tmp_path / "script.sql", 4
     script.write_text(NUMBERED_SCRIPT)
-    subprocess.run([pgbench, "--initialize", "--quiet", served.url], check=True, timeout=PATIENCE_S)
+    subprocess.run([pgbench, "--initialize", "--init-steps=dtp", served.url], check=True, timeout=PATIENCE_S)
+    for table, count in (("accounts", 1000), ("tellers", 10), ("branches", 1)):
+        columns = f"{table[0]}id, {table[0]}balance"
+        ask(served.url, f"INSERT INTO pgbench_{table} ({columns}) SELECT generate_series(1, {count}), 0")
     acknowledged = Counter()
     for run in range(5):
-        writer = served.instances(*ROLES)[0]
         command = [pgbench, "--no-vacuum", f"--client={clients}", f"--time={PATIENCE_S}", f"--file={script}"]
         command += [f"--define=run={run}", "--define=number=0", "--log", f"--log-prefix={tmp_path}/log{run}"]
         with subprocess.Popen([*command, served.url], stdout=subprocess.PIPE, text=True) as process:
-            enough = f"SELECT count(*) >= 100 FROM pgbench_history WHERE filler LIKE '{run} %'"
-            assert eventually(lambda query=enough: ask(served.url, query), every_s=0.1)
-            served.kill(writer)
-            output, _ = process.communicate(timeout=PATIENCE_S)
+            try:
+                enough = f"SELECT count(*) >= 100 FROM pgbench_history WHERE filler LIKE '{run} %'"
+                assert eventually(lambda query=enough: ask(served.url, query), every_s=0.1)
+                served.kill(served.instances(*ROLES)[0])
+                output, _ = process.communicate(timeout=PATIENCE_S)
+            finally:
+                process.kill()
         # The log has a line for each acknowledged commit, which begins with the client's number.
         lines = (tmp_path / f"log{run}.{process.pid}").read_text().splitlines()
         assert len(lines) == int(re.search(r"actually processed: (\d+)", output)[1]) > 0
