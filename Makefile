@@ -52,8 +52,12 @@ RUST_SOURCES := $(shell find rust -name '*.rs' -o -name Cargo.toml) Cargo.toml C
 EXTENSION := python/aurora_engine/_engine.abi3.so
 # Naming any test makes cargo resolve features as `make build` does, so nothing is compiled a second time.
 AS_IN_TESTS := --workspace --test scale
+# Every debug build goes through the wrapper, so that they share their artifacts. It lints what it compiles.
+DEBUG_CARGO := RUSTC_WORKSPACE_WRAPPER="$(CURDIR)/tools/rustc_with_clippy.sh" cargo
+ALL_TARGETS := --workspace --locked --lib --bins --tests
 # The tests start many interpreters. Where PYTHONDONTWRITEBYTECODE is set, each would compile all its imports again.
-CACHE_BYTECODE := PYTHONDONTWRITEBYTECODE= PYTHONPYCACHEPREFIX="$(CARGO_TARGET_DIR)/pycache"
+BYTECODE := $(CARGO_TARGET_DIR)/pycache
+CACHE_BYTECODE := PYTHONDONTWRITEBYTECODE= PYTHONPYCACHEPREFIX="$(BYTECODE)"
 PROBE := benches/peers/probe
 PROBE_SOURCES := $(wildcard $(PROBE)/src/*.rs) $(PROBE)/Cargo.toml $(PROBE)/Cargo.lock $(PROBE)/pyproject.toml
 PYTHON_PATHS := $(wildcard python tests tools examples benches)
@@ -70,8 +74,9 @@ help: ## Show this list
 setup: $(VENV)/.dev $(VENV)/.engine ## Make .venv, install the locked tools, build the engine into it (release)
 
 .PHONY: demo
-demo: $(VENV)/.engine ## Load TPC-H data, commit from threads, lose an AZ, kill -9, fail over between processes
+demo: $(VENV)/.package ## Load TPC-H data, commit from threads, lose an AZ, kill -9, fail over between processes
 	$(PIP_INSTALL) -c requirements/dev.txt polars pyarrow tpchgen-cli
+	@if test -e $(VENV)/.engine; then $(MAKE) $(VENV)/.engine; else $(MAKE) demo-engine; fi
 	$(PY) examples/demo.py $(DEMO_ARGS)
 
 ##@ Check it
@@ -79,7 +84,7 @@ demo: $(VENV)/.engine ## Load TPC-H data, commit from threads, lose an AZ, kill 
 # The steps that compile share a side, because cargo locks the build directory.
 .PHONY: test
 test: clients | $(PY) ## Lints and every test, the random ones with small, seeded counts (what CI runs)
-	@tools/run_steps.sh build+dev-tools lint,test-rust,sim+test-python
+	@CLIPPY_PASS=build tools/run_steps.sh build+dev-tools test-rust,sim,lint+test-python
 
 .PHONY: test-full
 test-full: clients ## The same tests with the full counts of random cases, and generated SQL against PostgreSQL
@@ -94,18 +99,20 @@ test-long: ## Hours: 10,000 simulator seeds, a 30-minute soak, fuzzing, thread i
 # it, switched off. `make setup` and the wheel build the binding alone, so they have none.
 .PHONY: build
 build: | $(PY) ## Debug build of the workspace and its tests
-	cargo build --workspace --locked --lib --bins --tests
+	$(DEBUG_CARGO) build $(ALL_TARGETS)
 
 # Rust's test harness has no time limit. It names a test that runs for over a minute, and this ends its program.
 END_HUNG_TESTS := --config 'target."cfg(all())".runner = "timeout --foreground --verbose 20m"'
 
 .PHONY: test-rust
 test-rust: $(VENV)/.dev ## Rust tests; CRATE=store for one crate, TEST_ARGS=name for some tests
-	$(PROPTEST) cargo test --locked $(END_HUNG_TESTS) $(if $(CRATE),-p aurora-$(CRATE),--workspace) --no-fail-fast \
+	$(PROPTEST) $(DEBUG_CARGO) test --locked $(END_HUNG_TESTS) $(if $(CRATE),-p aurora-$(CRATE),--workspace) --no-fail-fast \
 		-- --test-threads=4 $(TEST_ARGS)
 
 .PHONY: test-python
 test-python: debug-engine ## Python tests, examples and docs; PYTEST_ARGS="tests/query -k name"
+	@# Fills an empty cache once, or every worker would compile the same modules. The run below reports any error.
+	@test -d "$(BYTECODE)" || $(CACHE_BYTECODE) $(PY) -m pytest --collect-only $(PYTEST_ARGS) >/dev/null || true
 	$(CACHE_BYTECODE) $(PY) -m pytest --numprocesses=3 --dist=worksteal $(PYTEST_ARGS)
 
 .PHONY: test-scans
@@ -118,7 +125,8 @@ SIM = target/$(SIM_PROFILE)/aurora-sim $(if $(KIND),--kind $(KIND))
 
 .PHONY: sim
 sim: $(VENV)/.dev ## SEEDS=n simulator runs from seed 0, or a trace of SEED=n; KIND=name; SIM_PROFILE=release for many
-	cargo build --locked $(if $(filter release,$(SIM_PROFILE)),--release -p aurora-sim,$(AS_IN_TESTS) --bin aurora-sim)
+	$(if $(filter release,$(SIM_PROFILE)),cargo build --release -p aurora-sim,$(DEBUG_CARGO) build $(AS_IN_TESTS)) \
+		--locked --bin aurora-sim
 	$(SIM) $(if $(SEED),--trace --seeds $(SEED),--seeds 0..$(SEEDS))
 	@# Faults outside the fault model: the volume may stop, but it must say so.
 	$(if $(SEED),,$(SIM) --beyond --seeds 0..$(SEEDS_BEYOND))
@@ -145,15 +153,20 @@ fuzz: ## INPUTS=n wrong inputs for every decoder that reads disk or network; SEE
 soak: setup ## MINUTES=n of workloads with checkers on a real disk, under db.faults and kill -9; SEED=n
 	$(PY) -m tests.soak --minutes $(MINUTES) $(if $(SEED),--seed $(SEED))
 
+# "check" is quicker on its own. After `make build`, "build" compiles nothing and only repeats the warnings.
+CLIPPY_PASS ?= check
+
+.PHONY: clippy
+clippy: | $(PY)
+	warnings=$$($(DEBUG_CARGO) $(CLIPPY_PASS) --quiet $(ALL_TARGETS) 2>&1) && test -z "$$warnings" || \
+		{ echo "$$warnings" >&2; exit 1; }
+
 .PHONY: lint
-lint: $(VENV)/.dev ## Formatting, clippy, ruff, mypy, and the direction of dependencies
+lint: $(VENV)/.dev clippy ## Formatting, clippy, ruff, mypy, and the direction of dependencies
 	cargo fmt --check
 	cargo fmt --check --manifest-path $(PROBE)/Cargo.toml
 	$(PY) tools/check_layers.py
 	$(PY) tools/check_python_layers.py
-	cargo clippy --workspace --locked --lib --bins -- -D warnings
-	@# Tests are not shipped: threads, clocks and temporary directories are theirs to use.
-	cargo clippy --workspace --locked --tests -- -D warnings -A clippy::disallowed_methods
 	$(PY) -m ruff check $(PYTHON_PATHS)
 	$(PY) -m ruff format --check $(PYTHON_PATHS)
 	$(PY) -m mypy
@@ -250,12 +263,20 @@ $(VENV)/.engine: $(VENV)/.package $(RUST_SOURCES)
 	install target/release/lib_engine.so $(EXTENSION)
 	@touch $@
 
+.PHONY: demo-engine
+demo-engine: $(VENV)/.package
+	cargo build --profile demo --locked -p aurora-py
+	install target/demo/lib_engine.so $(EXTENSION)
+	@rm -f $(VENV)/.engine
+	@printf '\n%s\n%s\n' "This build is only partly optimised, so the rates below are too low and the times too long." \
+		"'make setup demo' uses the release build, which takes more than twice as long to compile."
+
 .PHONY: dev-tools
 dev-tools: $(VENV)/.dev $(VENV)/.package
 
 .PHONY: debug-engine
 debug-engine: dev-tools
-	cargo build --locked $(AS_IN_TESTS) --lib
+	$(DEBUG_CARGO) build --locked $(AS_IN_TESTS) --lib
 	install target/debug/lib_engine.so $(EXTENSION)
 	@rm -f $(VENV)/.engine
 
