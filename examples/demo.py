@@ -10,6 +10,7 @@
 8. Kill the one that owns it, measure the gap until another has taken over, and verify again.
 
 Run it with "make demo". Add DEMO_ARGS="--scale 1 --seconds 10" for a larger run.
+That uses a quickly compiled, slower build. "make setup demo" uses the release build.
 """
 
 from __future__ import annotations
