@@ -34,6 +34,12 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(deadlines)
 
 
+def pytest_collection_finish() -> None:
+    # The modules and the list of tests live to the end. Every full collection would walk through them again.
+    gc.collect()
+    gc.freeze()
+
+
 @pytest.fixture(scope="session", autouse=True)
 def patient_opens() -> Iterator[None]:
     """Lets an open wait for the first upload round however busy the machine is, because its warnings depend on that."""
