@@ -12,13 +12,15 @@
 //! | `request` | parameters, and what kind of statement a text is |
 //! | `prepared` | a plan, and the check that it is still valid |
 //! | `cache` | the plans of a database |
-//! | `database`, `schema_change` | runs single statements |
+//! | `database` | what sessions share, and how a transaction begins and commits |
+//! | `planning` | the kind of a statement, and its plan |
+//! | `running`, `schema_change` | runs single statements |
 //! | `connection` | transaction blocks |
 //! | `control`, `variables` | `BEGIN`, `SET` and their relatives |
 //! | `statements`, `cursor`, `portals` | prepared statements and cursors |
 //! | `client` | what a server needs besides |
 //! | `login` | the role that a session acts as |
-//! | `redact` | keeps unreadable values out of errors |
+//! | `redact`, `violation` | keeps unreadable values out of errors, and names their constraints |
 
 mod cache;
 mod client;
@@ -28,14 +30,17 @@ mod cursor;
 mod database;
 mod login;
 mod outcome;
+mod planning;
 mod portals;
 mod prepared;
 mod redact;
 mod request;
 mod retry;
+mod running;
 mod schema_change;
 mod statements;
 mod variables;
+mod violation;
 
 pub use connection::{Session, TransactionStatus};
 pub use database::SqlDatabase;
