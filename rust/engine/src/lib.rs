@@ -87,7 +87,9 @@ pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
 pub use load::{Load, LoadEntry, LoadPart, Repack};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
-pub use locks::remote::{HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks};
+pub use locks::remote::{
+    DirectRequest, HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks,
+};
 pub use locks::{LockMode, LockWaiting, LockWaker};
 pub use pool::CacheStats;
 pub use read::cursor::{Block, Cursor, RangeSpec};

@@ -549,6 +549,7 @@ impl<V: Volume> Engine<V> {
             }
             // From here on transactions begin after this commit: all its pages are in the pool.
             self.published.store(commit.lsn.0, Ordering::Release);
+            self.locks.newest.store(commit.lsn.0, Ordering::Release);
         }
         making.ended();
         Ok((made, commit))

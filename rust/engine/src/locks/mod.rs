@@ -57,6 +57,8 @@ pub(crate) struct Locks {
     pub guest_waker: OnceLock<Arc<dyn LockWaker>>,
     /// In a follower: takes the place of `table`.
     pub remote: Option<RemoteLocks>,
+    /// The LSN of the newest commit.
+    pub newest: AtomicU64,
     next: AtomicU64,
 }
 
@@ -289,7 +291,8 @@ impl Held {
             table.leave(self.txn, &mut granted);
         }
         let places = self.places.drain(..).chain(waiting.map(|want| want.place));
-        table.release(self.txn, places, &mut granted);
+        let newest = Lsn(self.locks.newest.load(Ordering::Acquire));
+        table.release((self.txn, newest), places, &mut granted);
         drop(table);
         self.locks.wake(&granted);
     }

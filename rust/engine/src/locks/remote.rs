@@ -2,11 +2,14 @@
 //!
 //! A step sends its request and stops with `Stop::WaitLock`, as if the lock were taken. The reply ends the wait, and the
 //! repeated step consumes it. The reply follows the feed, so a follower that has a lock also has the newest row.
+//!
+//! A follower in the sequencer's own process first tries to take the lock by a call, which saves three thread switches.
 
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 
 use crate::error::{EngineError, Stop};
 use crate::lock_wait::{LockName, LockWait, TxnId};
@@ -20,6 +23,17 @@ const AHEAD_MAX: usize = 16 << 10;
 pub trait LockChannel: Send + Sync {
     /// Sends one request.
     fn send(&self, request: LockRequest);
+
+    /// Calls [`crate::Guest::take_directly`] if the sequencer is in this process. After false, a request is sent.
+    fn take_directly(&self, _: &DirectRequest) -> bool {
+        false
+    }
+}
+
+/// Locks that a transaction would like to have without a message.
+pub struct DirectRequest {
+    pub(crate) txn: TxnId,
+    pub(crate) wants: SmallVec<[Want; 2]>,
 }
 
 /// What a follower's transaction asks of the lock table.
@@ -95,6 +109,11 @@ impl TxnLocks {
             .get(&want.place)
             .is_some_and(|mode| mode.includes(want.mode))
     }
+}
+
+fn note_granted(granted: &mut FxHashMap<Place, LockMode>, Want { place, mode }: Want) {
+    let held = granted.entry(place).or_insert(mode);
+    *held = held.with(mode);
 }
 
 struct OpenRequest {
@@ -186,6 +205,20 @@ impl RemoteLocks {
         if locks.has(want) {
             return Ok(Some(Taken::Before));
         }
+        locks.requests += 1;
+        if locks.open.is_none() && locks.expected.iter().all(|place| *place == want.place) {
+            let wants = table.into_iter().chain([want]).collect();
+            let direct = DirectRequest { txn, wants };
+            if self.channel.take_directly(&direct) {
+                direct
+                    .wants
+                    .iter()
+                    .for_each(|want| note_granted(&mut locks.granted, *want));
+                locks.expected.clear();
+                locks.handed = true;
+                return Ok(Some(Taken::Now));
+            }
+        }
         let name = name();
         // Rows must not be locked before their table.
         let is_row = !name.key.is_empty();
@@ -195,7 +228,6 @@ impl RemoteLocks {
             Vec::new()
         };
         ahead.retain(|other| *other != want.place);
-        locks.requests += 1;
         let take = Take {
             number: locks.requests,
             table,
@@ -245,10 +277,7 @@ impl RemoteLocks {
         let Some(open) = open.as_mut().filter(is_awaited) else {
             return false;
         };
-        let mut note = |Want { place, mode }| {
-            let held = granted.entry(place).or_insert(mode);
-            *held = held.with(mode);
-        };
+        let mut note = |want| note_granted(granted, want);
         let take = &open.take;
         if let Outcome::Granted(_) | Outcome::Skipped = reply.outcome {
             take.table.into_iter().for_each(&mut note);

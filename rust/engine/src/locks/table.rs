@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::collections::hash_map::Entry;
 
+use aurora_page::Lsn;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use smallvec::{SmallVec, smallvec};
@@ -126,12 +127,40 @@ struct Wait {
     name: LockName,
 }
 
+/// How many places [`Releases`] tells apart.
+const RELEASE_SLOTS: usize = 1024;
+
+/// The newest commit at the time when each lock was last released. Places share slots, so it is an upper bound.
+struct Releases {
+    /// For any mode, and for the modes other than [`LockMode::Write`].
+    slots: Box<[(Lsn, Lsn); RELEASE_SLOTS]>,
+}
+
+impl Default for Releases {
+    fn default() -> Releases {
+        let slots = Box::new([(Lsn::NONE, Lsn::NONE); RELEASE_SLOTS]);
+        Releases { slots }
+    }
+}
+
+impl Releases {
+    #[inline]
+    fn note(&mut self, Want { place, mode }: Want, newest: Lsn) {
+        let slot = &mut self.slots[place as usize % RELEASE_SLOTS];
+        slot.0 = slot.0.max(newest);
+        if mode != LockMode::Write {
+            slot.1 = slot.1.max(newest);
+        }
+    }
+}
+
 /// The locks of rows and tables. The graph of who waits for whom never has a cycle: who would close one is refused.
 #[derive(Default)]
 pub(crate) struct LockTable {
     locks: FxHashMap<Place, Lock>,
     /// A transaction waits for one lock at a time.
     waits: FxHashMap<TxnId, Wait>,
+    releases: Releases,
 }
 
 impl LockTable {
@@ -271,9 +300,10 @@ impl LockTable {
     }
 
     /// Gives back those of the locks that the transaction holds. Whoever gets one is added to `granted`.
+    /// `newest` is the newest commit.
     pub fn release(
         &mut self,
-        txn: TxnId,
+        (txn, newest): (TxnId, Lsn),
         places: impl Iterator<Item = Place>,
         granted: &mut Vec<TxnId>,
     ) {
@@ -282,12 +312,25 @@ impl LockTable {
                 continue;
             };
             let lock = entry.get_mut();
+            self.releases.note(
+                Want {
+                    place,
+                    mode: lock.mode,
+                },
+                newest,
+            );
             lock.holders.retain(|holder| *holder != txn);
             hand_over(lock, &mut self.waits, granted);
             if lock.holders.is_empty() {
                 entry.remove();
             }
         }
+    }
+
+    /// A state that has the commits of all earlier holders that this mode would have waited for.
+    pub fn released_at(&self, Want { place, mode }: Want) -> Lsn {
+        let (any, others) = self.releases.slots[place as usize % RELEASE_SLOTS];
+        if mode == LockMode::Write { others } else { any }
     }
 
     /// Locks that are held.

@@ -180,7 +180,7 @@ proptest! {
                 }
                 Step::Release { txn } => {
                     table.leave(TxnId(txn), &mut granted);
-                    table.release(TxnId(txn), 0..4, &mut granted);
+                    table.release((TxnId(txn), aurora_page::Lsn::NONE), 0..4, &mut granted);
                     prop_assert_eq!(BTreeSet::from_iter(granted), model.take_out(txn, true));
                 }
             }

@@ -12,7 +12,9 @@ use crate::catalog::table_of;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::lock_wait::{LockWait, TxnId};
-use crate::locks::remote::{HeldLocks, LockAction, LockReply, LockRequest, Outcome, Take};
+use crate::locks::remote::{
+    DirectRequest, HeldLocks, LockAction, LockReply, LockRequest, Outcome, Take,
+};
 use crate::locks::{
     Held, LockMode, LockWaiting, LockWaker, Locks, Taken, Want, scratch_lock, table_lock,
 };
@@ -91,6 +93,20 @@ impl Guest {
                 outcome,
             }
         })
+    }
+
+    /// Takes locks for a follower that has applied the feed up to `applied`. Returns false if one is not free, or if the
+    /// follower may lack a commit of an earlier holder. It must then send a request, whose reply follows the feed.
+    pub fn take_directly(&self, request: &DirectRequest, applied: Lsn) -> bool {
+        let (txn, wants) = (request.txn, &request.wants);
+        let mut txns = self.txns.lock();
+        let held = txns
+            .entry(txn)
+            .or_insert_with(|| Held::of(&self.locks, txn));
+        let has_all = held.take_free(wants.iter().copied()).0 == wants.len();
+        // In this order: once the locks are held, no holder that they exclude can release them.
+        let table = self.locks.table.lock();
+        has_all && wants.iter().all(|want| table.released_at(*want) <= applied)
     }
 
     fn take(&self, txn: TxnId, take: Take) -> Option<LockReply> {

@@ -19,6 +19,9 @@ use crate::volume::completions::CompletionQueue;
 /// How long a step waits for a lock unless its caller says otherwise.
 pub const LOCK_TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 
+/// The time between two looks for an interrupt grows by this much with each waiter.
+const POLL_PER_WAITER: Duration = Duration::from_micros(500);
+
 pub(crate) enum Waiter {
     Thread(Arc<Parker>),
     /// The id of a completion.
@@ -46,6 +49,12 @@ impl LockWaiters {
     /// True if it was still registered: nobody has woken it or will.
     pub(crate) fn unregister(&self, txn: TxnId) -> bool {
         self.waiting.lock().remove(&txn).is_some()
+    }
+
+    /// How long a thread sleeps before it looks for an interrupt. Thousands that woke at the usual rate would leave the
+    /// lock holders no CPU time.
+    pub(crate) fn poll_interval(&self) -> Duration {
+        INTERRUPT_EVERY.max(POLL_PER_WAITER * self.waiting.lock().len() as u32)
     }
 
     /// Ends every wait: the cluster closes.
@@ -95,7 +104,8 @@ impl Instances {
                 return Ok(());
             }
             let left = limit.map(|limit| limit.saturating_sub(begun.elapsed()));
-            let woken = parker.park(left.unwrap_or(INTERRUPT_EVERY).min(INTERRUPT_EVERY));
+            let poll = self.locks.poll_interval();
+            let woken = parker.park(left.unwrap_or(poll).min(poll));
             self.locks.unregister(wait.txn);
             if woken {
                 continue;

@@ -79,16 +79,36 @@ impl Transaction {
         }
     }
 
-    /// Runs a step to its end as a part of the current statement.
+    /// Runs a step to its end as a part of the current statement. The step may begin that statement.
     #[inline]
     pub fn step<T, H: Into<Halt>>(
         &self,
         waiter: impl Waiter,
+        step: impl FnMut(&Engine, &mut Txn) -> Result<T, H>,
+    ) -> Result<T> {
+        self.run_step(waiter, self.reads_newest(), step)
+    }
+
+    /// The same for a statement that has its snapshot, and so need not wait for other processes' commits.
+    #[inline]
+    pub fn later_step<T, H: Into<Halt>>(
+        &self,
+        waiter: impl Waiter,
+        step: impl FnMut(&Engine, &mut Txn) -> Result<T, H>,
+    ) -> Result<T> {
+        self.run_step(waiter, false, step)
+    }
+
+    #[inline]
+    fn run_step<T, H: Into<Halt>>(
+        &self,
+        waiter: impl Waiter,
+        catches_up: bool,
         mut step: impl FnMut(&Engine, &mut Txn) -> Result<T, H>,
     ) -> Result<T> {
         let mut state = waiter.lock(&self.state);
         let txn = state.open(&self.db)?;
-        if self.reads_newest() {
+        if catches_up {
             self.db.catch_up(waiter)?;
         }
         loop {

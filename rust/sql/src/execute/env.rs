@@ -173,7 +173,7 @@ impl<'a, 'p> Env<'a, 'p> {
     /// Runs a step of the transaction to its end.
     pub fn step<T>(&self, step: impl FnMut(&Engine, &mut Txn) -> Attempt<T>) -> Result<T> {
         self.waiter
-            .finish(self.run.transaction()?.step(self.waiter, step))
+            .finish(self.run.transaction()?.later_step(self.waiter, step))
     }
 
     pub fn snapshot(&self) -> Result<Lsn> {

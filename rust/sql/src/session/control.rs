@@ -47,7 +47,9 @@ impl Session {
                     );
                 }
                 self.begin()?;
-                self.set(true, |settings| apply(modes, &mut settings.modes))?;
+                if modes.level.is_some() || modes.read_only.is_some() {
+                    self.set(true, |settings| apply(modes, &mut settings.modes))?;
+                }
                 if request.starts_with("START") {
                     "START TRANSACTION"
                 } else {

@@ -2,13 +2,11 @@
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
 use sqlparser::ast;
-use sqlparser::dialect::PostgreSqlDialect;
-use sqlparser::tokenizer::{Token, Tokenizer};
 
 use crate::client::Client;
 use crate::execute::Host;
 use crate::plan::OutputColumn;
-use crate::syntax::with_large_stack;
+use crate::syntax::{first_word, with_large_stack};
 
 /// The message of the error after which a client prepares its statement again.
 pub const RESULT_CHANGED: &str = "cached plan must not change result type";
@@ -83,17 +81,9 @@ impl<'a> Request<'a> {
         self.parameters.iter().map(|parameter| parameter.ty)
     }
 
-    fn tokens(&self) -> Vec<Token> {
-        Tokenizer::new(&PostgreSqlDialect {}, self.text)
-            .tokenize()
-            .unwrap_or_default()
-    }
-
     /// Whether this keyword comes first. Statements that mean the same can have different command tags.
     pub(super) fn starts_with(&self, keyword: &str) -> bool {
-        let tokens = self.tokens();
-        let first = tokens.iter().find(|token| matches!(token, Token::Word(_)));
-        matches!(first, Some(Token::Word(word)) if word.value.eq_ignore_ascii_case(keyword))
+        first_word(self.text).eq_ignore_ascii_case(keyword)
     }
 
     pub(super) fn check_count(&self, expected: usize) -> Result<()> {

@@ -35,7 +35,7 @@ pub use object_tree::{Creation, ObjectAction, ObjectKind, ObjectStatement, Part,
 pub use objects::parse_sequence_options;
 pub use privileges::{Privileges, Securable};
 pub use roles::{GrantTarget, Granting, RoleName, RoleOptions, RoleStatement, may_hold_password};
-pub use script::{highest_placeholder, split, statements};
+pub use script::{first_word, highest_placeholder, split, statements};
 pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
     with_column_names, with_relations, with_types,

@@ -62,6 +62,18 @@ pub fn highest_placeholder(text: &str) -> usize {
     highest
 }
 
+/// The first word outside of comments. It is empty if there is none.
+pub fn first_word(text: &str) -> &str {
+    let mut at = 0;
+    while let Some(length) = token_length(&text.as_bytes()[at..]) {
+        if text.as_bytes()[at].is_ascii_alphabetic() {
+            return &text[at..at + length];
+        }
+        at += length;
+    }
+    ""
+}
+
 /// The length of the first string, comment, word or other byte. `None` if the text ends before it does.
 pub(super) fn token_length(bytes: &[u8]) -> Option<usize> {
     let is_letter = |byte: &u8| byte.is_ascii_alphabetic() || *byte == b'_' || !byte.is_ascii();

@@ -374,7 +374,7 @@ impl Core {
         !is_current
             || sender
                 .as_ref()
-                .is_none_or(|outbox| outbox.socket.is_refusing())
+                .is_none_or(|route| route.outbox.socket.is_refusing())
     }
 
     fn keep(&self, channel: Channel) {

@@ -17,8 +17,8 @@ use crate::instance::Instance;
 use crate::io::dir_lock::{is_free, kill_owner, last_owner};
 use crate::io::members_file::{MembersFile, has_members};
 use crate::options::MemberRole;
-use crate::shared::member::Core;
 use crate::shared::member::join::{Joined, NotJoined, RETRY, silence};
+use crate::shared::member::{Core, Route};
 use crate::shared::message::{Report, Returning, ToMember, ToOwner};
 use crate::shared::socket::{Outbox, POLL, malformed};
 use crate::util::clock::wall_us;
@@ -339,7 +339,15 @@ impl Core {
             true => self.instance.set_writer(&welcome.owner),
             false => self.instance.accept_writes(),
         }
-        *self.sender.0.write() = Some(Outbox::new(joined.socket.clone()));
+        let own_locks = self
+            .owner
+            .lock()
+            .as_ref()
+            .and_then(|owner| owner.own_locks());
+        *self.sender.0.write() = Some(Route {
+            outbox: Outbox::new(joined.socket.clone()),
+            direct: own_locks.map(|locks| (locks, Arc::downgrade(&self.instance))),
+        });
         if let Some((remote, (_, held))) = self.instance.remote_locks().zip(told) {
             remote.resend(held);
         }
@@ -360,9 +368,9 @@ impl Core {
 
     pub(super) fn link_down(&self) {
         self.commits.lock().link_down();
-        let outbox = self.sender.0.write().take();
-        if let Some(outbox) = outbox {
-            outbox.close();
+        let route = self.sender.0.write().take();
+        if let Some(route) = route {
+            route.outbox.close();
         }
         self.link.lock().is_up = false;
         self.channels.lock().clear();

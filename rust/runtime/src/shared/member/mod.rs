@@ -15,14 +15,14 @@ mod link;
 mod wait;
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use aurora_engine::{
-    Attempt, Engine, EngineConfig, EngineError, Forwarder, LockChannel, LockRequest, RemoteLocks,
-    Stop,
+    Attempt, DirectRequest, Engine, EngineConfig, EngineError, Forwarder, LockChannel, LockRequest,
+    RemoteLocks, Stop,
 };
 use aurora_page::Lsn;
 use aurora_proto::Volume;
@@ -40,8 +40,8 @@ use crate::options::{MemberRole, OpenOptions, SharedOptions};
 use crate::shared::member::call::{Channel, Hints};
 use crate::shared::member::join::{Joined, Seeker};
 use crate::shared::message::ToOwner;
-use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
+use crate::shared::owner::{OwnLocks, Owner};
 use crate::shared::settings::{Settings, for_reopening};
 use crate::shared::socket::Outbox;
 use crate::sync::Condvar;
@@ -103,11 +103,17 @@ struct Link {
 
 /// Sends on the link. It drops messages while there is none.
 #[derive(Default)]
-struct Sender(RwLock<Option<Arc<Outbox>>>);
+struct Sender(RwLock<Option<Route>>);
+
+struct Route {
+    outbox: Arc<Outbox>,
+    /// Set while this process is the owner. The reference is weak because the member's engine holds the sender.
+    direct: Option<(OwnLocks, Weak<Instance>)>,
+}
 
 impl Sender {
     fn send(&self, message: &ToOwner) {
-        if let Some(outbox) = &*self.0.read() {
+        if let Some(Route { outbox, .. }) = &*self.0.read() {
             outbox.put(message);
             outbox.flush();
         }
@@ -117,6 +123,16 @@ impl Sender {
 impl LockChannel for Sender {
     fn send(&self, request: LockRequest) {
         Sender::send(self, &ToOwner::Lock(request));
+    }
+
+    fn take_directly(&self, request: &DirectRequest) -> bool {
+        let route = self.0.read();
+        let Some((locks, member)) = route.as_ref().and_then(|route| route.direct.as_ref()) else {
+            return false;
+        };
+        member
+            .upgrade()
+            .is_some_and(|member| locks.take(request, member.published()))
     }
 }
 

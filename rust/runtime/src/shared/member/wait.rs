@@ -103,10 +103,11 @@ impl Member {
             if left == Some(Duration::ZERO) {
                 self.leave_lock(wait, begun.elapsed());
             }
+            let poll = core.lock_waiters.poll_interval();
             let pause = left
                 .filter(|left| !left.is_zero())
-                .unwrap_or(POLL)
-                .min(POLL);
+                .unwrap_or(poll)
+                .min(poll);
             let woken = !core.instance.is_lock_awaited(wait) || parker.park(pause);
             core.lock_waiters.unregister(wait.txn);
             if !core.instance.is_lock_awaited(wait) {

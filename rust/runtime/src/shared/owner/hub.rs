@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use aurora_engine::{Guest, LockWaker, Subscriber, TxnId, Update};
 use aurora_page::Lsn;
 use aurora_redo::History;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use crate::faults::RemoteReplicas;
 use crate::io::members_file::MembersFile;
@@ -37,6 +37,8 @@ pub(super) struct Peer {
     pub report: Mutex<Option<Report>>,
     /// Held by the thread that serves the link.
     pub serving: Mutex<()>,
+    /// Whether it may take locks: the gate is open, and its link is served.
+    pub takes_locks: RwLock<bool>,
     /// The position that it was told last.
     pub told: AtomicU64,
     /// Set during an injected replica failure. It is locked only under the feed's lock.
@@ -175,6 +177,17 @@ impl Hub {
         if durable > feed.durable {
             feed.durable = durable;
             self.advance(feed);
+        }
+    }
+
+    /// The same before a reply on a member's link. The reply itself tells that member, so only others need the word to
+    /// change. If it changed, the member's transactions would wait for the reply to arrive.
+    pub fn note_durable_for(&self, feed: &mut Feed, vdl: Lsn, peer: &Peer) {
+        match &feed.peers[..] {
+            [only] if std::ptr::eq(&**only, peer) => {
+                feed.durable = feed.durable.max(vdl.min(feed.tip))
+            }
+            _ => self.note_durable(feed, vdl),
         }
     }
 

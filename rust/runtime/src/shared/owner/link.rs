@@ -1,44 +1,42 @@
 //! Serves one member's link: lock requests, commits and reports.
 //!
-//! The thread numbers all commits that have arrived, then waits until they are durable. It may lead the group commit.
+//! The link's thread numbers all commits that have arrived, and [`Replies`] answers them once they are durable.
 
-use std::io;
+use std::{io, thread};
 
 use aurora_engine::{Commit, CommitId, CommitRequest, Stop, WriteSet};
-use aurora_page::Lsn;
 
 use crate::error::Error;
 use crate::options::MemberRole;
-use crate::shared::message::{ToMember, ToOwner, sendable};
+use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
+use crate::shared::owner::replies::{Batch, Replies};
 use crate::shared::socket::{Inbox, POLL, malformed};
 use crate::util::clock::wall_us;
-
-/// The replies that wait for durability.
-#[derive(Default)]
-struct Batch {
-    commits: Vec<(u32, Result<Option<Commit>, Error>)>,
-    /// The newest ticket, and the highest LSN that was asked for.
-    sync: Option<(u64, Lsn)>,
-}
 
 impl Server {
     /// Returns when the link ends, the member breaks the protocol, or its lease runs out.
     pub(super) fn serve_link(&self, peer: &Peer, inbox: &mut Inbox) -> io::Result<()> {
         self.gate.pass();
+        *peer.takes_locks.write() = true;
+        thread::scope(|scope| self.read_link(peer, inbox, Replies::new(self, peer, scope)))
+    }
+
+    fn read_link(
+        &self,
+        peer: &Peer,
+        inbox: &mut Inbox,
+        mut replies: Replies<'_, '_>,
+    ) -> io::Result<()> {
         // Counted in reads, so that a pause of this process does not end the lease of others.
         let mut silent_reads = 0;
         while POLL * silent_reads < self.settings.lease() {
             let mut batch = Batch::default();
-            let mut is_asked = false;
             while let Some(message) = inbox.next()? {
-                is_asked |= !matches!(message, ToOwner::Report(_));
                 self.serve_message(peer, message, &mut batch)?;
             }
-            if is_asked {
-                self.reply(peer, batch);
-            }
+            replies.send(batch);
             let has_read = inbox.fill(&peer.outbox.socket)?;
             silent_reads = if has_read { 0 } else { silent_reads + 1 };
         }
@@ -59,10 +57,7 @@ impl Server {
                 peer.guest.report(report.points);
                 *peer.report.lock() = Some(report);
             }
-            ToOwner::Sync { ticket, durable } => {
-                let earlier = batch.sync.unwrap_or_default();
-                batch.sync = Some((ticket.max(earlier.0), durable.max(earlier.1)));
-            }
+            ToOwner::Sync { ticket, durable } => batch.add_sync((ticket, durable)),
             _ if peer.role == MemberRole::Reader => {
                 return Err(malformed("a reader tried to write"));
             }
@@ -127,37 +122,5 @@ impl Server {
             after: lsn,
             ..found
         }))
-    }
-
-    fn reply(&self, peer: &Peer, batch: Batch) {
-        if batch.commits.is_empty() && batch.sync.is_none() {
-            return;
-        }
-        let (cluster, gives_up) = (&self.cluster, || self.is_overdue());
-        let confirm = |(slot, outcome): (u32, Result<Option<Commit>, Error>)| {
-            let confirmed = |commit: Commit| cluster.confirm(&commit, &gives_up).map(|()| commit);
-            match outcome.and_then(|commit| commit.map(confirmed).transpose()) {
-                // The member asks the next owner.
-                Err(Error::Interrupted) => None,
-                outcome => Some(ToMember::Committed {
-                    slot,
-                    outcome: outcome.map_err(sendable),
-                }),
-            }
-        };
-        let replies: Vec<ToMember> = batch.commits.into_iter().filter_map(confirm).collect();
-        let (ticket, durable) = batch.sync.unwrap_or_default();
-        let failure = cluster
-            .wait_durable(durable.min(cluster.engine().published()), &gives_up)
-            .err();
-        let mut feed = self.hub.lock();
-        self.hub.note_durable(&mut feed, cluster.vdl());
-        feed.tell_durable(peer, ticket);
-        drop(feed);
-        if let Some(failure) = failure.filter(|failure| !matches!(failure, Error::Interrupted)) {
-            peer.outbox.put(&ToMember::NotDurable(sendable(failure)));
-        }
-        replies.iter().for_each(|reply| peer.outbox.put(reply));
-        peer.outbox.flush();
     }
 }

@@ -4,16 +4,19 @@ pub(crate) mod call;
 mod gate;
 mod hub;
 mod link;
+mod replies;
 mod roster;
 
 use std::io;
 use std::net::Shutdown;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use aurora_engine::DirectRequest;
+use aurora_page::Lsn;
 use aurora_proto::Volume;
 use parking_lot::Mutex;
 
@@ -24,7 +27,7 @@ use crate::options::{MemberRole, OpenOptions};
 use crate::shared::message::{Opening, Welcome, sendable};
 use crate::shared::owner::call::Service;
 use crate::shared::owner::gate::Gate;
-use crate::shared::owner::hub::{GrantSender, Hub};
+use crate::shared::owner::hub::{GrantSender, Hub, Peer};
 use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, Listener, Outbox, Socket};
 use crate::startup::create::random_u64;
@@ -52,6 +55,20 @@ enum Stage {
 /// A cluster that is open in this process, with the server for other processes.
 pub struct Owner {
     server: Arc<Server>,
+}
+
+/// See [`Owner::own_locks`].
+pub(super) struct OwnLocks(Weak<Peer>);
+
+impl OwnLocks {
+    /// See [`aurora_engine::Guest::take_directly`].
+    pub fn take(&self, request: &DirectRequest, applied: Lsn) -> bool {
+        self.0.upgrade().is_some_and(|peer| {
+            // It is held meanwhile, so that a hand-over counts this lock.
+            let may_take = peer.takes_locks.read();
+            *may_take && peer.guest.take_directly(request, applied)
+        })
+    }
 }
 
 struct Server {
@@ -168,6 +185,15 @@ impl Owner {
     #[inline]
     pub fn cluster(&self) -> &Cluster {
         &self.server.cluster
+    }
+
+    /// The locks of the member in this process, for as long as its present link lasts.
+    pub(super) fn own_locks(&self) -> Option<OwnLocks> {
+        let peers = self.server.hub.peers();
+        let own = peers
+            .iter()
+            .find(|peer| peer.session == self.server.own_session)?;
+        Some(OwnLocks(Arc::downgrade(own)))
     }
 
     /// Hands over to the members, if there are any, and closes the cluster.
@@ -295,6 +321,7 @@ impl Server {
                         let serving = peer.serving.lock();
                         let _ =
                             catch_unwind(AssertUnwindSafe(|| self.serve_link(&peer, &mut inbox)));
+                        *peer.takes_locks.write() = false;
                         drop(serving);
                         // The hand-over needs the member's locks, and has more to tell it.
                         if self.stage() == Stage::Stopped && !socket.is_closed() {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use aurora_page::{Lsn, PageId};
 use aurora_proto::{NodeSet, Volume};
 use aurora_redo::PgId;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 
 use crate::cluster::status::InstanceStatus;
 use crate::error::Error;
@@ -176,6 +176,7 @@ impl Server {
             outbox: outbox.clone(),
             report: Mutex::default(),
             serving: Mutex::default(),
+            takes_locks: RwLock::new(false),
             told: AtomicU64::new(0),
             withheld: Mutex::default(),
         }))

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use aurora_engine::{
-    Attempt, BranchUpdate, Commit, CommitChannel, CommitRequest, Engine, EngineError, Forwarder,
-    HeldLocks, LockChannel, LockRequest, LockWait, RemoteLocks, Stop, Txn, Update,
+    Attempt, BranchUpdate, Commit, CommitChannel, CommitRequest, DirectRequest, Engine,
+    EngineError, Forwarder, Guest, HeldLocks, LockChannel, LockRequest, LockWait, RemoteLocks,
+    Stop, Txn, Update,
 };
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
@@ -24,13 +25,20 @@ use crate::shared::{Cluster, client};
 const CLIENTS: usize = 2;
 const LOCK_TIMEOUT_US: u64 = 40_000;
 
-/// The messages of this step. It drops them while there is no link.
+/// Every so many members take free locks by a call, as the one in the owner's process does.
+const DIRECT_EVERY: u32 = 3;
+
 #[derive(Default)]
-struct Sender(Mutex<Option<Vec<ToOwner>>>);
+struct Sender {
+    /// The messages of this step. It drops them while there is no link.
+    messages: Mutex<Option<Vec<ToOwner>>>,
+    /// During a step with direct calls: the member's locks at the owner, and the LSN that it has applied.
+    direct: Mutex<Option<(Arc<Guest>, Lsn)>>,
+}
 
 impl Sender {
     fn put(&self, message: ToOwner) {
-        if let Some(messages) = self.0.lock().as_mut() {
+        if let Some(messages) = self.messages.lock().as_mut() {
             messages.push(message);
         }
     }
@@ -39,6 +47,13 @@ impl Sender {
 impl LockChannel for Sender {
     fn send(&self, request: LockRequest) {
         self.put(ToOwner::Lock(request));
+    }
+
+    fn take_directly(&self, request: &DirectRequest) -> bool {
+        let direct = self.direct.lock();
+        direct
+            .as_ref()
+            .is_some_and(|(guest, applied)| guest.take_directly(request, *applied))
     }
 }
 
@@ -109,9 +124,7 @@ impl Process {
         }
         self.follow(cluster)
             .map_err(|error| format!("a member cannot follow: {error}"))?;
-        let mut context = Context::from_waker(Waker::noop());
-        self.clients
-            .retain_mut(|client| client.as_mut().poll(&mut context).is_pending());
+        self.run_clients(cluster);
         let Some((member, link)) = self.member.as_ref().zip(self.link.as_ref()) else {
             return Ok(());
         };
@@ -120,11 +133,29 @@ impl Process {
                 .sender
                 .put(ToOwner::Report(member.engine.oldest_points()));
         }
-        for message in member.sender.0.lock().iter_mut().flat_map(std::mem::take) {
+        for message in member
+            .sender
+            .messages
+            .lock()
+            .iter_mut()
+            .flat_map(std::mem::take)
+        {
             link.to_owner.put(message);
         }
         link.to_owner.flush(cluster);
         Ok(())
+    }
+
+    fn run_clients(&mut self, cluster: &Cluster) {
+        let Some(member) = &self.member else { return };
+        let is_direct = self.number.is_multiple_of(DIRECT_EVERY) && member.is_up();
+        let link = self.link.as_ref().filter(|_| is_direct);
+        let guest = link.and_then(|link| cluster.owner.borrow().as_ref()?.guest_of(link));
+        *member.sender.direct.lock() = guest.map(|guest| (guest, member.engine.published()));
+        let mut context = Context::from_waker(Waker::noop());
+        self.clients
+            .retain_mut(|client| client.as_mut().poll(&mut context).is_pending());
+        *member.sender.direct.lock() = None;
     }
 
     fn follow(&mut self, cluster: &Rc<Cluster>) -> Result<(), EngineError> {
@@ -253,14 +284,14 @@ impl Member {
         self.feed_start.set(start.at);
         self.position.set(0);
         self.generation.set(self.generation.get() + 1);
-        *self.sender.0.lock() = Some(Vec::new());
+        *self.sender.messages.lock() = Some(Vec::new());
         told.iter().for_each(|(_, held)| self.locks().resend(held));
         self.commits.borrow_mut().link_up(self, start.branch);
     }
 
     fn link_down(&self) {
         self.commits.borrow_mut().link_down();
-        *self.sender.0.lock() = None;
+        *self.sender.messages.lock() = None;
     }
 
     fn apply(&self, message: ToMember) -> Result<(), EngineError> {
@@ -302,7 +333,7 @@ impl Member {
     }
 
     fn is_up(&self) -> bool {
-        self.sender.0.lock().is_some()
+        self.sender.messages.lock().is_some()
     }
 
     pub async fn pause(&self, least_us: u64, most_us: u64) {

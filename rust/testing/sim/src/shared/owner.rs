@@ -48,7 +48,7 @@ impl LockWaker for Events {
 
 struct Peer {
     number: u32,
-    guest: Guest,
+    guest: Arc<Guest>,
     link: Rc<Link>,
     heard_us: u64,
     /// Replies to commits, each with the LSN that must be durable first.
@@ -148,6 +148,15 @@ impl Owner {
         self.peers.iter().any(|peer| peer.guest.has_locks())
     }
 
+    /// The locks of the member at the other end of a link, if it may take some now.
+    pub fn guest_of(&self, link: &Rc<Link>) -> Option<Arc<Guest>> {
+        let peer = self
+            .peers
+            .iter()
+            .find(|peer| Rc::ptr_eq(&peer.link, link))?;
+        self.holders.is_empty().then(|| peer.guest.clone())
+    }
+
     pub fn run<T>(
         &self,
         step: impl FnMut(&Engine<ModelVolume>) -> Attempt<T>,
@@ -238,7 +247,7 @@ impl Owner {
         link.to_member.flush(cluster);
         self.peers.push(Peer {
             number,
-            guest,
+            guest: Arc::new(guest),
             link,
             heard_us: cluster.now_us.get(),
             replies: Vec::new(),

@@ -1,0 +1,147 @@
+//! Answers a member's commits once they are durable.
+//!
+//! The link's thread waits for the disks itself if the member has no other transaction under way, which saves a commit
+//! the switch to another thread. Otherwise a second thread waits, so that lock requests are served meanwhile.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::{self, Scope};
+
+use aurora_engine::Commit;
+use aurora_page::Lsn;
+
+use crate::error::Error;
+use crate::shared::message::{ToMember, sendable};
+use crate::shared::owner::Server;
+use crate::shared::owner::hub::Peer;
+
+/// The replies that wait for durability.
+#[derive(Default)]
+pub(super) struct Batch {
+    pub commits: Vec<(u32, Result<Option<Commit>, Error>)>,
+    /// The newest ticket, and the highest LSN that was asked for.
+    sync: Option<(u64, Lsn)>,
+}
+
+impl Batch {
+    pub fn add_sync(&mut self, (ticket, durable): (u64, Lsn)) {
+        let earlier = self.sync.unwrap_or_default();
+        self.sync = Some((ticket.max(earlier.0), durable.max(earlier.1)));
+    }
+}
+
+/// The replies of one link. Dropping it lets the second thread end, after the batches that it has.
+pub(super) struct Replies<'scope, 'env> {
+    server: &'env Server,
+    peer: &'env Peer,
+    scope: &'scope Scope<'scope, 'env>,
+    /// Leads to the second thread, once that has started.
+    queue: Option<Sender<Batch>>,
+    /// The batches that the second thread has not answered.
+    pending: Arc<AtomicUsize>,
+}
+
+impl<'scope, 'env> Replies<'scope, 'env> {
+    pub fn new(server: &'env Server, peer: &'env Peer, scope: &'scope Scope<'scope, 'env>) -> Self {
+        Replies {
+            server,
+            peer,
+            scope,
+            queue: None,
+            pending: Arc::default(),
+        }
+    }
+
+    /// Answers a batch, now or later. Commits are answered in order.
+    pub fn send(&mut self, mut batch: Batch) {
+        let (server, peer) = (self.server, self.peer);
+        let is_durable = |(_, lsn): &mut (u64, Lsn)| server.cluster.is_there(*lsn);
+        let is_shared = self.pending.load(Ordering::Acquire) > 0 || peer.guest.has_locks();
+        // A transaction that begins waits for this answer, so it does not queue behind commits.
+        if is_shared && let Some(sync) = batch.sync.take_if(is_durable) {
+            server.reply(
+                peer,
+                Batch {
+                    commits: Vec::new(),
+                    sync: Some(sync),
+                },
+            );
+        }
+        if batch.commits.is_empty() && batch.sync.is_none() {
+            return;
+        }
+        if is_shared && self.queue.is_none() {
+            self.queue = self.start_thread();
+        }
+        match self.queue.as_ref().filter(|_| is_shared) {
+            Some(queue) => {
+                self.pending.fetch_add(1, Ordering::AcqRel);
+                // The thread has ended only if it has closed the link.
+                let _ = queue.send(batch);
+            }
+            None => server.reply(peer, batch),
+        }
+    }
+
+    fn start_thread(&self) -> Option<Sender<Batch>> {
+        let (server, peer, pending) = (self.server, self.peer, self.pending.clone());
+        let (queue, batches) = channel();
+        let answer = move || {
+            if catch_unwind(AssertUnwindSafe(|| {
+                server.reply_to_all(peer, &batches, &pending)
+            }))
+            .is_err()
+            {
+                peer.outbox.close();
+            }
+        };
+        let thread = thread::Builder::new().name("aurora-reply".into());
+        thread.spawn_scoped(self.scope, answer).ok().map(|_| queue)
+    }
+}
+
+impl Server {
+    fn reply_to_all(&self, peer: &Peer, batches: &Receiver<Batch>, pending: &AtomicUsize) {
+        for mut batch in batches {
+            let mut count = 1;
+            for later in batches.try_iter() {
+                batch.commits.extend(later.commits);
+                later.sync.into_iter().for_each(|sync| batch.add_sync(sync));
+                count += 1;
+            }
+            self.reply(peer, batch);
+            pending.fetch_sub(count, Ordering::AcqRel);
+        }
+    }
+
+    fn reply(&self, peer: &Peer, batch: Batch) {
+        let (cluster, gives_up) = (&self.cluster, || self.is_overdue());
+        let confirm = |(slot, outcome): (u32, Result<Option<Commit>, Error>)| {
+            let confirmed = |commit: Commit| cluster.confirm(&commit, &gives_up).map(|()| commit);
+            match outcome.and_then(|commit| commit.map(confirmed).transpose()) {
+                // The member asks the next owner.
+                Err(Error::Interrupted) => None,
+                outcome => Some(ToMember::Committed {
+                    slot,
+                    outcome: outcome.map_err(sendable),
+                }),
+            }
+        };
+        let replies: Vec<ToMember> = batch.commits.into_iter().filter_map(confirm).collect();
+        let (ticket, durable) = batch.sync.unwrap_or_default();
+        let failure = cluster
+            .wait_durable(durable.min(cluster.engine().published()), &gives_up)
+            .err();
+        let mut feed = self.hub.lock();
+        self.hub.note_durable_for(&mut feed, cluster.vdl(), peer);
+        feed.tell_durable(peer, ticket);
+        drop(feed);
+        if let Some(failure) = failure.filter(|failure| !matches!(failure, Error::Interrupted)) {
+            peer.outbox.put(&ToMember::NotDurable(sendable(failure)));
+        }
+        replies.iter().for_each(|reply| peer.outbox.put(reply));
+        peer.outbox.flush();
+    }
+}
