@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_engine::{Table, TableRef};
-use aurora_page::{KeyBuf, Value, decode_row, wire};
+use aurora_page::{KeyBuf, Value, encode_key_from, read_row, wire};
 use aurora_runtime::{
     Conversation, Error, Heard, Ingest, LoadOptions, LoadPhase, Loaded, Member, wall_us,
 };
@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use crate::backend::Backend;
 use crate::call::{AtOwner, Outcome, OwnerCall, catch_up_after_write, owner_calls};
 
-/// A member sends its rows once they have this many bytes.
-const BATCH_BYTES: usize = 256 << 10;
+/// A member sends its rows once they have this many bytes. The socket holds several batches, so that both sides can work at once.
+const BATCH_BYTES: usize = 48 << 10;
 
 /// A load under way. Its methods are those of [`Ingest`]. Dropping it leaves nothing.
 pub struct Load<'b>(Kind<'b>);
@@ -27,17 +27,18 @@ struct Forwarded<'b> {
     member: &'b Member,
     table: Arc<Table>,
     conversation: Conversation,
-    batch: Vec<EncodedRow>,
-    batch_bytes: usize,
+    batch: Batch,
     rows: u64,
     bytes: u64,
 }
 
-#[derive(Serialize, Deserialize)]
-struct EncodedRow(
-    #[serde(with = "wire::bytes")] KeyBuf,
-    #[serde(with = "wire::bytes")] Vec<u8>,
-);
+/// Encoded rows, one after the other. The owner derives their keys.
+#[derive(Default, Serialize, Deserialize)]
+struct Batch {
+    lengths: Vec<usize>,
+    #[serde(with = "wire::bytes")]
+    bytes: Vec<u8>,
+}
 
 impl Backend {
     /// Begins a load.
@@ -64,8 +65,7 @@ impl Backend {
             member,
             table: table.clone(),
             conversation: member.converse(&(LoadRows::NAME, call), interrupt)?,
-            batch: Vec::new(),
-            batch_bytes: 0,
+            batch: Batch::default(),
             rows: 0,
             bytes: 0,
         }))))
@@ -110,9 +110,9 @@ impl Load<'_> {
         };
         load.rows += 1;
         load.bytes += (key.len() + row.len()) as u64;
-        load.batch_bytes += key.len() + row.len();
-        load.batch.push(EncodedRow(key.clone(), row.to_vec()));
-        match load.batch_bytes < BATCH_BYTES {
+        load.batch.lengths.push(row.len());
+        load.batch.bytes.extend_from_slice(row);
+        match load.batch.bytes.len() < BATCH_BYTES {
             true => Ok(()),
             false => load.send(interrupt),
         }
@@ -127,7 +127,7 @@ impl Load<'_> {
             Kind::Local(ingest) => return ingest.finish(tell, interrupt),
             Kind::Forwarded(load) => load,
         };
-        if !load.batch.is_empty() {
+        if !load.batch.lengths.is_empty() {
             load.send(interrupt)?;
         }
         // An empty batch ends the rows.
@@ -154,9 +154,10 @@ impl Load<'_> {
 
 impl Forwarded<'_> {
     fn send(&mut self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        self.batch_bytes = 0;
-        self.conversation
-            .send(&std::mem::take(&mut self.batch), interrupt)
+        let sent = self.conversation.send(&self.batch, interrupt);
+        self.batch.lengths.clear();
+        self.batch.bytes.clear();
+        sent
     }
 }
 
@@ -167,26 +168,27 @@ owner_calls! {
 fn receive_rows(at: AtOwner<'_>, table: &TableRef, options: LoadOptions) -> Result<Loaded, Error> {
     let served = at.served.ok_or(Error::Closed)?;
     // The first receive makes the connection end with this call, whatever the member sends meanwhile.
-    let mut batch: Vec<EncodedRow> = served.receive()?;
+    let mut batch: Batch = served.receive()?;
     let table = at
         .cluster
         .run(at.interrupt, |engine| engine.resolve(table))?;
     let mut ingest = at.cluster.ingest(&table, options, at.interrupt)?;
-    while !batch.is_empty() {
-        for EncodedRow(key, row) in &batch {
-            let values = decode_row(&table.schema, row).ok();
-            if values
-                .and_then(|values| table.key_of(&values).ok())
-                .as_ref()
-                != Some(key)
-            {
-                let detail = format!(
-                    "a member sent a row that does not fit table {:?}",
-                    table.name
-                );
-                return Err(Error::Corrupt { detail });
+    let unfit = || Error::Corrupt {
+        detail: format!(
+            "a member sent a row that does not fit table {:?}",
+            table.name
+        ),
+    };
+    while !batch.lengths.is_empty() {
+        let (mut rest, mut values) = (&batch.bytes[..], Vec::new());
+        for length in &batch.lengths {
+            let row = rest.split_off(..*length).ok_or_else(unfit)?;
+            values.clear();
+            for value in read_row(&table.schema, row) {
+                values.push(value.map_err(|_| unfit())?);
             }
-            ingest.push(key, row, at.interrupt)?;
+            let key = encode_key_from(&table.schema, &values).map_err(|_| unfit())?;
+            ingest.push(&key, row, at.interrupt)?;
         }
         batch = served.receive()?;
     }

@@ -8,8 +8,34 @@ use super::{Numeric, Repr, SCALE_MAX, WHOLE_DIGITS_MAX, overflow, shift};
 use crate::error::{Error, Result};
 use crate::scanner::{all_digits, split_sign, trim};
 
+/// A short number that has only digits, a point and a minus sign, as nearly all in bulk data have.
+#[inline]
+fn plain(text: &str) -> Option<Numeric> {
+    let (sign, digits) = match text.as_bytes() {
+        [b'-', rest @ ..] => (-1, rest),
+        all => (1, all),
+    };
+    if digits.len() > 18 || !digits.first()?.is_ascii_digit() {
+        return None;
+    }
+    let (mut value, mut scale) = (0, None);
+    for (at, byte) in digits.iter().enumerate() {
+        match byte {
+            b'0'..=b'9' => value = value * 10 + i64::from(byte - b'0'),
+            b'.' if scale.is_none() => scale = Some((digits.len() - at - 1) as u16),
+            _ => return None,
+        }
+    }
+    Some(Numeric(Repr::Small(sign * value, scale.unwrap_or(0))))
+}
+
 impl Numeric {
+    #[inline]
     pub(crate) fn parse(text: &str) -> Result<Numeric> {
+        plain(text).map_or_else(|| Numeric::parse_any(text), Ok)
+    }
+
+    fn parse_any(text: &str) -> Result<Numeric> {
         let invalid = || Error::invalid_input("numeric", text);
         let (negative, number) = split_sign(trim(text));
         if number.starts_with(char::is_alphabetic) {

@@ -15,6 +15,8 @@ use crate::step::Waiter;
 
 /// Long rows are loaded once they have this many bytes, however few they are.
 const LOAD_BYTES_MIN: usize = 4 << 20;
+/// Once a load has begun, it gets rows in small steps, so that the owner works on one while the next is made.
+const LOAD_STEP_ROWS: usize = 128;
 /// Rows are added to a table that has some as ordinary writes, up to about half of what a transaction may hold.
 const WRITTEN_CHANGES_MAX: usize = 400_000;
 const WRITTEN_BYTES_MAX: usize = 48 << 20;
@@ -97,7 +99,12 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             .map_err(|error| about(&self.name, error))?;
         self.bytes += weight(&row);
         self.rows.push(row);
-        if self.rows.len() < LOAD_ROWS_MIN && self.bytes < LOAD_BYTES_MIN {
+        let due = if self.fill.is_loading() {
+            LOAD_STEP_ROWS
+        } else {
+            LOAD_ROWS_MIN
+        };
+        if self.rows.len() < due && self.bytes < LOAD_BYTES_MIN {
             return Ok(());
         }
         self.bytes = 0;

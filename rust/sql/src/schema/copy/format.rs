@@ -66,15 +66,22 @@ impl Record {
         self.fields[index].clone().map(|range| &self.bytes[range])
     }
 
-    fn add(&mut self, field: Option<Range<usize>>) -> Result<()> {
-        self.fields.push(field);
-        match self.fields.len() > FIELDS_MAX {
-            true => Err(Error::new(
-                BAD_FORMAT,
-                "the line has more fields than a table can have columns",
-            )),
-            false => Ok(()),
-        }
+    /// A field as a part of `text`, which is all the record's bytes.
+    #[inline]
+    pub fn field_in<'t>(&self, text: &'t str, index: usize) -> Option<&'t str> {
+        text.get(self.fields[index].clone()?)
+    }
+}
+
+#[inline]
+fn add_field(fields: &mut Vec<Option<Range<usize>>>, field: Option<Range<usize>>) -> Result<()> {
+    fields.push(field);
+    match fields.len() > FIELDS_MAX {
+        true => Err(Error::new(
+            BAD_FORMAT,
+            "the line has more fields than a table can have columns",
+        )),
+        false => Ok(()),
     }
 }
 
@@ -117,7 +124,7 @@ impl<R: BufRead> Records<'_, R> {
             return Ok(false);
         }
         let escape = self.format.csv.map_or(b'\\', |(quote, _)| quote);
-        match record.bytes.contains(&escape) || record.bytes.contains(&b'\r') {
+        match memchr::memchr2(escape, b'\r', &record.bytes).is_some() {
             true => self.unescape(rules, record),
             false => self.split(rules, record),
         }
@@ -130,16 +137,12 @@ impl<R: BufRead> Records<'_, R> {
             record.bytes.len() - usize::from(record.bytes.ends_with(b"\n")),
             0,
         );
-        while start <= end {
-            let rest = &record.bytes[start..end];
-            let length = rest
-                .iter()
-                .position(|byte| *byte == self.format.delimiter)
-                .unwrap_or(rest.len());
-            let is_null = rest[..length] == *self.format.null.as_bytes()
-                && rules.get(record.fields.len()).is_none_or(|rule| rule.0);
-            record.add((!is_null).then_some(start..start + length))?;
-            start += length + 1;
+        let (bytes, fields) = (&record.bytes[..end], &mut record.fields);
+        for stop in memchr::memchr_iter(self.format.delimiter, bytes).chain([end]) {
+            let is_null = bytes[start..stop] == *self.format.null.as_bytes()
+                && rules.get(fields.len()).is_none_or(|rule| rule.0);
+            add_field(fields, (!is_null).then_some(start..stop))?;
+            start = stop + 1;
         }
         Ok(())
     }
@@ -160,7 +163,7 @@ impl<R: BufRead> Records<'_, R> {
             record
                 .bytes
                 .extend_from_slice(field.as_deref().unwrap_or_default());
-            record.add(field.map(|_| start..record.bytes.len()))?;
+            add_field(&mut record.fields, field.map(|_| start..record.bytes.len()))?;
             match &bytes[at..] {
                 [] | b"\n" | b"\r\n" => return Ok(()),
                 [b'\r', ..] => {

@@ -8,7 +8,7 @@ mod options;
 use std::io::{self, BufRead};
 
 use aurora_datum::{
-    Coercion, Datum, Error, Modifier, Result, SqlState, Type, apply_modifier, decode_text,
+    Coercion, Context, Datum, Error, Modifier, Result, SqlState, Type, apply_modifier, decode_text,
 };
 use aurora_page::{DataType, Value};
 use aurora_session::Waiter;
@@ -227,25 +227,28 @@ impl Ddl<'_> {
                         ),
                     );
                 }
+                // One check of the encoding serves all fields.
+                let text = (!options.is_binary)
+                    .then(|| decode_text(&record.bytes).ok())
+                    .flatten();
                 let mut row = Vec::with_capacity(sources.len());
                 for (position, source) in sources.iter().enumerate() {
                     let column = &table.columns[position];
                     row.push(match source {
-                        Source::Field(field) => match record
-                            .field(*field)
-                            .and_then(|bytes| plain_text(bytes, column))
-                        {
-                            Some(text) => Value::Text(text.to_owned()),
-                            None => stored_value(
-                                &table,
-                                position,
-                                &self.read_field(
-                                    record.field(*field),
-                                    column,
-                                    options.is_binary,
-                                )?,
-                            )?,
-                        },
+                        Source::Field(field) => {
+                            let text = text.and_then(|text| record.field_in(text, *field));
+                            match text.and_then(|text| plain_value(text, column, self.context)) {
+                                Some(value) => value,
+                                None => {
+                                    let datum = self.read_field(
+                                        record.field(*field),
+                                        column,
+                                        options.is_binary,
+                                    )?;
+                                    stored_value(&table, position, &datum)?
+                                }
+                            }
+                        }
                         Source::Default(expr) => {
                             stored_value(&table, position, &evaluate(expr, &[])?)?
                         }
@@ -299,12 +302,23 @@ impl Ddl<'_> {
     }
 }
 
-/// The text of a field, if its column stores that as it is. This saves a copy.
-fn plain_text<'b>(bytes: &'b [u8], column: &SqlColumn) -> Option<&'b str> {
-    let fits = !matches!(column.modifier, Modifier::Length(most) if bytes.len() > most as usize);
-    let is_text =
-        matches!(column.ty, Type::Text | Type::Varchar) && column.stored == DataType::Text;
-    (is_text && fits).then(|| decode_text(bytes).ok())?
+/// The stored value of a field, if its column takes that without rounding or padding. Any other field, and any error, is
+/// left to the general path.
+#[inline]
+fn plain_value(text: &str, column: &SqlColumn, context: &Context) -> Option<Value> {
+    let is_exact = match (column.ty, column.stored, column.modifier) {
+        (Type::Text | Type::Varchar, DataType::Text, modifier) => {
+            let fits = !matches!(modifier, Modifier::Length(most) if text.len() > most as usize);
+            return fits.then(|| Value::Text(text.to_owned()));
+        }
+        (Type::Numeric, DataType::Decimal { precision, scale }, modifier) => {
+            let (precision, scale) = (precision.into(), scale.into());
+            modifier == Modifier::Numeric { precision, scale }
+        }
+        (ty, ..) => matches!(ty, Type::Int2 | Type::Int4 | Type::Int8 | Type::Date),
+    };
+    let datum = is_exact.then(|| Datum::parse(context, text, column.ty))?;
+    column.key_value(&datum.ok()?)
 }
 
 /// For each column, whether an option lists it.
