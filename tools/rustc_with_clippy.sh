@@ -18,9 +18,11 @@ for argument in "$@"; do
 done
 
 if [[ $is_test ]]; then
-  # Tests are not shipped: threads, clocks and temporary directories are theirs to use.
   # Optimising a test program takes longer than running it, and a Cargo profile cannot tell it from its library.
-  exec clippy-driver "$@" -A clippy::disallowed_methods -C opt-level=0
+  # The two exceptions generate and compare many megabytes in their own code.
+  [[ $CARGO_PKG_NAME/$CARGO_CRATE_NAME == aurora-@(store|runtime)/main ]] || set -- "$@" -C opt-level=0
+  # Tests are not shipped: threads, clocks and temporary directories are theirs to use.
+  exec clippy-driver "$@" -A clippy::disallowed_methods
 fi
 [[ $is_linked ]] || exec clippy-driver "$@"
 
