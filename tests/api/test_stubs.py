@@ -54,6 +54,14 @@ assert_type(tx.get(db.table("accounts", rows="tuple"), 1), tuple[Any, ...] | Non
 for part in tx.range(accounts, columns=["owner"]):
     print(part.owner)
 """
+# The optional libraries take longer to check than the package. `make lint` checks how the package uses them.
+CONFIG = """
+[mypy]
+follow_imports = silent
+[mypy-numpy.*,polars.*,rich.*,sqlalchemy.*,cryptography.*,prometheus_client.*,zstandard.*,pytest.*]
+follow_imports = skip
+follow_imports_for_stubs = True
+"""
 
 
 def run(*command: str, cwd: Path = ROOT) -> subprocess.CompletedProcess[str]:
@@ -66,7 +74,8 @@ def run(*command: str, cwd: Path = ROOT) -> subprocess.CompletedProcess[str]:
 
 
 def test_stub_and_binary_are_equal(tmp_path: Path) -> None:
-    done = run("mypy.stubtest", "aurora_engine._engine", "--concise", cwd=tmp_path)
+    (tmp_path / "mypy.ini").write_text(CONFIG)
+    done = run("mypy.stubtest", "aurora_engine._engine", "--concise", "--mypy-config-file=mypy.ini", cwd=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -82,6 +91,7 @@ def test_every_name_of_the_package_is_documented() -> None:
 def test_a_type_checker_sees_rows_as_they_are(tmp_path: Path) -> None:
     program = tmp_path / "program.py"
     program.write_text(PROGRAM)
+    (tmp_path / "mypy.ini").write_text(CONFIG)
     done = run(
         "mypy", "--strict", "--no-incremental", "--cache-dir", str(tmp_path / "cache"), str(program), cwd=tmp_path
     )

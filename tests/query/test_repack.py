@@ -7,9 +7,11 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import col
-from tests.support import eventually
+from tests.support import eventually, size
 
-ROWS = 24_000
+ROWS = size(quick=6_000, full=24_000)
+NOTE_BYTES = 4_800_000 // ROWS
+"""The notes fill more than the 256 leaves that a query must read before they are repacked."""
 QUERY_EVERY_S = 1
 """A repack takes seconds to begin, and each look at it is a query of the whole table."""
 
@@ -24,7 +26,7 @@ class Item(au.Row, key="id"):
 def fill(db):
     """Insert rows in random order, so that the leaves are partly full and not in the order of their keys."""
     rng, table = random.Random(1), db.create_table("items", Item)
-    sizes = [20_000 if key % 1_000 == 0 else 200 for key in range(ROWS)]
+    sizes = [20_000 if key % 1_000 == 0 else NOTE_BYTES for key in range(ROWS)]
     rows = [(key, key % 100, rng.choice(["a", "b", None]), rng.randbytes(sizes[key])) for key in range(ROWS)]
     for part in range(4):
         db.insert_many(table, rng.sample(rows[part::4], ROWS // 4))

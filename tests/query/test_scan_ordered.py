@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime as dt
+import functools
 import threading
 from collections.abc import Iterator
 from decimal import Decimal
@@ -62,9 +63,9 @@ def line(n: int) -> dict[str, Any]:
     }
 
 
-def lines(count: int) -> dict[str, list[Any]]:
-    rows = [line(n) for n in range(count)]
-    return {name: [row[name] for row in rows] for name in Line.__annotations__}
+@functools.cache
+def lines(count: int, schema: pa.Schema) -> pa.Table:
+    return pa.Table.from_pylist([line(n) for n in range(count)], schema=schema)
 
 
 @pytest.fixture(scope="module", params=["memory", "disk"])
@@ -72,7 +73,7 @@ def db(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory)
     path = tmp_path_factory.mktemp("ordered") / "cluster"
     with au.open(memory=True) if request.param == "memory" else au.open(path, cache_bytes=4 << 20) as cluster:
         table = cluster.create_table("lines", Line)
-        cluster.load(table, pa.table(lines(ROWS), schema=pa.schema(cluster.scan(table))), show_progress=False)
+        cluster.load(table, lines(ROWS, pa.schema(cluster.scan(table))), show_progress=False)
         yield cluster
 
 
@@ -88,7 +89,7 @@ def one_by_one(scan: Any) -> list[dict[str, Any]]:
 
 def test_loaded_rows_come_back_in_their_order(db: au.Cluster, table: au.Table[Line]) -> None:
     found = db.scan(table).to_arrow()
-    assert found.equals(pa.table(lines(ROWS), schema=found.schema))
+    assert found.equals(lines(ROWS, found.schema))
     found.validate(full=True)
     # Again, from what was kept.
     assert db.scan(table).to_arrow().equals(found)
@@ -188,7 +189,7 @@ def test_a_stream_is_of_one_moment(db: au.Cluster, table: au.Table[Line]) -> Non
 def test_streams_may_be_left_and_clusters_closed(tmp_path: Path) -> None:
     with au.open(tmp_path / "cluster") as cluster:
         table = cluster.create_table("lines", Line)
-        cluster.load(table, pa.table(lines(20_000), schema=pa.schema(cluster.scan(table))), show_progress=False)
+        cluster.load(table, lines(20_000, pa.schema(cluster.scan(table))), show_progress=False)
         for _ in range(20):
             reader = pa.RecordBatchReader.from_stream(cluster.scan(table))
             assert reader.read_next_batch().num_rows > 0
@@ -204,7 +205,7 @@ def test_streams_may_be_left_and_clusters_closed(tmp_path: Path) -> None:
 def test_pages_from_before_a_column_came(tmp_path: Path) -> None:
     with au.open(tmp_path / "cluster") as cluster:
         table: au.Table[Any] = cluster.create_table("lines", Line)
-        cluster.load(table, pa.table(lines(20_000), schema=pa.schema(cluster.scan(table))), show_progress=False)
+        cluster.load(table, lines(20_000, pa.schema(cluster.scan(table))), show_progress=False)
         before = cluster.scan(table).to_arrow()
         table = cluster.add_column(table, "more", int, default=7)
         after = cluster.scan(table).to_arrow()
