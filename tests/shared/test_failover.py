@@ -242,6 +242,22 @@ def test_a_stopped_member_loses_its_locks_and_rejoins(processes: Processes) -> N
     assert despite_retryable(owner, "balances()") == {1: 3}
 
 
+def test_a_member_that_was_dropped_does_not_read_its_old_state(processes: Processes) -> None:
+    owner, member = processes.open_with_short_lease(), processes.open_with_short_lease()
+    despite_retryable(owner, "put(1, 1)")
+    assert despite_retryable(member, "balances()") == {1: 1}
+    member.stop()
+    assert shows(owner, "db.instances", (owner.worker_name,))
+    despite_retryable(owner, "put(1, 2)")
+    # The member cannot rejoin before it reads.
+    owner.stop()
+    member.resume()
+    with pytest.raises(ex.OwnerUnavailable):
+        member.run("balances()")
+    owner.resume()
+    assert despite_retryable(member, "balances()") == {1: 2}
+
+
 def test_a_stopped_owner_is_named_in_errors_until_it_continues(processes: Processes) -> None:
     owner, member = processes.open_with_short_lease(), processes.open_with_short_lease()
     despite_retryable(member, "put(1, 1)")

@@ -191,7 +191,8 @@ impl Hub {
         }
     }
 
-    fn advance(&self, feed: &mut Feed) {
+    /// Makes every member ask for the feed before its next transaction.
+    pub fn advance(&self, feed: &mut Feed) {
         feed.position = self
             .members
             .as_ref()

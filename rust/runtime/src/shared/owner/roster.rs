@@ -228,6 +228,8 @@ impl Server {
         let _admitting = self.admitting.lock();
         let mut feed = self.hub.lock();
         feed.peers.retain(|other| !Arc::ptr_eq(other, peer));
+        // It may be alive, and must not take its state for current once the others commit without it [18].
+        self.hub.advance(&mut feed);
         let is_last = feed.peers.is_empty();
         drop(feed);
         peer.outbox.close();
