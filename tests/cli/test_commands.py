@@ -73,7 +73,10 @@ def test_failover_promotes_a_replica_and_never_the_command_itself(cluster_dir, r
             assert capsys.readouterr().out.startswith("Failed over from b to a in ")
 
 
-def test_failover_of_a_closed_cluster_promotes_a_stored_replica(cluster_dir, run):
+def test_failover_of_a_closed_cluster_promotes_a_stored_replica(cluster_dir, run, capsys):
+    au.open(cluster_dir).close()
+    assert main(["failover", str(cluster_dir)]) == 2
+    assert "instance-1 is the only instance" in capsys.readouterr().err
     with au.open(cluster_dir) as db:
         db.add_replica("standby")
     assert run("failover", cluster_dir)["target"] == "standby"
@@ -177,6 +180,7 @@ def test_a_long_command_shows_progress_only_on_a_terminal(tmp_path, capsys, monk
     monkeypatch.setattr(progress, "LATE_AFTER", 0.0)
     with au.open("cluster") as db:
         db.snapshot("one")
+        db.add_replica("standby")
     name, *rest = arguments
     for is_terminal, flags in [(True, []), (True, ["--json"]), (True, ["--quiet"]), (False, [])]:
         monkeypatch.setattr(sys.stderr, "isatty", lambda answer=is_terminal: answer)

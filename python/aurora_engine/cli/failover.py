@@ -25,8 +25,7 @@ def _failover(options: argparse.Namespace) -> int:
         if options.to == db.instances[0]:
             message = f"{options.to} is the writer already; name another instance, or leave --to out"
             raise InvalidOption(message, option="to", expected="another instance", got=options.to)
-        if db._is_member:  # noqa: SLF001
-            _check_successor(db)
+        _check_successor(db)
         done = db.failover(options.to)
     text = f"Failed over from {done.source} to {done.target} in {done.gap_s * 1000:.0f} ms."
     show(options, dataclasses.asdict(done), text)
@@ -34,7 +33,7 @@ def _failover(options: argparse.Namespace) -> int:
 
 
 def _check_successor(db: Cluster) -> None:
-    """This command is a member too, and must not be the one that takes over."""
+    """Refuses a failover that would only restart the writer, or make this command the writer."""
     owner, *others = db.status().instances
     if all(other.role == "reader" or other.name == f"worker-{os.getpid()}" for other in others):
         message = f"{owner.name} is the only instance; start a replica with aurora-engine serve first"

@@ -200,6 +200,8 @@ def _nobody_has_it_open(home: Path) -> Iterator[None]:
         except OSError as error:
             text = lock.read_text(errors="replace").strip()
             pid = int(text) if text.isdigit() else None
-            message = f"{home} is open in process {text or '?'}; close the cluster before verifying it"
+            message = (
+                f"{home} is open in process {text or '?'}; close the cluster before verifying it, or verify a clone"
+            )
             raise AlreadyOpen(message, path=str(home), pid=pid) from error
         yield
