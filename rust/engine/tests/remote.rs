@@ -281,24 +281,25 @@ fn a_queued_lock_brings_the_newest_row_before_it_is_durable() {
 
 #[test]
 fn a_lock_is_taken_directly_only_if_it_is_free_and_its_last_holder_is_known() {
+    // It avoids row 1, whose hash shares a slot of releases with the table.
     let (db, [a, b]) = cluster();
-    assert!(b.gets_row_directly(&db, 1));
+    assert!(b.gets_row_directly(&db, 2));
     let mut holder = a.begin(Isolation::Snapshot);
-    a.set(&db, &mut holder, 1, 10).unwrap();
-    assert!(!b.gets_row_directly(&db, 1));
+    a.set(&db, &mut holder, 2, 10).unwrap();
+    assert!(!b.gets_row_directly(&db, 2));
     a.commit(&db, holder);
     assert!(
-        b.gets_row_directly(&db, 2),
+        b.gets_row_directly(&db, 3),
         "another row's commit is no obstacle"
     );
-    assert!(!b.gets_row_directly(&db, 1));
+    assert!(!b.gets_row_directly(&db, 2));
     let whole = |txn: &mut Txn| {
         b.engine
             .lock_table(txn, "t", LockMode::Share, LockWaiting::Wait)
     };
     assert!(!b.gets_directly(&db, whole));
     b.follow();
-    assert!(b.gets_row_directly(&db, 1));
+    assert!(b.gets_row_directly(&db, 2));
     assert!(b.gets_directly(&db, whole));
     assert_eq!(db.engine.locks_held(), 0);
 }
@@ -308,7 +309,7 @@ fn a_lock_that_only_guarded_other_rows_is_not_taken_ahead_of_their_commit() {
     let (db, [a, b]) = cluster();
     let (mut holder, key) = (
         a.begin(Isolation::Snapshot),
-        a.table.key(&[Value::Int(1)]).unwrap(),
+        a.table.key(&[Value::Int(3)]).unwrap(),
     );
     a.run(&db, |engine| {
         engine.get_for_update(&mut holder, &a.table, &key, LockWaiting::Wait)
@@ -316,7 +317,8 @@ fn a_lock_that_only_guarded_other_rows_is_not_taken_ahead_of_their_commit() {
     .unwrap();
     a.set(&db, &mut holder, 2, 10).unwrap();
     a.commit(&db, holder);
-    assert!(!b.gets_row_directly(&db, 1));
+    assert!(!b.gets_row_directly(&db, 3));
+    assert!(b.gets_row_directly(&db, 4));
 }
 
 #[test]

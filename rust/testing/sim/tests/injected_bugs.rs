@@ -28,7 +28,7 @@ const KNOWN: [Known; 113] = [
     known(
         InjectedBug::In(Bug::UnknownSlotReused),
         Kind::Shared,
-        33,
+        11,
         "shared: [10] lost",
     ),
     known(
