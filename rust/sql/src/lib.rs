@@ -49,7 +49,7 @@ pub use plan::{BaseColumn, OutputColumn};
 pub use schema::{ComputedDefault, claim_table, computed_default, has_dependents, keyless_spec};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
-pub use syntax::{check_syntax, split, statements};
+pub use syntax::{Dialect, check_syntax, split, statements};
 
 /// Runs one level of a recursion over a tree, on an additional stack if little of the current one is left.
 #[inline]

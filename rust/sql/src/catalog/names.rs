@@ -7,7 +7,7 @@ use aurora_engine::QUALIFIED_PREFIX;
 use serde::{Deserialize, Serialize};
 
 use crate::error::fail;
-use crate::syntax::split_names;
+use crate::syntax::{Dialect, split_names};
 
 /// The database and the schema of the Python API's tables.
 pub const DEFAULT_DATABASE: &str = "aurora";
@@ -119,9 +119,10 @@ pub fn short_name(stored: &str) -> &str {
     stored_parts(stored).2
 }
 
-/// A session's database, and its setting `search_path`.
+/// What gives the text of a statement its meaning: a session's dialect, its database, and its setting `search_path`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct SearchPath {
+    pub dialect: Dialect,
     /// The current user. It is what `$user` stands for, and the search skips the schemas that it may not use.
     pub user: User,
     pub database: String,
@@ -133,6 +134,7 @@ pub struct SearchPath {
 impl Default for SearchPath {
     fn default() -> SearchPath {
         SearchPath {
+            dialect: Dialect::Postgres,
             user: User::default(),
             database: DEFAULT_DATABASE.to_owned(),
             text: "\"$user\", public".to_owned(),
@@ -152,6 +154,7 @@ impl SearchPath {
             }
         };
         Some(SearchPath {
+            dialect: self.dialect,
             user: self.user.clone(),
             database: self.database.clone(),
             text: text.to_owned(),

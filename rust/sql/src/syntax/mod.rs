@@ -44,6 +44,16 @@ pub use types::type_of;
 
 use dialect::Postgres;
 
+/// The variant of SQL in which a statement is written.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub enum Dialect {
+    /// PostgreSQL 15.
+    #[default]
+    Postgres,
+    /// MySQL 8.
+    MySql,
+}
+
 /// One statement.
 #[derive(Debug)]
 pub enum Parsed {
