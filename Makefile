@@ -35,6 +35,8 @@ MINUTES ?= 1
 INPUTS ?= 10000000
 ORDERS ?= 20000
 CASES ?= 5000
+# An installation of MySQL 8, with its programs in bin/. The tests read it too.
+export MYSQL_DIR ?= $(CURDIR)/.mysql
 
 # How many cases the random tests run: "quick" or "full". The tests read it too, and default to "full" without make.
 export AURORA_TEST_TIER ?= quick
@@ -214,10 +216,27 @@ APT_INSTALL = { \
 postgres: ## Install Debian's PostgreSQL, the reference for the SQL tests, if there is none
 	@compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || $(call APT_INSTALL,postgresql)
 
+.PHONY: mysql
+mysql: ## Install conda-forge's MySQL 8 into .mysql, the reference for the MySQL tests; MYSQL_DIR=path names another
+	@test -x "$(MYSQL_DIR)/bin/mysqld" || { \
+		command -v micromamba >/dev/null || { echo "$(NO_MICROMAMBA)" >&2; exit 1; }; \
+		micromamba create --quiet --yes --prefix "$(MYSQL_DIR)" --override-channels --channel conda-forge \
+			'mysql-server=8.*' 'mysql-client=8.*'; }
+
+NO_MICROMAMBA := MySQL 8 is installed with micromamba, which is not on PATH; install it, or set MYSQL_DIR to an installation
+
+.PHONY: mariadb
+mariadb: ## Install Debian's MariaDB, the peer of the MySQL benchmarks, and sysbench, if they are missing
+	@PATH="$$PATH:/usr/sbin" command -v mariadbd >/dev/null || $(call APT_INSTALL,mariadb-server-core)
+	@command -v sysbench >/dev/null || $(call APT_INSTALL,sysbench)
+
 .PHONY: clients
-clients: postgres ## Install the clients that the server's tests run, where they are missing; JDBC_JAR=path names the driver
+clients: postgres $(VENV)/.mysqlclient ## Install the clients that the server's tests run, where they are missing; JDBC_JAR=path names the driver
 	@command -v javac >/dev/null || $(call APT_INSTALL,default-jdk-headless)
 	@test -f "$${JDBC_JAR:-/usr/share/java/postgresql.jar}" || $(call APT_INSTALL,libpostgresql-jdbc-java)
+	@command -v sysbench >/dev/null || $(call APT_INSTALL,sysbench)
+	@if command -v micromamba >/dev/null || test -x "$(MYSQL_DIR)/bin/mysqld"; then $(MAKE) mysql; \
+		else echo "$(NO_MICROMAMBA). The tests that need it will be skipped." >&2; fi
 
 .PHONY: wheel
 wheel: $(VENV)/.dev ## Build the wheel into dist/ (abi3, link-time optimised)
@@ -235,7 +254,7 @@ lock: $(VENV)/.lock ## Resolve requirements/*.in into exact versions
 
 .PHONY: clean
 clean: ## Remove everything that was built or installed here
-	rm -rf target .venv dist site demo-data .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
+	rm -rf target .venv .mysql dist site demo-data .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
 	rm -f bench-report.json python/aurora_engine/*.so
 	find $(PYTHON_PATHS) -name __pycache__ -type d -prune -exec rm -rf {} +
 
@@ -246,7 +265,15 @@ $(PY):
 	"$(PYTHON)" -m venv $(VENV)
 
 $(VENV)/.dev: requirements/dev.txt | $(PY)
-	$(PIP_INSTALL) -r requirements/dev.txt
+	grep -v '^mysqlclient==' requirements/dev.txt > $(VENV)/dev.txt
+	$(PIP_INSTALL) -r $(VENV)/dev.txt
+	@touch $@
+
+# It has no wheel and needs a client library to build, so only the targets that run it install it.
+$(VENV)/.mysqlclient: requirements/dev.txt | $(PY)
+	@command -v pkg-config >/dev/null || $(call APT_INSTALL,pkg-config)
+	@pkg-config --exists libmariadb || pkg-config --exists mysqlclient || $(call APT_INSTALL,libmariadb-dev)
+	$(PIP_INSTALL) -c requirements/dev.txt mysqlclient
 	@touch $@
 
 # The package is installed in place: a .pth file names python/, and the extension module is copied there.

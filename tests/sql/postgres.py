@@ -136,7 +136,7 @@ def running_server() -> Iterator[Server]:
             initdb = [programs / "initdb", "--pgdata=data", f"--username={_USER}", "--pwfile=password", "--auth=md5"]
             if subprocess.call([*initdb, "--encoding=UTF8", "--locale=C", "--no-sync"], **options) != 0:
                 raise RuntimeError(f"initdb failed:\n{log.read_text()}")
-            port = _free_port()
+            port = free_port()
             settings = [f"--{setting}={value}" for setting, value in _SETTINGS.items()]
             process = subprocess.Popen([programs / "postgres", "-D", "data", f"--port={port}", *settings], **options)
         try:
@@ -160,7 +160,7 @@ def _unprivileged_owner(directory: Path) -> dict:
     return {"user": user.pw_uid, "group": user.pw_gid, "extra_groups": []}
 
 
-def _free_port() -> int:
+def free_port() -> int:
     with socket.socket() as listener:
         listener.bind(("127.0.0.1", 0))
         return listener.getsockname()[1]

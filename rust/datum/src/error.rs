@@ -132,6 +132,7 @@ struct Details {
     message: String,
     position: Option<usize>,
     constraint: Option<String>,
+    mysql_number: Option<u16>,
     cause: Option<Cause>,
 }
 
@@ -144,6 +145,7 @@ impl Error {
             message: message.into(),
             position: None,
             constraint: None,
+            mysql_number: None,
             cause: None,
         }))
     }
@@ -190,6 +192,18 @@ impl Error {
     /// The name of the constraint that was violated, if it is known.
     pub fn constraint(&self) -> Option<&str> {
         self.0.constraint.as_deref()
+    }
+
+    /// Sets the number that MySQL's clients get, where the SQLSTATE alone would give another.
+    #[must_use]
+    pub fn mysql(mut self, number: u16) -> Error {
+        self.0.mysql_number = Some(number);
+        self
+    }
+
+    /// The number that [`Error::mysql`] has set.
+    pub fn mysql_number(&self) -> Option<u16> {
+        self.0.mysql_number
     }
 
     /// Attaches the error of a lower layer.

@@ -1,4 +1,5 @@
-//! What is stored of a password: a SCRAM-SHA-256 verifier (RFC 5802 and RFC 7677), in PostgreSQL's text form.
+//! What is stored of a password: a SCRAM-SHA-256 verifier (RFC 5802 and RFC 7677), in PostgreSQL's text form,
+//! and a hash for each of MySQL's two login methods.
 
 use std::fmt;
 use std::num::NonZeroU32;
@@ -27,6 +28,40 @@ pub struct Verifier {
     pub stored_key: Vec<u8>,
     /// The key with which the server proves that it has the verifier.
     pub server_key: Vec<u8>,
+    /// It is known only if the password itself was given. It is not part of the text form.
+    pub mysql: Option<MySqlVerifier>,
+}
+
+/// What MySQL's challenges are checked against. They allow no salt.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MySqlVerifier {
+    /// For `mysql_native_password`: SHA-1, applied twice.
+    pub native: [u8; digest::SHA1_OUTPUT_LEN],
+    /// For `caching_sha2_password`: SHA-256, applied twice.
+    pub sha2: [u8; KEY_BYTES],
+}
+
+impl MySqlVerifier {
+    fn derive(password: &str) -> MySqlVerifier {
+        let twice = |algorithm| {
+            let once = digest::digest(algorithm, password.as_bytes());
+            digest::digest(algorithm, once.as_ref())
+        };
+        let (native, sha2) = (
+            twice(&digest::SHA1_FOR_LEGACY_USE_ONLY),
+            twice(&digest::SHA256),
+        );
+        MySqlVerifier {
+            native: std::array::from_fn(|at| native.as_ref()[at]),
+            sha2: std::array::from_fn(|at| sha2.as_ref()[at]),
+        }
+    }
+}
+
+impl fmt::Debug for MySqlVerifier {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MySqlVerifier").finish_non_exhaustive()
+    }
 }
 
 impl Verifier {
@@ -37,19 +72,35 @@ impl Verifier {
         });
         match Verifier::parse(text) {
             None if is_md5 => Err(Error::unsupported("an MD5 hash as a password")),
-            None if !text.is_empty() => Verifier::derive(text).map(Some),
+            None => Verifier::of_password(text),
             ready => Ok(ready),
         }
     }
 
-    fn derive(password: &str) -> Result<Verifier> {
-        let (mut salt, mut salted) = (vec![0; SALT_BYTES], [0; KEY_BYTES]);
+    /// The verifier for a password, with a new salt. The empty text stands for no password.
+    pub(crate) fn of_password(password: &str) -> Result<Option<Verifier>> {
+        if password.is_empty() {
+            return Ok(None);
+        }
+        let mut salt = vec![0; SALT_BYTES];
         SystemRandom::new().fill(&mut salt).map_err(|_| {
             Error::new(
                 SqlState::IO_ERROR,
                 "the operating system gave no random bytes for a salt",
             )
         })?;
+        Ok(Some(Verifier::derive(password, salt, ITERATIONS)))
+    }
+
+    /// Whether this is the password.
+    pub fn accepts(&self, password: &str) -> bool {
+        NonZeroU32::new(self.iterations).is_some_and(|iterations| {
+            Verifier::derive(password, self.salt.clone(), iterations).stored_key == self.stored_key
+        })
+    }
+
+    fn derive(password: &str, salt: Vec<u8>, iterations: NonZeroU32) -> Verifier {
+        let mut salted = [0; KEY_BYTES];
         // Clients also use a password as it is if SASLprep refuses it.
         let prepared = stringprep::saslprep(password).unwrap_or_default();
         let secret = if prepared.is_empty() {
@@ -58,15 +109,16 @@ impl Verifier {
             &prepared
         };
         let algorithm = pbkdf2::PBKDF2_HMAC_SHA256;
-        pbkdf2::derive(algorithm, ITERATIONS, &salt, secret.as_bytes(), &mut salted);
+        pbkdf2::derive(algorithm, iterations, &salt, secret.as_bytes(), &mut salted);
         let key = |name: &[u8]| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &salted), name);
         let stored_key = digest::digest(&digest::SHA256, key(b"Client Key").as_ref());
-        Ok(Verifier {
-            iterations: ITERATIONS.get(),
+        Verifier {
+            iterations: iterations.get(),
             salt,
             stored_key: stored_key.as_ref().to_vec(),
             server_key: key(b"Server Key").as_ref().to_vec(),
-        })
+            mysql: Some(MySqlVerifier::derive(password)),
+        }
     }
 
     fn parse(text: &str) -> Option<Verifier> {
@@ -84,6 +136,7 @@ impl Verifier {
             salt: STANDARD.decode(salt).ok()?,
             stored_key: key(stored)?,
             server_key: key(server)?,
+            mysql: None,
         })
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::password::Verifier;
+use crate::password::{MySqlVerifier, Verifier};
 use crate::syntax::RoleOptions;
 
 #[derive(Clone, Default, Debug, Serialize, Deserialize)]
@@ -14,6 +14,9 @@ pub struct Role {
     pub inherits: bool,
     pub can_log_in: bool,
     pub password: Option<Verifier>,
+    /// A release that does not know it drops it when it changes the role, so it never outlives its password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mysql_password: Option<MySqlVerifier>,
     pub member_of: Vec<Membership>,
 }
 
@@ -51,6 +54,10 @@ impl Role {
             inherits: options.inherits.unwrap_or(old.inherits),
             can_log_in: options.can_log_in.unwrap_or(old.can_log_in),
             password: options.password.clone().unwrap_or(old.password),
+            mysql_password: match &options.password {
+                Some(new) => new.as_ref().and_then(|new| new.mysql.clone()),
+                None => old.mysql_password,
+            },
             member_of: old.member_of,
         }
     }

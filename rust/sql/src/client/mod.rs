@@ -5,10 +5,12 @@
 //! | `activity` | what each connection is doing, and signals to it |
 //! | `claims` | finds deadlocks among advisory locks |
 //! | `advisory` | advisory locks |
+//! | `mysql` | warnings, user variables and `LAST_INSERT_ID` |
 
 mod activity;
 mod advisory;
 mod claims;
+mod mysql;
 
 use std::sync::{Arc, OnceLock};
 
@@ -20,6 +22,7 @@ use rustc_hash::FxHashMap;
 pub use activity::{Activities, Activity, Signal, without_passwords};
 pub use advisory::{AdvisoryLocks, lock_name};
 pub use claims::Claims;
+pub use mysql::MySqlState;
 
 use crate::plan::OutputColumn;
 
@@ -100,6 +103,7 @@ pub struct SessionState {
     pub assignments: Mutex<Vec<Assignment>>,
     pub advisory_locks: Mutex<AdvisoryLocks>,
     pub last_values: Mutex<LastValues>,
+    pub mysql: Mutex<MySqlState>,
     notices: Mutex<Vec<Notice>>,
 }
 

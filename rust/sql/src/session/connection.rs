@@ -114,6 +114,16 @@ impl Session {
         Ok(session)
     }
 
+    /// A session with MySQL's dialect and defaults. An empty name selects no database.
+    pub fn mysql(database: Arc<SqlDatabase>, name: &str, host: &dyn Host) -> Result<Session> {
+        let mut session = Session::new(database);
+        session.settings = Arc::new(session.settings.for_mysql(name));
+        if !name.is_empty() {
+            (session.database).check_database(host, &session.settings.path)?;
+        }
+        Ok(session)
+    }
+
     /// Finds the state that `aurora_read_at` names.
     fn find_past(&mut self, host: &dyn Host) -> Result<()> {
         let text = &self.settings.read_at;

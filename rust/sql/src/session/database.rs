@@ -147,7 +147,7 @@ impl SqlDatabase {
 
 pub(super) fn read_only(what: &str) -> Error {
     let message = format!("cannot execute {what} in a read-only transaction");
-    Error::new(SqlState::READ_ONLY_SQL_TRANSACTION, message)
+    Error::new(SqlState::READ_ONLY_SQL_TRANSACTION, message).mysql(1792)
 }
 
 /// Commits. An interrupt can end the wait, but not take the commit back, so it is not reported as a cancellation.

@@ -17,10 +17,12 @@ impl SqlDatabase {
     /// What is stored of a role's password. `None` if there is no such role, or if it has no password.
     pub fn verifier(&self, user: &str, host: &dyn Host) -> Result<Option<Verifier>> {
         let objects = present_objects(&self.db, None, Via(host))?;
-        Ok(objects
-            .named_role(user)
-            .ok()
-            .and_then(|(_, role)| role.password.clone()))
+        Ok(objects.named_role(user).ok().and_then(|(_, role)| {
+            Some(Verifier {
+                mysql: role.mysql_password.clone(),
+                ..role.password.clone()?
+            })
+        }))
     }
 
     pub(super) fn is_superuser(&self, identity: &Identity, host: &dyn Host) -> Result<bool> {

@@ -1,5 +1,6 @@
 //! Session variables: what `SET` changes and `SHOW` reports.
 
+mod mysql;
 mod names;
 mod values;
 
@@ -11,6 +12,7 @@ use aurora_datum::{Error, Result, SqlState, Zone};
 use aurora_engine::Isolation;
 use aurora_runtime::PqMode;
 
+pub use mysql::{MYSQL_VERSION, MySqlSettings};
 pub use names::{IDENTITY, canonical_name};
 
 use crate::catalog::{Identity, SearchPath};
@@ -52,6 +54,7 @@ pub struct Settings {
     pub least_severity: usize,
     /// The settings without effect that were set, and those of the application, whose names have a dot.
     pub others: Arc<BTreeMap<String, String>>,
+    pub mysql: MySqlSettings,
 }
 
 /// The isolation level and access mode of a transaction.
@@ -91,6 +94,7 @@ impl Default for Settings {
             is_standby: false,
             least_severity: severity_rank("notice").unwrap_or(0),
             others: NO_OTHERS.clone(),
+            mysql: MySqlSettings::default(),
         }
     }
 }

@@ -1,5 +1,7 @@
 //! The SQLSTATE of each error of the engine.
 
+mod mysql;
+
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{EngineError, ErrorClass};
 use aurora_page::{EvolveError, KeyError, ValueError};
@@ -7,6 +9,8 @@ use aurora_runtime::Error as ClusterError;
 use aurora_scan::ScanError;
 use aurora_scan::expr::EvalError;
 use aurora_session::Error as SessionError;
+
+pub use mysql::mysql_code;
 
 const CANNOT_CONNECT_NOW: SqlState = SqlState("57P03");
 

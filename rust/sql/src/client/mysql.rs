@@ -1,0 +1,55 @@
+//! What a session of MySQL remembers from one statement to the next.
+
+use aurora_datum::{Datum, Type};
+use rustc_hash::FxHashMap;
+
+/// The most warnings that are kept of a statement. It is `max_error_count`.
+const WARNINGS_MAX: usize = 1024;
+
+/// A row of `SHOW WARNINGS`.
+#[derive(Clone, Debug)]
+pub struct Warning {
+    /// `Note`, `Warning` or `Error`.
+    pub level: &'static str,
+    pub number: u16,
+    pub message: String,
+}
+
+/// What a statement reports besides its rows.
+#[derive(Debug, Default)]
+pub struct Diagnostics {
+    pub warnings: Vec<Warning>,
+    /// It includes those that were not kept.
+    pub warning_count: u64,
+    /// The first auto-increment value that it has generated.
+    pub generated_id: Option<u64>,
+    /// The last one that it was given.
+    pub given_id: Option<u64>,
+}
+
+impl Diagnostics {
+    pub fn add(&mut self, level: &'static str, number: u16, message: String) {
+        self.warning_count += 1;
+        if self.warnings.len() < WARNINGS_MAX {
+            self.warnings.push(Warning {
+                level,
+                number,
+                message,
+            });
+        }
+    }
+}
+
+/// No rollback takes any of it back.
+#[derive(Debug, Default)]
+pub struct MySqlState {
+    /// Those of the running statement.
+    pub current: Diagnostics,
+    /// Those of the statement before it.
+    pub previous: Diagnostics,
+    pub last_insert_id: u64,
+    pub row_count: i64,
+    pub found_rows: u64,
+    /// By their names in lower case.
+    pub user_variables: FxHashMap<String, (Datum, Type)>,
+}
