@@ -41,6 +41,11 @@ mod settings;
 mod syntax;
 mod system;
 
+pub use catalog::mysql::{
+    Charset, Collation, IntSize, KeyKind, KeySource, LobSize, MySqlCheck, MySqlColumn,
+    MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,
+    mysql_name, mysql_string,
+};
 pub use catalog::{DEFAULT_DATABASE, FullName, kind_of_object};
 pub use client::{Activity, Client, Notice, Signal, is_standby};
 pub use error::mysql_code;

@@ -157,6 +157,7 @@ impl RowScan {
                         .map_err(|source| table.value_error(source))?)
                 })
             }
+            NewRule::Reference(_) if !txn.checks_foreign_keys() => return Ok(false),
             NewRule::Reference(spec) => {
                 let unknown = || EngineError::UnknownConstraint {
                     table: table.name.clone(),

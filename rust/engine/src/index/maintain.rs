@@ -107,6 +107,12 @@ impl<'t> Derived<'t> {
         Ok(())
     }
 
+    /// Leaves the foreign keys of the changes so far unchecked.
+    pub fn ignore_foreign_keys(&mut self) {
+        self.parents.clear();
+        self.gone.clear();
+    }
+
     /// Changes the indexes, and checks foreign keys at the head. `noted` gets the entries' keys.
     pub fn apply(
         self,

@@ -240,6 +240,7 @@ impl<V: Volume> Engine<V> {
             return Ok(Err(Violation("a scratch table that is none")));
         }
         txn.writes.scratch.clone_from(&set.scratch);
+        txn.deferred.has_ignored_foreign_keys = set.has_ignored_foreign_keys;
         for draft in &set.drafts {
             let draft = draft.convert(|stored| table_of(stored, &self.names).map(Arc::new))?;
             for table in draft.base.iter().chain(&draft.table) {

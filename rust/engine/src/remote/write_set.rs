@@ -82,6 +82,7 @@ pub struct WriteSet {
     pub(crate) scratch: Vec<String>,
     pub(crate) read_keys: Vec<u64>,
     pub(crate) read_ranges: Vec<ReadRange>,
+    pub(crate) has_ignored_foreign_keys: bool,
 }
 
 /// A tree, and the bounds of a range in it.
@@ -143,6 +144,7 @@ impl WriteSet {
             tables: txn.writes.applied_tables().map(rows_of).collect(),
             drafts: txn.writes.drafts.iter().map(stored).collect(),
             scratch: txn.writes.scratch.clone(),
+            has_ignored_foreign_keys: txn.deferred.has_ignored_foreign_keys,
             read_keys,
             read_ranges: ranges
                 .map(|range| (range.table.id, bound(range.low), bound(range.high)))

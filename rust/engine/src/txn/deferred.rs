@@ -71,6 +71,10 @@ pub(crate) struct Deferred {
     pub pending: Mutex<Vec<Pending>>,
     /// So many of `pending` were seen by the last check, and wait for the commit.
     pub seen: usize,
+    /// Writes neither check foreign keys nor run their actions.
+    pub ignores_foreign_keys: bool,
+    /// They did so at some time, so the commit cannot check foreign keys either.
+    pub has_ignored_foreign_keys: bool,
 }
 
 impl Deferred {
@@ -103,6 +107,20 @@ impl Txn {
             self.deferred.until_statement_ends,
             self.deferred.actions_wait,
         ) = (true, true);
+    }
+
+    /// Chooses whether writes and schema changes check foreign keys and run their actions.
+    ///
+    /// Without the checks a commit can leave rows without a parent. Once they were off, the commit does not look for
+    /// parents that other transactions have removed meanwhile either.
+    pub fn set_checks_foreign_keys(&mut self, checks: bool) {
+        self.deferred.ignores_foreign_keys = !checks;
+        self.deferred.has_ignored_foreign_keys |= !checks;
+    }
+
+    /// See [`Txn::set_checks_foreign_keys`].
+    pub fn checks_foreign_keys(&self) -> bool {
+        !self.deferred.ignores_foreign_keys
     }
 
     /// Whether violations remain to be checked before the commit.

@@ -218,6 +218,9 @@ impl<V: Volume> Engine<V> {
         (before, after): (&RowView, Option<&RowView>),
         losses: &mut Losses,
     ) -> Attempt<()> {
+        if !txn.checks_foreign_keys() {
+            return Ok(());
+        }
         for link in self.links_to(txn, parent)? {
             let Some(old) = self.offered_by(txn, parent, link.reference(), before)? else {
                 continue;

@@ -67,6 +67,9 @@ impl<V: Volume> Engine<V> {
             noted.push((object, key.clone()));
             derived.note(head, key, before, edit.seen(head, key, true)?)?;
         }
+        if txn.deferred.has_ignored_foreign_keys {
+            derived.ignore_foreign_keys();
+        }
         // At READ COMMITTED nothing that came later is a conflict: a duplicate is one.
         let seen = match txn.isolation {
             Isolation::ReadCommitted => edit.at,

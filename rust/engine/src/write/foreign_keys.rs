@@ -66,6 +66,9 @@ impl<V: Volume> Engine<V> {
         before: Option<&RowView>,
         after: &RowView,
     ) -> Attempt<()> {
+        if !txn.checks_foreign_keys() {
+            return Ok(());
+        }
         for (position, reference) in table.references.iter().enumerate() {
             let Some(values) = self.referred_by(txn, table, reference, after)? else {
                 continue;

@@ -128,7 +128,8 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         })
     }
 
-    /// Removes all rows of tables. Every table that refers to one of them must be among them.
+    /// Removes all rows of tables. Every table that refers to one of them must be among them, unless the
+    /// transaction ignores foreign keys.
     ///
     /// Each comes with the next number of its auto-increment column, or with `None` to continue.
     pub fn truncate(self, tables: &[(&str, Option<i64>)]) -> Result<()> {
@@ -136,7 +137,9 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             for (name, first) in tables {
                 let table = self.existing(name)?;
                 let is_kept = |child: &&String| tables.iter().all(|(name, _)| name != child);
-                if let Some(by) = table.definition.referenced.iter().find(is_kept).cloned() {
+                if let Some(by) = table.definition.referenced.iter().find(is_kept).cloned()
+                    && self.step(|_, txn| Ok(txn.checks_foreign_keys()))?
+                {
                     return Err(EngineError::TableReferenced {
                         table: table.name.clone(),
                         by,

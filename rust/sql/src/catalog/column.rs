@@ -1,10 +1,13 @@
 //! Columns, and the conversion between SQL's values and stored ones.
 
+use std::sync::Arc;
+
 use aurora_datum::{Context, Datum, Error, Modifier, Numeric, Result, SqlState, Type, format_type};
 use aurora_engine::{Declaration, Table};
 use aurora_page::{DATE_DAYS, DataType, TIME_US_END, TIMESTAMP_US, Value, ValueRef, decimal_max};
 
 use super::members::{column_subject, note};
+use super::mysql::notes::Declared;
 use super::storage::{declared_type, implied_type, stored_type, type_declaration};
 
 #[derive(Clone, Debug)]
@@ -19,6 +22,8 @@ pub struct SqlColumn {
     pub hidden: bool,
     /// Set for an identity column whose default calls its own sequence: whether it is GENERATED ALWAYS.
     pub generated: Option<bool>,
+    /// Set if a statement in MySQL's dialect has declared it.
+    pub mysql: Option<Arc<Declared>>,
 }
 
 #[derive(Clone, Debug)]
@@ -46,6 +51,7 @@ impl SqlColumn {
             default: ColumnDefault::None,
             hidden: false,
             generated: None,
+            mysql: None,
         })
     }
 
@@ -71,7 +77,9 @@ impl SqlColumn {
                 .definition
                 .annotation(column_subject(table, position), note::GENERATED)
                 .map(|text| text == note::ALWAYS),
+            mysql: None,
         };
+        column.mysql = column.declared_in(table, table.schema.columns()[position].id);
         column.default = match (&declaration.default, table.default_of(position)) {
             _ if table.auto.map(usize::from) == Some(position) => ColumnDefault::Auto {
                 always: declaration.always,

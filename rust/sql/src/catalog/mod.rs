@@ -6,6 +6,7 @@ mod guarded;
 mod identity;
 mod members;
 mod membership;
+pub mod mysql;
 mod names;
 mod objects;
 mod rights;

@@ -1,0 +1,165 @@
+//! Columns as MySQL sees them.
+
+use std::sync::Arc;
+
+use aurora_datum::{Modifier, Result, Type};
+use aurora_engine::{IndexSource, Table};
+use aurora_page::DataType;
+
+use super::collation::Collation;
+use super::default::MySqlDefault;
+use super::notes::{self, Declared};
+use super::types::{IntSize, KEY_BYTES_MAX, MySqlType};
+use crate::catalog::{ColumnDefault, SqlColumn, column_subject, has_key, note};
+
+/// A column of any table, as MySQL would declare it.
+#[derive(Clone, PartialEq, Debug)]
+pub struct MySqlColumn {
+    /// Its id in the engine.
+    pub id: u16,
+    /// Its name.
+    pub name: String,
+    /// Its type.
+    pub ty: MySqlType,
+    /// [`Collation::BINARY`] unless it is text.
+    pub collation: Collation,
+    /// Whether it has named its collation, and has not just taken its table's.
+    pub has_own_collation: bool,
+    /// Whether it takes null.
+    pub nullable: bool,
+    /// Its default.
+    pub default: MySqlDefault,
+    /// `AUTO_INCREMENT`
+    pub is_auto: bool,
+    /// `ON UPDATE CURRENT_TIMESTAMP`
+    pub sets_on_update: bool,
+    /// Whether it is the row id of a table without a key. MySQL does not see such a column.
+    pub hidden: bool,
+    /// Empty if it has none.
+    pub comment: String,
+}
+
+impl MySqlColumn {
+    /// The column at a position of a table.
+    pub fn of(table: &Table, position: usize) -> Result<MySqlColumn> {
+        let column = SqlColumn::of(table, position)?;
+        let mut ty = column.mysql_type();
+        if let Some(bytes) = key_share(table, position).filter(|_| column.mysql.is_none()) {
+            ty = match ty {
+                MySqlType::Text(_) => MySqlType::Varchar(bytes / 4),
+                MySqlType::Varchar(length) => MySqlType::Varchar(length.min(KEY_BYTES_MAX / 4)),
+                MySqlType::Blob(_) => MySqlType::Varbinary(bytes),
+                other => other,
+            };
+        }
+        let subject = column_subject(table, position);
+        let comment = table.definition.annotation(subject, note::COMMENT);
+        Ok(MySqlColumn {
+            id: table.schema.columns()[position].id,
+            comment: comment.unwrap_or_default().to_owned(),
+            ..MySqlColumn::with_type(&column, ty)
+        })
+    }
+
+    /// A column that belongs to no table.
+    pub(crate) fn with_type(column: &SqlColumn, ty: MySqlType) -> MySqlColumn {
+        MySqlColumn {
+            id: 0,
+            name: column.name.clone(),
+            collation: column.collation(),
+            has_own_collation: column.mysql.as_ref().is_some_and(|of| of.has_own_collation),
+            nullable: column.nullable,
+            default: MySqlDefault::of(column, &ty),
+            is_auto: matches!(column.default, ColumnDefault::Auto { .. }),
+            sets_on_update: column.sets_on_update(),
+            hidden: column.hidden,
+            comment: String::new(),
+            ty,
+        }
+    }
+}
+
+/// The bytes that each long column gets of a key with these columns.
+pub(super) fn share_of(table: &Table, positions: &[u16]) -> u32 {
+    let (mut left, mut long) = (KEY_BYTES_MAX, 0);
+    for position in positions {
+        let ty = SqlColumn::of(table, usize::from(*position)).map(|of| of.mysql_type());
+        match ty {
+            Ok(ty) if ty.is_lob() => long += 1,
+            Ok(ty) => left = left.saturating_sub(4 * ty.length().unwrap_or(8)),
+            Err(_) => {}
+        }
+    }
+    (left / long.max(1)).max(4)
+}
+
+/// The least such share among the keys that need the whole column: the primary key, unique keys and foreign keys.
+fn key_share(table: &Table, position: usize) -> Option<u32> {
+    let key = table.referred_columns(None).filter(|_| has_key(table));
+    let unique = table.indexes.iter().filter(|index| index.def.unique);
+    let unique = unique.map(|index| {
+        let columns = index.parts().filter_map(|(source, _)| match source {
+            IndexSource::Column(position) => Some(*position),
+            IndexSource::Expr(_) => None,
+        });
+        columns.collect()
+    });
+    let foreign = table.references.iter().map(|key| key.columns.clone());
+    let keys = key.into_iter().chain(unique).chain(foreign);
+    keys.filter(|key| key.contains(&(position as u16)))
+        .map(|key| share_of(table, &key))
+        .min()
+}
+
+impl SqlColumn {
+    /// Its type in MySQL.
+    pub fn mysql_type(&self) -> MySqlType {
+        match (&self.mysql, self.stored) {
+            (Some(declared), _) => declared.ty.clone(),
+            (None, DataType::Int8) => MySqlType::Int {
+                size: IntSize::Tiny,
+                unsigned: false,
+            },
+            (None, _) => MySqlType::of(self.ty, self.modifier),
+        }
+    }
+
+    /// How MySQL's dialect compares its values.
+    pub fn collation(&self) -> Collation {
+        match (&self.mysql, self.stored) {
+            (Some(declared), _) => declared.collation,
+            (None, _) if self.mysql_type().is_text() => Collation::CODE_POINTS,
+            (None, _) => Collation::BINARY,
+        }
+    }
+
+    /// Whether it has ON UPDATE CURRENT_TIMESTAMP.
+    pub fn sets_on_update(&self) -> bool {
+        self.mysql.as_ref().is_some_and(|of| of.sets_on_update)
+    }
+
+    /// What MySQL has declared about this column of a table, as far as it still holds.
+    pub(in crate::catalog) fn declared_in(&self, table: &Table, id: u16) -> Option<Arc<Declared>> {
+        if table.definition.annotations.is_empty() {
+            return None;
+        }
+        let subject = aurora_engine::Subject::Column(id);
+        let declared: Declared = notes::read(table, subject, notes::COLUMN)?;
+        let (ty, own) = (&declared.ty, (self.ty, self.modifier));
+        let fits = (ty.sql_type() == own
+            || ty.is_big_unsigned() && own == (Type::Int8, Modifier::None))
+            && ty.is_byte() == (self.stored == DataType::Int8)
+            && (!declared.is_limited || notes::limit_of(table, id).is_some());
+        if fits {
+            return Some(Arc::new(declared));
+        }
+        // Its indexes keep their collation under another type of text.
+        (ty.is_text() && self.ty.is_string()).then(|| {
+            Arc::new(Declared {
+                ty: MySqlType::of(self.ty, self.modifier),
+                is_limited: false,
+                ..declared.clone()
+            })
+        })
+    }
+}

@@ -1,0 +1,33 @@
+//! Tables as MySQL sees them, whichever interface made them.
+//!
+//! A MySQL column has a SQL type that the other interfaces understand. Its MySQL type is an annotation, and a check
+//! enforces the limits that the SQL type lacks. A column without the annotation gets the nearest MySQL type.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `collation`, `types` | collations and column types |
+//! | `text` | quoting, and expressions on a row as text |
+//! | `notes` | what MySQL's statements record in a table's definition |
+//! | `column`, `default` | columns and their defaults |
+//! | `table` | keys, foreign keys and checks |
+//! | `definition` | the text of SHOW CREATE TABLE |
+
+mod collation;
+mod column;
+mod default;
+mod definition;
+pub(crate) mod notes;
+mod table;
+mod text;
+mod types;
+
+pub use collation::{Charset, Collation};
+pub use column::MySqlColumn;
+pub use default::{MySqlDefault, now_expression};
+pub use definition::action_words;
+pub use table::{
+    KeyKind, KeySource, MySqlCheck, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, PRIMARY,
+    member_name,
+};
+pub use text::{RowText, mysql_name, mysql_string};
+pub use types::{IntSize, KEY_BYTES_MAX, LobSize, MySqlType};

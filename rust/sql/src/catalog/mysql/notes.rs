@@ -1,0 +1,90 @@
+//! What MySQL's statements record in a table's definition, as JSON in its annotations.
+//!
+//! Another interface may change the table afterwards. So a reader tests whether a note still fits.
+
+use aurora_engine::{Subject, Table};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::collation::Collation;
+use super::text::RowText;
+use super::types::MySqlType;
+
+/// Begins each of these labels.
+pub const PREFIX: &str = "mysql";
+/// A [`TableNote`].
+pub const TABLE: &str = "mysql table";
+/// A [`Declared`].
+pub const COLUMN: &str = "mysql column";
+/// A [`MySqlKey`](super::MySqlKey). Its subject is an index, which may be that of a foreign key.
+pub const KEY: &str = "mysql key";
+/// A [`ReferenceNote`].
+pub const REFERENCE: &str = "mysql reference";
+/// A [`CheckNote`].
+pub const CHECK: &str = "mysql check";
+/// The check enforces the MySQL type of the column whose id is the text.
+pub const LIMIT: &str = "mysql limit";
+/// The unique index is there for foreign keys, which cannot refer to the keys of a collation.
+pub const TARGET: &str = "mysql target";
+
+#[derive(Serialize, Deserialize)]
+pub struct TableNote {
+    pub collation: Collation,
+    pub row_format: Option<String>,
+}
+
+/// What a MySQL statement has declared about a column.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Declared {
+    pub ty: MySqlType,
+    pub collation: Collation,
+    /// Whether the column named its character set or collation.
+    pub has_own_collation: bool,
+    /// Whether a check enforces the type.
+    pub is_limited: bool,
+    pub sets_on_update: bool,
+    /// A default in parentheses, and the text of what was stored for it.
+    pub expression: Option<(String, String)>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct ReferenceNote {
+    /// Set if the engine's name is another.
+    pub name: Option<String>,
+    /// The name in the engine and the columns of a parent that does not exist.
+    pub missing: Option<(String, Vec<String>)>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct CheckNote {
+    /// Set if the engine's name is another.
+    pub name: Option<String>,
+    pub condition: RowText,
+    pub is_enforced: bool,
+}
+
+pub fn read<T: DeserializeOwned>(table: &Table, subject: Subject, label: &str) -> Option<T> {
+    serde_json::from_str(table.definition.annotation(subject, label)?).ok()
+}
+
+pub fn of_member<T: DeserializeOwned>(table: &Table, member: &str, label: &str) -> Option<T> {
+    read(table, Subject::Member(member.to_owned()), label)
+}
+
+pub fn has(table: &Table, member: &str, label: &str) -> bool {
+    let subject = Subject::Member(member.to_owned());
+    table.definition.annotation(subject, label).is_some()
+}
+
+/// The name of the check that enforces the MySQL type of a column.
+pub fn limit_of(table: &Table, column: u16) -> Option<&str> {
+    let mut notes = table.definition.annotations.iter();
+    notes.find_map(|((subject, label), text)| match subject {
+        Subject::Member(name) if label == LIMIT && text.parse() == Ok(column) => Some(&**name),
+        _ => None,
+    })
+}
+
+pub fn text(note: &impl Serialize) -> String {
+    serde_json::to_string(note).expect("a note has no maps, so it is always JSON")
+}
