@@ -236,5 +236,6 @@ fn result_column(scan: &Scan, source: Option<&Expr>, stored: DataType) -> SqlCol
         default: ColumnDefault::None,
         hidden: false,
         generated: None,
+        mysql: None,
     }
 }
