@@ -35,6 +35,7 @@
 //! | `cast` | casts, modifiers and common types |
 //! | `pattern` | `LIKE`, `SIMILAR TO` and regular expressions |
 //! | `template` | the templates of `to_char` and `to_timestamp` |
+//! | `mysql` | MySQL's text, conversions, calendar and JSON paths |
 //! | `function` | how functions are declared |
 //! | `builtins` | the functions, operators and aggregates, by topic |
 //! | `resolve` | overload resolution |
@@ -46,6 +47,7 @@ mod float;
 mod function;
 mod identifier;
 mod json;
+mod mysql;
 mod numeric;
 mod pattern;
 mod resolve;

@@ -18,6 +18,7 @@
 //! |---|---|
 //! | `stack` | recursion on small thread stacks |
 //! | `decimal` | decimals as text and as unscaled integers |
+//! | `collation` | keys that ignore case and accents |
 //! | `json` | JSON validation |
 //! | `cpu` | vectorized loops and prefetch hints |
 //! | `arrow` | schemas, rows and pages to and from Arrow |
@@ -31,6 +32,7 @@
 
 mod aggregate;
 mod arrow;
+pub mod collation;
 mod cpu;
 pub mod decimal;
 mod error;

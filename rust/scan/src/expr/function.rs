@@ -103,11 +103,13 @@ pub enum Function {
     LowerChars = 45,
     /// SQL's upper case: a character without a single upper-case form, such as `ß`, stays.
     UpperChars = 46,
+    /// Bytes that compare as the text does if case and accents are ignored: see [`crate::collation`].
+    CollationKey = 47,
 }
 
 impl Function {
     /// Every function with its name, in the order of their codes.
-    pub const ALL: [(Function, &'static str); 46] = [
+    pub const ALL: [(Function, &'static str); 47] = [
         (Function::Abs, "abs"),
         (Function::Lower, "lower"),
         (Function::Upper, "upper"),
@@ -154,6 +156,7 @@ impl Function {
         (Function::ConvertTimeZone, "convert_time_zone"),
         (Function::LowerChars, "lower_chars"),
         (Function::UpperChars, "upper_chars"),
+        (Function::CollationKey, "collation_key"),
     ];
 
     /// Whether it says if a text, the first argument, has what the second one says.
@@ -246,6 +249,10 @@ impl Function {
                 "two strings and an int",
                 matches!(arguments, [Null | Text, Text, Int]).then_some(Text),
             ),
+            Function::CollationKey => (
+                "a string",
+                matches!(arguments, [Null | Text]).then_some(Bytes),
+            ),
             Function::LengthBytes => (
                 "a string",
                 matches!(arguments, [Null | Text]).then_some(Int),
@@ -324,6 +331,9 @@ impl Function {
             (Function::Lower, [Datum::Text(v)]) => Datum::Text(Cow::Owned(v.to_lowercase())),
             (Function::Upper, [Datum::Text(v)]) => Datum::Text(Cow::Owned(v.to_uppercase())),
             (Function::LowerChars, [Datum::Text(v)]) => Datum::Text(Cow::Owned(lower_chars(v))),
+            (Function::CollationKey, [Datum::Text(v)]) => {
+                Datum::Bytes(Cow::Owned(crate::collation::key(v)))
+            }
             (Function::UpperChars, [Datum::Text(v)]) => Datum::Text(Cow::Owned(upper_chars(v))),
             (
                 Function::Trim

@@ -271,7 +271,10 @@ impl Expr {
         self.walk(&mut |part| {
             found |= matches!(
                 part,
-                Expr::Call(Function::LowerChars | Function::UpperChars, _)
+                Expr::Call(
+                    Function::LowerChars | Function::UpperChars | Function::CollationKey,
+                    _
+                )
             );
         });
         found

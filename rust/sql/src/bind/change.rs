@@ -160,6 +160,7 @@ impl Binder<'_> {
             ty: output.value.ty,
             modifier: output.modifier,
             base: output.base,
+            shape: Default::default(),
         });
         let columns = returning.map(|_| columns.collect());
         let returning = outputs.into_iter().map(|output| output.value).collect();

@@ -33,6 +33,7 @@ impl Column {
             ty: self.ty,
             modifier: self.modifier,
             base: self.base,
+            shape: Default::default(),
         }
     }
 }

@@ -7,6 +7,7 @@
 mod change;
 mod expr;
 mod operator;
+mod shape;
 mod slots;
 
 use std::sync::Arc;
@@ -20,6 +21,7 @@ pub use operator::{
     Access, Aggregate, AggregateCall, Bound, Frame, FrameBound, FrameUnit, Join, JoinFilters,
     JoinKind, Plan, RowLock, Scan, SetCall, SetKind, SortKey, Window, WindowCall, WindowFunction,
 };
+pub use shape::{FieldType, Firmness, MySqlField, Shape};
 pub use slots::{Slot, SlotSet};
 
 use crate::catalog::{Needs, SqlTable};
@@ -35,6 +37,7 @@ pub struct OutputColumn {
     pub modifier: Modifier,
     /// Set if it only repeats a column of a table, a view or a sequence.
     pub base: Option<BaseColumn>,
+    pub(crate) shape: Shape,
 }
 
 /// A column of a relation, as `pg_attribute` identifies it.
@@ -53,6 +56,7 @@ impl OutputColumn {
             ty: Type::Text,
             modifier: Modifier::None,
             base: None,
+            shape: Shape::default(),
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::error::OrSql;
 use crate::execute::{Host, Via};
 use crate::optimize::Statistics;
 use crate::schema;
-use crate::syntax::{self, Control, Named, Parsed, with_large_stack};
+use crate::syntax::{Control, Named, Parsed, with_large_stack};
 
 /// What a text asks for.
 pub(super) enum Command {
@@ -72,7 +72,7 @@ impl SqlDatabase {
             return Ok(Command::Data(Data::Planned(prepared)));
         }
         self.db.cluster().or_sql()?;
-        let command = match with_large_stack(|| syntax::parse(request.text))? {
+        let command = match with_large_stack(|| path.dialect.parse(request.text))? {
             Parsed::Fault(statement) => Command::SchemaChange(SchemaChange::Fault(statement)),
             Parsed::Empty => Command::Empty,
             Parsed::Control(declare @ Control::Named(Named::Declare { .. })) => {
@@ -110,7 +110,7 @@ impl SqlDatabase {
     ) -> Result<Arc<Prepared>> {
         let tree = match data {
             Data::Parsed(tree) => tree,
-            Data::Planned(_) => match with_large_stack(|| syntax::parse(request.text))? {
+            Data::Planned(_) => match with_large_stack(|| path.dialect.parse(request.text))? {
                 Parsed::Sql(tree) => Tree::new(tree),
                 _ => unreachable!("only queries and data changes have plans"),
             },

@@ -15,7 +15,6 @@ use crate::catalog::{EngineCatalog, SearchPath};
 use crate::error::OrSql;
 use crate::optimize::{Sizes, Statistics, optimize};
 use crate::plan::{Action, OutputColumn, Plan, Statement};
-use crate::syntax::highest_placeholder;
 
 /// A plan is replaced when one of its tables has grown or shrunk by this factor.
 const ROWS_FACTOR_MAX: f64 = 4.0;
@@ -60,7 +59,7 @@ impl Prepared {
         let types: Vec<Type> = request.types().collect();
         let mut statement = bind(request.text, tree, &Namespace::new(&catalog, path)?, &types)?;
         if !statement.parameters.is_empty() {
-            request.check_count(highest_placeholder(request.text))?;
+            request.check_count(path.dialect.parameter_count(request.text))?;
         }
         let sizes = optimize(&mut statement, statistics)?;
         Ok(Prepared {

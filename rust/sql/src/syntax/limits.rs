@@ -92,6 +92,7 @@ impl Group {
                 self.link(Binding::Operator);
             }
             K::AT
+            | K::BINARY
             | K::COLLATE
             | K::DIV
             | K::GLOB
@@ -101,6 +102,7 @@ impl Group {
             | K::LIKE
             | K::MATCH
             | K::MEMBER
+            | K::MOD
             | K::NOT
             | K::NOTNULL
             | K::OPERATOR

@@ -7,6 +7,7 @@ mod faults;
 mod from_items;
 mod limits;
 mod literals;
+pub mod mysql;
 mod names;
 mod object_tree;
 mod objects;
@@ -63,6 +64,24 @@ pub enum Parsed {
     Object(Box<ObjectStatement>),
     /// The text has only white space, comments and semicolons.
     Empty,
+}
+
+impl Dialect {
+    /// Parses one statement. Call it, and drop the tree, inside `with_large_stack`.
+    pub(crate) fn parse(self, text: &str) -> Result<Parsed> {
+        match self {
+            Dialect::Postgres => parse(text),
+            Dialect::MySql => mysql::parse(text),
+        }
+    }
+
+    /// The number of parameters that a statement takes.
+    pub(crate) fn parameter_count(self, text: &str) -> usize {
+        match self {
+            Dialect::Postgres => highest_placeholder(text),
+            Dialect::MySql => mysql::placeholder_count(text),
+        }
+    }
 }
 
 /// Parses one statement. Call it, and drop the tree, inside [`with_large_stack`].
@@ -134,9 +153,19 @@ fn parse_all<T>(
     rule: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>,
 ) -> Result<T> {
     limits::check_depth(&tokens)?;
-    let mut parser = Parser::new(&Postgres)
+    run_parser(&Postgres, text, tokens::respelled(tokens), rule)
+}
+
+/// Applies a rule that must take all tokens. Their depth has been checked.
+fn run_parser<T>(
+    dialect: &dyn sqlparser::dialect::Dialect,
+    text: &str,
+    tokens: Vec<TokenWithSpan>,
+    rule: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>,
+) -> Result<T> {
+    let mut parser = Parser::new(dialect)
         .with_recursion_limit(limits::RECURSION_MAX)
-        .with_tokens_with_locations(tokens::respelled(tokens));
+        .with_tokens_with_locations(tokens);
     let tree = rule(&mut parser).map_err(|error| from_parser(text, error))?;
     match parser.peek_token_ref() {
         next if next.token == Token::EOF => Ok(tree),

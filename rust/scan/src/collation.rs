@@ -1,0 +1,46 @@
+//! The order of text that ignores case and accents: MySQL's `utf8mb4_0900_ai_ci`.
+//!
+//! A key is ICU's sort key for the root locale at primary strength. Indexes store keys, so they must never change.
+
+use std::sync::LazyLock;
+
+use icu_collator::CollatorBorrowed;
+use icu_collator::options::{CollatorOptions, Strength};
+
+static COLLATOR: LazyLock<CollatorBorrowed<'static>> = LazyLock::new(|| {
+    let mut options = CollatorOptions::default();
+    options.strength = Some(Strength::Primary);
+    CollatorBorrowed::new_root(options)
+});
+
+/// The key of each ASCII character. ICU neither combines nor compresses the weights of these characters, so the key of
+/// an ASCII text is their concatenation.
+static ASCII_KEYS: LazyLock<[Vec<u8>; 128]> = LazyLock::new(|| {
+    std::array::from_fn(|code| {
+        let mut key = Vec::new();
+        let Ok(()) = COLLATOR.write_sort_key_utf8_to(&[code as u8], &mut key);
+        key
+    })
+});
+
+/// Bytes that compare as the text does if case and accents are ignored. Trailing spaces count.
+pub fn key(text: &str) -> Vec<u8> {
+    let mut key = Vec::with_capacity(text.len() + text.len() / 4);
+    append_key(text, &mut key);
+    key
+}
+
+/// Appends [`key`] to `out`.
+pub fn append_key(text: &str, out: &mut Vec<u8>) {
+    if !text.is_ascii() {
+        let Ok(()) = COLLATOR.write_sort_key_to(text, out);
+        return;
+    }
+    let keys = &*ASCII_KEYS;
+    for byte in text.bytes() {
+        match keys[usize::from(byte)][..] {
+            [only] => out.push(only),
+            ref several => out.extend_from_slice(several),
+        }
+    }
+}

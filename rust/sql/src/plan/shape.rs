@@ -1,0 +1,153 @@
+//! What MySQL knows about a value besides its [`Type`]. Only the binder and the description of a result read it.
+
+use aurora_datum::{Modifier, Type};
+
+use super::OutputColumn;
+
+/// A type of a result column in MySQL. Its number is its code in the protocol.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[repr(u8)]
+pub enum FieldType {
+    /// `TINYINT`
+    Tiny = 1,
+    /// `SMALLINT`
+    Short = 2,
+    /// `INT`
+    Long = 3,
+    /// `FLOAT`
+    Float = 4,
+    /// `DOUBLE`
+    Double = 5,
+    /// The type of `NULL`.
+    Null = 6,
+    /// `TIMESTAMP`
+    Timestamp = 7,
+    /// `BIGINT`
+    LongLong = 8,
+    /// `MEDIUMINT`
+    Int24 = 9,
+    /// `DATE`
+    Date = 10,
+    /// `TIME`
+    Time = 11,
+    /// `DATETIME`
+    DateTime = 12,
+    /// `YEAR`
+    Year = 13,
+    /// `BIT`
+    Bit = 16,
+    /// `JSON`
+    Json = 245,
+    /// `DECIMAL`
+    Decimal = 246,
+    /// `TEXT` and `BLOB` of all sizes.
+    Blob = 252,
+    /// `VARCHAR` and `VARBINARY`.
+    VarString = 253,
+    /// `CHAR`, `BINARY` and `ENUM`.
+    String = 254,
+}
+
+/// How firmly a text has its collation. Of two texts, the firmer one decides how they compare.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub enum Firmness {
+    #[default]
+    Literal,
+    Column,
+    Explicit,
+}
+
+/// The default is that of a literal.
+#[derive(Clone, Copy, PartialEq, Debug, Default)]
+pub struct Shape {
+    /// `None` if it follows from the type.
+    pub(crate) field: Option<FieldType>,
+    pub(crate) is_unsigned: bool,
+    /// Whether a text compares by its code points.
+    pub(crate) is_exact: bool,
+    pub(crate) firmness: Firmness,
+    /// Whether it is a hexadecimal or bit literal, which is a number among numbers.
+    pub(crate) is_bits: bool,
+    /// The digits after the point of a decimal or of a second.
+    pub(crate) scale: u8,
+}
+
+/// A result column as MySQL's protocol describes it.
+#[derive(Clone, Copy, Debug)]
+pub struct MySqlField {
+    /// Its type.
+    pub ty: FieldType,
+    /// The most bytes of its text.
+    pub length: u32,
+    /// The digits after the point of a decimal or of a second. It is 31 for a float.
+    pub decimals: u8,
+    /// Whether it is an unsigned number.
+    pub is_unsigned: bool,
+    /// Whether it has a character set other than `binary`.
+    pub is_text: bool,
+}
+
+impl Shape {
+    pub(crate) fn field_for(self, ty: Type) -> FieldType {
+        self.field.unwrap_or(match ty {
+            Type::Bool | Type::Int2 | Type::Int4 | Type::Int8 => FieldType::LongLong,
+            Type::Float4 => FieldType::Float,
+            Type::Float8 => FieldType::Double,
+            Type::Numeric => FieldType::Decimal,
+            Type::Date => FieldType::Date,
+            Type::Time | Type::Interval => FieldType::Time,
+            Type::Timestamp | Type::TimestampTz => FieldType::DateTime,
+            Type::Json | Type::Jsonb => FieldType::Json,
+            _ => FieldType::VarString,
+        })
+    }
+}
+
+impl OutputColumn {
+    /// Its description for a MySQL client.
+    pub fn mysql_field(&self) -> MySqlField {
+        const CHAR_BYTES_MAX: u32 = 4;
+        const FLOATING: u8 = 31;
+        let (shape, ty) = (self.shape, self.shape.field_for(self.ty));
+        let is_string = matches!(
+            ty,
+            FieldType::Blob | FieldType::VarString | FieldType::String
+        );
+        let is_text = is_string && self.ty != Type::Bytea;
+        let sign = u32::from(!shape.is_unsigned);
+        let point = u32::from(shape.scale > 0);
+        let fraction = point + u32::from(shape.scale);
+        let length = match (ty, self.modifier) {
+            (FieldType::Null, _) => 0,
+            (FieldType::Tiny, _) => 3 + sign,
+            (FieldType::Year, _) => 4,
+            (FieldType::Short, _) => 5 + sign,
+            (FieldType::Int24, _) => 8 + sign,
+            (FieldType::Long, _) => 10 + sign,
+            (FieldType::LongLong, _) => 20,
+            (FieldType::Float, _) => 12,
+            (FieldType::Double, _) => 22,
+            (FieldType::Bit, _) => 64,
+            (FieldType::Decimal, Modifier::Numeric { precision, .. }) => {
+                u32::from(precision) + point + sign
+            }
+            (FieldType::Decimal, _) => 65 + point + sign,
+            (FieldType::Date, _) => 10,
+            (FieldType::Time, _) => 10 + fraction,
+            (FieldType::DateTime | FieldType::Timestamp, _) => 19 + fraction,
+            (FieldType::Json | FieldType::Blob, _) => u32::MAX,
+            (_, Modifier::Length(chars)) if is_text => chars * CHAR_BYTES_MAX,
+            (FieldType::VarString | FieldType::String, _) => u32::from(u16::MAX),
+        };
+        MySqlField {
+            ty,
+            length,
+            decimals: match ty {
+                FieldType::Float | FieldType::Double => FLOATING,
+                _ => shape.scale,
+            },
+            is_unsigned: shape.is_unsigned,
+            is_text,
+        }
+    }
+}

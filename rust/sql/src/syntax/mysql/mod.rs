@@ -1,0 +1,76 @@
+//! MySQL's statements. The tokens come from a lexer of our own, and `sqlparser` reads the clauses around expressions.
+
+mod expr;
+mod lexer;
+mod operand;
+mod respell;
+mod words;
+
+use aurora_datum::{Error, Result};
+use sqlparser::ast;
+use sqlparser::parser::{Parser, ParserError};
+use sqlparser::tokenizer::{Token, TokenWithSpan};
+
+pub use lexer::{decode, placeholder_count, source, statements, tokens};
+
+use super::tokens::is_word;
+use super::{Parsed, limits, run_parser, unexpected};
+
+/// The first words of queries and data changes.
+const PARSED: &str = "select insert replace update delete with values table explain";
+/// The first words of MySQL's statements that no part of the parser knows.
+const REFUSED: &str = "binlog cache call change check checksum clone do get handler help import install load optimize \
+    repair resignal restart shutdown signal uninstall xa";
+
+/// Parses one statement. Call it, and drop the tree, inside [`super::with_large_stack`].
+pub fn parse(text: &str) -> Result<Parsed> {
+    parse_statement(text).map_err(|error| in_chars(text, error))
+}
+
+fn parse_statement(text: &str) -> Result<Parsed> {
+    let tokens = tokens(text)?;
+    let Some(first) = tokens.first() else {
+        return Ok(Parsed::Empty);
+    };
+    let is_among = |words: &str| words.split(' ').any(|word| is_word(first, word));
+    if is_among(REFUSED) {
+        return Err(Error::unsupported(first.to_string().to_ascii_uppercase()));
+    }
+    if !is_among(PARSED) && first.token != Token::LParen {
+        return Err(unexpected(text, Some(first)));
+    }
+    let statement = parse_all(text, tokens, |parser| parser.parse_statement())?;
+    Ok(Parsed::Sql(Box::new(statement)))
+}
+
+/// Parses an expression.
+pub fn parse_expr(text: &str) -> Result<ast::Expr> {
+    parse_all(text, tokens(text)?, |parser| parser.parse_expr())
+}
+
+/// Parses the query of a view.
+pub fn parse_query(text: &str) -> Result<Box<ast::Query>> {
+    parse_all(text, tokens(text)?, |parser| parser.parse_query())
+}
+
+/// Applies a rule for an expression, a query or a data change to some tokens of a text.
+fn parse_all<T>(
+    text: &str,
+    tokens: Vec<TokenWithSpan>,
+    rule: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>,
+) -> Result<T> {
+    limits::check_depth(&tokens)?;
+    run_parser(&expr::MySql, text, respell::respelled(text, tokens)?, rule)
+}
+
+/// Converts an error's position from the bytes that spans count to characters.
+pub fn in_chars(text: &str, error: Error) -> Error {
+    let chars = |at: usize| {
+        text.char_indices()
+            .take_while(|(byte, _)| byte + 1 < at)
+            .count()
+            + 1
+    };
+    let position = error.position().map(chars);
+    error.without_position().at(position)
+}
