@@ -13,7 +13,7 @@ from typing_extensions import disjoint_base
 
 from aurora_engine._query.isolation import Isolation, LockTimeout
 from aurora_engine._query.partitions import Partitions
-from aurora_engine._query.sql_results import SqlParameters
+from aurora_engine._query.sql_results import SqlDialect, SqlParameters
 from aurora_engine._schema.constraints import Constraint, ForeignKey, IndexArguments, Timing
 from aurora_engine._schema.keys import Descending
 from aurora_engine._schema.rows import AnyRow, ArrowArray, ArrowRows, RowInput
@@ -844,7 +844,7 @@ class Transaction:
                 ``Cluster.run``.
             CommitUnknown: The commit could not be confirmed as durable.
         """
-    def sql(self, text: str, params: SqlParameters = None) -> SqlResult:
+    def sql(self, text: str, params: SqlParameters = None, *, dialect: SqlDialect = None) -> SqlResult:
         """Runs one SQL query or data change in the transaction, and fetches all its rows. See ``Cluster.sql``.
 
         A statement that fails changes nothing, and the transaction stays usable.
@@ -1136,7 +1136,7 @@ class AsyncTransaction:
         traceback: TracebackType | None,
         /,
     ) -> Awaitable[None]: ...
-    def sql(self, text: str, params: SqlParameters = None) -> Awaitable[SqlResult]:
+    def sql(self, text: str, params: SqlParameters = None, *, dialect: SqlDialect = None) -> Awaitable[SqlResult]:
         """Like ``Transaction.sql``. It runs in a worker thread, which it keeps while it waits for a row lock."""
     @overload
     def get(
@@ -1333,7 +1333,7 @@ class View:
     @property
     def lsn(self) -> int:
         """The LSN of the snapshot. The view sees all commits up to it."""
-    def sql(self, text: str, params: SqlParameters = None) -> SqlResult:
+    def sql(self, text: str, params: SqlParameters = None, *, dialect: SqlDialect = None) -> SqlResult:
         """Runs one SQL query on the tables as they were at the view's LSN. See ``Cluster.sql``."""
     def table(self, name: str) -> Table[Any]:
         """Opens a table by the name, and with the columns, that it had at the view's LSN.
@@ -1605,13 +1605,14 @@ class Cluster:
     def get_many(self, table: Table[Any] | str, keys: Iterable[Any], *, columns: Sequence[str]) -> list[Any]:
         """Returns the latest durable versions of the rows with these keys, all from one snapshot."""
 
-    def sql(self, text: str, params: SqlParameters = None) -> SqlResult:
-        """Runs one SQL statement in PostgreSQL's dialect, and commits it.
+    def sql(self, text: str, params: SqlParameters = None, *, dialect: SqlDialect = None) -> SqlResult:
+        """Runs one SQL statement, and commits it.
 
         Args:
             text: The statement. ``BEGIN`` and ``SET`` need a ``sql_session``.
             params: The values of ``$1``, ``$2`` and so on. A ``str`` is read as the type that the statement expects.
                 A list is an array, and a dict is ``jsonb``.
+            dialect: ``"postgresql"``, which is the default, or ``"mysql"``, in which a parameter is written ``?``.
 
         Raises:
             SqlError: The statement is invalid or not supported, or it failed on a value.

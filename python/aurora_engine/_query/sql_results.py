@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import unicodedata
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 if TYPE_CHECKING:
     from aurora_engine._engine import SqlResult
 
 SqlParameters: TypeAlias = list[Any] | tuple[Any, ...] | None
+SqlDialect: TypeAlias = Literal["postgresql", "mysql"] | None
 """The values of ``$1``, ``$2`` and so on."""
 
 _NUMBERS = frozenset(("smallint", "integer", "bigint", "real", "double precision", "numeric"))

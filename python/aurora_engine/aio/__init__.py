@@ -18,7 +18,7 @@ from aurora_engine import _engine
 from aurora_engine._files.options import FileOptions
 from aurora_engine._query.isolation import LOCK_TIMEOUT_S, Isolation, LockTimeout
 from aurora_engine._query.load_sources import LoadSource
-from aurora_engine._query.sql_results import SqlParameters
+from aurora_engine._query.sql_results import SqlDialect, SqlParameters
 from aurora_engine._schema.constraints import Timing
 from aurora_engine._schema.keys import IndexColumn, Key
 from aurora_engine._schema.rows import AnyRow, ArrowRows, Row, RowInput
@@ -125,9 +125,9 @@ class Aio(_engine.Aio, Generic[C]):
         """Starts a query with the options of ``Cluster.scan``: ``await db.aio.scan(t).filter(...).to_polars()``."""
         return AsyncScan(self.cluster.scan(table, lo, hi, **options))
 
-    async def sql(self, text: str, params: SqlParameters = None) -> _engine.SqlResult:
+    async def sql(self, text: str, params: SqlParameters = None, *, dialect: SqlDialect = None) -> _engine.SqlResult:
         """Runs ``Cluster.sql`` in a worker thread and fetches all rows. Cancelling the task stops the statement."""
-        return await sql_in(self.cluster, text, params)
+        return await sql_in(self.cluster, text, params, dialect)
 
     async def insert_many(self, table: _engine.Table[A] | str, rows: Iterable[A | RowInput] | ArrowRows) -> int:
         """Inserts rows atomically in a new transaction, and returns their number."""

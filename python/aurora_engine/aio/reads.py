@@ -10,7 +10,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, overload
 
 from aurora_engine._engine import Cancellable
-from aurora_engine._query.sql_results import SqlParameters
+from aurora_engine._query.sql_results import SqlDialect, SqlParameters
 from aurora_engine._schema.rows import AnyRow
 from aurora_engine.aio._loop import to_thread
 
@@ -33,20 +33,20 @@ async def in_thread(call: Callable[[], T], tx: AsyncTransaction | None = None) -
         cancellable.cancel()
 
 
-async def sql_in(source: Cluster | View, text: str, params: SqlParameters) -> SqlResult:
+async def sql_in(source: Cluster | View, text: str, params: SqlParameters, dialect: SqlDialect) -> SqlResult:
     """Runs a statement in a thread and fetches all its rows there, so that reading the result never blocks."""
 
     def run() -> SqlResult:
-        result = source.sql(text, params)
+        result = source.sql(text, params, dialect=dialect)
         _ = result.rowcount
         return result
 
     return await in_thread(run)
 
 
-async def sql_in_transaction(tx: AsyncTransaction, text: str, params: SqlParameters) -> SqlResult:
+async def sql_in_transaction(tx: AsyncTransaction, text: str, params: SqlParameters, dialect: SqlDialect) -> SqlResult:
     """Implements ``AsyncTransaction.sql``."""
-    return await in_thread(lambda: tx._blocking().sql(text, params), tx)  # noqa: SLF001 - made for this
+    return await in_thread(lambda: tx._blocking().sql(text, params, dialect=dialect), tx)  # noqa: SLF001 - made for this
 
 
 async def change_schema_in(tx: AsyncTransaction, change: Callable[[Any], T]) -> T:
@@ -211,9 +211,9 @@ class AsyncView:
         """Like ``View.scan``."""
         return AsyncScan(self._view.scan(table, lo, hi, **options))
 
-    async def sql(self, text: str, params: SqlParameters = None) -> SqlResult:
+    async def sql(self, text: str, params: SqlParameters = None, *, dialect: SqlDialect = None) -> SqlResult:
         """Like ``View.sql``."""
-        return await sql_in(self._view, text, params)
+        return await sql_in(self._view, text, params, dialect)
 
     def __repr__(self) -> str:
         return f"<Async{repr(self._view)[1:]}"

@@ -525,14 +525,15 @@ impl AsyncTransaction {
     }
 
     /// Runs one SQL statement in a thread, in order with the transaction's other operations.
-    #[pyo3(signature = (text, params=None))]
+    #[pyo3(signature = (text, params=None, *, dialect=None))]
     fn sql<'py>(
         slf: &Bound<'py, Self>,
         text: &Bound<'py, PyAny>,
         params: Option<&Bound<'py, PyAny>>,
+        dialect: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
         let sql = hooks(slf.py())?.async_sql.bind(slf.py());
-        sql.call1((slf, text, params))
+        sql.call1((slf, text, params, dialect))
     }
 
     /// Restores rows of a table to their state at a point in time.

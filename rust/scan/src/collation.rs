@@ -4,13 +4,14 @@
 
 use std::sync::LazyLock;
 
-use icu_collator::CollatorBorrowed;
 use icu_collator::options::{CollatorOptions, Strength};
+use icu_collator::{CollatorBorrowed, CollatorPreferences};
 
 static COLLATOR: LazyLock<CollatorBorrowed<'static>> = LazyLock::new(|| {
     let mut options = CollatorOptions::default();
     options.strength = Some(Strength::Primary);
-    CollatorBorrowed::new_root(options)
+    CollatorBorrowed::try_new(CollatorPreferences::default(), options)
+        .expect("the data of the root locale is compiled in")
 });
 
 /// The key of each ASCII character. ICU neither combines nor compresses the weights of these characters, so the key of

@@ -45,18 +45,13 @@ pub use catalog::{DEFAULT_DATABASE, FullName, kind_of_object};
 pub use client::{Activity, Client, Notice, Signal, is_standby};
 pub use error::mysql_code;
 pub use execute::Host;
-pub use password::Verifier;
+pub use password::{MySqlVerifier, Verifier};
 pub use plan::{BaseColumn, FieldType, MySqlField, OutputColumn};
 pub use schema::{ComputedDefault, claim_table, computed_default, has_dependents, keyless_spec};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
-pub use syntax::mysql::{decode as decode_mysql, statements as mysql_statements};
-pub use password::{MySqlVerifier, Verifier};
-pub use plan::{BaseColumn, OutputColumn};
-pub use schema::{ComputedDefault, claim_table, computed_default, has_dependents, keyless_spec};
-pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
-pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
 pub use settings::MYSQL_VERSION;
+pub use syntax::mysql::{decode as decode_mysql, statements as mysql_statements};
 pub use syntax::{Dialect, check_syntax, split, statements};
 
 /// Runs one level of a recursion over a tree, on an additional stack if little of the current one is left.

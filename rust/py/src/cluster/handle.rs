@@ -364,13 +364,14 @@ impl Cluster {
     }
 
     /// Runs one SQL statement and commits it.
-    #[pyo3(signature = (text, params=None))]
+    #[pyo3(signature = (text, params=None, *, dialect=None))]
     fn sql(
         &self,
         text: &Bound<'_, PyAny>,
         params: Option<&Bound<'_, PyAny>>,
+        dialect: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<SqlResult> {
-        SqlArgs(text, params).run(&self.db)
+        SqlArgs(text, params).run(&self.db, dialect)
     }
 
     /// A SQL session, with its own transaction and settings.

@@ -1,7 +1,7 @@
 //! Runs SQL statements: by themselves, in a transaction, or in a session.
 
 use aurora_datum::{Error, SqlState};
-use aurora_sql::{Outcome, Request, Session, TransactionStatus};
+use aurora_sql::{Dialect, Outcome, Request, Session, TransactionStatus};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyString, PyTuple};
@@ -20,23 +20,31 @@ pub struct SqlArgs<'a, 'py>(pub &'a Bound<'py, PyAny>, pub Option<&'a Bound<'py,
 
 impl SqlArgs<'_, '_> {
     /// Runs the statement and commits it.
-    pub fn run(self, db: &Db) -> PyResult<SqlResult> {
-        self.with_request(|request| db.sql.run(request))
+    pub fn run(self, db: &Db, dialect: Option<&Bound<'_, PyAny>>) -> PyResult<SqlResult> {
+        let dialect = dialect_of(dialect)?;
+        self.with_request(|request| db.sql.run(request.in_dialect(dialect)))
     }
 
     /// Runs the statement in a transaction or view.
-    pub fn run_in(self, core: &Core) -> PyResult<SqlResult> {
-        self.run_in_database(core, None)
+    pub fn run_in(self, core: &Core, dialect: Option<&Bound<'_, PyAny>>) -> PyResult<SqlResult> {
+        self.run_at(core, None, dialect_of(dialect)?)
     }
 
     /// The same in a database other than the default one.
     pub fn run_in_database(self, core: &Core, database: Option<&str>) -> PyResult<SqlResult> {
+        self.run_at(core, database, Dialect::Postgres)
+    }
+
+    fn run_at(self, core: &Core, database: Option<&str>, dialect: Dialect) -> PyResult<SqlResult> {
         let cluster = core.db.cluster(self.0.py())?;
         let transaction_us = *core.first_sql_us.get_or_init(|| cluster.now_us());
         self.with_request(|request| {
-            core.db
-                .sql
-                .run_in(&core.txn, transaction_us, database, request)
+            core.db.sql.run_in(
+                &core.txn,
+                transaction_us,
+                database,
+                request.in_dialect(dialect),
+            )
         })
     }
 
@@ -50,6 +58,23 @@ impl SqlArgs<'_, '_> {
         let text = valid_text(text.cast::<PyString>().map_err(not_text)?)?;
         let parameters = &parameters(params)?;
         with_host(py, |host| run(Request::new(text, parameters, host))).map(SqlResult::new)
+    }
+}
+
+/// Converts the `dialect` argument.
+fn dialect_of(name: Option<&Bound<'_, PyAny>>) -> PyResult<Dialect> {
+    let Some(name) = name else {
+        return Ok(Dialect::Postgres);
+    };
+    match name.extract::<String>().as_deref() {
+        Ok("postgresql") => Ok(Dialect::Postgres),
+        Ok("mysql") => Ok(Dialect::MySql),
+        _ => Err(invalid_option(
+            name.py(),
+            "dialect",
+            "\"postgresql\" or \"mysql\"",
+            &describe(name),
+        )),
     }
 }
 

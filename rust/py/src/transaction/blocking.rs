@@ -277,14 +277,15 @@ impl Transaction {
     }
 
     /// Runs one SQL statement in the transaction.
-    #[pyo3(signature = (text, params=None))]
+    #[pyo3(signature = (text, params=None, *, dialect=None))]
     fn sql(
         &self,
         text: &Bound<'_, PyAny>,
         params: Option<&Bound<'_, PyAny>>,
+        dialect: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<SqlResult> {
         self.check_loop(text.py())?;
-        SqlArgs(text, params).run_in(&self.core)
+        SqlArgs(text, params).run_in(&self.core, dialect)
     }
 
     /// Sets a savepoint: `with tx.savepoint()`.

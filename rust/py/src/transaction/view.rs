@@ -130,13 +130,14 @@ impl View {
     }
 
     /// Runs one SQL query as of the view's LSN.
-    #[pyo3(signature = (text, params=None))]
+    #[pyo3(signature = (text, params=None, *, dialect=None))]
     fn sql(
         &self,
         text: &Bound<'_, PyAny>,
         params: Option<&Bound<'_, PyAny>>,
+        dialect: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<SqlResult> {
-        SqlArgs(text, params).run_in(&self.core)
+        SqlArgs(text, params).run_in(&self.core, dialect)
     }
 
     /// Sets the default parallel query mode for the view's scans.

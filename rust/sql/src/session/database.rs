@@ -29,11 +29,17 @@ pub struct SqlDatabase {
     pub(super) samples: SampleCache,
     pub(super) claims: Arc<Claims>,
     pub(super) defaults: Arc<Settings>,
+    /// The same for a statement in MySQL's dialect that has no session.
+    pub(super) mysql_defaults: Arc<Settings>,
 }
 
 impl SqlDatabase {
     /// The SQL interface of an open cluster.
     pub fn new(db: Database) -> SqlDatabase {
+        let defaults = Arc::new(Settings {
+            activities: Some(Arc::default()),
+            ..Settings::default()
+        });
         SqlDatabase {
             db,
             plans: PlanCache::new(),
@@ -41,10 +47,12 @@ impl SqlDatabase {
             past: None,
             samples: SampleCache::new(),
             claims: Arc::default(),
-            defaults: Arc::new(Settings {
-                activities: Some(Arc::default()),
-                ..Settings::default()
+            mysql_defaults: Arc::new(Settings {
+                modes: defaults.modes,
+                lock_timeout: defaults.lock_timeout,
+                ..defaults.for_mysql(crate::DEFAULT_DATABASE)
             }),
+            defaults,
         }
     }
 

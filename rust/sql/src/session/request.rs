@@ -6,7 +6,7 @@ use sqlparser::ast;
 use crate::client::Client;
 use crate::execute::Host;
 use crate::plan::OutputColumn;
-use crate::syntax::{first_word, with_large_stack};
+use crate::syntax::{Dialect, first_word, with_large_stack};
 
 /// The message of the error after which a client prepares its statement again.
 pub const RESULT_CHANGED: &str = "cached plan must not change result type";
@@ -34,6 +34,7 @@ pub struct Request<'a> {
     /// The columns that the client was told to expect.
     pub(super) described: Option<&'a [OutputColumn]>,
     pub(super) reading: Reading,
+    pub(super) dialect: Dialect,
 }
 
 /// When the rows of a query in a transaction block are read.
@@ -58,7 +59,14 @@ impl<'a> Request<'a> {
             client: None,
             described: None,
             reading: Reading::Whenever,
+            dialect: Dialect::Postgres,
         }
+    }
+
+    /// The same in another dialect. A session ignores it, because it has its own.
+    #[must_use]
+    pub fn in_dialect(self, dialect: Dialect) -> Request<'a> {
+        Request { dialect, ..self }
     }
 
     /// Refuses columns other than those that the client expects.

@@ -18,16 +18,25 @@ use crate::error::{OrSql, cluster_cause};
 use crate::execute::{self, Execution, Host, Inputs, Via};
 use crate::schema;
 use crate::settings::{Modes, Settings, canonical_name};
-use crate::syntax::Control;
+use crate::syntax::{Control, Dialect};
 
 impl SqlDatabase {
     /// Runs a statement and commits it. The rows of a query are streamed from a snapshot.
     pub fn run(&self, request: Request<'_>) -> Result<Outcome> {
-        match self.command(request, &self.defaults.path)? {
+        let defaults = self.defaults_for(request);
+        match self.command(request, &defaults.path)? {
             Command::Empty => Ok(Outcome::command("")),
-            Command::Control(control) => without_session(&control, &self.defaults),
-            Command::SchemaChange(tree) => self.autocommit_schema(request, &tree, &self.defaults),
-            Command::Data(data) => self.autocommit(request, data, &self.defaults),
+            Command::Control(control) => without_session(&control, defaults),
+            Command::SchemaChange(tree) => self.autocommit_schema(request, &tree, defaults),
+            Command::Data(data) => self.autocommit(request, data, defaults),
+        }
+    }
+
+    #[inline]
+    fn defaults_for(&self, request: Request<'_>) -> &Arc<Settings> {
+        match request.dialect {
+            Dialect::Postgres => &self.defaults,
+            Dialect::MySql => &self.mysql_defaults,
         }
     }
 
@@ -55,7 +64,7 @@ impl SqlDatabase {
             parallel_query: txn.parallel_query(),
             path: match database {
                 Some(database) => Settings::in_database(database).path,
-                None => self.defaults.path.clone(),
+                None => self.defaults_for(request).path.clone(),
             },
             ..Settings::clone(&self.defaults)
         });
