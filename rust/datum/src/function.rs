@@ -3,7 +3,7 @@
 //! A declaration pairs a body with a signature such as `lpad(text, int4, text?) text`:
 //!
 //! - Several names before the parenthesis are aliases. An operator's name is its symbol.
-//! - A parameter with `?` may be left out, and one with `...` repeats at least once.
+//! - A parameter with `?` may be left out, and one with `...` repeats.
 //! - The result is a type, or columns such as `key:text value:json`.
 //! - `stable` or `volatile` may follow, and `nulls` for a function that is not strict.
 //! - `for int4 int8` at the end declares one function for each type, which replaces `T`.
@@ -70,6 +70,13 @@ pub(crate) enum Declared {
 }
 
 impl Declared {
+    fn exact(self) -> Option<Type> {
+        match self {
+            Declared::Exact(ty) => Some(ty),
+            _ => None,
+        }
+    }
+
     /// Its OID and its name in PostgreSQL's catalog.
     fn described(self) -> (u32, String) {
         let (oid, name) = match self {
@@ -131,7 +138,18 @@ impl Function {
         self.is_variadic
     }
 
-    pub(crate) fn takes(&self, count: usize) -> bool {
+    /// The type of a parameter, unless it takes several.
+    pub fn parameter_type(&self, index: usize) -> Option<Type> {
+        self.parameter(index).exact()
+    }
+
+    /// The type of the result, unless it depends on the arguments.
+    pub fn fixed_result(&self) -> Option<Type> {
+        self.result.exact()
+    }
+
+    /// Whether a call may have so many arguments.
+    pub fn takes(&self, count: usize) -> bool {
         count >= self.required && (self.is_variadic || count <= self.parameters.len())
     }
 
@@ -246,7 +264,7 @@ impl Declaration {
             parameters: words()
                 .map(|word| declared(word.trim_end_matches(['?', '.'])))
                 .collect(),
-            required: words().filter(|word| !word.ends_with('?')).count(),
+            required: words().filter(|word| !word.contains('?')).count(),
             is_variadic: parameters.contains("..."),
             result,
         }

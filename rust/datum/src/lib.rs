@@ -58,6 +58,7 @@ mod types;
 mod value;
 
 pub use builtins::built_in_functions;
+pub use builtins::mysql::mysql_function;
 pub use cast::convert::cast;
 pub use cast::modifier::apply_modifier;
 pub use cast::rules::{Coercion, cast_is_immutable, coercion, common_type, comparison_type};
@@ -67,7 +68,7 @@ pub use identifier::quoted;
 pub use json::jsonb::Jsonb;
 pub use numeric::Numeric;
 pub use resolve::{Resolved, resolve_among, resolve_function, resolve_operator};
-pub use time::Context;
+pub use time::{Context, Warnings};
 pub use time::interval::Interval;
 pub use time::zone::Zone;
 pub use types::enums::{EnumType, Label};

@@ -11,6 +11,7 @@ mod formatting;
 mod integers;
 mod json_access;
 mod json_build;
+pub(crate) mod mysql;
 mod numerics;
 mod patterns;
 mod random;

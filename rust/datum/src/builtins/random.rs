@@ -8,8 +8,7 @@ use crate::value::Datum;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("random() float8 volatile", |_, _| {
-        let bits = u128::from_le_bytes(random_bytes()?) as u64 >> 12;
-        Ok(Datum::Float8(bits as f64 / (1u64 << 52) as f64))
+        fraction()
     }),
     scalar("gen_random_uuid() uuid volatile", |_, _| {
         let mut uuid = random_bytes()?;
@@ -20,7 +19,13 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
 ];
 
-fn random_bytes() -> Result<[u8; 16]> {
+/// A float from 0 up to 1.
+pub(super) fn fraction() -> Result<Datum> {
+    let bits = u128::from_le_bytes(random_bytes()?) as u64 >> 12;
+    Ok(Datum::Float8(bits as f64 / (1u64 << 52) as f64))
+}
+
+pub(super) fn random_bytes() -> Result<[u8; 16]> {
     let mut bytes = [0; 16];
     SystemRandom::new()
         .fill(&mut bytes)

@@ -89,7 +89,7 @@ fn call(context: &Context, function: &Function, arguments: &[Datum]) {
 fn no_function_panics() {
     const CALLS_MAX: usize = 300;
     let context = context();
-    for function in FUNCTIONS.iter() {
+    for function in FUNCTIONS.iter().chain(super::mysql::all()) {
         for count in
             function.required..=function.parameters.len() + usize::from(function.is_variadic)
         {
@@ -98,6 +98,10 @@ fn no_function_panics() {
                     let mut values = samples(
                         &context,
                         match function.parameter(index) {
+                            // MySQL's functions get every JSON value parsed.
+                            Declared::Exact(Type::Json) if function.name.starts_with("mysql_") => {
+                                Type::Jsonb
+                            }
                             Declared::Exact(ty) => ty,
                             Declared::Array | Declared::CompatibleArray => Type::Array(&Type::Int4),
                             Declared::Any => Type::Text,

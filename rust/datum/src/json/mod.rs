@@ -20,7 +20,7 @@ fn check_depth(depth: usize) -> Result<()> {
 }
 
 /// Runs one level of a recursion. The caller's thread may have little stack left.
-fn descend<R>(level: impl FnOnce() -> R) -> R {
+pub(crate) fn descend<R>(level: impl FnOnce() -> R) -> R {
     stacker::maybe_grow(32 << 10, 1 << 20, level)
 }
 

@@ -14,6 +14,10 @@ pub(crate) mod output;
 pub(crate) mod unit;
 pub(crate) mod zone;
 
+use std::fmt;
+use std::sync::Arc;
+
+use crate::error::{Error, Result};
 use zone::Zone;
 
 /// What the value of a stable expression may depend on.
@@ -25,4 +29,27 @@ pub struct Context {
     pub transaction_us: i64,
     /// When the statement began, in microseconds since 1970.
     pub statement_us: i64,
+    /// Where the faults go that MySQL forgives in a query. Without it, they are errors.
+    pub warnings: Option<Warnings>,
+}
+
+/// Takes the warnings of a statement.
+#[derive(Clone)]
+pub struct Warnings(pub Arc<dyn Fn(Error) + Send + Sync>);
+
+impl fmt::Debug for Warnings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Warnings")
+    }
+}
+
+impl Context {
+    /// Reports a fault as a warning, or fails with it if the statement forgives nothing.
+    pub fn warn(&self, fault: Error) -> Result<()> {
+        let Some(Warnings(report)) = &self.warnings else {
+            return Err(fault);
+        };
+        report(fault);
+        Ok(())
+    }
 }

@@ -1,0 +1,55 @@
+//! MySQL's functions. A name has one signature, because MySQL converts any argument to the type that is needed.
+//!
+//! A parameter of type `json` takes any value as JSON, and one of type `jsonb` takes a document. The binder alone calls
+//! the names that begin with an underscore.
+
+mod aggregates;
+mod conversions;
+mod dates;
+mod encodings;
+mod json;
+mod numbers;
+mod patterns;
+mod stores;
+mod strings;
+
+use std::sync::LazyLock;
+
+use crate::function::Function;
+
+/// It keeps the names apart from those of PostgreSQL's functions, by which the optimizer knows them.
+const PREFIX: &str = "mysql_";
+
+/// Sorted by name.
+static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
+    let topics = [
+        aggregates::FUNCTIONS,
+        conversions::FUNCTIONS,
+        dates::FUNCTIONS,
+        encodings::FUNCTIONS,
+        json::FUNCTIONS,
+        numbers::FUNCTIONS,
+        patterns::FUNCTIONS,
+        stores::FUNCTIONS,
+        strings::FUNCTIONS,
+    ];
+    let mut functions = Vec::new();
+    for declaration in topics.into_iter().flatten() {
+        declaration.expand(&mut functions);
+    }
+    for function in &mut functions {
+        function.name = [PREFIX, function.name].concat().leak();
+    }
+    functions.sort_by_key(|function| function.name);
+    functions
+});
+
+pub(super) fn all() -> &'static [Function] {
+    &FUNCTIONS
+}
+
+/// MySQL's function with a name in lower case.
+pub fn mysql_function(name: &str) -> Option<&'static Function> {
+    let found = all().binary_search_by(|function| function.name[PREFIX.len()..].cmp(name));
+    found.ok().map(|at| &all()[at])
+}

@@ -1,0 +1,239 @@
+//! JSON documents and paths as MySQL has them.
+
+use std::sync::Arc;
+
+use super::number::shortest;
+use crate::error::{Error, Result, SqlState};
+use crate::json::descend;
+use crate::json::jsonb::{Jsonb, Node};
+use crate::json::reader;
+use crate::numeric::Numeric;
+use crate::scanner::Scanner;
+use crate::time::Context;
+use crate::value::Datum;
+
+/// A position in an array.
+#[derive(Clone, Copy)]
+pub(crate) enum Place {
+    FromFirst(u32),
+    FromLast(u32),
+}
+
+impl Place {
+    fn among(self, count: usize) -> i64 {
+        match self {
+            Place::FromFirst(index) => index.into(),
+            Place::FromLast(index) => count as i64 - 1 - i64::from(index),
+        }
+    }
+}
+
+pub(crate) enum Step {
+    Member(Arc<str>),
+    Element(Place),
+    AllMembers,
+    AllElements,
+    Range(Place, Place),
+    /// `**`
+    Descendants,
+}
+
+pub(crate) struct Path(Vec<Step>);
+
+/// Parses a document. MySQL keeps a number with a fraction as a float.
+pub(crate) fn parse(text: &str) -> Result<Jsonb> {
+    let json = reader::parse(text)?;
+    if text.contains('.') { with_floats(&json) } else { Ok(json) }
+}
+
+fn with_floats(json: &Jsonb) -> Result<Jsonb> {
+    descend(|| match json.node() {
+        Node::Number(number) if number.scale() > 0 => float(number.to_f64()),
+        Node::Array(items) => Jsonb::array(items.iter().map(with_floats).collect::<Result<_>>()?),
+        Node::Object(members) => {
+            let members = members.iter().map(|(key, value)| Ok((key.clone(), with_floats(value)?)));
+            Jsonb::object(members.collect::<Result<_>>()?)
+        }
+        _ => Ok(json.clone()),
+    })
+}
+
+fn float(value: f64) -> Result<Jsonb> {
+    if !value.is_finite() {
+        return Err(Error::out_of_range("a JSON number"));
+    }
+    let number = shortest(value)?;
+    Ok(Jsonb::scalar(Node::Number(number.round(number.scale().max(1).into())?)))
+}
+
+/// Any value as JSON. A text becomes a string, and is not parsed.
+pub(crate) fn of_value(c: &Context, value: &Datum) -> Result<Jsonb> {
+    Ok(Jsonb::scalar(match value {
+        Datum::Jsonb(json) => return Ok(json.clone()),
+        Datum::Float4(_) | Datum::Float8(_) => return float(value.float()),
+        Datum::Null => Node::Null,
+        Datum::Bool(value) => Node::Bool(*value),
+        Datum::Int(value) => Node::Number(Numeric::integer(*value)),
+        Datum::Numeric(number) if number.is_finite() => Node::Number(number.clone()),
+        Datum::Bytes(_) => return Err(Error::unsupported("a binary string in JSON")),
+        _ => Node::String(value.to_mysql_text(6, c).unwrap_or_default().into()),
+    }))
+}
+
+fn place(rest: &mut Scanner<'_>) -> Option<Place> {
+    rest.skip_space();
+    let is_from_last = rest.eat("last");
+    rest.skip_space();
+    let has_number = !is_from_last || rest.eat("-");
+    rest.skip_space();
+    let index = if has_number { rest.digits().parse().ok()? } else { 0 };
+    rest.skip_space();
+    Some(if is_from_last { Place::FromLast(index) } else { Place::FromFirst(index) })
+}
+
+fn step(rest: &mut Scanner<'_>) -> Option<Step> {
+    if rest.eat("**") {
+        return (!rest.is_done()).then_some(Step::Descendants);
+    }
+    let opening = rest.take()?;
+    rest.skip_space();
+    let step = match (opening, rest.eat("*")) {
+        ('.', true) => return Some(Step::AllMembers),
+        ('.', false) => return member(rest).map(Step::Member),
+        ('[', true) => Step::AllElements,
+        ('[', false) => match (place(rest)?, rest.eat("to")) {
+            (first, true) => Step::Range(first, place(rest)?),
+            (only, false) => Step::Element(only),
+        },
+        _ => return None,
+    };
+    rest.skip_space();
+    rest.eat("]").then_some(step)
+}
+
+fn member(rest: &mut Scanner<'_>) -> Option<Arc<str>> {
+    let start = *rest;
+    if !rest.eat("\"") {
+        let name = rest.take_while(|char| char.is_alphanumeric() || matches!(char, '_' | '$'));
+        return name.starts_with(|first: char| !first.is_ascii_digit()).then(|| name.into());
+    }
+    while let char @ ('\0'..='!' | '#'..) = rest.take()? {
+        _ = (char == '\\').then(|| rest.take());
+    }
+    match reader::parse(rest.since(start)).ok()?.node() {
+        Node::String(name) => Some(name.clone()),
+        _ => None,
+    }
+}
+
+fn children(json: &Jsonb) -> Vec<&Jsonb> {
+    match json.node() {
+        Node::Array(items) => items.iter().collect(),
+        Node::Object(members) => members.iter().map(|(_, value)| value).collect(),
+        _ => Vec::new(),
+    }
+}
+
+pub(crate) fn depth(json: &Jsonb) -> i64 {
+    1 + descend(|| children(json).into_iter().map(depth).max()).unwrap_or(0)
+}
+
+fn add_descendants<'j>(json: &'j Jsonb, found: &mut Vec<&'j Jsonb>) {
+    found.push(json);
+    descend(|| children(json).into_iter().for_each(|child| add_descendants(child, found)));
+}
+
+/// What to do with the value that a path names, if there is one. `None` leaves the place empty.
+pub(crate) type Edit<'e> = &'e dyn Fn(Option<&Jsonb>) -> Result<Option<Jsonb>>;
+
+impl Path {
+    pub fn parse(text: &str) -> Result<Path> {
+        const STEPS_MAX: usize = 100;
+        let (mut rest, mut steps) = (Scanner::new(text.trim()), Vec::new());
+        let invalid = || {
+            let message = format!("Invalid JSON path expression: '{text:.128}'");
+            SqlState::INVALID_PARAMETER_VALUE.error(message).mysql(3143)
+        };
+        rest.eat("$").then_some(()).ok_or_else(invalid)?;
+        while !rest.is_done() {
+            rest.skip_space();
+            steps.push(step(&mut rest).filter(|_| steps.len() < STEPS_MAX).ok_or_else(invalid)?);
+        }
+        Ok(Path(steps))
+    }
+
+    /// Parses a path that names one value at most.
+    pub fn parse_single(text: &str) -> Result<Path> {
+        let message = "In this situation, path expressions may not contain the * and ** tokens or an array range";
+        let path = Some(Path::parse(text)?).filter(Path::is_single);
+        path.ok_or_else(|| SqlState::INVALID_PARAMETER_VALUE.error(message).mysql(3149))
+    }
+
+    pub fn is_single(&self) -> bool {
+        self.0.iter().all(|step| matches!(step, Step::Member(_) | Step::Element(_)))
+    }
+
+    pub fn is_root(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn find<'j>(&self, json: &'j Jsonb) -> Vec<&'j Jsonb> {
+        let mut found = vec![json];
+        for step in &self.0 {
+            for json in std::mem::take(&mut found) {
+                let items = json.as_items();
+                let between = |first: &Place, last: &Place| {
+                    let range = first.among(items.len())..=last.among(items.len());
+                    (0..).zip(items).filter(move |(at, _)| range.contains(at)).map(|(_, item)| item)
+                };
+                match (step, json.node()) {
+                    (Step::Member(name), _) => found.extend(json.field(name)),
+                    (Step::Element(only), _) => found.extend(between(only, only)),
+                    (Step::Range(first, last), _) => found.extend(between(first, last)),
+                    (Step::AllMembers, Node::Object(_)) | (Step::AllElements, Node::Array(_)) => {
+                        found.extend(children(json));
+                    }
+                    (Step::Descendants, _) => add_descendants(json, &mut found),
+                    (Step::AllMembers | Step::AllElements, _) => {}
+                }
+            }
+            if found.len() > 1 {
+                let mut seen = rustc_hash::FxHashSet::default();
+                found.retain(|json| seen.insert(std::ptr::from_ref(*json)));
+            }
+        }
+        found
+    }
+
+    pub fn edited(&self, json: &Jsonb, edit: Edit<'_>) -> Result<Jsonb> {
+        Ok(edited(Some(json), &self.0, edit)?.unwrap_or_else(|| json.clone()))
+    }
+}
+
+fn edited(json: Option<&Jsonb>, steps: &[Step], edit: Edit<'_>) -> Result<Option<Jsonb>> {
+    let Some((step, rest)) = steps.split_first() else {
+        return edit(json);
+    };
+    let Some(json) = json else { return Ok(None) };
+    let inner = |child| descend(|| edited(child, rest, edit));
+    Ok(Some(match (step, json.node()) {
+        (Step::Member(name), Node::Object(members)) => {
+            let others = members.iter().filter(|(key, _)| key != name).cloned();
+            let own = inner(json.field(name))?.map(|value| (name.clone(), value));
+            Jsonb::object(others.chain(own).collect())?
+        }
+        (Step::Element(place), node) => {
+            let items = json.as_items();
+            let at = place.among(items.len());
+            let old = usize::try_from(at).ok().and_then(|at| items.get(at));
+            let (new, at) = (inner(old)?, at.clamp(0, items.len() as i64) as usize);
+            // Any other value counts as an array of itself, but becomes one only if it gets a second element.
+            if !matches!(node, Node::Array(_)) && (old.is_some() || new.is_none()) {
+                return Ok(new.or_else(|| Some(json.clone())));
+            }
+            let after = &items[at + usize::from(old.is_some())..];
+            Jsonb::array([&items[..at], new.as_slice(), after].concat())?
+        }
+        _ => json.clone(),
+    }))
+}
