@@ -1754,7 +1754,7 @@ class Cluster:
 
 @final
 class Listener:
-    """Serves PostgreSQL clients on sockets that Python has made."""
+    """Serves PostgreSQL and MySQL clients on sockets that Python has made."""
 
     def __new__(
         cls,
@@ -1767,9 +1767,9 @@ class Listener:
         login_timeout: float,
         slow_query: float | None,
     ) -> Self: ...
-    def listen(self, fd: int) -> None:
+    def listen(self, fd: int, *, is_mysql: bool) -> None:
         """Accepts connections from a duplicate of a listening socket."""
-    def adopt(self, fd: int) -> None:
+    def adopt(self, fd: int, *, is_mysql: bool) -> None:
         """Serves a duplicate of an accepted socket."""
     def next_event(self) -> tuple[str, int, str] | None:
         """Waits for ``("log", level, message)`` or ``("cancel", process id, secret)``. ``None`` after the stop."""

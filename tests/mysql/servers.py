@@ -34,6 +34,7 @@ _SETTINGS = {
     "innodb-flush-method": "nosync",
     "innodb-use-native-aio": "OFF",
     "sync-binlog": "0",
+    "character-set-server": "utf8mb4",
     "default-time-zone": "+00:00",
     "gtid-mode": "ON",
     "enforce-gtid-consistency": "ON",

@@ -39,8 +39,8 @@ class _Member:
         self.role_changed(is_writer=self.service.is_writer)
         for message, attached in iter(self._channel.receive, None):
             match message:
-                case ["connection", needs_writer]:
-                    self._adopt(attached, needs_writer=needs_writer)
+                case ["connection", needs_writer, is_mysql]:
+                    self._adopt(attached, needs_writer=needs_writer, is_mysql=is_mysql)
                 case ["cancel", process_id, secret]:
                     self.service.cancel(process_id, secret)
                 case ["ping"]:
@@ -49,7 +49,7 @@ class _Member:
                     # The status can take long during a failover, and connections must not wait for it.
                     threading.Thread(target=self._report, args=(topic, attached), daemon=True).start()
 
-    def _adopt(self, client: socket.socket | None, *, needs_writer: bool) -> None:
+    def _adopt(self, client: socket.socket | None, *, needs_writer: bool, is_mysql: bool) -> None:
         def answer(is_taken: bool) -> None:
             self._channel.send("adopted", is_taken)
 
@@ -59,7 +59,7 @@ class _Member:
             return
         with client:
             try:
-                self.service.adopt(client.fileno(), needs_writer=needs_writer, answer=answer)
+                self.service.adopt(client.fileno(), needs_writer=needs_writer, is_mysql=is_mysql, answer=answer)
             except OSError as error:
                 _log.warning("a connection was dropped: %s", error)
 

@@ -3,7 +3,7 @@
 | To | Message | Meaning |
 |---|---|---|
 | member | ``start``, options | Open the cluster. |
-| member | ``connection``, needs a writer; socket | Serve this client. The member answers ``adopted``. |
+| member | ``connection``, needs a writer, is MySQL's; socket | Serve this client. The member answers ``adopted``. |
 | member | ``health`` or ``metrics``; socket | Write that as JSON to the socket. |
 | member | ``ping`` | The member answers ``role``. |
 | supervisor | ``role``, is a writer | The member serves in this role. |

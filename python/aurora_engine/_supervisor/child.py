@@ -26,6 +26,7 @@ class Client:
 
     socket: socket.socket
     needs_writer: bool
+    is_mysql: bool
     accepted: float
 
 

@@ -37,11 +37,13 @@ _log = logging.getLogger("aurora_engine.server")
 class Supervisor:
     """Runs in one thread, except for ``health`` and ``metrics``. The end of its ``with`` block stops the members."""
 
-    def __init__(self, cluster: Binding, reader: Binding, server: ServerOptions, log_level: str) -> None:
+    def __init__(
+        self, cluster: Sequence[Binding], reader: Sequence[Binding], server: ServerOptions, log_level: str
+    ) -> None:
         self._server, self._log_level = server, log_level
         self._selector = selectors.DefaultSelector()
-        self._listening = {True: cluster.sockets, False: reader.sockets}
-        """The endpoints, by whether they need a writer."""
+        self._listening = {True: cluster, False: reader}
+        """The endpoints, by whether they need a writer. Each has a port for each protocol."""
         self._held: dict[bool, deque[Client]] = {True: deque(), False: deque()}
         self._children: list[Child] = []
         """A change replaces the list, because other threads read it."""
@@ -123,17 +125,19 @@ class Supervisor:
         return child
 
     def _accept_if(self, needs_writer: bool, is_wanted: bool) -> None:
-        for listening in self._listening[needs_writer]:
-            is_registered = listening in self._selector.get_map()
-            if is_wanted and not is_registered:
-                listening.setblocking(False)
-                self._selector.register(listening, selectors.EVENT_READ, partial(self._accept, listening, needs_writer))
-            elif is_registered and not is_wanted:
-                self._selector.unregister(listening)
+        for binding in self._listening[needs_writer]:
+            for listening in binding.sockets:
+                is_registered = listening in self._selector.get_map()
+                if is_wanted and not is_registered:
+                    listening.setblocking(False)
+                    accept = partial(self._accept, listening, needs_writer, binding.is_mysql)
+                    self._selector.register(listening, selectors.EVENT_READ, accept)
+                elif is_registered and not is_wanted:
+                    self._selector.unregister(listening)
 
-    def _accept(self, listening: socket.socket, needs_writer: bool) -> None:
+    def _accept(self, listening: socket.socket, needs_writer: bool, is_mysql: bool) -> None:
         try:
-            self._held[needs_writer].append(Client(listening.accept()[0], needs_writer, time.monotonic()))
+            self._held[needs_writer].append(Client(listening.accept()[0], needs_writer, is_mysql, time.monotonic()))
         except (BlockingIOError, ConnectionError):
             return
         except OSError as error:
@@ -144,7 +148,8 @@ class Supervisor:
         while held:
             client = held[0]
             child = self._choose(client)
-            if child is not None and child.channel.send("connection", client.needs_writer, attached=client.socket):
+            offer = ("connection", client.needs_writer, client.is_mysql)
+            if child is not None and child.channel.send(*offer, attached=client.socket):
                 child.offered.append(held.popleft())
                 self._offers += 1
                 self._last_offer[child] = self._offers

@@ -29,9 +29,9 @@ _log = logging.getLogger("aurora_engine.server")
 def add_commands(commands: Commands) -> None:
     """Adds ``serve``."""
     command = add_command(
-        commands, "serve", _serve, "serve a cluster to PostgreSQL clients",
+        commands, "serve", _serve, "serve a cluster to PostgreSQL and MySQL clients",
         "data/shop", "data/shop --replicas 2 --http-port 9187", "data/shop --pg-port 5440 --name reports --tier 15",
-        "data/shop --host 0.0.0.0 --tls-cert server.crt --tls-key server.key",
+        "data/shop --mysql-port 3306", "data/shop --host 0.0.0.0 --tls-cert server.crt --tls-key server.key",
     )  # fmt: skip
     add_directory(command, "the cluster's directory; a new cluster is created if there is none")
     add_output(command)
@@ -42,6 +42,8 @@ def add_commands(commands: Commands) -> None:
     add("--host", default=HOST, help="the address to listen on (default: %(default)s)")
     add("--pg-port", type=int, default=PORT, metavar="PORT", help="the PostgreSQL port (default: %(default)s)")
     add("--reader-port", type=int, metavar="PORT", help="the reader endpoint of --replicas (default: the next port)")
+    add("--mysql-port", type=int, metavar="PORT", help="also serve MySQL clients, on this port")
+    add("--mysql-reader-port", type=int, metavar="PORT", help="their reader endpoint (default: the next port)")
     add("--http-port", type=int, metavar="PORT", help="serve /health and /metrics here, without authentication")
     add("--http-host", default=HOST, metavar="HOST", help="the address for --http-port (default: %(default)s)")
 
@@ -80,15 +82,24 @@ def _serve(options: argparse.Namespace) -> int:
     try:
         with ExitStack() as stack:
             # The ports come first, so that a mistake there neither creates a cluster nor disturbs one.
-            postgres = stack.enter_context(Binding(options.host, options.pg_port, server.check_exposed))
+            endpoint = _bind(stack, options.host, [options.pg_port, options.mysql_port], server)
             http = None
             if options.http_port is not None:
                 http = stack.enter_context(Binding(options.http_host, options.http_port))
             start = _run_instance if options.replicas is None else _run_supervisor
-            start(options, server, instance, postgres, http)
+            start(options, server, instance, endpoint, http)
     except KeyboardInterrupt:
         _log.info("stopped")
     return 0
+
+
+def _bind(stack: ExitStack, host: str, ports: list[int | None], server: ServerOptions) -> list[Binding]:
+    """Binds an endpoint's port for PostgreSQL, and its port for MySQL if it has one."""
+    return [
+        stack.enter_context(Binding(host, port, server.check_exposed, is_mysql=is_mysql))
+        for port, is_mysql in zip(ports, (False, True), strict=True)
+        if port is not None
+    ]
 
 
 def _given(kind: type[ServerOptions | InstanceOptions], options: argparse.Namespace) -> dict[str, Any]:
@@ -96,9 +107,12 @@ def _given(kind: type[ServerOptions | InstanceOptions], options: argparse.Namesp
 
 
 def _check_flags(options: argparse.Namespace) -> None:
-    for flag in ("pg_port", "reader_port", "http_port"):
+    for flag in ("pg_port", "reader_port", "mysql_port", "mysql_reader_port", "http_port"):
         if (port := getattr(options, flag)) is not None:
             check_number(flag, port, 0, PORT_MAX)
+    if options.mysql_reader_port is not None and options.mysql_port is None:
+        message = "--mysql-reader-port needs a writer endpoint too; also pass --mysql-port"
+        raise InvalidOption(message, option="mysql_reader_port", expected="--mysql-port", got="none")
     if options.writers is not None:
         check_number("writers", options.writers, 1, WRITERS_MAX)
     if options.replicas is not None:
@@ -106,7 +120,7 @@ def _check_flags(options: argparse.Namespace) -> None:
         if options.role is not None:
             message = "--role and --replicas cannot be combined; use --writers to set the number of writers"
             raise InvalidOption(message, option="role", expected="no role with --replicas", got=options.role)
-    elif options.reader_port is not None:
+    elif (options.reader_port, options.mysql_reader_port) != (None, None):
         message = "only a supervised cluster has a reader endpoint; also pass --replicas"
         raise InvalidOption(message, option="reader_port", expected="--replicas", got="none")
 
@@ -131,15 +145,15 @@ def _run_instance(
     options: argparse.Namespace,
     server: ServerOptions,
     instance: InstanceOptions,
-    postgres: Binding,
+    endpoint: list[Binding],
     http: Binding | None,
 ) -> None:
     prepare_process(options.log_level)
-    with open_instance(instance) as db, Server(db, server, postgres, http):
+    with open_instance(instance) as db, Server(db, server, endpoint[0], http, *endpoint[1:]):
         password = provide_password(db, None, trust=server.trust)
         name, is_writable, _ = db._own_instance()  # noqa: SLF001 - made for the server
         own = {"name": name, "role": "writer" if is_writable else "replica", "pid": os.getpid()}
-        _announce(options, [own], postgres, None, http, password)
+        _announce(options, [own], endpoint, [], http, password)
         while True:
             time.sleep(1)
 
@@ -148,7 +162,7 @@ def _run_supervisor(
     options: argparse.Namespace,
     server: ServerOptions,
     instance: InstanceOptions,
-    postgres: Binding,
+    endpoint: list[Binding],
     http: Binding | None,
 ) -> None:
     writers = options.writers or 1
@@ -156,11 +170,12 @@ def _run_supervisor(
     roles = [instance.role] * writers + [None if writers == 1 else "replica"] * options.replicas
     names = _member_names(options)
     first, *others = (replace(instance, name=name, role=role) for name, role in zip(names, roles, strict=True))
-    port = options.reader_port if options.reader_port is not None else options.pg_port and options.pg_port + 1
+    pairs = [(options.reader_port, options.pg_port), (options.mysql_reader_port, options.mysql_port)]
+    ports = [given if given is not None else of_writer and of_writer + 1 for given, of_writer in pairs]
     with ExitStack() as stack:
-        reader = stack.enter_context(Binding(options.host, port, server.check_exposed))
+        reader = _bind(stack, options.host, ports, server)
         prepare_process(options.log_level)
-        supervisor = stack.enter_context(Supervisor(postgres, reader, server, options.log_level))
+        supervisor = stack.enter_context(Supervisor(endpoint, reader, server, options.log_level))
         supervisor.start([first])
         supervisor.start(others)
         with open_cluster(options.directory, create=False, shared=True) as db:
@@ -171,33 +186,36 @@ def _run_supervisor(
             stack.enter_context(monitoring(http, supervisor.health, supervisor.metrics))
         if all(one["role"] != "writer" for one in supervisor.instances()):
             _log.warning("another process is the writer; only the reader endpoint answers until a failover")
-        _announce(options, supervisor.instances(), postgres, reader, http, password)
+        _announce(options, supervisor.instances(), endpoint, reader, http, password)
         supervisor.run()
 
 
 def _announce(  # noqa: PLR0917 - the parts of one message
     options: argparse.Namespace,
     instances: list[dict[str, Any]],
-    postgres: Binding,
-    reader: Binding | None,
+    endpoint: list[Binding],
+    reader: list[Binding],
     http: Binding | None,
     password: str | None,
 ) -> None:
     """Prints how to connect. The log goes to standard error, so it never has the password."""
     result = {
-        "url": postgres.postgres_url,
-        "reader_url": reader and reader.postgres_url,
+        "url": endpoint[0].url,
+        "reader_url": reader[0].url if reader else None,
+        **dict(
+            zip(("mysql_url", "mysql_reader_url"), (one.url for one in endpoint + reader if one.is_mysql), strict=False)
+        ),
         "http_url": http and f"http://{http.authority}",
         "instances": instances,
         "password": password,
     }
     names = ", ".join(f"{one['name']} ({one['role']})" for one in instances)
-    lines = [f"Serving {options.directory} as {names}. Press Ctrl-C to stop.", f"  connect  psql {result['url']}"]
-    if reader is not None:
-        lines.append(f"  read     psql {result['reader_url']}")
+    lines = [f"Serving {options.directory} as {names}. Press Ctrl-C to stop."]
+    lines += [f"  connect  {binding.shell_command}" for binding in endpoint]
+    lines += [f"  read     {binding.shell_command}" for binding in reader]
     if http is not None:
         lines.append(f"  monitor  {result['http_url']}/health and /metrics")
     if password is not None:
         lines.append(announcement(password))
-    _log.info("ready for connections on %s", postgres.authority)
+    _log.info("ready for connections on %s", " and ".join(binding.authority for binding in endpoint))
     show(options, result, "\n".join(lines))

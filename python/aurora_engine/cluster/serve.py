@@ -28,6 +28,7 @@ class Serving(_engine.Cluster):
         host: str = HOST,
         port: int = PORT,
         *,
+        mysql_port: int | None = None,
         password: str | None = None,
         trust: bool = False,
         tls_cert: str | os.PathLike[str] | None = None,
@@ -39,19 +40,20 @@ class Serving(_engine.Cluster):
         http_port: int | None = None,
         http_host: str = HOST,
     ) -> Server:
-        """Serves the cluster to PostgreSQL clients in the background, until the server stops or the cluster closes.
+        """Serves the cluster to SQL clients in the background, until the server stops or the cluster closes.
 
         The server logs to the logger ``aurora_engine.server``.
 
         Args:
             host: The address to listen on. Any but a loopback address needs TLS.
-            port: The port to listen on, or 0 for any free port.
+            port: The port for PostgreSQL clients, or 0 for any free port.
+            mysql_port: Also serve MySQL clients, on this port. They share the users, TLS and the limits.
             password: The new password of the superuser ``admin``. Defaults to ``AURORA_PASSWORD``. If ``admin`` then
                 has none, one is generated and printed once to standard output.
             trust: Ask for no password, so that every user of this machine can log in. Only on a loopback address.
             tls_cert: A PEM file with the server's certificate chain.
             tls_key: A PEM file with its private key.
-            max_connections: Further clients are refused with SQLSTATE 53300.
+            max_connections: Further clients are refused with SQLSTATE 53300, or MySQL's error 1040.
             max_message_bytes: A client that sends a larger message is disconnected.
             login_timeout: How long a client may take to log in, in seconds or as a ``timedelta``.
             slow_query: Log the statements that take at least this long.
@@ -72,8 +74,11 @@ class Serving(_engine.Cluster):
         )
         with ExitStack() as undo:
             postgres = undo.enter_context(Binding(host, port, options.check_exposed))
+            mysql = None
+            if mysql_port is not None:
+                mysql = undo.enter_context(Binding(host, mysql_port, options.check_exposed, is_mysql=True))
             http = None if http_port is None else undo.enter_context(Binding(http_host, http_port))
-            server = undo.enter_context(Server(self, options, postgres, http))
+            server = undo.enter_context(Server(self, options, postgres, http, mysql))
             generated = provide_password(self, password, trust=trust)
             if generated is not None:
                 print(announcement(generated), flush=True)  # noqa: T201 - a log would keep it

@@ -1,6 +1,6 @@
-"""The PostgreSQL server behind ``Cluster.serve`` and ``aurora-engine serve``.
+"""The PostgreSQL and MySQL server behind ``Cluster.serve`` and ``aurora-engine serve``.
 
-Rust speaks the protocol, on threads that never need the GIL. This package binds the ports, sets the first password,
+Rust speaks the protocols, on threads that never need the GIL. This package binds the ports, sets the first password,
 writes the log, and answers health checks.
 """
 
@@ -20,16 +20,21 @@ __all__ = ["Server"]
 
 
 class Server:
-    """A running PostgreSQL server. It stops at the end of its ``with`` block, or when its cluster closes."""
+    """A running SQL server. It stops at the end of its ``with`` block, or when its cluster closes."""
 
     def __init__(
-        self, cluster: _engine.Cluster, options: ServerOptions, postgres: Binding, http: Binding | None
+        self,
+        cluster: _engine.Cluster,
+        options: ServerOptions,
+        postgres: Binding,
+        http: Binding | None,
+        mysql: Binding | None = None,
     ) -> None:
-        self._postgres, self._http, self._pid = postgres, http, os.getpid()
+        self._postgres, self._mysql, self._http, self._pid = postgres, mysql, http, os.getpid()
         with ExitStack() as stack:
-            for binding in filter(None, (postgres, http)):
+            for binding in filter(None, (postgres, mysql, http)):
                 stack.enter_context(binding)
-            service = Service(cluster, options, postgres.sockets)
+            service = Service(cluster, options, [postgres, mysql] if mysql else [postgres])
             stack.callback(service.stop)
             if http is not None:
                 from aurora_engine.server.monitor import monitoring  # noqa: PLC0415 - importing HTTP takes 20 ms
@@ -41,13 +46,23 @@ class Server:
 
     @property
     def port(self) -> int:
-        """The port that it listens on."""
+        """The port for PostgreSQL clients."""
         return self._postgres.port
 
     @property
     def url(self) -> str:
         """The ``postgresql://`` URL of the default database for the user ``admin``, without the password."""
-        return self._postgres.postgres_url
+        return self._postgres.url
+
+    @property
+    def mysql_port(self) -> int | None:
+        """The port for MySQL clients, if one was given."""
+        return None if self._mysql is None else self._mysql.port
+
+    @property
+    def mysql_url(self) -> str | None:
+        """As ``url``, with the scheme ``mysql://``, if a MySQL port was given."""
+        return None if self._mysql is None else self._mysql.url
 
     @property
     def http_url(self) -> str | None:

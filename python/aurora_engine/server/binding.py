@@ -19,15 +19,17 @@ _WILDCARDS = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 class Binding:
     """Listens on one port, at every address of a host.
 
-    ``check_exposed`` is called before an address other than loopback is bound.
+    ``check_exposed`` is called before an address other than loopback is bound. ``is_mysql`` names the protocol.
     """
 
-    def __init__(self, host: str, port: int, check_exposed: Callable[[str], None] | None = None) -> None:
+    def __init__(
+        self, host: str, port: int, check_exposed: Callable[[str], None] | None = None, *, is_mysql: bool = False
+    ) -> None:
         check_number("port", port, 0, PORT_MAX)
         addresses = _resolve(host)
         if check_exposed and not all(ipaddress.ip_address(address).is_loopback for _, address in addresses):
             check_exposed(host)
-        self.host, self.port = host, port
+        self.host, self.port, self.is_mysql = host, port, is_mysql
         self.sockets: list[socket.socket] = []
         failure: OSError | None = None
         for family, address in addresses:
@@ -52,9 +54,16 @@ class Binding:
         return f"[{host}]:{self.port}" if ":" in host else f"{host}:{self.port}"
 
     @property
-    def postgres_url(self) -> str:
+    def url(self) -> str:
         """The URL of the default database, for the user ``admin``."""
-        return f"postgresql://admin@{self.authority}/aurora"
+        return f"{'mysql' if self.is_mysql else 'postgresql'}://admin@{self.authority}/aurora"
+
+    @property
+    def shell_command(self) -> str:
+        """How ``psql`` or ``mysql`` connects to the default database."""
+        if not self.is_mysql:
+            return f"psql {self.url}"
+        return f"mysql --protocol=tcp -h {_WILDCARDS.get(self.host, self.host)} -P {self.port} -u admin -p aurora"
 
     def close(self) -> None:
         """Frees the port."""

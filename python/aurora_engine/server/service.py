@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import logging
-import socket
 import threading
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol, cast
 
 from aurora_engine import _engine
 from aurora_engine.exceptions import AuroraError, ClusterClosed
+from aurora_engine.server.binding import Binding
 from aurora_engine.server.options import ServerOptions
 from aurora_engine.status import Monitored
 from aurora_engine.status.metrics import INSTANCE, Metric, metrics_of
@@ -41,14 +41,14 @@ class Service:
         self,
         cluster: _engine.Cluster,
         options: ServerOptions,
-        sockets: Sequence[socket.socket] = (),
+        bindings: Sequence[Binding] = (),
         *,
         peers: Peers | None = None,
         must_own: bool = False,
     ) -> None:
         self._cluster, self._options, self._tls = cluster, options, options.read_tls()
         self._monitored = cast("Monitored", cluster)
-        self._sockets, self._peers, self._must_own = sockets, peers, must_own
+        self._bindings, self._peers, self._must_own = bindings, peers, must_own
         self._lock, self._stopped = threading.Lock(), threading.Event()
         self.name, self.is_writer = self._role()
         self._start_listener()
@@ -60,14 +60,14 @@ class Service:
         """``writer`` or ``replica``."""
         return "writer" if self.is_writer else "replica"
 
-    def adopt(self, connection: int, *, needs_writer: bool, answer: Callable[[bool], None]) -> None:
+    def adopt(self, connection: int, *, needs_writer: bool, is_mysql: bool, answer: Callable[[bool], None]) -> None:
         """Serves an accepted socket if the instance has the role for it. It calls ``answer`` before it reads."""
         with self._lock:
             self._check_role()
             is_taken = self.is_writer or not needs_writer
             answer(is_taken)
             if is_taken:
-                self._listener.adopt(connection)
+                self._listener.adopt(connection, is_mysql=is_mysql)
 
     def cancel(self, process_id: int, secret: str) -> None:
         """Cancels the statement of a connection, if it is here and the secret is right."""
@@ -77,7 +77,7 @@ class Service:
         """Returns the counters of the listener, and optionally the cluster's metrics."""
         own = [
             Metric(
-                f"aurora_engine_server_{name}", f"PostgreSQL server: {name.replace('_', ' ')}", INSTANCE,
+                f"aurora_engine_server_{name}", f"SQL server: {name.replace('_', ' ')}", INSTANCE,
                 {self.name: float(count)}, total=name != "connections",
             )
             for name, count in self._listener.statistics().items()
@@ -134,8 +134,9 @@ class Service:
         self._events = threading.Thread(target=self._report, args=(self._listener,), name="aurora-log", daemon=True)
         self._events.start()
         try:
-            for listening in self._sockets:
-                self._listener.listen(listening.fileno())
+            for binding in self._bindings:
+                for listening in binding.sockets:
+                    self._listener.listen(listening.fileno(), is_mysql=binding.is_mysql)
         except BaseException:
             self._stop_listener()
             raise

@@ -1,8 +1,8 @@
-//! The PostgreSQL server. Its threads never need the GIL.
+//! The SQL server. Its threads never need the GIL.
 
 use std::os::fd::{BorrowedFd, OwnedFd, RawFd};
 
-use aurora_server::{Config, Event, Level, Server, Tls};
+use aurora_server::{Config, Event, Level, Protocol, Server, Tls};
 use pyo3::prelude::*;
 use pyo3::types::{IntoPyDict, PyDict};
 
@@ -10,7 +10,7 @@ use crate::cluster::handle::Cluster;
 use crate::exceptions::{duration, invalid_option};
 use crate::interpreter::exit::protect_thread;
 
-/// Serves PostgreSQL clients on sockets that Python has made.
+/// Serves PostgreSQL and MySQL clients on sockets that Python has made.
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct Listener(Server);
 
@@ -20,6 +20,14 @@ fn duplicate(py: Python<'_>, fd: RawFd) -> PyResult<OwnedFd> {
     }
     // SAFETY: the caller keeps its socket open during this call, and only the duplicate is used afterwards.
     Ok(unsafe { BorrowedFd::borrow_raw(fd) }.try_clone_to_owned()?)
+}
+
+fn protocol(is_mysql: bool) -> Protocol {
+    if is_mysql {
+        Protocol::MySql
+    } else {
+        Protocol::Postgres
+    }
 }
 
 #[pymethods]
@@ -61,13 +69,17 @@ impl Listener {
     }
 
     /// Accepts connections from a duplicate of a listening socket.
-    fn listen(&self, py: Python<'_>, fd: RawFd) -> PyResult<()> {
-        Ok(self.0.listen(duplicate(py, fd)?.into())?)
+    #[pyo3(signature = (fd, *, is_mysql))]
+    fn listen(&self, py: Python<'_>, fd: RawFd, is_mysql: bool) -> PyResult<()> {
+        Ok(self
+            .0
+            .listen(duplicate(py, fd)?.into(), protocol(is_mysql))?)
     }
 
     /// Serves a duplicate of an accepted socket.
-    fn adopt(&self, py: Python<'_>, fd: RawFd) -> PyResult<()> {
-        duplicate(py, fd).map(|fd| self.0.adopt(fd.into()))
+    #[pyo3(signature = (fd, *, is_mysql))]
+    fn adopt(&self, py: Python<'_>, fd: RawFd, is_mysql: bool) -> PyResult<()> {
+        duplicate(py, fd).map(|fd| self.0.adopt(fd.into(), protocol(is_mysql)))
     }
 
     /// Waits for ("log", level, message) or ("cancel", process id, secret). None after the stop.

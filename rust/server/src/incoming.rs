@@ -1,10 +1,7 @@
-//! A client's messages. Memory grows only with the bytes that have arrived, and not with a length that they claim.
+//! The bytes that a client has sent. Memory grows only with those that have arrived, and not with a length that they claim.
 
-use aurora_datum::{Error, Result, SqlState, decode_text};
+use aurora_datum::{Error, Result, SqlState};
 use bytes::BytesMut;
-use pgwire::messages::{DecodeContext, PgWireFrontendMessage, ProtocolVersion};
-
-use crate::socket::Socket;
 
 const READ_BYTES_MIN: usize = 2 << 10;
 const READ_BYTES_MAX: usize = 128 << 10;
@@ -15,10 +12,13 @@ pub(crate) fn violation(message: impl Into<String>) -> Error {
     Error::new(SqlState::PROTOCOL_VIOLATION, message)
 }
 
+/// Reads at least one byte, and returns their number.
+pub(crate) type Source<'a> = dyn FnMut(&mut [u8]) -> Result<usize> + 'a;
+
 /// The bytes that have arrived and were not handled yet.
 #[derive(Default)]
 pub(crate) struct Incoming {
-    bytes: BytesMut,
+    pub bytes: BytesMut,
     /// Whether the buffer has grown beyond what an idle connection should keep.
     has_grown: bool,
 }
@@ -28,13 +28,14 @@ impl Incoming {
         self.bytes.is_empty()
     }
 
-    fn fill(&mut self, socket: &mut Socket, wanted: usize) -> Result<()> {
+    /// Reads until it has this many bytes.
+    pub fn fill(&mut self, source: &mut Source<'_>, wanted: usize) -> Result<()> {
         while self.bytes.len() < wanted {
             let known = self.bytes.len();
             let more = (2 * wanted - known).clamp(READ_BYTES_MIN, READ_BYTES_MAX);
             self.has_grown |= more > READ_BYTES_MIN;
             self.bytes.resize(known + more, 0);
-            let read = socket.read(&mut self.bytes[known..]);
+            let read = source(&mut self.bytes[known..]);
             self.bytes
                 .truncate(known + read.as_ref().map_or(0, |count| *count));
             read?;
@@ -48,65 +49,4 @@ impl Incoming {
             *self = Incoming::default();
         }
     }
-
-    /// The type of the next message.
-    pub fn peek(&mut self, socket: &mut Socket) -> Result<u8> {
-        self.fill(socket, 1).map(|()| self.bytes[0])
-    }
-
-    /// The next message with its type and its length. After an error, the start of the one after it is unknown.
-    pub fn frame(&mut self, socket: &mut Socket, bytes_max: usize) -> Result<BytesMut> {
-        self.take(socket, 1, bytes_max)
-    }
-
-    /// The same for a message of the start-up, which has no type.
-    pub fn first_frame(&mut self, socket: &mut Socket) -> Result<BytesMut> {
-        self.take(socket, 0, LOGIN_BYTES_MAX)
-    }
-
-    fn take(&mut self, socket: &mut Socket, offset: usize, bytes_max: usize) -> Result<BytesMut> {
-        self.fill(socket, offset + 4)?;
-        let length = word(&self.bytes, offset).unwrap_or(0) as usize;
-        if !(4..=bytes_max).contains(&length) {
-            return Err(violation(format!(
-                "invalid message length {length}; a message has 4 to {bytes_max} bytes"
-            )));
-        }
-        self.fill(socket, offset + length)?;
-        Ok(self.bytes.split_to(offset + length))
-    }
-}
-
-/// The 32 bits at an offset.
-pub(crate) fn word(bytes: &[u8], offset: usize) -> Option<u32> {
-    Some(u32::from_be_bytes(*bytes.get(offset..)?.first_chunk()?))
-}
-
-/// Decodes a whole message.
-pub(crate) fn decode(mut frame: BytesMut) -> Result<PgWireFrontendMessage> {
-    // The decoder would replace invalid bytes, and take a text without its end for an empty one.
-    let (kind, mut rest) = (frame[0], &frame[5..]);
-    let strings = match kind {
-        b'Q' | b'E' => 1,
-        b'P' | b'B' => 2,
-        _ => 0,
-    };
-    for _ in 0..strings {
-        let text = std::ffi::CStr::from_bytes_until_nul(rest)
-            .map_err(|_| violation("a string in the message has no end"))?;
-        rest = &rest[decode_text(text.to_bytes())?.len() + 1..];
-    }
-    if kind == b'Q' && !rest.is_empty() {
-        return Err(violation("the statement contains a zero byte; remove it"));
-    }
-    let mut context = DecodeContext::new(ProtocolVersion::PROTOCOL3_0);
-    (
-        context.awaiting_frontend_ssl,
-        context.awaiting_frontend_startup,
-    ) = (false, false);
-    let invalid = || violation(format!("invalid message of type {:?}", char::from(kind)));
-    PgWireFrontendMessage::decode(&mut frame, &context)
-        .ok()
-        .flatten()
-        .ok_or_else(invalid)
 }

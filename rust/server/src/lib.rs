@@ -1,7 +1,6 @@
-//! Serves a database to PostgreSQL clients, with a thread for each connection.
+//! Serves a database to PostgreSQL and MySQL clients, with a thread for each connection.
 //!
-//! `pgwire` decodes the clients' messages and does the SCRAM exchange. Prepared statements, portals and transactions
-//! belong to [`aurora_sql::Session`], so this crate only moves bytes.
+//! Prepared statements, portals and transactions belong to [`aurora_sql::Session`], so this crate only moves bytes.
 //!
 //! A module imports only from those listed before it.
 //!
@@ -10,23 +9,22 @@
 //! | `config` | the options of a server, and its TLS identity |
 //! | `shared` | the connections, counters and events of a server |
 //! | `socket` | a socket, with or without TLS, whose waits can be ended |
-//! | `incoming` | a client's messages |
-//! | `outgoing` | the server's messages |
+//! | `incoming` | the bytes that a client has sent |
 //! | `peer` | a client as a running statement sees it |
-//! | `login` | start-up, TLS and passwords |
-//! | `connection` | the simple and the extended query protocol |
+//! | `conversation` | the life of a connection in either protocol |
+//! | `postgres`, `mysql` | the protocols |
 //! | `server` | accepts connections, and stops them |
 
 mod config;
-mod connection;
+mod conversation;
 mod incoming;
-mod login;
-mod outgoing;
+mod mysql;
 mod peer;
+mod postgres;
 mod server;
 mod shared;
 mod socket;
 
 pub use config::{Config, Tls};
-pub use server::Server;
+pub use server::{Protocol, Server};
 pub use shared::{Event, Level};

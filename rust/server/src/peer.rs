@@ -1,34 +1,37 @@
-//! A client as a running statement sees it: where rows go, where COPY reads, and why the statement should stop.
+//! A client as a running statement sees it: where its answers go, and why the statement should stop.
 
 use std::cell::{Cell, RefCell, RefMut};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_datum::{Context, Datum, Error, Result, SqlState};
-use aurora_sql::{Activity, Client, Host, OutputColumn, Signal};
-use bytes::BytesMut;
+use aurora_datum::{Error, Result, SqlState};
+use aurora_sql::{Activity, Host, Signal};
 
-use crate::incoming::{Incoming, violation};
-use crate::outgoing::{Bare, Outgoing};
+use crate::incoming::Incoming;
 use crate::socket::{Socket, terminated};
 
 /// How often a running statement looks whether its client is still there, and a COPY that waits whether it is canceled.
-const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// The outgoing bytes are sent when there are this many.
+const SEND_BYTES: usize = 32 << 10;
+/// What an idle connection keeps of their buffer.
+const IDLE_BYTES: usize = 4 << 10;
 
-pub(crate) struct Peer {
+/// `O` writes the messages of a protocol into a buffer.
+pub(crate) struct Peer<O> {
     pub activity: Arc<Activity>,
     pub socket: RefCell<Socket>,
     pub incoming: RefCell<Incoming>,
-    outgoing: RefCell<Outgoing>,
-    max_message_bytes: usize,
+    outgoing: RefCell<O>,
+    pub max_message_bytes: usize,
     checked: Cell<Instant>,
     has_hung_up: Cell<bool>,
     /// Set when the start of the next message is unknown.
-    is_out_of_step: Cell<bool>,
+    pub is_out_of_step: Cell<bool>,
 }
 
-impl Peer {
-    pub fn new(socket: Socket, activity: Arc<Activity>, max_message_bytes: usize) -> Peer {
+impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
+    pub fn new(socket: Socket, activity: Arc<Activity>, max_message_bytes: usize) -> Peer<O> {
         Peer {
             activity,
             socket: RefCell::new(socket),
@@ -42,39 +45,60 @@ impl Peer {
     }
 
     #[inline]
-    pub fn out(&self) -> RefMut<'_, Outgoing> {
+    pub fn out(&self) -> RefMut<'_, O> {
         self.outgoing.borrow_mut()
     }
 
     pub fn flush(&self) -> Result<()> {
-        self.out().send(&mut self.socket.borrow_mut())
+        let mut out = self.out();
+        let sent = self.socket.borrow_mut().write(out.as_mut());
+        out.as_mut().clear();
+        sent
     }
 
     /// Waits for a client that reads slowly, so that the buffer stays small. It ignores a request to cancel, because the
     /// statement may have committed.
     #[inline]
     pub fn flush_if_full(&self) -> Result<()> {
-        let is_full = self.out().is_full();
+        let is_full = self.out().as_mut().len() >= SEND_BYTES;
         if is_full { self.flush() } else { Ok(()) }
     }
 
-    pub fn frame(&self) -> Result<BytesMut> {
-        self.frame_within(self.max_message_bytes)
+    /// Sends the end of an answer, and frees the memory of large messages.
+    pub fn end_answer(&self) -> Result<()> {
+        self.activity.resume();
+        self.flush()?;
+        self.out().as_mut().shrink_to(IDLE_BYTES);
+        self.incoming.borrow_mut().shrink();
+        Ok(())
+    }
+}
+
+impl<O> Peer<O> {
+    /// Reads the next request. Returns `None` if the client is silent for longer than `limit`.
+    pub fn await_request<T>(
+        &self,
+        limit: Option<Duration>,
+        read: impl FnOnce() -> Result<T>,
+    ) -> Result<Option<T>> {
+        if !self.incoming.borrow().is_empty() {
+            return read().map(Some);
+        }
+        self.socket.borrow_mut().set_timeout(limit);
+        let request = read();
+        let mut socket = self.socket.borrow_mut();
+        if request.is_err() && socket.is_overdue() {
+            return Ok(None);
+        }
+        socket.set_timeout(None);
+        // A request to cancel that came while no statement ran is not meant for the next one.
+        self.activity.resume();
+        request.map(Some)
     }
 
-    pub fn frame_within(&self, bytes_max: usize) -> Result<BytesMut> {
-        let frame = self
-            .incoming
-            .borrow_mut()
-            .frame(&mut self.socket.borrow_mut(), bytes_max);
-        frame.inspect_err(|_| self.is_out_of_step.set(true))
-    }
-
-    /// The type of the next message.
-    pub fn peek(&self) -> Result<u8> {
-        self.incoming
-            .borrow_mut()
-            .peek(&mut self.socket.borrow_mut())
+    /// Whether the client is on this machine.
+    pub fn is_local(&self) -> bool {
+        self.activity.peer.ip().to_canonical().is_loopback()
     }
 
     /// Whether the connection cannot go on after this error.
@@ -116,7 +140,7 @@ impl Peer {
     }
 }
 
-impl Host for Peer {
+impl<O> Host for Peer<O> {
     fn block(
         &self,
         call: &mut (dyn FnMut(&dyn Fn() -> bool) -> Result<(), aurora_runtime::Error> + Send + '_),
@@ -133,72 +157,5 @@ impl Host for Peer {
 
     fn lock_timeout(&self) -> Option<Duration> {
         None
-    }
-}
-
-impl Client for Peer {
-    fn columns(&self, columns: &[OutputColumn]) {
-        self.out().columns(Some(columns), &[]);
-    }
-
-    fn row(
-        &self,
-        row: &[Datum],
-        columns: &[OutputColumn],
-        binary: &[bool],
-        context: &Context,
-    ) -> Result<()> {
-        self.out().row(row, columns, binary, context)?;
-        self.flush_if_full()
-    }
-
-    fn begin_copy_in(&self, columns: usize, is_binary: bool) -> Result<()> {
-        self.out().begin_copy(true, columns, is_binary);
-        self.flush()
-    }
-
-    fn receive(&self, check: &dyn Fn() -> Result<()>) -> Result<Option<Vec<u8>>> {
-        loop {
-            check()?;
-            if self.incoming.borrow().is_empty()
-                && !self.socket.borrow().is_readable(CHECK_INTERVAL)
-            {
-                continue;
-            }
-            let frame = self.frame()?;
-            match (frame[0], &frame[5..]) {
-                (b'd', data) => return Ok(Some(data.to_vec())),
-                (b'c', _) => return Ok(None),
-                (b'f', reason) => {
-                    let message = format!(
-                        "the client has given up: {}",
-                        String::from_utf8_lossy(reason)
-                    );
-                    return Err(Error::new(SqlState::QUERY_CANCELED, message));
-                }
-                // A client sends these after an Execute before it knows that the statement is a COPY.
-                (b'H' | b'S', _) => {}
-                (kind, _) => {
-                    self.is_out_of_step.set(true);
-                    return Err(violation(format!(
-                        "unexpected message of type {:?} in the data",
-                        char::from(kind)
-                    )));
-                }
-            }
-        }
-    }
-
-    fn begin_copy_out(&self, columns: usize, is_binary: bool) {
-        self.out().begin_copy(false, columns, is_binary);
-    }
-
-    fn send(&self, record: &[u8]) -> Result<()> {
-        self.out().copy_data(record)?;
-        self.flush_if_full()
-    }
-
-    fn end_copy_out(&self) {
-        self.out().bare(Bare::CopyDone);
     }
 }

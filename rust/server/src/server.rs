@@ -14,12 +14,21 @@ use rustix::event::{EventfdFlags, PollFd, PollFlags, eventfd, poll};
 
 use crate::config::Config;
 use crate::shared::{Event, Level, Shared, count};
-use crate::{connection, socket};
+use crate::{mysql, postgres, socket};
 
 /// The parser would otherwise map a stack of this size for each statement. Only the pages that are touched take memory.
 const STACK_BYTES: usize = 232 << 20;
 /// The pause after `accept` has failed, as it does while the process has no free descriptor.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
+
+/// What the clients of a socket speak.
+#[derive(Clone, Copy, Debug)]
+pub enum Protocol {
+    /// Version 3 of PostgreSQL's protocol.
+    Postgres,
+    /// MySQL's client and replication protocol.
+    MySql,
+}
 
 /// A server. Dropping it stops it.
 pub struct Server {
@@ -43,19 +52,19 @@ impl Server {
     }
 
     /// Serves the connections to a listening socket.
-    pub fn listen(&self, listener: TcpListener) -> io::Result<()> {
+    pub fn listen(&self, listener: TcpListener, protocol: Protocol) -> io::Result<()> {
         listener.set_nonblocking(true)?;
         let (shared, stopped) = (self.shared.clone(), self.stopped.clone());
         let thread = thread::Builder::new().name("aurora-accept".into());
         self.acceptors
             .lock()
-            .push(thread.spawn(move || accept(&shared, &listener, &stopped))?);
+            .push(thread.spawn(move || accept(&shared, &listener, protocol, &stopped))?);
         Ok(())
     }
 
     /// Serves a connection that was accepted elsewhere.
-    pub fn adopt(&self, stream: TcpStream) {
-        adopt(&self.shared, stream);
+    pub fn adopt(&self, stream: TcpStream, protocol: Protocol) {
+        adopt(&self.shared, stream, protocol);
     }
 
     /// Waits for the next event. Returns `None` once the server has stopped.
@@ -104,7 +113,7 @@ impl Drop for Server {
     }
 }
 
-fn accept(shared: &Arc<Shared>, listener: &TcpListener, stopped: &OwnedFd) {
+fn accept(shared: &Arc<Shared>, listener: &TcpListener, protocol: Protocol, stopped: &OwnedFd) {
     loop {
         let mut waits = [
             PollFd::new(stopped, PollFlags::IN),
@@ -114,7 +123,7 @@ fn accept(shared: &Arc<Shared>, listener: &TcpListener, stopped: &OwnedFd) {
             return;
         }
         match listener.accept() {
-            Ok((stream, _)) => adopt(shared, stream),
+            Ok((stream, _)) => adopt(shared, stream, protocol),
             Err(error)
                 if matches!(
                     error.kind(),
@@ -131,7 +140,7 @@ fn accept(shared: &Arc<Shared>, listener: &TcpListener, stopped: &OwnedFd) {
     }
 }
 
-fn adopt(shared: &Arc<Shared>, stream: TcpStream) {
+fn adopt(shared: &Arc<Shared>, stream: TcpStream, protocol: Protocol) {
     count(&shared.counters.accepted);
     // These fail only if the client is gone already.
     let Ok(peer) = socket::configure(&stream).and_then(|()| stream.peer_addr()) else {
@@ -152,7 +161,11 @@ fn adopt(shared: &Arc<Shared>, stream: TcpStream) {
     let thread = thread::Builder::new()
         .name("aurora-client".into())
         .stack_size(STACK_BYTES);
-    if let Err(error) = thread.spawn(move || connection::serve(stream, place)) {
+    let serve = match protocol {
+        Protocol::Postgres => postgres::serve,
+        Protocol::MySql => mysql::serve,
+    };
+    if let Err(error) = thread.spawn(move || serve(stream, place)) {
         count(&shared.counters.refused);
         shared.tell(Event::Log(
             Level::Error,

@@ -103,6 +103,8 @@ pub(crate) struct Shared {
     pub counters: Counters,
     /// It makes the salts of users that do not exist.
     pub secret: [u8; 32],
+    /// In microseconds since 1970.
+    pub started_us: i64,
     state: Mutex<State>,
     left: Condvar,
     /// The flag is set when no more will come.
@@ -126,6 +128,7 @@ impl Shared {
             config,
             counters: Counters::default(),
             secret: random()?,
+            started_us: aurora_runtime::wall_us(),
             state: Mutex::default(),
             left: Condvar::new(),
             events: Mutex::default(),

@@ -131,6 +131,14 @@ impl Socket {
         self.tcp.time_left().is_err()
     }
 
+    /// The port at which the client has arrived.
+    pub fn port(&self) -> u16 {
+        self.tcp
+            .stream
+            .local_addr()
+            .map_or(0, |address| address.port())
+    }
+
     pub fn is_encrypted(&self) -> bool {
         self.tls.is_some()
     }

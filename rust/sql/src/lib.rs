@@ -53,9 +53,11 @@ pub use execute::Host;
 pub use password::{MySqlVerifier, Verifier};
 pub use plan::{BaseColumn, FieldType, MySqlField, OutputColumn};
 pub use schema::{ComputedDefault, claim_table, computed_default, has_dependents, keyless_spec};
+pub use session::{BinaryLog, Summary, TextRows};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
 pub use settings::MYSQL_VERSION;
+pub use syntax::mysql::BinlogStatement;
 pub use syntax::mysql::{decode as decode_mysql, statements as mysql_statements};
 pub use syntax::{Dialect, check_syntax, split, statements};
 

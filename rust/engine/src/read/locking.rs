@@ -82,6 +82,9 @@ impl<V: Volume> Engine<V> {
         txn.check_writable("lock table")
             .map_err(|error| self.with_writer(error))?;
         self.check_keeps_locks(txn)?;
+        if mode == LockMode::Write && txn.borrowed.iter().any(|table| table == name) {
+            return Ok(Taken::Before);
+        }
         let named = || LockName {
             table: name.to_owned(),
             key: String::new(),
@@ -121,7 +124,9 @@ impl<V: Volume> Engine<V> {
             mode,
         };
         // An entry of an index is locked after its row.
-        let taken = match table.index_of.is_some() || txn.locks.has_table((table.id, table.since)) {
+        let has_table =
+            txn.locks.has_table((table.id, table.since)) || txn.borrowed.contains(&table.name);
+        let taken = match table.index_of.is_some() || has_table {
             true => txn.locks.take(row, waiting, name)?,
             false => {
                 let whole = (

@@ -4,6 +4,7 @@ pub(crate) mod cursor;
 pub(crate) mod leaf_walk;
 pub(crate) mod locking;
 pub(crate) mod prefetch;
+mod repeatable;
 
 use std::sync::Arc;
 

@@ -6,7 +6,7 @@ pub(crate) mod drafts;
 pub(crate) mod read_set;
 pub(crate) mod savepoint;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId, PageId, SpareKeeper, Value};
@@ -135,6 +135,8 @@ pub(crate) struct Writes {
     pub drafts: Vec<Draft>,
     /// The names of the scratch tables that it has reserved. A rollback to a savepoint keeps them.
     pub scratch: Vec<String>,
+    /// The rows that have changed since the last read of a kept snapshot. `None` without such a snapshot.
+    pub unreconciled: Option<BTreeSet<(ObjectId, KeyBuf)>>,
     /// Grows with every change.
     edits: u64,
 }
@@ -142,6 +144,10 @@ pub(crate) struct Writes {
 /// A transaction. Dropping it rolls it back. It may be sent to another thread, and read from several.
 pub struct Txn {
     pub(crate) point: Arc<ReadPoint>,
+    /// The snapshot of its repeatable reads.
+    pub(crate) kept: Option<Arc<ReadPoint>>,
+    /// The names of the tables whose locks another transaction holds on its behalf.
+    pub(crate) borrowed: Vec<String>,
     pub(crate) isolation: Isolation,
     pub(crate) writable: bool,
     pub(crate) writes: Writes,
@@ -179,6 +185,8 @@ impl Txn {
     ) -> Txn {
         Txn {
             point,
+            kept: None,
+            borrowed: Vec::new(),
             isolation,
             writable,
             writes: Writes::default(),
@@ -207,6 +215,11 @@ impl Txn {
     /// What it is kept apart from.
     pub fn isolation(&self) -> Isolation {
         self.isolation
+    }
+
+    /// Lets it write to tables that another transaction has locked for it, and keeps locked until this one has ended.
+    pub fn borrow_tables(&mut self, names: impl Iterator<Item = String>) {
+        self.borrowed.extend(names);
     }
 
     /// Whether its read point may still move, because nobody has seen anything through it.
@@ -310,6 +323,7 @@ impl Txn {
         self.deferred = Deferred::default();
         self.chains = Chains::default();
         self.reads = None;
+        self.kept = None;
         self.spares = None;
         self.pins.release();
         self.locks.release();
@@ -407,6 +421,13 @@ impl Writes {
             .entry(table.id)
             .or_insert_with(|| Written::new(table))
             .note(table);
+        if let Some(places) = self
+            .unreconciled
+            .as_mut()
+            .filter(|_| table.index_of.is_none())
+        {
+            places.insert(place.clone());
+        }
         match self.marks.last_mut() {
             None => {
                 self.rows.insert(place, write);
@@ -428,7 +449,7 @@ impl Writes {
         table: &Arc<Table>,
         rows: impl Iterator<Item = (KeyBuf, Write)>,
     ) -> Result<(), EngineError> {
-        if !self.rows.is_empty() || !self.marks.is_empty() {
+        if !self.rows.is_empty() || !self.marks.is_empty() || self.unreconciled.is_some() {
             let mut rows = rows;
             return rows
                 .try_for_each(|(key, write)| self.put(table, key, write, (u64::MAX, u64::MAX)));
@@ -507,6 +528,9 @@ impl Writes {
 
     /// Puts back what a savepoint has kept.
     pub fn restore(&mut self, replaced: FxHashMap<(ObjectId, KeyBuf), Option<Write>>) {
+        if let Some(places) = &mut self.unreconciled {
+            places.extend(replaced.keys().cloned());
+        }
         for (place, before) in replaced {
             self.saved -= weight_of(&place.1, before.as_ref());
             self.bytes += before.as_ref().map_or(0, |write| weight(&place.1, write));

@@ -66,6 +66,13 @@ impl Transaction {
 
     /// Assigns the commit its LSN. The transaction ends whatever the outcome.
     pub fn submit(&self, waiter: impl Waiter) -> Result<Submitted> {
+        if self.keeps_snapshot() {
+            // The changes were made at a later state than the kept one.
+            self.later_step(waiter, |engine, txn| {
+                engine.begin_statement(txn);
+                Ok::<_, aurora_engine::Stop>(())
+            })?;
+        }
         self.check_deferred(waiter)?;
         let mut ended = {
             let mut state = waiter.lock(&self.state);

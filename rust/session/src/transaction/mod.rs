@@ -81,6 +81,8 @@ pub struct Transaction {
     stays: AtomicBool,
     /// Set by its first schema change, so that other transactions need not look for drafts.
     pub(crate) changes_schema: AtomicBool,
+    /// Set by its first repeatable read.
+    keeps_snapshot: AtomicBool,
     id: OnceLock<u64>,
     first_snapshot: OnceLock<Lsn>,
     parallel_query: Mutex<Option<PqMode>>,
@@ -103,6 +105,7 @@ impl Transaction {
             via,
             stays: AtomicBool::new(false),
             changes_schema: AtomicBool::new(false),
+            keeps_snapshot: AtomicBool::new(false),
             id: OnceLock::new(),
             first_snapshot: OnceLock::new(),
             parallel_query: Mutex::new(None),
@@ -178,6 +181,21 @@ impl Transaction {
         let _ = self.id.set(txn.id().0);
         let _ = self.first_snapshot.set(txn.snapshot());
         State::Open(Box::new(ForkSafe::new(txn)))
+    }
+
+    /// Begins a statement that only reads, at the snapshot of the first such statement. Other statements of this
+    /// transaction, which is at READ COMMITTED, go on seeing the newest state.
+    pub fn begin_repeatable_read(&self, waiter: impl Waiter) -> Result<()> {
+        match self.keeps_snapshot.swap(true, Ordering::AcqRel) {
+            true => self.later_step(waiter, Engine::begin_repeatable_read),
+            false => self.step(waiter, Engine::begin_repeatable_read),
+        }
+    }
+
+    /// Whether it has begun a repeatable read.
+    #[inline]
+    pub fn keeps_snapshot(&self) -> bool {
+        self.keeps_snapshot.load(Ordering::Acquire)
     }
 
     /// Discards all changes and releases all locks. Does nothing if the transaction has ended.

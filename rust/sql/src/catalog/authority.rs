@@ -70,7 +70,7 @@ impl<'a, W: Waiter> Authority<'a, W> {
         seen: Option<&Arc<Objects>>,
     ) -> Result<Self> {
         let db = identity.home.as_ref().unwrap_or(txn.database());
-        let is_current = txn.options.isolation == Isolation::ReadCommitted;
+        let is_current = txn.options.isolation == Isolation::ReadCommitted && !txn.keeps_snapshot();
         let objects = match seen {
             _ if identity.is_admin() => Objects::initial(),
             _ if !is_current => present_objects(db, Some(txn), waiter)?,
@@ -80,7 +80,7 @@ impl<'a, W: Waiter> Authority<'a, W> {
         let is_replaced = match identity.database {
             Some(oid) => objects.get(oid).is_none(),
             // Nobody has checked its right to connect to the database that now has the name.
-            None if identity.is_remote => objects
+            None if identity.is_remote && !identity.may_change_database => objects
                 .named(&FullName::new(MAINTENANCE_DATABASE, "", ""))
                 .is_some(),
             None => false,

@@ -18,6 +18,8 @@ pub struct Identity {
     pub is_remote: bool,
     /// The OID of the database that it was allowed to connect to. Another may get that name.
     pub database: Option<u32>,
+    /// Whether it has MySQL's `USE`, and so is tied to no database.
+    pub may_change_database: bool,
     /// The cluster whose roles these are. A statement that reads the past may run in a clone of it.
     pub home: Option<Database>,
 }

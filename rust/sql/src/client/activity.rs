@@ -64,6 +64,14 @@ impl Activity {
         }
     }
 
+    /// The client's machine, as MySQL names it.
+    pub fn host(&self) -> String {
+        match self.peer.ip().to_canonical() {
+            address if address.is_loopback() => "localhost".to_owned(),
+            address => address.to_string(),
+        }
+    }
+
     /// Sends it a signal.
     pub fn send(&self, signal: Signal) {
         self.signal.fetch_max(signal as u8, Ordering::AcqRel);
@@ -124,10 +132,12 @@ impl fmt::Debug for Activity {
     }
 }
 
-/// Cuts a statement about a role at the word "password", and any other at the first string after that word.
+/// Cuts a statement about a role at the word "password" or "identified", and any other at the first string after that word.
 pub fn without_passwords(text: &str) -> String {
     let is_string = |at: &usize| matches!(text.as_bytes()[*at..], [b'\'', ..] | [b'$', b'$' | b'A'..=b'z' | 128.., ..]);
-    let word = text.to_ascii_lowercase().find("password");
+    let lower = text.to_ascii_lowercase();
+    let identified = lower.find("identified").filter(|_| may_hold_password(text));
+    let word = identified.into_iter().chain(lower.find("password")).min();
     let cut = word.and_then(|word| match may_hold_password(text) {
         true => Some(word),
         false => (word..text.len()).find(is_string),
@@ -142,7 +152,7 @@ pub struct Activities(Mutex<Vec<Weak<Activity>>>);
 impl Activities {
     pub fn add(&self, activity: &Arc<Activity>) {
         let mut all = self.0.lock();
-        all.retain(|known| known.strong_count() > 0);
+        all.retain(|known| known.strong_count() > 0 && known.as_ptr() != Arc::as_ptr(activity));
         all.push(Arc::downgrade(activity));
     }
 

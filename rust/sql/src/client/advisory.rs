@@ -172,9 +172,23 @@ impl AdvisoryLocks {
         true
     }
 
-    pub fn unlock_all(&mut self) {
-        self.of_session.values_mut().for_each(|held| held.count = 0);
+    /// Releases the session's locks whose names pass a test. Returns how often they were taken.
+    pub fn unlock_where(&mut self, is_meant: impl Fn(&str) -> bool) -> u64 {
+        let meant = self
+            .of_session
+            .iter_mut()
+            .filter(|(name, _)| is_meant(name));
+        let count = meant.map(|(_, held)| std::mem::take(&mut held.count)).sum();
         self.release_unused(false);
+        count
+    }
+
+    pub fn holds(&self, name: &str) -> bool {
+        self.of_session.contains_key(name)
+    }
+
+    pub fn unlock_all(&mut self) {
+        self.unlock_where(|_| true);
     }
 
     /// Call it after the transaction has released its own locks.

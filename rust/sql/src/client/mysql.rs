@@ -28,6 +28,13 @@ pub struct Diagnostics {
 }
 
 impl Diagnostics {
+    pub fn error_count(&self) -> u64 {
+        self.warnings
+            .iter()
+            .filter(|row| row.level == "Error")
+            .count() as u64
+    }
+
     pub fn add(&mut self, level: &'static str, number: u16, message: String) {
         self.warning_count += 1;
         if self.warnings.len() < WARNINGS_MAX {

@@ -105,7 +105,8 @@ impl Timed<'_> {
             Some(aurora_runtime::Error::Interrupted) if is_past(self.deadline) => Error::new(
                 SqlState::QUERY_CANCELED,
                 "canceling statement due to statement timeout",
-            ),
+            )
+            .mysql(3024),
             _ => error,
         }
     }

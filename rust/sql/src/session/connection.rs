@@ -13,6 +13,7 @@ use aurora_runtime::Connection;
 use aurora_session::Transaction;
 
 use super::database::{SqlDatabase, commit};
+use super::mysql::MySqlParts;
 use super::outcome::Outcome;
 use super::planning::{Command, Data};
 use super::portals::Portals;
@@ -77,6 +78,7 @@ pub struct Session {
     pub(super) block: Option<Block>,
     /// The state that `aurora_read_at` named when it was last used, with the setting's text.
     pub(super) past: Option<(String, Arc<SqlDatabase>)>,
+    pub(super) mysql: MySqlParts,
 }
 
 impl Session {
@@ -99,6 +101,7 @@ impl Session {
             database,
             block: None,
             past: None,
+            mysql: MySqlParts::default(),
         }
     }
 
@@ -111,16 +114,6 @@ impl Session {
         database.check_database(host, &path)?;
         let mut session = Session::new(database);
         Arc::make_mut(&mut session.settings).path = Arc::new(path);
-        Ok(session)
-    }
-
-    /// A session with MySQL's dialect and defaults. An empty name selects no database.
-    pub fn mysql(database: Arc<SqlDatabase>, name: &str, host: &dyn Host) -> Result<Session> {
-        let mut session = Session::new(database);
-        session.settings = Arc::new(session.settings.for_mysql(name));
-        if !name.is_empty() {
-            (session.database).check_database(host, &session.settings.path)?;
-        }
         Ok(session)
     }
 
@@ -179,6 +172,9 @@ impl Session {
 
     /// Runs a statement. An error fails the transaction block, if there is one.
     pub fn run(&mut self, request: Request<'_>) -> Result<Outcome> {
+        if self.settings.is_mysql() {
+            return self.run_mysql(request);
+        }
         let outcome = self
             .dispatch(request)
             .and_then(|outcome| self.apply_assignments(request.host).map(|()| outcome))
@@ -255,6 +251,10 @@ impl Session {
 
     /// Sets the settings that apply between transactions.
     pub(super) fn restore(&mut self, mut settings: Arc<Settings>) {
+        if self.settings.is_mysql() {
+            // No rollback takes MySQL's SET back.
+            settings = self.settings.clone();
+        }
         if settings.modes != settings.default_modes {
             Arc::make_mut(&mut settings).modes = settings.default_modes;
         }
@@ -281,7 +281,7 @@ impl Session {
 
     /// Fails once if a failover has taken the session's advisory locks away.
     #[inline]
-    fn confirm_advisory_locks(&self, host: &dyn Host) -> Result<()> {
+    pub(super) fn confirm_advisory_locks(&self, host: &dyn Host) -> Result<()> {
         let mut locks = self.state.advisory_locks.lock();
         match locks.confirm(Via(host)) {
             Err(error) if error.state() != SqlState::QUERY_CANCELED => {
@@ -304,7 +304,7 @@ impl Session {
             | Command::Control(
                 Control::Commit { .. } | Control::Rollback { .. } | Control::RollbackTo(_),
             ) => (false, true),
-            _ => (!self.autocommit, false),
+            _ => (!self.autocommit && !self.settings.is_mysql(), false),
         };
         if !is_exit {
             self.check_not_failed()?;

@@ -19,6 +19,7 @@ impl Session {
         let tag = match control {
             Control::Show(name) => return show(&name, &self.settings),
             Control::Named(statement) => return self.named(request, statement),
+            Control::MySql(statement) => return self.control_mysql(request, &statement),
             Control::Nothing(tag) => tag,
             Control::DiscardAll => self.discard_all(host).map(|()| "DISCARD ALL")?,
             Control::DiscardSequences => {
@@ -142,7 +143,9 @@ impl Session {
             txn.rollback_to(Via(host), savepoint).or_sql()?;
         }
         let read_at = self.settings.read_at.clone();
-        self.settings = mark.settings.clone();
+        if !self.settings.is_mysql() {
+            self.settings = mark.settings.clone();
+        }
         if block.txn.is_some() && self.settings.read_at != read_at {
             // The transaction stays at the state where it began.
             Arc::make_mut(&mut self.settings).read_at = read_at;

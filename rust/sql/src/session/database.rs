@@ -149,6 +149,13 @@ impl SqlDatabase {
         };
         let txn = Arc::new(Transaction::new(self.db.clone(), None, options, None));
         txn.begin(Via(host)).or_sql()?;
+        if let Some(locks) = settings.mysql.locked_tables.as_ref().filter(|_| !read_only) {
+            let borrowed = txn.later_step(Via(host), |_, txn| {
+                txn.borrow_tables(locks.iter().map(|lock| lock.table.clone()));
+                aurora_engine::Attempt::Ok(())
+            });
+            borrowed.or_sql()?;
+        }
         Ok(txn)
     }
 }

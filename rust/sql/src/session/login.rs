@@ -25,6 +25,46 @@ impl SqlDatabase {
         }))
     }
 
+    /// The identity of a client on the network.
+    pub(super) fn remote_identity(&self, user: &str, host: &dyn Host) -> Result<Identity> {
+        let objects = present_objects(&self.db, None, Via(host))?;
+        let user = match objects.named_role(user) {
+            Ok((object, role)) if role.can_log_in => object.as_user(),
+            Ok(_) => {
+                return fail(
+                    SqlState::INVALID_AUTHORIZATION,
+                    format!("role \"{user}\" is not permitted to log in"),
+                );
+            }
+            Err(error) => return fail(SqlState::INVALID_AUTHORIZATION, error.to_string()),
+        };
+        Ok(Identity {
+            login: user.clone(),
+            session: user,
+            is_remote: true,
+            home: Some(self.db.clone()),
+            ..Identity::default()
+        })
+    }
+
+    /// Refuses a role that may not connect to a database. Returns the database's OID, if it exists.
+    pub(super) fn check_connect(
+        &self,
+        identity: &Identity,
+        name: &str,
+        host: &dyn Host,
+    ) -> Result<Option<u32>> {
+        let objects = present_objects(&self.db, None, Via(host))?;
+        let Some(found) = objects.named(&FullName::new(name, "", "")) else {
+            return Ok(None);
+        };
+        let on = (Securable::Database, &found.rights);
+        match objects.allows(identity.current().oid, on, Privileges::CONNECT) {
+            true => Ok(Some(found.oid)),
+            false => Err(denied(&Guarded::Object(found.clone()), Privileges::CONNECT).mysql(1044)),
+        }
+    }
+
     pub(super) fn is_superuser(&self, identity: &Identity, host: &dyn Host) -> Result<bool> {
         Ok(identity.is_admin() || {
             let objects = present_objects(&self.db, None, Via(host))?;
@@ -84,35 +124,8 @@ impl Session {
         user: &str,
         host: &dyn Host,
     ) -> Result<Session> {
-        let objects = present_objects(&database.db, None, Via(host))?;
-        let user = match objects.named_role(user) {
-            Ok((object, role)) if role.can_log_in => object.as_user(),
-            Ok(_) => {
-                return fail(
-                    SqlState::INVALID_AUTHORIZATION,
-                    format!("role \"{user}\" is not permitted to log in"),
-                );
-            }
-            Err(error) => return fail(SqlState::INVALID_AUTHORIZATION, error.to_string()),
-        };
-        let found = objects.named(&FullName::new(name, "", ""));
-        if let Some(found) = found
-            && !objects.allows(
-                user.oid,
-                (Securable::Database, &found.rights),
-                Privileges::CONNECT,
-            )
-        {
-            return Err(denied(&Guarded::Object(found.clone()), Privileges::CONNECT));
-        }
-        let identity = Identity {
-            login: user.clone(),
-            session: user,
-            role: None,
-            is_remote: true,
-            database: found.map(|found| found.oid),
-            home: Some(database.db.clone()),
-        };
+        let mut identity = database.remote_identity(user, host)?;
+        identity.database = database.check_connect(&identity, name, host)?;
         let mut session = Session::connect(database, name, host)?;
         Arc::make_mut(&mut session.settings).set_identity(identity);
         Ok(session)

@@ -20,6 +20,7 @@
 //! | `statements`, `cursor`, `portals` | prepared statements and cursors |
 //! | `client` | what a server needs besides |
 //! | `login` | the role that a session acts as |
+//! | `mysql` | what a session of MySQL does differently |
 //! | `redact`, `violation` | keeps unreadable values out of errors, and names their constraints |
 
 mod cache;
@@ -29,6 +30,7 @@ mod control;
 mod cursor;
 mod database;
 mod login;
+mod mysql;
 mod outcome;
 mod planning;
 mod portals;
@@ -44,6 +46,7 @@ mod violation;
 
 pub use connection::{Session, TransactionStatus};
 pub use database::SqlDatabase;
+pub use mysql::{BinaryLog, Summary, TextRows};
 pub use outcome::Outcome;
 pub use portals::Portal;
 pub use request::{Parameter, RESULT_CHANGED, Request};

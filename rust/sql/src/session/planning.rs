@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_datum::{Context, Error, Result, SqlState};
-use aurora_engine::Attempt;
+use aurora_engine::{Attempt, Txn};
 use aurora_page::Lsn;
-use aurora_session::Transaction;
+use aurora_session::{Engine, Transaction};
 
 use super::cache::PlanCache;
 use super::database::SqlDatabase;
@@ -75,8 +75,10 @@ impl SqlDatabase {
         let command = match with_large_stack(|| path.dialect.parse(request.text))? {
             Parsed::Fault(statement) => Command::SchemaChange(SchemaChange::Fault(statement)),
             Parsed::Empty => Command::Empty,
-            Parsed::Control(declare @ Control::Named(Named::Declare { .. })) => {
-                return Ok(Command::Control(declare));
+            Parsed::Control(
+                with_query @ (Control::Named(Named::Declare { .. }) | Control::MySql(_)),
+            ) => {
+                return Ok(Command::Control(with_query));
             }
             Parsed::Control(control) => Command::Control(control),
             Parsed::Sql(tree) if schema::is_schema_change(&tree) => {
@@ -143,7 +145,34 @@ impl SqlDatabase {
         self.valid_plan(request, data, txn, context, path, false)
     }
 
-    /// The same, but a transaction from which a cursor still reads `keeps_snapshot`.
+    /// The same at MySQL's REPEATABLE READ. A query that takes no locks reads the snapshot of the first such query.
+    pub(super) fn begin_repeatable(
+        &self,
+        request: Request<'_>,
+        data: Data,
+        txn: &Transaction,
+        context: &Context,
+        path: &Arc<SearchPath>,
+    ) -> Result<(Arc<Prepared>, u64)> {
+        let planned = match data {
+            Data::Planned(plan) if !plan.writes() && !plan.statement.tables.is_empty() => plan,
+            data => return self.begin_statement(request, data, txn, context, path),
+        };
+        txn.begin_repeatable_read(Via(request.host)).or_sql()?;
+        let plan = || Data::Planned(planned.clone());
+        self.valid_plan(request, plan(), txn, context, path, true)
+            .or_else(|error| {
+                if ![SqlState::UNDEFINED_TABLE, SqlState::UNDEFINED_COLUMN].contains(&error.state())
+                {
+                    return Err(error);
+                }
+                self.begin_statement(request, plan(), txn, context, path)?;
+                let message = "Table definition has changed, please retry transaction";
+                Err(Error::new(SqlState::SERIALIZATION_FAILURE, message).mysql(1412))
+            })
+    }
+
+    /// As [`SqlDatabase::begin_statement`], but a transaction from which a cursor still reads `keeps_snapshot`.
     pub(super) fn valid_plan(
         &self,
         request: Request<'_>,
@@ -154,7 +183,7 @@ impl SqlDatabase {
         keeps_snapshot: bool,
     ) -> Result<(Arc<Prepared>, u64)> {
         let cluster = self.db.cluster().or_sql()?;
-        let checked = txn.step(Via(request.host), |engine, txn| {
+        let check = |engine: &Engine, txn: &mut Txn| {
             if !keeps_snapshot {
                 engine.begin_statement(txn);
             }
@@ -166,7 +195,11 @@ impl SqlDatabase {
                 Data::Parsed(_) => false,
             };
             Attempt::Ok((txn.snapshot(), txn.edits(), is_valid))
-        });
+        };
+        let checked = match keeps_snapshot {
+            true => txn.later_step(Via(request.host), check),
+            false => txn.step(Via(request.host), check),
+        };
         let (at, edits, is_valid) = checked.or_sql()?;
         let fits = |prepared: &Prepared| {
             prepared.fits_table_sizes(self.statistics(request.host), context.statement_us)

@@ -59,6 +59,7 @@ impl SqlDatabase {
             modes: Modes {
                 isolation,
                 is_uncommitted: false,
+                keeps_snapshot: false,
                 read_only,
             },
             parallel_query: txn.parallel_query(),
@@ -110,8 +111,10 @@ impl SqlDatabase {
         };
         let mut replans = RETRIES_MAX;
         loop {
-            let (prepared, edits) =
-                self.begin_statement(request, data, txn, &context, &settings.path)?;
+            let (prepared, edits) = match settings.modes.keeps_snapshot {
+                true => self.begin_repeatable(request, data, txn, &context, &settings.path)?,
+                false => self.begin_statement(request, data, txn, &context, &settings.path)?,
+            };
             if request.reading == Reading::InParts
                 && edits == 0
                 && !prepared.writes()

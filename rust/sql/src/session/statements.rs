@@ -12,9 +12,11 @@ use super::outcome::Outcome;
 use super::planning::Command;
 use super::request::{Parameter, Request};
 use super::running::show;
+use crate::catalog::SearchPath;
 use crate::error::fail;
 use crate::execute::Host;
 use crate::plan::{Action, OutputColumn};
+use crate::syntax::mysql::SessionStatement;
 use crate::syntax::{Control, Named, highest_placeholder};
 
 /// The memory for the prepared statements of a session, and what each takes besides its text.
@@ -41,6 +43,9 @@ pub struct PreparedStatement {
     pub(super) is_execute: bool,
     /// A client may declare more parameters than the text has.
     pub(super) used: usize,
+    /// In MySQL's dialect: the path in which it was prepared, and its tree if it controls the session.
+    pub(super) path: Option<Arc<SearchPath>>,
+    pub(super) control: Option<Box<SessionStatement>>,
 }
 
 impl PreparedStatement {
@@ -208,12 +213,19 @@ impl Session {
             .map(|&ty| if ty == Type::Unknown { Type::Text } else { ty });
         statement.parameters.extend(unused);
         (statement.text, statement.used) = (text, used);
+        self.keep_statement(name, statement)
+    }
+
+    /// The name is not in use.
+    pub(super) fn keep_statement(
+        &mut self,
+        name: &str,
+        statement: PreparedStatement,
+    ) -> Result<()> {
         let bytes = self.statements.bytes + statement.bytes(name);
         if bytes > BYTES_MAX {
-            return fail(
-                SqlState::PROGRAM_LIMIT_EXCEEDED,
-                "the session's prepared statements exceed 64 MiB; deallocate some",
-            );
+            let message = "the session's prepared statements exceed 64 MiB; deallocate some";
+            return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).mysql(1461));
         }
         self.statements.bytes = bytes;
         self.statements

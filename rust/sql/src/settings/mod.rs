@@ -12,7 +12,7 @@ use aurora_datum::{Error, Result, SqlState, Zone};
 use aurora_engine::Isolation;
 use aurora_runtime::PqMode;
 
-pub use mysql::{MYSQL_VERSION, MySqlSettings};
+pub use mysql::{MYSQL_VERSION, MySqlSettings, SystemVariable, TableLock, unsigned};
 pub use names::{IDENTITY, canonical_name};
 
 use crate::catalog::{Identity, SearchPath};
@@ -63,6 +63,8 @@ pub struct Modes {
     pub isolation: Isolation,
     /// The level was asked for as READ UNCOMMITTED. As in PostgreSQL, that changes only its name.
     pub is_uncommitted: bool,
+    /// MySQL's REPEATABLE READ: writes are at READ COMMITTED, and plain reads keep one snapshot.
+    pub keeps_snapshot: bool,
     pub read_only: bool,
 }
 
@@ -74,6 +76,7 @@ impl Default for Settings {
         let modes = Modes {
             isolation: Isolation::ReadCommitted,
             is_uncommitted: false,
+            keeps_snapshot: false,
             read_only: false,
         };
         Settings {
@@ -130,6 +133,7 @@ impl Settings {
     /// Tells the client something, unless `client_min_messages` is above the severity.
     pub fn notify(&self, severity: &'static str, state: SqlState, message: impl Into<String>) {
         if let Some(session) = &self.session
+            && !self.is_mysql()
             && severity_rank(severity) >= Some(self.least_severity)
         {
             session.notify(Notice {
@@ -313,6 +317,7 @@ impl Modes {
     fn level(self) -> &'static str {
         match self.isolation {
             Isolation::ReadCommitted if self.is_uncommitted => "read uncommitted",
+            Isolation::ReadCommitted if self.keeps_snapshot => "repeatable read",
             Isolation::ReadCommitted => "read committed",
             Isolation::Snapshot => "repeatable read",
             Isolation::Serializable => "serializable",

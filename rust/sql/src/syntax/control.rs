@@ -4,6 +4,7 @@ use aurora_datum::{Result, quoted};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::cursors::Named;
+use super::mysql::SessionStatement;
 use super::reader::Reader;
 use super::tokens::begins_with;
 
@@ -35,6 +36,7 @@ pub enum Control {
     ResetAll,
     Show(String),
     Named(Named),
+    MySql(Box<SessionStatement>),
     DiscardAll,
     DiscardSequences,
     /// A statement about something that no session has, with its command tag.

@@ -79,7 +79,7 @@ impl Dialect {
     pub(crate) fn parameter_count(self, text: &str) -> usize {
         match self {
             Dialect::Postgres => highest_placeholder(text),
-            Dialect::MySql => mysql::placeholder_count(text),
+            Dialect::MySql => mysql::placeholder_count(text) + mysql::variables_in(text).len(),
         }
     }
 }

@@ -88,7 +88,14 @@ pub fn may_hold_password(text: &str) -> bool {
             .filter(|word| !word.is_empty())
     };
     let has = |any: &[&str]| words().any(|word| any.iter().any(|of| of.eq_ignore_ascii_case(word)));
-    has(&["password"]) && has(&["create", "alter"]) && has(&["role", "user", "group"])
+    let is_set_password = || {
+        let mut pairs = words().zip(words().skip(1));
+        pairs.next().is_some_and(|(first, second)| {
+            first.eq_ignore_ascii_case("set") && second.eq_ignore_ascii_case("password")
+        })
+    };
+    has(&["password", "identified"])
+        && (has(&["create", "alter"]) && has(&["role", "user", "group"]) || is_set_password())
 }
 
 /// A syntax error without the token that caused it.

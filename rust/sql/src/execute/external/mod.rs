@@ -9,11 +9,13 @@
 //! | `privileges` | what a role may do |
 //! | `sequences` | `nextval` and its relatives |
 //! | `session` | settings, advisory locks and signals to connections |
+//! | `mysql` | `LAST_INSERT_ID`, `GET_LOCK` and their relatives |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
 
 mod call;
 mod cluster;
 mod introspection;
+mod mysql;
 mod privileges;
 mod procedures;
 mod reflection;
@@ -30,7 +32,7 @@ use super::env::{Env, internal};
 use crate::system::{self, FIRST_RELATION};
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 7] = [
+const SCALARS: [&[(&str, Scalar)]; 8] = [
     session::FUNCTIONS,
     privileges::FUNCTIONS,
     reflection::FUNCTIONS,
@@ -38,6 +40,7 @@ const SCALARS: [&[(&str, Scalar)]; 7] = [
     procedures::FUNCTIONS,
     sequences::FUNCTIONS,
     cluster::FUNCTIONS,
+    mysql::FUNCTIONS,
 ];
 const SETS: [&[(&str, Set)]; 3] = [introspection::SETS, sequences::SETS, cluster::SETS];
 

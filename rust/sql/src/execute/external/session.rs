@@ -21,10 +21,7 @@ const WARNING: SqlState = SqlState("01000");
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("set_config(text, text, bool) text volatile nulls", set_config),
     ("pg_is_in_recovery() bool volatile", |env, _| Ok(Datum::Bool(is_standby(env.catalog()?.db.cluster().or_sql()?)))),
-    ("pg_backend_pid() int4 stable", |env, _| {
-        let activity = env.run.settings.session.as_ref().and_then(|session| session.activity.get());
-        Ok(Datum::Int(activity.map_or(std::process::id().into(), |activity| activity.id.into())))
-    }),
+    ("pg_backend_pid() int4 stable", connection_id),
     ("pg_cancel_backend(int4) bool volatile", |env, a| signal(env, &a[0], Signal::Cancel)),
     ("pg_terminate_backend(int4) bool volatile", |env, a| signal(env, &a[0], Signal::Terminate)),
     ("pg_sleep(float8) text volatile", sleep),
@@ -54,7 +51,16 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     }),
 ];
 
-fn session<'p>(env: &Env<'_, 'p>, what: &str) -> Result<&'p Arc<SessionState>> {
+#[expect(clippy::unnecessary_wraps, reason = "it is the body of a function")]
+pub(super) fn connection_id(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
+    let session = env.run.settings.session.as_ref();
+    let activity = session.and_then(|session| session.activity.get());
+    Ok(Datum::Int(
+        activity.map_or(std::process::id().into(), |activity| activity.id.into()),
+    ))
+}
+
+pub(super) fn session<'p>(env: &Env<'_, 'p>, what: &str) -> Result<&'p Arc<SessionState>> {
     match &env.run.settings.session {
         Some(session) => Ok(session),
         None => fail(
@@ -111,7 +117,7 @@ fn signal(env: &Env<'_, '_>, id: &Datum, signal: Signal) -> Result<Datum> {
     Ok(Datum::Bool(true))
 }
 
-fn sleep(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+pub(super) fn sleep(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     const STEP: Duration = Duration::from_millis(20);
     let seconds = if let Datum::Float8(seconds) = a[0] {
         seconds.max(0.0)

@@ -1,9 +1,12 @@
 //! The settings that only a session of MySQL has, and what its statements report to it.
 
+mod assign;
+mod variables;
+
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_engine::Isolation;
+pub use variables::{SystemVariable, unsigned};
 
 use super::{Modes, Settings};
 use crate::catalog::{PUBLIC, SearchPath};
@@ -22,6 +25,23 @@ pub struct MySqlSettings {
     /// Whether 0 is stored in an auto-increment column, and does not ask for the next value.
     pub no_auto_value_on_zero: bool,
     pub foreign_key_checks: bool,
+    pub keeps_notes: bool,
+    /// Whether the client's character set, and that of the results, is `latin1`.
+    pub reads_latin1: bool,
+    pub writes_latin1: bool,
+    /// The time limit of a statement that only reads.
+    pub query_timeout: Option<Duration>,
+    /// How long the client may stay silent.
+    pub idle_timeout: Option<Duration>,
+    /// What `LOCK TABLES` or `FLUSH TABLES WITH READ LOCK` has locked, in the order of the names.
+    pub locked_tables: Option<Arc<[TableLock]>>,
+}
+
+#[derive(Clone, Debug)]
+pub struct TableLock {
+    /// The table's name in the engine.
+    pub table: String,
+    pub allows_writes: bool,
 }
 
 impl Default for MySqlSettings {
@@ -30,6 +50,12 @@ impl Default for MySqlSettings {
             counts_found_rows: false,
             no_auto_value_on_zero: false,
             foreign_key_checks: true,
+            keeps_notes: true,
+            reads_latin1: false,
+            writes_latin1: false,
+            query_timeout: None,
+            idle_timeout: None,
+            locked_tables: None,
         }
     }
 }
@@ -38,7 +64,7 @@ impl Settings {
     /// The same with MySQL's dialect and defaults. An empty name selects no database.
     pub fn for_mysql(&self, database: &str) -> Settings {
         let modes = Modes {
-            isolation: Isolation::Snapshot,
+            keeps_snapshot: true,
             ..self.default_modes
         };
         Settings {
@@ -68,7 +94,9 @@ impl Settings {
 
     /// The same at the level `Note`, as for `IF EXISTS`.
     pub fn note(&self, number: u16, message: impl Into<String>) {
-        self.diagnose("Note", number, message.into());
+        if self.mysql.keeps_notes {
+            self.diagnose("Note", number, message.into());
+        }
     }
 
     fn diagnose(&self, level: &'static str, number: u16, message: String) {

@@ -2,8 +2,12 @@
 
 mod expr;
 mod lexer;
+mod literals;
 mod operand;
 mod respell;
+mod session;
+mod session_tree;
+mod variables;
 mod words;
 
 use aurora_datum::{Error, Result};
@@ -12,6 +16,9 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 pub use lexer::{decode, placeholder_count, source, statements, tokens};
+pub use literals::lift_literals;
+pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};
+pub use variables::{Scope, Variable, variables_in};
 
 use super::tokens::is_word;
 use super::{Parsed, limits, run_parser, unexpected};
@@ -19,7 +26,7 @@ use super::{Parsed, limits, run_parser, unexpected};
 /// The first words of queries and data changes.
 const PARSED: &str = "select insert replace update delete with values table explain";
 /// The first words of MySQL's statements that no part of the parser knows.
-const REFUSED: &str = "binlog cache call change check checksum clone do get handler help import install load optimize \
+const REFUSED: &str = "binlog cache call change check checksum clone get handler help import install load optimize \
     repair resignal restart shutdown signal uninstall xa";
 
 /// Parses one statement. Call it, and drop the tree, inside [`super::with_large_stack`].
@@ -32,6 +39,9 @@ fn parse_statement(text: &str) -> Result<Parsed> {
     let Some(first) = tokens.first() else {
         return Ok(Parsed::Empty);
     };
+    if let Some(statement) = session::parse(text, &tokens)? {
+        return Ok(statement);
+    }
     let is_among = |words: &str| words.split(' ').any(|word| is_word(first, word));
     if is_among(REFUSED) {
         return Err(Error::unsupported(first.to_string().to_ascii_uppercase()));
@@ -39,6 +49,7 @@ fn parse_statement(text: &str) -> Result<Parsed> {
     if !is_among(PARSED) && first.token != Token::LParen {
         return Err(unexpected(text, Some(first)));
     }
+    let tokens = variables::as_parameters(text, tokens)?;
     let statement = parse_all(text, tokens, |parser| parser.parse_statement())?;
     Ok(Parsed::Sql(Box::new(statement)))
 }

@@ -4,13 +4,6 @@ use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
 use aurora_sql::{OutputColumn, RESULT_CHANGED, TransactionStatus};
 use bytes::BufMut;
 
-use crate::socket::Socket;
-
-/// The buffer is sent when it has this many bytes.
-const SEND_BYTES: usize = 32 << 10;
-/// What an idle connection keeps of it.
-const IDLE_BYTES: usize = 4 << 10;
-
 /// The messages without a body, by their type.
 #[derive(Clone, Copy)]
 #[repr(u8)]
@@ -43,21 +36,13 @@ fn put_text(out: &mut Vec<u8>, text: &str) {
     out.push(0);
 }
 
+impl AsMut<Vec<u8>> for Outgoing {
+    fn as_mut(&mut self) -> &mut Vec<u8> {
+        &mut self.0
+    }
+}
+
 impl Outgoing {
-    pub fn is_full(&self) -> bool {
-        self.0.len() >= SEND_BYTES
-    }
-
-    pub fn send(&mut self, socket: &mut Socket) -> Result<()> {
-        let sent = socket.write(&self.0);
-        self.0.clear();
-        sent
-    }
-
-    pub fn shrink(&mut self) {
-        self.0.shrink_to(IDLE_BYTES);
-    }
-
     #[inline]
     fn message<T>(&mut self, kind: u8, body: impl FnOnce(&mut Vec<u8>) -> T) -> T {
         self.0.push(kind);

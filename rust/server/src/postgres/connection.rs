@@ -4,9 +4,7 @@
 //! or end their own. A statement that is alone runs as it does in process, where it may be retried.
 
 use std::net::TcpStream;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::time::Duration;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_sql::{Session, TransactionStatus};
@@ -14,70 +12,29 @@ use bytes::BytesMut;
 use pgwire::messages::PgWireFrontendMessage as Request;
 use pgwire::messages::extendedquery::{Bind, Execute};
 
-use crate::incoming::{decode, violation};
-use crate::login::log_in;
-use crate::outgoing::Bare;
-use crate::peer::Peer;
-use crate::shared::{Level, Place, count};
-use crate::socket::Socket;
+use super::incoming::decode;
+use super::login::log_in;
+use super::outgoing::Bare;
+use super::peer::Peer;
+use crate::conversation;
+use crate::incoming::violation;
+use crate::shared::Place;
 
-/// How long a client has to take the last message.
-const FAREWELL: Duration = Duration::from_secs(1);
-
-/// Serves a client until it leaves. Its transaction is then rolled back.
-pub(crate) fn serve(stream: Arc<TcpStream>, mut place: Place) {
-    let (server, activity) = (place.server.clone(), place.activity.clone());
-    let peer = Peer::new(
-        Socket::new(stream, activity.clone()),
-        activity,
-        server.config.max_message_bytes,
-    );
-    let ended = catch_unwind(AssertUnwindSafe(|| {
-        peer.socket
-            .borrow_mut()
-            .set_timeout(Some(server.config.login_timeout));
-        let session =
-            log_in(&mut place, &peer).map_err(|error| match peer.socket.borrow().is_overdue() {
-                true => Error::new(SqlState::QUERY_CANCELED, "the login took too long"),
-                false => error,
-            });
-        match session {
-            Ok(Some(session)) => Connection {
-                session,
-                peer: &peer,
-                place: &place,
-                skips_to_sync: false,
-                offset: 0,
-            }
-            .run(),
-            Ok(None) => Ok(()),
-            Err(error) => {
-                count(&server.counters.refused);
-                Err(error)
-            }
-        }
-    }));
-    let error = match ended {
-        Ok(Ok(())) => return,
-        Ok(Err(error)) => error,
-        Err(_) => {
-            // The buffer may end within a message.
-            *peer.out() = crate::outgoing::Outgoing::default();
-            Error::new(
-                SqlState::INTERNAL_ERROR,
-                "the server has a fault and ends this connection; please report it",
-            )
-        }
+/// Serves a client until it leaves.
+pub(crate) fn serve(stream: Arc<TcpStream>, place: Place) {
+    let converse = |session, place: &Place, peer: &Peer| {
+        let connection = Connection {
+            session,
+            peer,
+            place,
+            skips_to_sync: false,
+            offset: 0,
+        };
+        connection.run()
     };
-    let level = match error.state() {
-        SqlState::CONNECTION_FAILURE | SqlState::ADMIN_SHUTDOWN => Level::Debug,
-        SqlState::INTERNAL_ERROR => Level::Error,
-        _ => Level::Warning,
-    };
-    place.log(level, &error);
-    peer.socket.borrow_mut().set_timeout(Some(FAREWELL));
-    peer.out().error("FATAL", &error, 0);
-    let _ = peer.flush();
+    conversation::serve(stream, place, log_in, converse, |out, error| {
+        out.error("FATAL", error, 0)
+    });
 }
 
 struct Connection<'a> {
@@ -92,7 +49,6 @@ struct Connection<'a> {
 
 impl Connection<'_> {
     fn run(mut self) -> Result<()> {
-        self.peer.socket.borrow_mut().set_timeout(None);
         self.ready()?;
         loop {
             let frame = self.next_frame()?;
@@ -125,25 +81,11 @@ impl Connection<'_> {
     }
 
     fn next_frame(&mut self) -> Result<BytesMut> {
-        if !self.peer.incoming.borrow().is_empty() {
-            return self.peer.frame();
-        }
-        self.peer
-            .socket
-            .borrow_mut()
-            .set_timeout(self.session.idle_timeout());
-        let frame = self.peer.frame();
-        let mut socket = self.peer.socket.borrow_mut();
-        if frame.is_err() && socket.is_overdue() {
-            return Err(Error::new(
-                SqlState("25P03"),
-                "terminating connection due to idle-in-transaction timeout",
-            ));
-        }
-        socket.set_timeout(None);
-        // A request to cancel that came while no statement ran is not meant for the next one.
-        self.peer.activity.resume();
-        frame
+        let frame = self
+            .peer
+            .await_request(self.session.idle_timeout(), || self.peer.frame())?;
+        let message = "terminating connection due to idle-in-transaction timeout";
+        frame.ok_or_else(|| Error::new(SqlState("25P03"), message))
     }
 
     fn handle(&mut self, frame: BytesMut) -> Result<()> {
@@ -276,27 +218,9 @@ impl Connection<'_> {
         text: &str,
         run: impl FnOnce(&mut Session, &Peer) -> Result<T>,
     ) -> Result<T> {
-        if let Some(error) = self.peer.interruption() {
-            return Err(error);
-        }
-        let (server, began) = (&self.place.server, self.peer.begin_statement(text));
-        let result = run(&mut self.session, self.peer);
-        count(&server.counters.statements);
-        if server
-            .config
-            .slow_query
-            .is_some_and(|limit| began.elapsed() >= limit)
-        {
-            count(&server.counters.slow_statements);
-            let ms = began.elapsed().as_secs_f64() * 1000.0;
-            self.place.log(
-                Level::Warning,
-                format_args!(
-                    "slow statement ({ms:.1} ms): {}",
-                    self.peer.activity.query()
-                ),
-            );
-        }
+        let result = conversation::timed(self.place, self.peer, text, || {
+            run(&mut self.session, self.peer)
+        });
         for notice in self.session.take_notices() {
             self.peer
                 .out()
@@ -307,20 +231,8 @@ impl Connection<'_> {
 
     /// Reports an error, or returns it if it ends the connection.
     fn fail(&mut self, error: Error) -> Result<()> {
-        count(&self.place.server.counters.errors);
         self.session.fail();
-        let interruption = self
-            .peer
-            .interruption()
-            .filter(|_| error.state() == SqlState::QUERY_CANCELED);
-        let error = interruption.unwrap_or(error);
-        self.peer.activity.resume();
-        if self.peer.is_fatal(&error) {
-            return Err(error);
-        }
-        if matches!(&error.state().0[..2], "XX" | "58") {
-            self.place.log(Level::Error, &error);
-        }
+        let error = conversation::survivable(self.place, self.peer, error)?;
         self.peer.out().error("ERROR", &error, self.offset);
         // A client may wait for it after a Flush, which is skipped now.
         self.peer.flush()
@@ -332,11 +244,7 @@ impl Connection<'_> {
             self.peer.out().setting(name, &value);
         }
         self.peer.out().ready(self.session.status());
-        self.peer.activity.resume();
-        self.peer.flush()?;
-        self.peer.out().shrink();
-        self.peer.incoming.borrow_mut().shrink();
-        Ok(())
+        self.peer.end_answer()
     }
 }
 

@@ -9,9 +9,10 @@ use pgwire::messages::startup::{GssEncRequest, PasswordMessageFamily, SslRequest
 use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage};
 use ring::hmac;
 
-use crate::incoming::{LOGIN_BYTES_MAX, decode, violation, word};
-use crate::outgoing::Authentication;
-use crate::peer::Peer;
+use super::incoming::{decode, word};
+use super::outgoing::Authentication;
+use super::peer::Peer;
+use crate::incoming::{LOGIN_BYTES_MAX, violation};
 use crate::shared::{Event, Level, Place, Shared};
 
 const VERSION: u32 = 3 << 16;
@@ -21,12 +22,12 @@ const SCRAM: &str = "SCRAM-SHA-256";
 const SCRAM_WITH_BINDING: &str = "SCRAM-SHA-256-PLUS";
 
 /// Returns `None` for a connection that only cancels another's statement.
-pub(crate) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> {
+pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> {
     let server = place.server.clone();
     let Some(mut parameters) = start(&server, peer)? else {
         return Ok(None);
     };
-    let is_local = peer.activity.peer.ip().to_canonical().is_loopback();
+    let is_local = peer.is_local();
     if !is_local && !peer.socket.borrow().is_encrypted() {
         let message =
             "a connection from another address needs TLS; connect with sslmode=verify-full";

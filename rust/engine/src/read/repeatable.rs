@@ -1,0 +1,115 @@
+//! InnoDB's REPEATABLE READ: a transaction writes at READ COMMITTED, and its plain reads return to one snapshot.
+//!
+//! The write buffer holds a change as a difference from the newest row. If the kept snapshot has another version of
+//! that row, the difference and its index entries do not apply there. So the whole row is buffered before such a read.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, Lsn, Value, encode_row};
+use aurora_proto::Volume;
+
+use crate::engine::Engine;
+use crate::error::Attempt;
+use crate::index::maintain::long_value;
+use crate::pool::read_points::ReadPoint;
+use crate::schema::table::Table;
+use crate::storage::btree::descend;
+use crate::storage::row::RowView;
+use crate::txn::{Row, Txn, Write};
+use crate::write::buffered_row;
+
+impl<V: Volume> Engine<V> {
+    /// Begins an operation that only reads, at the snapshot of the transaction's first such operation.
+    ///
+    /// The transaction is at READ COMMITTED. [`Engine::begin_statement`] must come before its next write or its commit.
+    pub fn begin_repeatable_read(&self, txn: &mut Txn) -> Attempt<()> {
+        let Some(kept) = txn.kept.clone() else {
+            self.begin_statement(txn);
+            (txn.kept, txn.writes.unreconciled) = (Some(txn.point.clone()), Some(BTreeSet::new()));
+            return Ok(());
+        };
+        while let Some(place) = txn
+            .writes
+            .unreconciled
+            .as_ref()
+            .and_then(|all| all.first())
+            .cloned()
+        {
+            // A rollback to a savepoint may have restored a change while the read point was the kept one.
+            self.renew(txn);
+            if let Some(table) = txn.writes.table(place.0).cloned() {
+                self.reconcile(txn, &kept, &table, &place.1)?;
+            }
+            txn.writes
+                .unreconciled
+                .as_mut()
+                .map(|all| all.remove(&place));
+        }
+        txn.point = kept;
+        Ok(())
+    }
+
+    /// Makes the transaction's change of a row independent of the row's version in the kept snapshot.
+    fn reconcile(
+        &self,
+        txn: &mut Txn,
+        kept: &ReadPoint,
+        table: &Arc<Table>,
+        key: &KeyBuf,
+    ) -> Attempt<()> {
+        let is_relative = matches!(
+            txn.writes.get(table, key),
+            Some(Write::Update { .. } | Write::Put { new: false, .. })
+        );
+        // A table whose definition is newer than the snapshot cannot be read there beside changes to it.
+        if !is_relative || table.index_of.is_some() || table.since > kept.at {
+            return Ok(());
+        }
+        let values_at = |point| {
+            self.look_up_at(point, table, key)?
+                .as_ref()
+                .map(RowView::values)
+                .transpose()
+        };
+        let (old, newest) = (values_at(kept)?, values_at(&txn.point)?);
+        // An overflow page may have been used again for another value.
+        let has_long = newest
+            .iter()
+            .flatten()
+            .any(|value| matches!(value, Value::Overflow(_)));
+        let is_same =
+            old == newest && !(has_long && self.leaf_has_changed(txn, table, key, kept.at)?);
+        let Some(row) = self.current(txn, table, key)?.filter(|_| !is_same) else {
+            return Ok(());
+        };
+        let mut entries = Vec::new();
+        for index in &table.indexes {
+            entries.extend(self.entry_of(txn, table, index, &row)?.map(|entry| {
+                let row = Row::Inline(encode_row(&index.tree.schema, &entry.values));
+                (
+                    index.tree.clone(),
+                    entry.key,
+                    Write::Put { row, new: false },
+                )
+            }));
+        }
+        let mut values = row.values()?;
+        for (column, value) in (0..).zip(&mut values) {
+            if let Value::Overflow(reference) = value {
+                *value = long_value(&self.view_of(&txn.point), table, column, *reference)?;
+            }
+        }
+        let row = buffered_row(table, key, values, self.geometry.page_bytes)?;
+        let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
+        txn.writes
+            .put(table, key.clone(), Write::Put { row, new: false }, limits)?;
+        self.put_entries(txn, entries)
+    }
+
+    fn leaf_has_changed(&self, txn: &Txn, table: &Table, key: &[u8], since: Lsn) -> Attempt<bool> {
+        let mut newest = Lsn::NONE;
+        descend(&self.view_of(&txn.point), table, key, &mut newest)?;
+        Ok(newest > since)
+    }
+}

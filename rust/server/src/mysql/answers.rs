@@ -1,0 +1,106 @@
+//! OK and error packets, and the description of a result. They are written straight into the send buffer.
+
+use aurora_datum::Error;
+use aurora_sql::{FieldType, MySqlField, Summary, mysql_code};
+use bytes::BufMut;
+use mysql_common::constants::{ColumnFlags, StatusFlags};
+use mysql_common::io::BufMutExt;
+
+use super::packets::Outgoing;
+
+const OK: u8 = 0;
+const END: u8 = 0xfe;
+const ERROR: u8 = 0xff;
+/// The client library keeps no more of a message.
+const MESSAGE_BYTES_MAX: usize = 511;
+
+/// The numbers of collations.
+pub(super) const UTF8MB4: u8 = 255;
+pub(super) const LATIN1: u8 = 8;
+const BINARY: u8 = 63;
+
+fn short(count: u64) -> u16 {
+    count.try_into().unwrap_or(u16::MAX)
+}
+
+impl Outgoing {
+    pub fn ok(&mut self, summary: Summary, status: StatusFlags) {
+        self.summary(OK, summary, status);
+    }
+
+    fn summary(&mut self, kind: u8, summary: Summary, status: StatusFlags) {
+        self.packet(|out| {
+            out.push(kind);
+            out.put_lenenc_int(summary.affected_rows);
+            out.put_lenenc_int(summary.insert_id);
+            out.put_u16_le(status.bits());
+            out.put_u16_le(short(summary.warnings));
+        });
+    }
+
+    /// Ends a list of rows, in the form of an OK packet for a client with `CLIENT_DEPRECATE_EOF`.
+    pub fn end(&mut self, warnings: u64, status: StatusFlags, is_as_ok: bool) {
+        if is_as_ok {
+            return self.summary(
+                END,
+                Summary {
+                    warnings,
+                    ..Summary::default()
+                },
+                status,
+            );
+        }
+        self.packet(|out| {
+            out.push(END);
+            out.put_u16_le(short(warnings));
+            out.put_u16_le(status.bits());
+        });
+    }
+
+    pub fn error(&mut self, error: &Error) {
+        let ((number, state), message) = (mysql_code(error), error.to_string());
+        let end =
+            (0..=message.len().min(MESSAGE_BYTES_MAX)).rfind(|end| message.is_char_boundary(*end));
+        self.packet(|out| {
+            out.push(ERROR);
+            out.put_u16_le(number);
+            out.push(b'#');
+            out.put_slice(state.as_bytes());
+            out.put_slice(&message.as_bytes()[..end.unwrap_or(0)]);
+        });
+    }
+
+    /// The first packet of the answer to `COM_STMT_PREPARE`.
+    pub fn prepared(&mut self, id: u32, columns: u16, parameters: u16) {
+        self.packet(|out| {
+            out.push(OK);
+            out.put_u32_le(id);
+            out.put_u16_le(columns);
+            out.put_u16_le(parameters);
+            // A filler, and the number of warnings.
+            out.put_bytes(0, 3);
+        });
+    }
+}
+
+/// Appends the definition of a column. A text has this collation.
+pub(super) fn put_column(out: &mut Vec<u8>, name: &[u8], field: MySqlField, collation: u8) {
+    const FIXED_BYTES: u8 = 12;
+    // The catalog, the database, the table's alias and name, and the column's alias and name.
+    for part in [&b"def"[..], b"", b"", b"", name, name] {
+        out.put_lenenc_str(part);
+    }
+    let mut flags = ColumnFlags::empty();
+    flags.set(ColumnFlags::UNSIGNED_FLAG, field.is_unsigned);
+    flags.set(ColumnFlags::BINARY_FLAG, !field.is_text);
+    flags.set(
+        ColumnFlags::BLOB_FLAG,
+        matches!(field.ty, FieldType::Blob | FieldType::Json),
+    );
+    out.push(FIXED_BYTES);
+    out.put_u16_le(if field.is_text { collation } else { BINARY }.into());
+    out.put_u32_le(field.length);
+    out.push(field.ty as u8);
+    out.put_u16_le(flags.bits());
+    out.put_slice(&[field.decimals, 0, 0]);
+}

@@ -1,0 +1,383 @@
+//! The commands of a client that has logged in. The whole answer to one leaves in a single write, unless it is large.
+
+use std::net::TcpStream;
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState, decode_text};
+use aurora_sql::{
+    FieldType, MySqlField, Outcome, OutputColumn, Session, Signal, Summary, TransactionStatus,
+    decode_mysql, mysql_statements,
+};
+use mysql_common::constants::{CapabilityFlags as Can, StatusFlags};
+use mysql_common::io::{BufMutExt, ParseBuf};
+use rustc_hash::FxHashMap;
+
+use super::answers::{LATIN1, UTF8MB4, put_column};
+use super::login::{Login, log_in};
+use super::packets::{Outgoing, Peer};
+use super::rows::{NULL, RowFormat, encoded};
+use super::statement::{Statement, check_ascii, malformed};
+use crate::conversation::{self, survivable, timed, within_login_timeout};
+use crate::incoming::violation;
+use crate::shared::Place;
+
+const QUIT: u8 = 1;
+const INIT_DB: u8 = 2;
+const QUERY: u8 = 3;
+const FIELD_LIST: u8 = 4;
+const STATISTICS: u8 = 9;
+const PROCESS_KILL: u8 = 12;
+const PING: u8 = 14;
+const CHANGE_USER: u8 = 17;
+const BINLOG_DUMP: u8 = 18;
+const REGISTER_REPLICA: u8 = 21;
+const STMT_PREPARE: u8 = 22;
+const STMT_EXECUTE: u8 = 23;
+const STMT_SEND_LONG_DATA: u8 = 24;
+const STMT_CLOSE: u8 = 25;
+const STMT_RESET: u8 = 26;
+const SET_OPTION: u8 = 27;
+const STMT_FETCH: u8 = 28;
+const BINLOG_DUMP_GTID: u8 = 30;
+const RESET_CONNECTION: u8 = 31;
+
+/// A parameter takes the type of its value, so it is described as text.
+const PARAMETER: MySqlField = MySqlField {
+    ty: FieldType::VarString,
+    length: 0,
+    decimals: 0,
+    is_unsigned: false,
+    is_text: true,
+};
+
+/// Serves a client until it leaves.
+pub(crate) fn serve(stream: Arc<TcpStream>, place: Place) {
+    let converse = |(login, session), place: &Place, peer: &Peer| {
+        let connection = Connection {
+            login,
+            session,
+            peer,
+            place,
+            statements: FxHashMap::default(),
+            last_id: 0,
+            long_bytes: 0,
+        };
+        connection.run()
+    };
+    conversation::serve(stream, place, log_in, converse, Outgoing::error);
+}
+
+struct Connection<'a> {
+    login: Login,
+    session: Session,
+    peer: &'a Peer,
+    place: &'a Place,
+    statements: FxHashMap<u32, Statement>,
+    last_id: u32,
+    /// The bytes of the parameters that have come in parts, in all statements.
+    long_bytes: usize,
+}
+
+impl Connection<'_> {
+    fn run(mut self) -> Result<()> {
+        let peer = self.peer;
+        self.ok();
+        loop {
+            let limit = self.session.await_mysql_client();
+            peer.end_answer()?;
+            peer.out().sequence = 0;
+            let Some(request) =
+                peer.await_request(limit, || peer.message(peer.max_message_bytes))?
+            else {
+                let message = "The client was disconnected by the server because of inactivity; see wait_timeout";
+                return Err(Error::new(SqlState::CONNECTION_FAILURE, message).mysql(4031));
+            };
+            match &*request {
+                [QUIT, ..] => return Ok(()),
+                // A failure of these leaves no session, so it ends the connection.
+                [CHANGE_USER, rest @ ..] => {
+                    let change = || self.login.change_user(self.place, peer, ParseBuf(rest));
+                    let session = within_login_timeout(&self.place.server, peer, change)?;
+                    self.begin_again(session);
+                }
+                [RESET_CONNECTION, ..] => {
+                    let mut session = self.login.open(self.place, peer, "")?;
+                    // The database may be gone, or closed to the user. Then none is selected.
+                    let _ = session.use_database(self.session.database_name(), peer);
+                    self.begin_again(session);
+                }
+                _ => {
+                    if let Err(error) = self.handle(&request) {
+                        let error = survivable(self.place, peer, error)?;
+                        let error = self.session.fail_mysql(error, peer);
+                        peer.out().error(&error);
+                    }
+                }
+            }
+        }
+    }
+
+    fn begin_again(&mut self, session: Session) {
+        (self.session, self.statements, self.long_bytes) = (session, FxHashMap::default(), 0);
+        self.ok();
+    }
+
+    fn handle(&mut self, request: &[u8]) -> Result<()> {
+        let (&command, rest) = request.split_first().ok_or_else(malformed)?;
+        let mut body = ParseBuf(rest);
+        match command {
+            QUERY => return self.query(&self.text(rest)?),
+            STMT_EXECUTE => return self.execute(body),
+            STMT_PREPARE => return self.prepare(&self.text(rest)?),
+            FIELD_LIST => return self.list_fields(body),
+            REGISTER_REPLICA | BINLOG_DUMP | BINLOG_DUMP_GTID => return self.replicate(request),
+            // These two get no answer, even if they fail.
+            STMT_SEND_LONG_DATA | STMT_CLOSE => {
+                self.change_statement(command, body);
+                return Ok(());
+            }
+            STATISTICS => {
+                let [(_, threads), _, (_, uptime)] = self.session.status_values();
+                let text = format!("Uptime: {uptime}  Threads: {threads}");
+                self.peer
+                    .out()
+                    .packet(|out| out.extend_from_slice(text.as_bytes()));
+                return Ok(());
+            }
+            SET_OPTION => {
+                let option = body
+                    .checked_eat_u16_le()
+                    .filter(|option| *option < 2)
+                    .ok_or_else(malformed)?;
+                self.login
+                    .capabilities
+                    .set(Can::CLIENT_MULTI_STATEMENTS, option == 0);
+                self.end(0, self.status());
+                return Ok(());
+            }
+            STMT_FETCH => {
+                self.take_statement(&mut body)?.reset();
+                return Err(violation("The statement has no open cursor").mysql(1421));
+            }
+            STMT_RESET => self.take_statement(&mut body)?.reset(),
+            INIT_DB => self.session.use_database(decode_text(rest)?, self.peer)?,
+            PROCESS_KILL => {
+                let id = body.checked_eat_u32_le().ok_or_else(malformed)?;
+                self.session.kill(id.into(), Signal::Terminate)?;
+            }
+            PING => {}
+            _ => return Err(violation(format!("Unknown command {command}")).mysql(1047)),
+        }
+        self.ok();
+        Ok(())
+    }
+
+    /// Answers the commands of a replica. The request begins with the command's code.
+    fn replicate(&mut self, _request: &[u8]) -> Result<()> {
+        self.session.require_superuser("replication")?;
+        Err(Error::unsupported("replication"))
+    }
+
+    fn text<'r>(&self, bytes: &'r [u8]) -> Result<std::borrow::Cow<'r, str>> {
+        if self.session.uses_latin1().0 {
+            check_ascii(bytes)?;
+        }
+        decode_mysql(bytes)
+    }
+
+    fn status(&self) -> StatusFlags {
+        let mut status = StatusFlags::empty();
+        status.set(
+            StatusFlags::SERVER_STATUS_AUTOCOMMIT,
+            self.session.autocommit,
+        );
+        status.set(
+            StatusFlags::SERVER_STATUS_IN_TRANS,
+            self.session.status() != TransactionStatus::Idle,
+        );
+        status
+    }
+
+    fn ok(&self) {
+        self.peer.out().ok(Summary::default(), self.status());
+    }
+
+    fn end(&self, warnings: u64, status: StatusFlags) {
+        let is_as_ok = self.login.capabilities.contains(Can::CLIENT_DEPRECATE_EOF);
+        self.peer.out().end(warnings, status, is_as_ok);
+    }
+
+    /// Each statement runs as if it had come alone. The first error ends the script.
+    fn query(&mut self, text: &str) -> Result<()> {
+        if text.trim_ascii().is_empty() {
+            return Err(Error::new(SqlState::SYNTAX_ERROR, "Query was empty").mysql(1065));
+        }
+        let is_script = self
+            .login
+            .capabilities
+            .contains(Can::CLIENT_MULTI_STATEMENTS)
+            && text.contains(';');
+        let mut statements = mysql_statements(if is_script { text } else { "" });
+        let (place, peer, mut next) = (self.place, self.peer, statements.next().or(Some(text)));
+        while let Some(statement) = next {
+            next = statements.next();
+            timed(place, peer, statement, || {
+                let outcome = self.session.start(statement, peer)?;
+                self.answer(outcome, false, next.is_some())
+            })?;
+            peer.flush_if_full()?;
+        }
+        Ok(())
+    }
+
+    /// Sends the rows as they come, and the end of the statement.
+    fn answer(&mut self, mut outcome: Outcome, is_binary: bool, has_more: bool) -> Result<()> {
+        let peer = self.peer;
+        if let Some(columns) = outcome.columns() {
+            peer.out()
+                .packet(|out| out.put_lenenc_int(columns.len() as u64));
+            let format = RowFormat {
+                fields: columns.iter().map(OutputColumn::mysql_field).collect(),
+                is_binary,
+                is_latin1: self.session.uses_latin1().1,
+            };
+            self.describe(
+                columns
+                    .iter()
+                    .map(|column| &*column.name)
+                    .zip(format.fields.iter().copied()),
+            );
+            for index in 0.. {
+                if index == outcome.fetched() {
+                    outcome.advance(peer)?;
+                }
+                let Some(row) = outcome.row(index)? else {
+                    break;
+                };
+                peer.out()
+                    .try_packet(|out| format.put(out, row, outcome.context()))?;
+                peer.flush_if_full()?;
+            }
+        }
+        let (summary, mut status) = (self.session.finish(&outcome), self.status());
+        status.set(StatusFlags::SERVER_MORE_RESULTS_EXISTS, has_more);
+        match outcome.columns() {
+            Some(_) => self.end(summary.warnings, status),
+            None => peer.out().ok(summary, status),
+        }
+        Ok(())
+    }
+
+    fn put_column(&self, out: &mut Vec<u8>, name: &str, field: MySqlField) {
+        let is_latin1 = self.session.uses_latin1().1;
+        put_column(
+            out,
+            &encoded(name, is_latin1),
+            field,
+            if is_latin1 { LATIN1 } else { UTF8MB4 },
+        );
+    }
+
+    fn describe<'c>(&self, columns: impl ExactSizeIterator<Item = (&'c str, MySqlField)>) {
+        let has_end =
+            columns.len() > 0 && !self.login.capabilities.contains(Can::CLIENT_DEPRECATE_EOF);
+        for (name, field) in columns {
+            self.peer
+                .out()
+                .packet(|out| self.put_column(out, name, field));
+        }
+        if has_end {
+            self.end(0, self.status());
+        }
+    }
+
+    /// The shell completes names from this.
+    fn list_fields(&mut self, mut request: ParseBuf<'_>) -> Result<()> {
+        let table = decode_text(request.eat_null_str())?.replace('`', "``");
+        if !matches!(request.eat_null_str(), [] | [b'%']) {
+            return Err(Error::unsupported("a pattern in COM_FIELD_LIST"));
+        }
+        let outcome = self
+            .session
+            .start(&format!("SELECT * FROM `{table}` LIMIT 0"), self.peer)?;
+        for column in outcome.columns().unwrap_or_default() {
+            self.peer.out().packet(|out| {
+                self.put_column(out, &column.name, column.mysql_field());
+                // In place of the column's default.
+                out.push(NULL);
+            });
+        }
+        self.end(0, self.status());
+        Ok(())
+    }
+
+    fn prepare(&mut self, text: &str) -> Result<()> {
+        let id = loop {
+            self.last_id = self.last_id.wrapping_add(1);
+            if self.last_id != 0 && !self.statements.contains_key(&self.last_id) {
+                break self.last_id;
+            }
+        };
+        self.peer.begin_statement(text);
+        let prepared = self
+            .session
+            .prepare_mysql(&id.to_string(), text, self.peer)?;
+        let (columns, parameters) = (
+            prepared.columns.as_deref().unwrap_or_default(),
+            prepared.parameters.len(),
+        );
+        self.peer
+            .out()
+            .prepared(id, columns.len() as u16, parameters as u16);
+        self.describe(std::iter::repeat_n(("?", PARAMETER), parameters));
+        self.describe(
+            columns
+                .iter()
+                .map(|column| (&*column.name, column.mysql_field())),
+        );
+        self.statements.insert(id, Statement::new(prepared));
+        Ok(())
+    }
+
+    /// The statement that a request names. The caller uses up the parts of its parameters.
+    fn take_statement(&mut self, request: &mut ParseBuf<'_>) -> Result<&mut Statement> {
+        let id = request.checked_eat_u32_le().ok_or_else(malformed)?;
+        let unknown = || {
+            Error::new(
+                SqlState("26000"),
+                format!("Unknown prepared statement handler ({id})"),
+            )
+        };
+        let statement = self.statements.get_mut(&id).ok_or_else(unknown)?;
+        self.long_bytes -= statement.long_bytes();
+        Ok(statement)
+    }
+
+    fn change_statement(&mut self, command: u8, mut request: ParseBuf<'_>) {
+        let id = request.checked_eat_u32_le().unwrap_or(0);
+        let Some(statement) = self.statements.get_mut(&id) else {
+            return;
+        };
+        if command == STMT_SEND_LONG_DATA {
+            self.long_bytes +=
+                statement.append(request, self.peer.max_message_bytes - self.long_bytes);
+        } else {
+            self.long_bytes -= statement.long_bytes();
+            self.statements.remove(&id);
+            self.session.close_statement(&id.to_string());
+        }
+    }
+
+    fn execute(&mut self, mut request: ParseBuf<'_>) -> Result<()> {
+        let (place, peer, is_latin1) = (self.place, self.peer, self.session.uses_latin1().0);
+        let statement = self.take_statement(&mut request)?;
+        let (parameters, prepared) = (
+            statement.parameters(request, is_latin1)?,
+            statement.prepared.clone(),
+        );
+        timed(place, peer, &prepared.text, || {
+            let outcome = self.session.start_prepared(&prepared, &parameters, peer)?;
+            self.answer(outcome, true, false)
+        })
+    }
+}

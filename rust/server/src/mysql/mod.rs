@@ -1,0 +1,21 @@
+//! MySQL's protocol. `mysql_common` has the handshake's packets and the binary form of parameters.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `packets` | splits messages into packets, and joins them |
+//! | `answers` | OK and error packets, and the description of a result |
+//! | `rows` | rows in the text and the binary form |
+//! | `statement` | a prepared statement, and its parameters |
+//! | `password` | checks a client's answer to the challenge |
+//! | `login` | the handshake, TLS, and the start of a session |
+//! | `connection` | the commands |
+
+mod answers;
+mod connection;
+mod login;
+pub(crate) mod packets;
+mod password;
+mod rows;
+mod statement;
+
+pub(crate) use connection::serve;

@@ -1,0 +1,72 @@
+//! A client's messages.
+
+use aurora_datum::{Result, decode_text};
+use bytes::BytesMut;
+use pgwire::messages::{DecodeContext, PgWireFrontendMessage, ProtocolVersion};
+
+use crate::incoming::{Incoming, LOGIN_BYTES_MAX, violation};
+use crate::socket::Socket;
+
+impl Incoming {
+    /// The type of the next message.
+    pub fn peek(&mut self, socket: &mut Socket) -> Result<u8> {
+        self.fill(&mut |into| socket.read(into), 1)
+            .map(|()| self.bytes[0])
+    }
+
+    /// The next message with its type and its length. After an error, the start of the one after it is unknown.
+    pub fn frame(&mut self, socket: &mut Socket, bytes_max: usize) -> Result<BytesMut> {
+        self.take(socket, 1, bytes_max)
+    }
+
+    /// The same for a message of the start-up, which has no type.
+    pub fn first_frame(&mut self, socket: &mut Socket) -> Result<BytesMut> {
+        self.take(socket, 0, LOGIN_BYTES_MAX)
+    }
+
+    fn take(&mut self, socket: &mut Socket, offset: usize, bytes_max: usize) -> Result<BytesMut> {
+        self.fill(&mut |into| socket.read(into), offset + 4)?;
+        let length = word(&self.bytes, offset).unwrap_or(0) as usize;
+        if !(4..=bytes_max).contains(&length) {
+            return Err(violation(format!(
+                "invalid message length {length}; a message has 4 to {bytes_max} bytes"
+            )));
+        }
+        self.fill(&mut |into| socket.read(into), offset + length)?;
+        Ok(self.bytes.split_to(offset + length))
+    }
+}
+
+/// The 32 bits at an offset.
+pub(crate) fn word(bytes: &[u8], offset: usize) -> Option<u32> {
+    Some(u32::from_be_bytes(*bytes.get(offset..)?.first_chunk()?))
+}
+
+/// Decodes a whole message.
+pub(crate) fn decode(mut frame: BytesMut) -> Result<PgWireFrontendMessage> {
+    // The decoder would replace invalid bytes, and take a text without its end for an empty one.
+    let (kind, mut rest) = (frame[0], &frame[5..]);
+    let strings = match kind {
+        b'Q' | b'E' => 1,
+        b'P' | b'B' => 2,
+        _ => 0,
+    };
+    for _ in 0..strings {
+        let text = std::ffi::CStr::from_bytes_until_nul(rest)
+            .map_err(|_| violation("a string in the message has no end"))?;
+        rest = &rest[decode_text(text.to_bytes())?.len() + 1..];
+    }
+    if kind == b'Q' && !rest.is_empty() {
+        return Err(violation("the statement contains a zero byte; remove it"));
+    }
+    let mut context = DecodeContext::new(ProtocolVersion::PROTOCOL3_0);
+    (
+        context.awaiting_frontend_ssl,
+        context.awaiting_frontend_startup,
+    ) = (false, false);
+    let invalid = || violation(format!("invalid message of type {:?}", char::from(kind)));
+    PgWireFrontendMessage::decode(&mut frame, &context)
+        .ok()
+        .flatten()
+        .ok_or_else(invalid)
+}

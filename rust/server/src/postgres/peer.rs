@@ -1,0 +1,99 @@
+//! Where a statement's rows go, and where COPY reads.
+
+use aurora_datum::{Context, Datum, Error, Result, SqlState};
+use aurora_sql::{Client, OutputColumn};
+use bytes::BytesMut;
+
+use super::outgoing::{Bare, Outgoing};
+use crate::incoming::violation;
+use crate::peer::CHECK_INTERVAL;
+
+pub(super) type Peer = crate::peer::Peer<Outgoing>;
+
+impl Peer {
+    pub fn frame(&self) -> Result<BytesMut> {
+        self.frame_within(self.max_message_bytes)
+    }
+
+    pub fn frame_within(&self, bytes_max: usize) -> Result<BytesMut> {
+        let frame = self
+            .incoming
+            .borrow_mut()
+            .frame(&mut self.socket.borrow_mut(), bytes_max);
+        frame.inspect_err(|_| self.is_out_of_step.set(true))
+    }
+
+    /// The type of the next message.
+    pub fn peek(&self) -> Result<u8> {
+        self.incoming
+            .borrow_mut()
+            .peek(&mut self.socket.borrow_mut())
+    }
+}
+
+impl Client for Peer {
+    fn columns(&self, columns: &[OutputColumn]) {
+        self.out().columns(Some(columns), &[]);
+    }
+
+    fn row(
+        &self,
+        row: &[Datum],
+        columns: &[OutputColumn],
+        binary: &[bool],
+        context: &Context,
+    ) -> Result<()> {
+        self.out().row(row, columns, binary, context)?;
+        self.flush_if_full()
+    }
+
+    fn begin_copy_in(&self, columns: usize, is_binary: bool) -> Result<()> {
+        self.out().begin_copy(true, columns, is_binary);
+        self.flush()
+    }
+
+    fn receive(&self, check: &dyn Fn() -> Result<()>) -> Result<Option<Vec<u8>>> {
+        loop {
+            check()?;
+            if self.incoming.borrow().is_empty()
+                && !self.socket.borrow().is_readable(CHECK_INTERVAL)
+            {
+                continue;
+            }
+            let frame = self.frame()?;
+            match (frame[0], &frame[5..]) {
+                (b'd', data) => return Ok(Some(data.to_vec())),
+                (b'c', _) => return Ok(None),
+                (b'f', reason) => {
+                    let message = format!(
+                        "the client has given up: {}",
+                        String::from_utf8_lossy(reason)
+                    );
+                    return Err(Error::new(SqlState::QUERY_CANCELED, message));
+                }
+                // A client sends these after an Execute before it knows that the statement is a COPY.
+                (b'H' | b'S', _) => {}
+                (kind, _) => {
+                    self.is_out_of_step.set(true);
+                    return Err(violation(format!(
+                        "unexpected message of type {:?} in the data",
+                        char::from(kind)
+                    )));
+                }
+            }
+        }
+    }
+
+    fn begin_copy_out(&self, columns: usize, is_binary: bool) {
+        self.out().begin_copy(false, columns, is_binary);
+    }
+
+    fn send(&self, record: &[u8]) -> Result<()> {
+        self.out().copy_data(record)?;
+        self.flush_if_full()
+    }
+
+    fn end_copy_out(&self) {
+        self.out().bare(Bare::CopyDone);
+    }
+}

@@ -1,0 +1,119 @@
+//! MySQL's functions that act on the session.
+
+use std::time::Duration;
+
+use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_engine::{LockMode, LockWaiting};
+
+use super::call::{Scalar, integer, optional, text};
+use super::session::{connection_id, session, sleep};
+use crate::client::MySqlState;
+use crate::execute::env::Env;
+use crate::execute::host::Timed;
+use crate::settings::MYSQL_VERSION;
+
+/// What the names of the locks of `GET_LOCK` begin with in the engine.
+const LOCK_PREFIX: &str = "aurora.internal.user_lock.";
+const LOCK_NAME_CHARS_MAX: usize = 64;
+
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    ("mysql_version() text stable", |_, _| Ok(Datum::text(MYSQL_VERSION))),
+    ("mysql_database() text stable", database),
+    ("mysql_schema() text stable", database),
+    ("mysql_user() text stable", user),
+    ("mysql_session_user() text stable", user),
+    ("mysql_system_user() text stable", user),
+    ("mysql_current_user() text stable", |env, _| Ok(Datum::text(format!("{}@%", env.run.settings.identity.current_user())))),
+    ("mysql_connection_id() int8 stable", connection_id),
+    ("mysql_row_count() int8 volatile", |env, _| remembered(env, "ROW_COUNT()", |state| state.row_count)),
+    ("mysql_found_rows() int8 volatile", |env, _| remembered(env, "FOUND_ROWS()", |state| state.found_rows.cast_signed())),
+    ("mysql_last_insert_id() int8 volatile", |env, _| remembered(env, "LAST_INSERT_ID()", |state| state.last_insert_id.cast_signed())),
+    ("mysql_last_insert_id(int8) int8 volatile nulls", |env, a| {
+        let id = integer(&a[0]).cast_unsigned();
+        let mut state = session(env, "LAST_INSERT_ID()")?.mysql.lock();
+        (state.last_insert_id, state.current.given_id) = (id, Some(id));
+        Ok(a[0].clone())
+    }),
+    ("mysql_sleep(float8) int8 volatile", |env, a| sleep(env, a).map(|_| Datum::Int(0))),
+    ("mysql_get_lock(text, float8) int8 volatile nulls", |env, a| {
+        let seconds = if let Datum::Float8(seconds) = a[1] { seconds } else { 0.0 };
+        Ok(Datum::Int(take_lock(env, lock_name(&a[0])?, seconds)?.into()))
+    }),
+    ("mysql_release_lock(text) int8 volatile nulls", |env, a| {
+        let name = lock_name(&a[0])?;
+        let was_held = session(env, "RELEASE_LOCK()")?.advisory_locks.lock().unlock(&name, LockMode::Exclusive);
+        Ok(if !was_held && is_free(env, &name)? { Datum::Null } else { Datum::Int(was_held.into()) })
+    }),
+    ("mysql_release_all_locks() int8 volatile", |env, _| {
+        let mut locks = session(env, "RELEASE_ALL_LOCKS()")?.advisory_locks.lock();
+        Ok(Datum::Int(locks.unlock_where(|name| name.starts_with(LOCK_PREFIX)).cast_signed()))
+    }),
+    ("mysql_is_free_lock(text) int8 volatile nulls", |env, a| Ok(Datum::Int(is_free(env, &lock_name(&a[0])?)?.into()))),
+];
+
+#[expect(clippy::unnecessary_wraps, reason = "it is the body of a function")]
+fn database(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
+    let name = &env.run.settings.path.database;
+    Ok(optional((!name.is_empty()).then(|| name.clone())))
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "it is the body of a function")]
+fn user(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
+    let settings = &env.run.settings;
+    let activity = settings.session.as_ref().and_then(|of| of.activity.get());
+    let host = activity.map_or_else(|| "localhost".to_owned(), |activity| activity.host());
+    Ok(Datum::text(format!(
+        "{}@{host}",
+        settings.identity.session_user()
+    )))
+}
+
+fn remembered(env: &Env<'_, '_>, what: &str, read: fn(&MySqlState) -> i64) -> Result<Datum> {
+    Ok(Datum::Int(read(&session(env, what)?.mysql.lock())))
+}
+
+fn lock_name(given: &Datum) -> Result<String> {
+    let name = text(given);
+    if !(1..=LOCK_NAME_CHARS_MAX).contains(&name.chars().count()) {
+        let message =
+            format!("invalid name of a lock; it needs 1 to {LOCK_NAME_CHARS_MAX} characters");
+        let number = if name.is_empty() { 3057 } else { 4163 };
+        return Err(Error::new(SqlState::INVALID_NAME, message).mysql(number));
+    }
+    Ok(format!("{LOCK_PREFIX}{}", name.to_lowercase()))
+}
+
+/// Returns false if the lock is not free within the time. A negative time has no end.
+fn take_lock(env: &Env<'_, '_>, name: String, seconds: f64) -> Result<bool> {
+    let limit = Duration::try_from_secs_f64(seconds).ok();
+    let waiting = match limit {
+        Some(Duration::ZERO) => LockWaiting::NoWait,
+        _ => LockWaiting::Wait,
+    };
+    let waiter = Timed {
+        lock_timeout: limit.filter(|limit| limit.as_secs() < u32::MAX.into()),
+        ..env.waiter
+    };
+    let mut locks = session(env, "GET_LOCK()")?.advisory_locks.lock();
+    match locks.lock(
+        env.catalog()?.db,
+        waiter,
+        name,
+        (LockMode::Exclusive, waiting),
+    ) {
+        Err(error) if error.state() == SqlState::LOCK_NOT_AVAILABLE => Ok(false),
+        // Unlike a deadlock of rows, it leaves the transaction open.
+        Err(error) if error.state() == SqlState::DEADLOCK_DETECTED => Err(error.mysql(3058)),
+        taken => taken.map_err(|error| waiter.explain(error)),
+    }
+}
+
+/// Only an attempt to take a lock reaches the other instances.
+fn is_free(env: &Env<'_, '_>, name: &str) -> Result<bool> {
+    let locks = &session(env, "IS_FREE_LOCK()")?.advisory_locks;
+    let is_own = locks.lock().holds(name);
+    Ok(!is_own
+        && take_lock(env, name.to_owned(), 0.0)?
+        && locks.lock().unlock(name, LockMode::Exclusive))
+}

@@ -1,0 +1,161 @@
+//! What a server does with a session of MySQL besides running statements, and `USE` and `KILL`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_datum::{Error, Result, SqlState};
+
+use super::BinaryLog;
+use crate::catalog::{Identity, SearchPath};
+use crate::client::{Activity, Signal};
+use crate::execute::Host;
+use crate::session::{Session, SqlDatabase};
+
+impl Session {
+    /// A session with MySQL's dialect and defaults. An empty name selects no database.
+    pub fn mysql(database: Arc<SqlDatabase>, name: &str, host: &dyn Host) -> Result<Session> {
+        Session::mysql_as(database, Identity::default(), name, host)
+    }
+
+    /// The same for a client on the network. The caller has checked the password.
+    pub fn login_mysql(
+        database: Arc<SqlDatabase>,
+        name: &str,
+        user: &str,
+        host: &dyn Host,
+    ) -> Result<Session> {
+        let identity = Identity {
+            may_change_database: true,
+            ..database.remote_identity(user, host)?
+        };
+        Session::mysql_as(database, identity, name, host)
+    }
+
+    fn mysql_as(
+        database: Arc<SqlDatabase>,
+        identity: Identity,
+        name: &str,
+        host: &dyn Host,
+    ) -> Result<Session> {
+        let mut session = Session::new(database);
+        let mut settings = session.settings.for_mysql("");
+        settings.set_identity(identity);
+        session.settings = Arc::new(settings);
+        if !name.is_empty() {
+            session.use_database(name, host)?;
+        }
+        Ok(session)
+    }
+
+    /// Tells the session about its server: when it started, and the values of some system variables.
+    pub fn describe_server(&mut self, started_us: i64, variables: &[(&str, String)]) -> Result<()> {
+        self.mysql.started_us = started_us;
+        let settings = Arc::make_mut(&mut self.settings);
+        (variables.iter()).try_for_each(|(name, value)| settings.set_mysql(name, value.clone()))
+    }
+
+    /// Lets it answer the statements and variables about replication.
+    pub fn set_binary_log(&mut self, log: Arc<dyn BinaryLog>) {
+        self.mysql.binary_log = Some(log);
+    }
+
+    /// Makes an UPDATE count the rows that it has found, and not only those that it has changed.
+    pub fn count_found_rows(&mut self) {
+        Arc::make_mut(&mut self.settings).mysql.counts_found_rows = true;
+    }
+
+    /// Whether the statements, and whether the results, are in `latin1` and not in UTF-8.
+    pub fn uses_latin1(&self) -> (bool, bool) {
+        (
+            self.settings.mysql.reads_latin1,
+            self.settings.mysql.writes_latin1,
+        )
+    }
+
+    /// The current database. It is empty if none is selected.
+    pub fn database_name(&self) -> &str {
+        &self.settings.path.database
+    }
+
+    /// Selects a database.
+    pub fn use_database(&mut self, name: &str, host: &dyn Host) -> Result<()> {
+        if name.is_empty() {
+            return Err(
+                Error::new(SqlState::INVALID_CATALOG_NAME, "No database selected").mysql(1046),
+            );
+        }
+        let path = self.path_in(name);
+        self.database
+            .check_connect(&self.settings.identity, name, host)?;
+        self.database.check_database(host, &path)?;
+        self.enter(path);
+        Ok(())
+    }
+
+    /// Leaves the current database if it was dropped.
+    pub(super) fn confirm_database(&mut self, host: &dyn Host) {
+        let checked = self.database.check_database(host, &self.settings.path);
+        if checked.is_err_and(|error| error.state() == SqlState::INVALID_CATALOG_NAME) {
+            self.enter(self.path_in(""));
+        }
+    }
+
+    fn path_in(&self, name: &str) -> SearchPath {
+        SearchPath {
+            database: name.to_owned(),
+            ..SearchPath::clone(&self.settings.path)
+        }
+    }
+
+    fn enter(&mut self, path: SearchPath) {
+        if let Some(activity) = self.state.activity.get() {
+            activity.progress.lock().database.clone_from(&path.database);
+        }
+        Arc::make_mut(&mut self.settings).path = Arc::new(path);
+    }
+
+    /// Records that the session waits for its client. Returns how long the client may stay silent.
+    pub fn await_mysql_client(&self) -> Option<Duration> {
+        if let Some(activity) = self.state.activity.get() {
+            let state = if self.is_in_block() {
+                "idle in transaction"
+            } else {
+                "idle"
+            };
+            activity.wait(state, self.began_us());
+        }
+        self.settings.mysql.idle_timeout
+    }
+
+    /// The connections to this instance.
+    pub(super) fn connections(&self) -> Vec<Arc<Activity>> {
+        let all = self.settings.activities.as_ref();
+        all.map_or_else(Vec::new, |all| all.list())
+    }
+
+    /// Signals a connection of the same user. A superuser may signal any.
+    pub fn kill(&self, id: i64, signal: Signal) -> Result<()> {
+        let all = self.connections();
+        let Some(target) = all.iter().find(|activity| i64::from(activity.id) == id) else {
+            let message =
+                format!("Unknown thread id: {id}; only connections to this instance are known");
+            return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).mysql(1094));
+        };
+        let owner = target.progress.lock().user_oid;
+        if owner != self.settings.identity.current().oid && !self.is_superuser() {
+            let message = format!("You are not owner of thread {id}");
+            return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1095));
+        }
+        target.send(signal);
+        Ok(())
+    }
+
+    /// Refuses a user who is not a superuser.
+    pub fn require_superuser(&self, what: &str) -> Result<()> {
+        if self.is_superuser() {
+            return Ok(());
+        }
+        let message = format!("Access denied; {what} needs a superuser");
+        Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1227))
+    }
+}

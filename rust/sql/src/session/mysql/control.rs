@@ -1,0 +1,180 @@
+//! Runs MySQL's statements that control a session.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Error, Result, SqlState};
+
+use crate::client::Signal;
+use crate::error::OrSql;
+use crate::execute::{Host, Via};
+use crate::session::{Outcome, Request, Session};
+use crate::settings::{Modes, Settings};
+use crate::syntax::Control;
+use crate::syntax::mysql::SessionStatement;
+
+impl Session {
+    pub(in crate::session) fn control_mysql(
+        &mut self,
+        request: Request<'_>,
+        statement: &SessionStatement,
+    ) -> Result<Outcome> {
+        use SessionStatement as S;
+        let host = request.host;
+        match statement {
+            &S::Begin {
+                read_only,
+                takes_snapshot,
+            } => self.begin_mysql(read_only, takes_snapshot, host)?,
+            &S::End { commits, chain } => self.end_mysql(commits, chain, host)?,
+            // Without a transaction there is nothing to return to.
+            S::Savepoint(_) if self.autocommit && !self.is_in_block() => {}
+            S::Savepoint(name) => {
+                self.begin()?;
+                return self.control(request, Control::Savepoint(name.clone()));
+            }
+            S::Release(name) | S::RollbackTo(name) if !self.has_savepoint(name) => {
+                let message = format!("SAVEPOINT {name} does not exist");
+                return Err(Error::new(
+                    SqlState::INVALID_SAVEPOINT_SPECIFICATION,
+                    message,
+                ));
+            }
+            S::Release(name) => return self.control(request, Control::Release(name.clone())),
+            S::RollbackTo(name) => return self.control(request, Control::RollbackTo(name.clone())),
+            &S::SetTransaction {
+                modes: given,
+                is_lasting,
+            } => {
+                let mut settings = Settings::clone(&self.settings);
+                self.change_modes(&mut settings, is_lasting, |modes| {
+                    given.level.and_then(|level| modes.set_mysql_level(level));
+                    modes.read_only = given.read_only.unwrap_or(modes.read_only);
+                    Ok(())
+                })?;
+                self.settings = Arc::new(settings);
+            }
+            S::Set { assignments, query } => {
+                self.set_variables(request, assignments, query.as_deref())?
+            }
+            S::SelectInto { query, variables } => {
+                return self.select_into(request, query, variables);
+            }
+            S::Do(query) => drop(self.evaluate(request, query)?),
+            S::Use(name) => self.use_database(name, host)?,
+            S::Kill { id, only_query } => {
+                let [Datum::Int(id)] = self.evaluate_row(request, id)?[..] else {
+                    return Err(Error::new(
+                        SqlState::INVALID_PARAMETER_VALUE,
+                        "KILL needs the id of a connection",
+                    ));
+                };
+                self.kill(
+                    id,
+                    if *only_query {
+                        Signal::Cancel
+                    } else {
+                        Signal::Terminate
+                    },
+                )?;
+            }
+            S::LockTables(tables) => self.lock_tables(tables, host)?,
+            S::UnlockTables => {
+                if self.settings.mysql.locked_tables.is_some() && !self.mysql.locks_all {
+                    self.commit(host)?;
+                }
+                self.release_table_locks();
+            }
+            // Tables and privileges have no cache that could be out of date.
+            S::Flush { locks_all } => {
+                self.commit(host)?;
+                if *locks_all {
+                    self.require_superuser("FLUSH TABLES WITH READ LOCK")?;
+                    self.lock_all_tables(host)?;
+                }
+            }
+            S::Prepare { name, query } => self.prepare_named(request, name, query)?,
+            S::Execute { name, variables } => return self.execute_named(name, variables, host),
+            S::Deallocate(name) => self.deallocate_named(name)?,
+            S::Show(shown) => return self.show_mysql(shown, host),
+        }
+        Ok(Outcome::command(""))
+    }
+
+    fn begin_mysql(
+        &mut self,
+        read_only: Option<bool>,
+        takes_snapshot: bool,
+        host: &dyn Host,
+    ) -> Result<()> {
+        if self.is_in_block() {
+            self.commit(host)?;
+        }
+        if !self.mysql.locks_all {
+            self.release_table_locks();
+        }
+        self.begin()?;
+        if let Some(read_only) = read_only {
+            Arc::make_mut(&mut self.settings).modes.read_only = read_only;
+        }
+        if takes_snapshot && self.settings.modes.keeps_snapshot && self.settings.read_at.is_empty()
+        {
+            self.transaction(host)?
+                .0
+                .begin_repeatable_read(Via(host))
+                .or_sql()?;
+        } else if takes_snapshot {
+            self.settings.warn(
+                138,
+                "WITH CONSISTENT SNAPSHOT was ignored, because it needs REPEATABLE READ",
+            );
+        }
+        Ok(())
+    }
+
+    fn end_mysql(&mut self, commits: bool, chain: bool, host: &dyn Host) -> Result<()> {
+        let modes = self.settings.modes;
+        if commits {
+            self.commit(host)?;
+        }
+        self.rollback();
+        if chain {
+            self.begin()?;
+            Arc::make_mut(&mut self.settings).modes = modes;
+        }
+        Ok(())
+    }
+
+    fn has_savepoint(&self, name: &str) -> bool {
+        self.block
+            .iter()
+            .flat_map(|block| &block.marks)
+            .any(|mark| mark.name == name)
+    }
+
+    /// Changes the modes of the next transaction. A change that `is_lasting` applies to the later ones too.
+    pub(super) fn change_modes(
+        &self,
+        settings: &mut Settings,
+        is_lasting: bool,
+        change: impl Fn(&mut Modes) -> Result<()>,
+    ) -> Result<()> {
+        match is_lasting {
+            true => change(&mut settings.default_modes)?,
+            false => self.check_no_transaction()?,
+        }
+        if self.is_in_block() {
+            Ok(())
+        } else {
+            change(&mut settings.modes)
+        }
+    }
+
+    pub(super) fn check_no_transaction(&self) -> Result<()> {
+        if !self.is_in_block() {
+            return Ok(());
+        }
+        let message =
+            "Transaction characteristics can't be changed while a transaction is in progress";
+        Err(Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message))
+    }
+}

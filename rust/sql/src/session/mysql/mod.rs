@@ -1,0 +1,36 @@
+//! A session of MySQL. It uses the transaction blocks, plans and prepared statements of any session, by other rules.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `binary_log` | what the server's binary log is asked |
+//! | `client` | the start of a session, `USE` and `KILL` |
+//! | `running` | the transaction in which a statement runs, and what an error undoes |
+//! | `variables` | `SET`, and the values of `@name` and `@@name` |
+//! | `locks` | `LOCK TABLES` and `FLUSH TABLES WITH READ LOCK` |
+//! | `prepared` | prepared statements |
+//! | `show` | `SHOW` of variables, warnings and connections |
+//! | `control` | runs the statements that control the session |
+
+mod binary_log;
+mod client;
+mod control;
+mod locks;
+mod prepared;
+mod running;
+mod show;
+mod variables;
+
+use std::sync::Arc;
+
+pub use binary_log::{BinaryLog, TextRows};
+pub use running::Summary;
+
+/// What only a session of MySQL has.
+#[derive(Default)]
+pub(super) struct MySqlParts {
+    binary_log: Option<Arc<dyn BinaryLog>>,
+    /// When its server started, in microseconds since 1970.
+    started_us: i64,
+    /// Whether its table locks are those of `FLUSH TABLES WITH READ LOCK`.
+    locks_all: bool,
+}

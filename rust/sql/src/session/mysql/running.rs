@@ -1,0 +1,237 @@
+//! Runs a statement in the right transaction, and undoes as much as MySQL does if it fails.
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result};
+
+use crate::catalog::OBJECTS_TABLE;
+use crate::error::{OrSql, mysql_code};
+use crate::execute::{Host, Via};
+use crate::plan::Action;
+use crate::session::planning::{Command, Data};
+use crate::session::prepared::Prepared;
+use crate::session::request::Reading;
+use crate::session::schema_change::SchemaChange;
+use crate::session::{Outcome, Parameter, Request, Session};
+use crate::settings::Settings;
+use crate::syntax::Control;
+use crate::syntax::mysql::lift_literals;
+
+/// The error after which the whole transaction is rolled back.
+const DEADLOCK: u16 = 1213;
+
+/// What a client is told at the end of a statement.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Summary {
+    /// The rows that it has changed.
+    pub affected_rows: u64,
+    /// The first auto-increment value that it has generated, else the last that it was given, else 0.
+    pub insert_id: u64,
+    /// The number of its warnings.
+    pub warnings: u64,
+}
+
+impl Session {
+    /// Starts a statement. Read all its rows, and then call [`Session::finish`] or [`Session::fail_mysql`].
+    pub fn start(&mut self, text: &str, host: &dyn Host) -> Result<Outcome> {
+        self.clear_diagnostics();
+        let lifted = self.with_shared_mysql_plan(text, host);
+        let (text, parameters) = lifted
+            .as_ref()
+            .map_or((text, &[][..]), |(shape, parameters)| (shape, parameters));
+        self.dispatch_mysql(streamed(text, parameters, host))
+    }
+
+    pub(super) fn clear_diagnostics(&self) {
+        let mut state = self.state.mysql.lock();
+        state.previous = std::mem::take(&mut state.current);
+    }
+
+    /// Ends a statement whose rows were read.
+    pub fn finish(&mut self, outcome: &Outcome) -> Summary {
+        let mut state = self.state.mysql.lock();
+        let affected_rows = outcome.row_count().filter(|_| outcome.columns().is_none());
+        state.row_count = affected_rows.unwrap_or(0).cast_signed();
+        if outcome.columns().is_some() {
+            (state.row_count, state.found_rows) = (-1, outcome.fetched() as u64);
+        }
+        state.last_insert_id = state.current.generated_id.unwrap_or(state.last_insert_id);
+        Summary {
+            affected_rows: affected_rows.unwrap_or(0),
+            insert_id: state
+                .current
+                .generated_id
+                .or(state.current.given_id)
+                .unwrap_or(0),
+            warnings: state.current.warning_count,
+        }
+    }
+
+    /// Ends a statement that has failed, and completes its error.
+    pub fn fail_mysql(&mut self, error: Error, host: &dyn Host) -> Error {
+        let error = self.report(error, host);
+        let (number, _) = mysql_code(&error);
+        if number == DEADLOCK {
+            self.rollback();
+        }
+        let mut state = self.state.mysql.lock();
+        state.current.add("Error", number, error.to_string());
+        (state.row_count, state.current.generated_id) = (-1, None);
+        error
+    }
+
+    /// Runs a statement of a caller in this process.
+    pub(in crate::session) fn run_mysql(&mut self, request: Request<'_>) -> Result<Outcome> {
+        self.clear_diagnostics();
+        match self.fetch_mysql(request) {
+            Ok(outcome) => {
+                self.finish(&outcome);
+                Ok(outcome)
+            }
+            Err(error) => Err(self.fail_mysql(error, request.host)),
+        }
+    }
+
+    /// Runs a statement to its last row.
+    pub(super) fn fetch_mysql(&mut self, request: Request<'_>) -> Result<Outcome> {
+        let mut outcome = self.dispatch_mysql(request)?;
+        outcome.fetch_all(request.host)?;
+        Ok(outcome)
+    }
+
+    /// The statement with parameters in place of its literals, if one plan is the best for all their values.
+    fn with_shared_mysql_plan(
+        &self,
+        text: &str,
+        host: &dyn Host,
+    ) -> Option<(String, Vec<Parameter>)> {
+        let (shape, values) = lift_literals(text)?;
+        let parameters: Vec<_> = values
+            .into_iter()
+            .map(|(value, ty)| Parameter { value, ty })
+            .collect();
+        let request = Request::new(&shape, &parameters, host);
+        // The statement as it was written reports any error.
+        let Ok(Command::Data(data)) = self.source().command(request, &self.settings.path) else {
+            return None;
+        };
+        self.planned(request, data)
+            .ok()?
+            .fits_all_values
+            .then_some((shape, parameters))
+    }
+
+    /// A plan from the cache, which may be out of date, or a new one.
+    pub(super) fn planned(&self, request: Request<'_>, data: Data) -> Result<Arc<Prepared>> {
+        match data {
+            Data::Planned(prepared) => Ok(prepared),
+            parsed @ Data::Parsed(_) => self.current_plan(request, parsed),
+        }
+    }
+
+    /// A plan for the newest definitions. It leaves the snapshot of an open transaction alone.
+    pub(super) fn current_plan(&self, request: Request<'_>, data: Data) -> Result<Arc<Prepared>> {
+        let (source, settings) = (self.source(), &self.settings);
+        let (txn, context) = (source.begin(request.host, settings, true)?, self.context()?);
+        Ok(source
+            .begin_statement(request, data, &txn, &context, &settings.path)?
+            .0)
+    }
+
+    pub(super) fn dispatch_mysql(&mut self, request: Request<'_>) -> Result<Outcome> {
+        let with_variables = self.with_variables(request)?;
+        let request = Request {
+            parameters: with_variables.as_deref().unwrap_or(request.parameters),
+            ..request
+        };
+        match self.admit(request)? {
+            Command::Empty => Ok(Outcome::command("")),
+            Command::Control(Control::MySql(statement)) => self.control_mysql(request, &statement),
+            Command::Control(control) => self.control(request, control),
+            Command::SchemaChange(change) => self.change_mysql_schema(request, &change),
+            Command::Data(data) => {
+                let prepared = self.planned(request, data)?;
+                self.run_plan(request, prepared)
+            }
+        }
+    }
+
+    fn change_mysql_schema(
+        &mut self,
+        request: Request<'_>,
+        change: &SchemaChange,
+    ) -> Result<Outcome> {
+        self.commit(request.host)?;
+        let outcome = self.without_table_locks(request.host, |session| {
+            session
+                .source()
+                .autocommit_schema(request, change, &session.settings)
+        })?;
+        self.confirm_database(request.host);
+        Ok(outcome)
+    }
+
+    fn run_plan(&mut self, request: Request<'_>, prepared: Arc<Prepared>) -> Result<Outcome> {
+        let (statement, waiter) = (&prepared.statement, Via(request.host));
+        self.check_table_locks(statement)?;
+        let uses_tables = !statement.tables.is_empty()
+            || statement
+                .assumed
+                .iter()
+                .any(|(name, _)| name != OBJECTS_TABLE);
+        // As in InnoDB, only a statement that uses a table begins a transaction.
+        if uses_tables && !self.autocommit {
+            self.begin()?;
+        }
+        let settings = match self
+            .settings
+            .mysql
+            .query_timeout
+            .filter(|_| !statement.writes)
+        {
+            None => self.settings.clone(),
+            statement_timeout => Arc::new(Settings {
+                statement_timeout,
+                ..Settings::clone(&self.settings)
+            }),
+        };
+        if !(uses_tables && self.is_in_block()) {
+            if uses_tables && settings.modes != settings.default_modes {
+                // This is the transaction that SET TRANSACTION was meant for.
+                self.restore(settings.clone());
+            }
+            return self
+                .source()
+                .autocommit(request, Data::Planned(prepared), &settings);
+        }
+        let (txn, began_us) = self.transaction(request.host)?;
+        let context = self.database.context(&settings, Some(began_us))?;
+        let changes_rows = matches!(statement.action, Action::Change(_));
+        let savepoint = changes_rows
+            .then(|| txn.savepoint(waiter, None))
+            .transpose()
+            .or_sql()?;
+        let command = Command::Data(Data::Planned(prepared));
+        let outcome = self
+            .source()
+            .run_in_block(request, command, &txn, &settings, context);
+        if let Some(savepoint) = savepoint {
+            let left = txn.leave_savepoint(waiter, savepoint, outcome.is_err());
+            // A part of the statement may remain, so the transaction must not commit.
+            left.or_sql().inspect_err(|_| self.rollback())?;
+        }
+        outcome
+    }
+}
+
+/// A request whose rows are read before the next statement.
+pub(super) fn streamed<'a>(
+    text: &'a str,
+    parameters: &'a [Parameter],
+    host: &'a dyn Host,
+) -> Request<'a> {
+    Request {
+        reading: Reading::AtOnce,
+        ..Request::new(text, parameters, host)
+    }
+}

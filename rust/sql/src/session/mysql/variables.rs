@@ -1,0 +1,236 @@
+//! `SET`, `SELECT ... INTO`, and the values of `@name` and `@@name`.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Error, Result, SqlState, Type};
+
+use crate::client::MySqlState;
+use crate::execute::Host;
+use crate::session::{Outcome, Parameter, Request, Session};
+use crate::settings::{Settings, SystemVariable, unsigned};
+use crate::syntax::mysql::{Given, Scope, Variable, placeholder_count, variables_in};
+
+/// The memory for the user variables of a session, and what each takes besides its name and its value.
+const BYTES_MAX: usize = 64 << 20;
+const VARIABLE_BYTES: usize = 4 << 10;
+const OF_BINARY_LOG: [&str; 6] = [
+    "log_bin",
+    "server_id",
+    "server_uuid",
+    "gtid_mode",
+    "gtid_executed",
+    "gtid_purged",
+];
+
+impl Parameter {
+    /// A `BIGINT UNSIGNED` of MySQL.
+    pub fn unsigned(number: u64) -> Parameter {
+        let (value, ty) = unsigned(number);
+        Parameter { value, ty }
+    }
+}
+
+impl Session {
+    /// The parameters with the values of the statement's variables after them. `None` if it has no variables.
+    #[inline]
+    pub(super) fn with_variables(&self, request: Request<'_>) -> Result<Option<Vec<Parameter>>> {
+        let variables = variables_in(request.text);
+        if variables.is_empty() {
+            return Ok(None);
+        }
+        let values = variables
+            .iter()
+            .map(|(variable, _)| self.value_of(variable, request.host));
+        let all = request.parameters.iter().cloned().map(Ok).chain(values);
+        all.collect::<Result<_>>().map(Some)
+    }
+
+    fn value_of(&self, Variable { scope, name }: &Variable, host: &dyn Host) -> Result<Parameter> {
+        if *scope == Scope::User {
+            return Ok(self.user_value(name));
+        }
+        let variable = SystemVariable::named(name)?;
+        if *scope == Scope::Session && variable.is_global() && name != "max_allowed_packet" {
+            let message = format!("Variable '{name}' is a GLOBAL variable");
+            return Err(Error::new(SqlState::CANT_CHANGE_RUNTIME_PARAM, message));
+        }
+        let (value, ty) = variable.typed(self.text_of(variable, *scope == Scope::Global, host)?);
+        Ok(Parameter { value, ty })
+    }
+
+    pub(super) fn user_value(&self, name: &str) -> Parameter {
+        let found = self.state.mysql.lock().user_variables.get(name).cloned();
+        let (value, ty) = found.unwrap_or((Datum::Null, Type::Unknown));
+        Parameter { value, ty }
+    }
+
+    /// The text of a user variable, unless it is null. The name is in lower case.
+    pub fn user_variable(&self, name: &str) -> Option<String> {
+        self.user_value(name)
+            .value
+            .to_mysql_text(0, &self.context().ok()?)
+    }
+
+    /// The value of a system variable as `SHOW VARIABLES` gives it.
+    pub(super) fn text_of(
+        &self,
+        variable: &SystemVariable,
+        is_global: bool,
+        host: &dyn Host,
+    ) -> Result<String> {
+        let remembered =
+            |read: fn(&MySqlState) -> u64| Ok(read(&self.state.mysql.lock()).to_string());
+        match (variable.name, &self.mysql.binary_log) {
+            (name, Some(log)) if OF_BINARY_LOG.contains(&name) => log.variable(name, host),
+            _ if is_global && !variable.is_global() => Ok(variable.default.to_owned()),
+            ("autocommit", _) => Ok(if self.autocommit { "ON" } else { "OFF" }.to_owned()),
+            ("identity" | "last_insert_id", _) => remembered(|state| state.last_insert_id),
+            ("warning_count", _) => remembered(|state| state.previous.warning_count),
+            ("error_count", _) => remembered(|state| state.previous.error_count()),
+            _ => self.settings.show_mysql(variable),
+        }
+    }
+
+    /// Runs the query of a statement that controls the session, with that statement's parameters.
+    pub(super) fn evaluate(&mut self, request: Request<'_>, text: &str) -> Result<Outcome> {
+        let count = placeholder_count(text).min(request.parameters.len());
+        self.fetch_mysql(Request::new(
+            text,
+            &request.parameters[..count],
+            request.host,
+        ))
+    }
+
+    /// The same for a query with one row. Its values have the types that a user variable can have.
+    pub(super) fn evaluate_row(&mut self, request: Request<'_>, text: &str) -> Result<Vec<Datum>> {
+        first_row(&self.evaluate(request, text)?)
+    }
+
+    /// Runs `SET`. It computes all values first, and assigns none unless all are valid.
+    pub(super) fn set_variables(
+        &mut self,
+        request: Request<'_>,
+        assignments: &[(Variable, Given)],
+        query: Option<&str>,
+    ) -> Result<()> {
+        let computed = query
+            .map(|query| self.evaluate_row(request, query))
+            .transpose()?;
+        let mut computed = computed.unwrap_or_default().into_iter();
+        let (mut settings, mut of_user) = (Settings::clone(&self.settings), Vec::new());
+        let (mut autocommit, mut insert_id) = (self.autocommit, None);
+        for (Variable { scope, name }, given) in assignments {
+            let value = match given {
+                Given::Default => None,
+                Given::Value(value) => Some(value.clone()),
+                Given::Computed => computed.next(),
+            };
+            if *scope == Scope::User {
+                of_user.push((name, value.unwrap_or_default()));
+                continue;
+            }
+            let variable = SystemVariable::named(name)?;
+            if *scope == Scope::Global {
+                return Err(Error::unsupported(format!("SET GLOBAL {name}")));
+            }
+            let text = variable.checked(value.as_ref())?;
+            match variable.name {
+                "autocommit" => autocommit = text == "ON",
+                "identity" | "last_insert_id" => insert_id = text.parse().ok(),
+                "transaction_isolation" | "transaction_read_only" => {
+                    let is_lasting = *scope == Scope::Session;
+                    self.change_modes(&mut settings, is_lasting, |modes| {
+                        modes.set_mysql(name, &text)
+                    })?;
+                }
+                "aurora_read_at" => {
+                    self.check_no_transaction()?;
+                    self.past = None;
+                    settings.set_mysql(name, text)?;
+                }
+                _ => settings.set_mysql(name, text)?,
+            }
+        }
+        self.assign_user_variables(of_user)?;
+        self.settings = Arc::new(settings);
+        if let Some(id) = insert_id {
+            self.state.mysql.lock().last_insert_id = id;
+        }
+        if !std::mem::replace(&mut self.autocommit, autocommit) && autocommit {
+            self.commit(request.host)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn select_into(
+        &mut self,
+        request: Request<'_>,
+        query: &str,
+        names: &[String],
+    ) -> Result<Outcome> {
+        let outcome = self.evaluate(request, query)?;
+        let refusal = |number, message| {
+            Err(Error::new(SqlState::CARDINALITY_VIOLATION, message).mysql(number))
+        };
+        match outcome.fetched() {
+            _ if outcome.columns().map(<[_]>::len) != Some(names.len()) => {
+                return refusal(
+                    1222,
+                    "The used SELECT statements have a different number of columns",
+                );
+            }
+            0 => self
+                .settings
+                .warn(1329, "No data - zero rows fetched, selected, or processed"),
+            1 => self.assign_user_variables(names.iter().zip(first_row(&outcome)?).collect())?,
+            _ => return refusal(1172, "Result consisted of more than one row"),
+        }
+        Ok(Outcome::command(format!("SELECT {}", outcome.fetched())))
+    }
+
+    fn assign_user_variables(&self, values: Vec<(&String, Datum)>) -> Result<()> {
+        let variables = &mut self.state.mysql.lock().user_variables;
+        let bytes_of = |name: &str, value: &Datum| VARIABLE_BYTES + name.len() + value.heap_bytes();
+        let old = values
+            .iter()
+            .filter_map(|(name, _)| Some(bytes_of(name, &variables.get(*name)?.0)));
+        let new = values.iter().map(|(name, value)| bytes_of(name, value));
+        let all = variables
+            .iter()
+            .map(|(name, (value, _))| bytes_of(name, value));
+        if all.chain(new).sum::<usize>() > BYTES_MAX + old.sum::<usize>() {
+            let message =
+                "the session's user variables exceed 64 MiB; keep large values in a table";
+            return Err(Error::new(SqlState::OUT_OF_MEMORY, message));
+        }
+        for (name, value) in values {
+            let ty = match value {
+                Datum::Null => Type::Unknown,
+                Datum::Int(_) => Type::Int8,
+                Datum::Numeric(_) => Type::Numeric,
+                Datum::Float8(_) => Type::Float8,
+                Datum::Bytes(_) => Type::Bytea,
+                _ => Type::Text,
+            };
+            variables.insert(name.clone(), (value, ty));
+        }
+        Ok(())
+    }
+}
+
+fn first_row(outcome: &Outcome) -> Result<Vec<Datum>> {
+    let (row, columns) = (
+        outcome.row(0)?.unwrap_or_default(),
+        outcome.columns().unwrap_or_default(),
+    );
+    let values = row.iter().zip(columns).map(|(value, column)| match value {
+        Datum::Int(_) | Datum::Numeric(_) | Datum::Float8(_) | Datum::Bytes(_) | Datum::Text(_) => {
+            value.clone()
+        }
+        Datum::Bool(value) => Datum::Int((*value).into()),
+        Datum::Float4(value) => Datum::Float8((*value).into()),
+        _ => (value.to_mysql_text(column.mysql_field().decimals, outcome.context()))
+            .map_or(Datum::Null, Datum::text),
+    });
+    Ok(values.collect())
+}

@@ -1,0 +1,215 @@
+//! MySQL's system variables, with their defaults.
+
+use aurora_datum::{Datum, Error, Result, SqlState, Type};
+
+use super::MYSQL_VERSION;
+use crate::settings::Settings;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// `ON` or `OFF`.
+    Flag,
+    /// From the first number to the second.
+    Number(u64, u64),
+    Text,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Access {
+    /// A session can change it.
+    Free,
+    /// A session can change it, and no result depends on it.
+    WithoutEffect,
+    /// A session can only set the value that it has.
+    Fixed,
+    /// It describes the server.
+    Global,
+}
+
+pub struct SystemVariable {
+    pub name: &'static str,
+    pub(super) kind: Kind,
+    pub(super) access: Access,
+    pub default: &'static str,
+}
+
+const fn of(
+    name: &'static str,
+    kind: Kind,
+    access: Access,
+    default: &'static str,
+) -> SystemVariable {
+    SystemVariable {
+        name,
+        kind,
+        access,
+        default,
+    }
+}
+
+const YEAR_S: u64 = 31_536_000;
+const ANY: Kind = Kind::Number(0, u64::MAX);
+const SECONDS: Kind = Kind::Number(1, YEAR_S);
+const CHARSET: &str = "utf8mb4";
+const COLLATION: &str = "utf8mb4_0900_ai_ci";
+const SQL_MODE: &str = "ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION";
+
+/// Sorted by name.
+#[rustfmt::skip]
+static ALL: &[SystemVariable] = {
+    use Access::{Fixed, Free, Global, WithoutEffect};
+    use Kind::{Flag, Number, Text};
+    &[
+        of("aurora_parallel_query", Text, Free, "default"),
+        of("aurora_query_memory", Text, Free, "2GB"),
+        of("aurora_read_at", Text, Free, ""),
+        of("auto_increment_increment", ANY, Fixed, "1"),
+        of("auto_increment_offset", ANY, Fixed, "1"),
+        of("autocommit", Flag, Free, "ON"),
+        of("binlog_checksum", Text, Global, "CRC32"),
+        of("binlog_format", Text, Fixed, "ROW"),
+        of("binlog_row_image", Text, Fixed, "FULL"),
+        of("binlog_row_metadata", Text, Global, "FULL"),
+        of("character_set_client", Text, Free, CHARSET),
+        of("character_set_connection", Text, Free, CHARSET),
+        of("character_set_database", Text, Fixed, CHARSET),
+        of("character_set_filesystem", Text, Fixed, "binary"),
+        of("character_set_results", Text, Free, CHARSET),
+        of("character_set_server", Text, Fixed, CHARSET),
+        of("character_set_system", Text, Global, "utf8mb3"),
+        of("collation_connection", Text, Free, COLLATION),
+        of("collation_database", Text, Fixed, COLLATION),
+        of("collation_server", Text, Fixed, COLLATION),
+        of("completion_type", Text, Fixed, "NO_CHAIN"),
+        of("default_collation_for_utf8mb4", Text, Fixed, COLLATION),
+        of("default_storage_engine", Text, Fixed, "InnoDB"),
+        of("div_precision_increment", ANY, Fixed, "4"),
+        of("enforce_gtid_consistency", Text, Global, "ON"),
+        of("error_count", ANY, Fixed, "0"),
+        of("explicit_defaults_for_timestamp", Flag, Fixed, "ON"),
+        of("foreign_key_checks", Flag, Free, "ON"),
+        of("group_concat_max_len", ANY, WithoutEffect, "1073741824"),
+        of("gtid_executed", Text, Global, ""),
+        of("gtid_mode", Text, Global, "OFF"),
+        of("gtid_next", Text, Fixed, "AUTOMATIC"),
+        of("gtid_purged", Text, Global, ""),
+        of("identity", ANY, Free, "0"),
+        of("information_schema_stats_expiry", ANY, WithoutEffect, "0"),
+        of("init_connect", Text, Global, ""),
+        of("innodb_lock_wait_timeout", Number(1, 1 << 30), Free, "50"),
+        of("innodb_read_only", Flag, Global, "OFF"),
+        of("innodb_strict_mode", Flag, Fixed, "ON"),
+        of("interactive_timeout", SECONDS, WithoutEffect, "31536000"),
+        of("last_insert_id", ANY, Free, "0"),
+        of("lc_messages", Text, Fixed, "en_US"),
+        of("lc_time_names", Text, Fixed, "en_US"),
+        of("license", Text, Global, "MIT OR Apache-2.0"),
+        of("local_infile", Flag, Global, "OFF"),
+        of("lock_wait_timeout", SECONDS, WithoutEffect, "31536000"),
+        of("log_bin", Flag, Global, "OFF"),
+        of("long_query_time", Text, WithoutEffect, "10.000000"),
+        of("lower_case_table_names", ANY, Global, "0"),
+        of("max_allowed_packet", ANY, Global, "268435456"),
+        of("max_connections", ANY, Global, "5000"),
+        of("max_error_count", ANY, Fixed, "1024"),
+        of("max_execution_time", Number(0, u32::MAX as u64), Free, "0"),
+        of("net_buffer_length", ANY, Global, "16384"),
+        of("net_read_timeout", SECONDS, WithoutEffect, "31536000"),
+        of("net_write_timeout", SECONDS, WithoutEffect, "31536000"),
+        of("optimizer_switch", Text, WithoutEffect, ""),
+        of("performance_schema", Flag, Global, "OFF"),
+        of("port", ANY, Global, "0"),
+        of("protocol_version", ANY, Global, "10"),
+        of("read_only", Flag, Global, "OFF"),
+        of("server_id", ANY, Global, "0"),
+        of("server_uuid", Text, Global, ""),
+        of("sort_buffer_size", ANY, WithoutEffect, "262144"),
+        of("sql_auto_is_null", Flag, Fixed, "OFF"),
+        of("sql_big_selects", Flag, Fixed, "ON"),
+        of("sql_log_bin", Flag, Fixed, "ON"),
+        of("sql_mode", Text, Free, SQL_MODE),
+        of("sql_notes", Flag, Free, "ON"),
+        of("sql_quote_show_create", Flag, Fixed, "ON"),
+        of("sql_require_primary_key", Flag, Fixed, "OFF"),
+        of("sql_safe_updates", Flag, Fixed, "OFF"),
+        of("sql_select_limit", ANY, Fixed, "18446744073709551615"),
+        of("super_read_only", Flag, Global, "OFF"),
+        of("system_time_zone", Text, Global, "UTC"),
+        of("terminology_use_previous", Text, WithoutEffect, "NONE"),
+        of("time_zone", Text, Free, "SYSTEM"),
+        of("transaction_isolation", Text, Free, "REPEATABLE-READ"),
+        of("transaction_read_only", Flag, Free, "OFF"),
+        of("unique_checks", Flag, WithoutEffect, "ON"),
+        of("version", Text, Global, MYSQL_VERSION),
+        of("version_comment", Text, Global, "aurora-engine"),
+        of("version_compile_machine", Text, Global, std::env::consts::ARCH),
+        of("version_compile_os", Text, Global, "Linux"),
+        of("wait_timeout", SECONDS, Free, "31536000"),
+        of("warning_count", ANY, Fixed, "0"),
+    ]
+};
+
+impl SystemVariable {
+    pub fn all() -> &'static [SystemVariable] {
+        ALL
+    }
+
+    /// The name is in lower case.
+    pub fn named(name: &str) -> Result<&'static SystemVariable> {
+        let found = ALL.binary_search_by_key(&name, |variable| variable.name);
+        found.map(|at| &ALL[at]).map_err(|_| {
+            let message =
+                format!("Unknown system variable '{name}'; SHOW VARIABLES lists the variables");
+            Error::new(SqlState::UNDEFINED_OBJECT, message).mysql(1193)
+        })
+    }
+
+    pub fn is_global(&self) -> bool {
+        self.access == Access::Global
+    }
+
+    /// What `@@name` gives for the text of `SHOW VARIABLES`.
+    pub fn typed(&self, text: String) -> (Datum, Type) {
+        match (self.kind, text.parse::<u64>()) {
+            (Kind::Flag, _) => (Datum::Int((text == "ON").into()), Type::Int8),
+            (Kind::Number(..), Ok(number)) => unsigned(number),
+            _ if self.name == "character_set_results" && text.is_empty() => {
+                (Datum::Null, Type::Text)
+            }
+            _ => (Datum::text(text), Type::Text),
+        }
+    }
+}
+
+/// A `BIGINT UNSIGNED` as a parameter.
+pub fn unsigned(number: u64) -> (Datum, Type) {
+    match i64::try_from(number) {
+        Ok(small) => (Datum::Int(small), Type::Int8),
+        Err(_) => (
+            Datum::Numeric(aurora_datum::Numeric::new(number.into(), 0)),
+            Type::Numeric,
+        ),
+    }
+}
+
+impl Settings {
+    /// The text of a variable in this session.
+    pub fn show_mysql(&self, variable: &SystemVariable) -> Result<String> {
+        let flag = |is_on| if is_on { "ON" } else { "OFF" }.to_owned();
+        Ok(match variable.name {
+            name if name.starts_with("aurora_") => self.show(name)?,
+            "transaction_isolation" => self
+                .default_modes
+                .level()
+                .to_ascii_uppercase()
+                .replace(' ', "-"),
+            "transaction_read_only" => flag(self.default_modes.read_only),
+            "innodb_read_only" | "read_only" | "super_read_only" => flag(self.is_standby),
+            name => self
+                .others
+                .get(name)
+                .map_or(variable.default, |value| value)
+                .to_owned(),
+        })
+    }
+}

@@ -1,0 +1,128 @@
+//! Finds `@name` and `@@name` in a query or a data change.
+//!
+//! They become parameters after those of the statement itself, so a cached plan holds neither their values nor their types.
+
+use std::ops::Range;
+
+use aurora_datum::{Error, Result};
+use sqlparser::tokenizer::{Token, TokenWithSpan};
+
+use super::PARSED;
+use super::lexer::{Kind, Lexer, unescaped};
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Scope {
+    /// `@name`
+    User,
+    /// `@@name`
+    Unspecified,
+    Session,
+    Global,
+}
+
+#[derive(Clone, Debug)]
+pub struct Variable {
+    pub scope: Scope,
+    /// It is in lower case.
+    pub name: String,
+}
+
+impl Scope {
+    pub(super) fn named(word: &str) -> Option<Scope> {
+        match &*word.to_ascii_lowercase() {
+            "session" | "local" => Some(Scope::Session),
+            "global" | "persist" | "persist_only" => Some(Scope::Global),
+            _ => None,
+        }
+    }
+}
+
+/// The variable at the start of a text, and its length.
+pub(super) fn variable_at(text: &str) -> Option<(Variable, usize)> {
+    let rest = text.strip_prefix('@')?;
+    let (mut scope, rest) = match rest.strip_prefix('@') {
+        Some(rest) => (Scope::Unspecified, rest),
+        None => (Scope::User, rest),
+    };
+    let is_in_name = |c: char| c.is_ascii_alphanumeric() || "_$.".contains(c) || !c.is_ascii();
+    let (name, length) = match Lexer::new(rest.as_bytes()).next()? {
+        (Kind::String | Kind::QuotedName, Range { start: 0, end }) => (
+            String::from_utf8(unescaped(&rest.as_bytes()[..end])).ok()?,
+            end,
+        ),
+        _ => {
+            let written = &rest[..rest.find(|c| !is_in_name(c)).unwrap_or(rest.len())];
+            let qualified = written.split_once('.').filter(|_| scope != Scope::User);
+            let mut name = written;
+            if let Some((given, last)) =
+                qualified.and_then(|(first, last)| Some((Scope::named(first)?, last)))
+            {
+                (scope, name) = (given, last);
+            }
+            (name.to_owned(), written.len())
+        }
+    };
+    let name = name.to_lowercase();
+    (length > 0).then(|| (Variable { scope, name }, text.len() - rest.len() + length))
+}
+
+/// The variables of a query or a data change, with their places. Other statements have none.
+#[inline]
+pub fn variables_in(text: &str) -> Vec<(Variable, Range<usize>)> {
+    match memchr::memchr(b'@', text.as_bytes()) {
+        Some(_) => find_all(text),
+        None => Vec::new(),
+    }
+}
+
+fn find_all(text: &str) -> Vec<(Variable, Range<usize>)> {
+    let (mut tokens, mut found) = (Lexer::new(text.as_bytes()), Vec::new());
+    let first = tokens.next().map_or("", |(_, place)| &text[place]);
+    if first == "("
+        || PARSED
+            .split(' ')
+            .any(|word| word.eq_ignore_ascii_case(first))
+    {
+        for (_, Range { start, .. }) in tokens {
+            let variable = text.get(start..).and_then(variable_at);
+            found.extend(variable.map(|(variable, length)| (variable, start..start + length)));
+        }
+    }
+    found
+}
+
+/// The offset of a token's first byte.
+pub(super) fn start_of(token: &TokenWithSpan) -> usize {
+    token.span.start.column as usize - 1
+}
+
+/// Replaces the tokens of each variable by a placeholder.
+pub(super) fn as_parameters(text: &str, tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
+    let variables = variables_in(text);
+    if variables.is_empty() {
+        return Ok(tokens);
+    }
+    let (mut tokens, mut replaced) = (tokens.into_iter().peekable(), Vec::new());
+    for (number, (_, place)) in (super::placeholder_count(text) + 1..).zip(variables) {
+        replaced.extend(std::iter::from_fn(|| {
+            tokens.next_if(|next| start_of(next) < place.start)
+        }));
+        let own = std::iter::from_fn(|| tokens.next_if(|next| start_of(next) < place.end));
+        let span = own
+            .map(|token| token.span)
+            .reduce(|first, next| first.union(&next));
+        if tokens
+            .peek()
+            .is_some_and(|next| next.token == Token::Assignment)
+        {
+            return Err(Error::unsupported(
+                "an assignment to a variable outside SET and SELECT ... INTO",
+            ));
+        }
+        replaced.extend(
+            span.map(|span| TokenWithSpan::new(Token::Placeholder(format!("${number}")), span)),
+        );
+    }
+    replaced.extend(tokens);
+    Ok(replaced)
+}
