@@ -15,6 +15,7 @@
 //! | `password` | what is stored of a password |
 //! | `syntax` | the parser, its limits, and statements that control a session |
 //! | `catalog` | tables and other objects as SQL sees them, their names, who may use them, and values as the engine stores them |
+//! | `collation` | the functions that ignore case and accents |
 //! | `plan` | bound expressions and operators |
 //! | `lower` | expressions in the form that the storage nodes evaluate |
 //! | `client` | notices, advisory locks and the activity of connections |
@@ -29,6 +30,7 @@
 mod bind;
 mod catalog;
 mod client;
+mod collation;
 mod error;
 mod execute;
 mod lower;

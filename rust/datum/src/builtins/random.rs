@@ -7,9 +7,7 @@ use crate::function::{Declaration, scalar};
 use crate::value::Datum;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
-    scalar("random() float8 volatile", |_, _| {
-        fraction()
-    }),
+    scalar("random() float8 volatile", |_, _| fraction()),
     scalar("gen_random_uuid() uuid volatile", |_, _| {
         let mut uuid = random_bytes()?;
         // Version 4, in the variant of RFC 9562.

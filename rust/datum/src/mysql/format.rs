@@ -35,7 +35,11 @@ pub(crate) fn write(days: Option<i64>, time: i64, template: &str) -> Option<Stri
         };
         let (number, width) = match letter {
             _ if !name.is_empty() => {
-                out.push_str(if matches!(letter, 'b' | 'a') { &name[..3] } else { name });
+                out.push_str(if matches!(letter, 'b' | 'a') {
+                    &name[..3]
+                } else {
+                    name
+                });
                 continue;
             }
             _ if !is_specifier => (0, 0),
@@ -65,7 +69,11 @@ pub(crate) fn write(days: Option<i64>, time: i64, template: &str) -> Option<Stri
         _ = match (width, letter) {
             (0, _) => write!(out, "{letter}"),
             (_, 'D') if number / 10 == 1 || number % 10 > 3 => write!(out, "{number}th"),
-            (_, 'D') => write!(out, "{number}{}", ["th", "st", "nd", "rd"][number as usize % 10]),
+            (_, 'D') => write!(
+                out,
+                "{number}{}",
+                ["th", "st", "nd", "rd"][number as usize % 10]
+            ),
             _ => write!(out, "{number:0width$}"),
         };
     }
@@ -75,7 +83,11 @@ pub(crate) fn write(days: Option<i64>, time: i64, template: &str) -> Option<Stri
 /// The microseconds since 1970 that a text stands for. Without `has_date`, the day is the first of that year.
 pub(crate) fn read(text: &str, template: &str, has_date: bool) -> Option<i64> {
     let mut rest = Scanner::new(text);
-    let mut fields = if has_date { [0; 6] } else { [1970, 1, 1, 0, 0, 0] };
+    let mut fields = if has_date {
+        [0; 6]
+    } else {
+        [1970, 1, 1, 0, 0, 0]
+    };
     let (mut micros, mut later_days) = (0, 0);
     for (is_specifier, letter) in items(template) {
         rest.skip_space();
@@ -105,9 +117,13 @@ pub(crate) fn read(text: &str, template: &str, has_date: bool) -> Option<i64> {
                 fields[field] = digits.parse().ok()?;
                 _ = (letter == 'D').then(|| rest.letters());
             }
-            _ if !is_specifier || letter == '%' => (is_space(letter) || rest.take()? == letter).then_some(())?,
+            _ if !is_specifier || letter == '%' => {
+                (is_space(letter) || rest.take()? == letter).then_some(())?
+            }
             (_, 'f') => micros = format!("{digits:0<6}").parse().ok()?,
-            (_, 'j') => (fields[1], fields[2], later_days) = (1, 1, digits.parse::<i64>().ok()? - 1),
+            (_, 'j') => {
+                (fields[1], fields[2], later_days) = (1, 1, digits.parse::<i64>().ok()? - 1)
+            }
             (_, 'p') if rest.eat_ignoring_case("pm") => fields[3] += 12,
             (_, 'p') => rest.eat_ignoring_case("am").then_some(())?,
             (_, 'M' | 'b') => fields[1] = position(&MONTHS, rest.letters())? + 1,
@@ -119,6 +135,7 @@ pub(crate) fn read(text: &str, template: &str, has_date: bool) -> Option<i64> {
 }
 
 fn position(names: &[&str], word: &str) -> Option<i64> {
-    let is_it = |name: &&str| name.eq_ignore_ascii_case(word) || name[..3].eq_ignore_ascii_case(word);
+    let is_it =
+        |name: &&str| name.eq_ignore_ascii_case(word) || name[..3].eq_ignore_ascii_case(word);
     names.iter().position(is_it).map(|at| at as i64)
 }

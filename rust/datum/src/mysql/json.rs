@@ -43,7 +43,11 @@ pub(crate) struct Path(Vec<Step>);
 /// Parses a document. MySQL keeps a number with a fraction as a float.
 pub(crate) fn parse(text: &str) -> Result<Jsonb> {
     let json = reader::parse(text)?;
-    if text.contains('.') { with_floats(&json) } else { Ok(json) }
+    if text.contains('.') {
+        with_floats(&json)
+    } else {
+        Ok(json)
+    }
 }
 
 fn with_floats(json: &Jsonb) -> Result<Jsonb> {
@@ -51,7 +55,9 @@ fn with_floats(json: &Jsonb) -> Result<Jsonb> {
         Node::Number(number) if number.scale() > 0 => float(number.to_f64()),
         Node::Array(items) => Jsonb::array(items.iter().map(with_floats).collect::<Result<_>>()?),
         Node::Object(members) => {
-            let members = members.iter().map(|(key, value)| Ok((key.clone(), with_floats(value)?)));
+            let members = members
+                .iter()
+                .map(|(key, value)| Ok((key.clone(), with_floats(value)?)));
             Jsonb::object(members.collect::<Result<_>>()?)
         }
         _ => Ok(json.clone()),
@@ -63,7 +69,9 @@ fn float(value: f64) -> Result<Jsonb> {
         return Err(Error::out_of_range("a JSON number"));
     }
     let number = shortest(value)?;
-    Ok(Jsonb::scalar(Node::Number(number.round(number.scale().max(1).into())?)))
+    Ok(Jsonb::scalar(Node::Number(
+        number.round(number.scale().max(1).into())?,
+    )))
 }
 
 /// Any value as JSON. A text becomes a string, and is not parsed.
@@ -86,9 +94,17 @@ fn place(rest: &mut Scanner<'_>) -> Option<Place> {
     rest.skip_space();
     let has_number = !is_from_last || rest.eat("-");
     rest.skip_space();
-    let index = if has_number { rest.digits().parse().ok()? } else { 0 };
+    let index = if has_number {
+        rest.digits().parse().ok()?
+    } else {
+        0
+    };
     rest.skip_space();
-    Some(if is_from_last { Place::FromLast(index) } else { Place::FromFirst(index) })
+    Some(if is_from_last {
+        Place::FromLast(index)
+    } else {
+        Place::FromFirst(index)
+    })
 }
 
 fn step(rest: &mut Scanner<'_>) -> Option<Step> {
@@ -115,7 +131,9 @@ fn member(rest: &mut Scanner<'_>) -> Option<Arc<str>> {
     let start = *rest;
     if !rest.eat("\"") {
         let name = rest.take_while(|char| char.is_alphanumeric() || matches!(char, '_' | '$'));
-        return name.starts_with(|first: char| !first.is_ascii_digit()).then(|| name.into());
+        return name
+            .starts_with(|first: char| !first.is_ascii_digit())
+            .then(|| name.into());
     }
     while let char @ ('\0'..='!' | '#'..) = rest.take()? {
         _ = (char == '\\').then(|| rest.take());
@@ -140,7 +158,11 @@ pub(crate) fn depth(json: &Jsonb) -> i64 {
 
 fn add_descendants<'j>(json: &'j Jsonb, found: &mut Vec<&'j Jsonb>) {
     found.push(json);
-    descend(|| children(json).into_iter().for_each(|child| add_descendants(child, found)));
+    descend(|| {
+        children(json)
+            .into_iter()
+            .for_each(|child| add_descendants(child, found))
+    });
 }
 
 /// What to do with the value that a path names, if there is one. `None` leaves the place empty.
@@ -157,7 +179,11 @@ impl Path {
         rest.eat("$").then_some(()).ok_or_else(invalid)?;
         while !rest.is_done() {
             rest.skip_space();
-            steps.push(step(&mut rest).filter(|_| steps.len() < STEPS_MAX).ok_or_else(invalid)?);
+            steps.push(
+                step(&mut rest)
+                    .filter(|_| steps.len() < STEPS_MAX)
+                    .ok_or_else(invalid)?,
+            );
         }
         Ok(Path(steps))
     }
@@ -170,7 +196,9 @@ impl Path {
     }
 
     pub fn is_single(&self) -> bool {
-        self.0.iter().all(|step| matches!(step, Step::Member(_) | Step::Element(_)))
+        self.0
+            .iter()
+            .all(|step| matches!(step, Step::Member(_) | Step::Element(_)))
     }
 
     pub fn is_root(&self) -> bool {
@@ -184,7 +212,10 @@ impl Path {
                 let items = json.as_items();
                 let between = |first: &Place, last: &Place| {
                     let range = first.among(items.len())..=last.among(items.len());
-                    (0..).zip(items).filter(move |(at, _)| range.contains(at)).map(|(_, item)| item)
+                    (0..)
+                        .zip(items)
+                        .filter(move |(at, _)| range.contains(at))
+                        .map(|(_, item)| item)
                 };
                 match (step, json.node()) {
                     (Step::Member(name), _) => found.extend(json.field(name)),

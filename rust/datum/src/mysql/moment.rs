@@ -32,8 +32,10 @@ pub(crate) fn time_value(us: i64) -> Datum {
 /// The date and time with these fields, if they are valid.
 pub(crate) fn from_fields([year, month, day, hour, minute, second]: [i64; 6]) -> Option<i64> {
     let date = Civil::new(year, month, day);
-    let is_valid = (1..=9999).contains(&year) && date.is_valid() && hour < 24 && minute < 60 && second < 60;
-    is_valid.then(|| date.days() * DAY_US + hour * HOUR_US + minute * MINUTE_US + second * SECOND_US)
+    let is_valid =
+        (1..=9999).contains(&year) && date.is_valid() && hour < 24 && minute < 60 && second < 60;
+    is_valid
+        .then(|| date.days() * DAY_US + hour * HOUR_US + minute * MINUTE_US + second * SECOND_US)
 }
 
 /// The year that two digits stand for.
@@ -51,13 +53,22 @@ pub(crate) fn read_datetime(c: &Context, text: &str) -> Option<Read> {
     let mut rest = Scanner::new(text.trim_matches(is_space));
     let mut parts = vec![rest.digits()];
     if parts[0].len() > 4 {
-        let (year, others) = parts[0].split_at(if matches!(parts[0].len(), 8 | 14..) { 4 } else { 2 });
+        let (year, others) = parts[0].split_at(if matches!(parts[0].len(), 8 | 14..) {
+            4
+        } else {
+            2
+        });
         let pair = |at: usize| &others[at..others.len().min(at + 2)];
-        parts = [year].into_iter().chain((0..others.len().min(12)).step_by(2).map(pair)).collect();
+        parts = [year]
+            .into_iter()
+            .chain((0..others.len().min(12)).step_by(2).map(pair))
+            .collect();
     }
     while parts.len() < 6 {
         let (mut ahead, is_at_time) = (rest, parts.len() == 3);
-        let gap = ahead.take_while(|gap| gap.is_ascii_punctuation() || is_at_time && (gap == 'T' || is_space(gap)));
+        let gap = ahead.take_while(|gap| {
+            gap.is_ascii_punctuation() || is_at_time && (gap == 'T' || is_space(gap))
+        });
         if gap.is_empty() || !ahead.sees(|next| next.is_ascii_digit()) {
             break;
         }
@@ -71,7 +82,12 @@ pub(crate) fn read_datetime(c: &Context, text: &str) -> Option<Read> {
     if parts[0].len() == 2 {
         fields[0] = full_year(fields[0]);
     }
-    let mut us = from_fields(fields)? + if parts.len() == 6 { fraction(&mut rest) } else { 0 };
+    let mut us = from_fields(fields)?
+        + if parts.len() == 6 {
+            fraction(&mut rest)
+        } else {
+            0
+        };
     let tail = rest.take_while(|_| true);
     let offset = read_offset(tail);
     if let Some(offset) = offset {
@@ -79,7 +95,11 @@ pub(crate) fn read_datetime(c: &Context, text: &str) -> Option<Read> {
         us += c.zone.offset_at(us) * SECOND_US;
     }
     let (has_time, is_whole) = (parts.len() > 3, tail.is_empty() || offset.is_some());
-    DATETIME_US.contains(&us).then_some(Read { us, has_time, is_whole })
+    DATETIME_US.contains(&us).then_some(Read {
+        us,
+        has_time,
+        is_whole,
+    })
 }
 
 /// The seconds of `+HH:MM`.
@@ -87,7 +107,11 @@ pub(crate) fn read_offset(text: &str) -> Option<i64> {
     let (hours, minutes) = text.strip_prefix(['+', '-'])?.split_once(':')?;
     let (hours, minutes): (u8, u8) = (hours.parse().ok()?, minutes.parse().ok()?);
     let seconds = (i64::from(hours) * 60 + i64::from(minutes)) * 60;
-    (minutes < 60 && seconds <= 14 * 3600).then_some(if text.starts_with('-') { -seconds } else { seconds })
+    (minutes < 60 && seconds <= 14 * 3600).then_some(if text.starts_with('-') {
+        -seconds
+    } else {
+        seconds
+    })
 }
 
 /// The text from which a string or a number is read as a date. A number may lack its leading zeros.
@@ -108,7 +132,11 @@ pub(crate) fn read_value(c: &Context, value: &Datum) -> Option<Read> {
         Datum::Interval(time) => (time.micros.checked_add(split(now(c)).0 * DAY_US)?, true),
         _ => return read_datetime(c, &date_text(c, value)),
     };
-    DATETIME_US.contains(&us).then_some(Read { us, has_time, is_whole: true })
+    DATETIME_US.contains(&us).then_some(Read {
+        us,
+        has_time,
+        is_whole: true,
+    })
 }
 
 /// The same with a warning for an invalid value.
@@ -127,11 +155,14 @@ pub(crate) fn read_time(c: &Context, value: &Datum) -> Option<(i64, bool)> {
     const DATETIME_BYTES_MIN: usize = 12;
     let text = match value {
         Datum::Interval(time) => return Some((time.micros, true)),
-        Datum::Date(_) | Datum::Timestamp(_) => return Some((split(read_value(c, value)?.us).1, true)),
+        Datum::Date(_) | Datum::Timestamp(_) => {
+            return Some((split(read_value(c, value)?.us).1, true));
+        }
         _ => string_of(c, value).or_else(|| value.to_mysql_text(0, c))?,
     };
     let text = text.trim_matches(is_space);
-    let is_long = text.contains([' ', 'T']) || text.bytes().take_while(u8::is_ascii_digit).count() >= DATETIME_BYTES_MIN;
+    let is_long = text.contains([' ', 'T'])
+        || text.bytes().take_while(u8::is_ascii_digit).count() >= DATETIME_BYTES_MIN;
     if let Some(read) = read_datetime(c, text).filter(|read| read.has_time && is_long) {
         return Some((split(read.us).1, read.is_whole));
     }
@@ -159,14 +190,20 @@ pub(crate) fn read_time(c: &Context, value: &Datum) -> Option<(i64, bool)> {
 pub(crate) fn to_time(c: &Context, value: &Datum) -> Result<Datum> {
     let read = read_time(c, value);
     if !matches!(read, Some((_, true))) {
-        c.warn(truncated("time", &value.to_mysql_text(0, c).unwrap_or_default()))?;
+        c.warn(truncated(
+            "time",
+            &value.to_mysql_text(0, c).unwrap_or_default(),
+        ))?;
     }
     read.map_or(Ok(Datum::Null), |(us, _)| clamped_time(c, us))
 }
 
 pub(crate) fn clamped_time(c: &Context, us: i64) -> Result<Datum> {
     if us.unsigned_abs() > TIME_US_MAX.unsigned_abs() {
-        c.warn(truncated("time", &time_value(us).to_mysql_text(0, c).unwrap_or_default()))?;
+        c.warn(truncated(
+            "time",
+            &time_value(us).to_mysql_text(0, c).unwrap_or_default(),
+        ))?;
     }
     Ok(time_value(us.clamp(-TIME_US_MAX, TIME_US_MAX)))
 }
@@ -199,18 +236,30 @@ pub(crate) fn to_interval(c: &Context, value: &Datum, unit: &str) -> Result<Opti
     let fields = unit_fields(unit);
     let (counts, sign) = match fields {
         [(_, SECOND_US)] => {
-            return Ok(Some(Interval::from_micros(micros_of(&to_decimal(c, value, "DECIMAL")?)?)));
+            return Ok(Some(Interval::from_micros(micros_of(&to_decimal(
+                c, value, "DECIMAL",
+            )?)?)));
         }
         [_] => (vec![saturated(to_integer(c, value)?)], 1),
         _ => {
             let text = value.to_mysql_text(0, c).unwrap_or_default();
-            let mut parts: Vec<String> = text.split(|gap: char| !gap.is_ascii_digit()).map(str::to_owned).collect();
+            let mut parts: Vec<String> = text
+                .split(|gap: char| !gap.is_ascii_digit())
+                .map(str::to_owned)
+                .collect();
             parts.retain(|part| !part.is_empty());
             if let (Some(last), Some((_, 1))) = (parts.last_mut(), fields.last()) {
                 *last = format!("{last:0<6}");
             }
             let counts = parts.iter().map(|part| part.parse().unwrap_or(i64::MAX));
-            (counts.collect(), if text.trim_start().starts_with('-') { -1 } else { 1 })
+            (
+                counts.collect(),
+                if text.trim_start().starts_with('-') {
+                    -1
+                } else {
+                    1
+                },
+            )
         }
     };
     let (mut months, mut micros) = (0_i128, 0_i128);
@@ -219,7 +268,11 @@ pub(crate) fn to_interval(c: &Context, value: &Datum, unit: &str) -> Result<Opti
         micros += sign * i128::from(*count) * i128::from(size.1);
     }
     let months = months.clamp((-i32::MAX).into(), i32::MAX.into()) as i32;
-    let interval = Interval { months, days: 0, micros: saturated(micros) };
+    let interval = Interval {
+        months,
+        days: 0,
+        micros: saturated(micros),
+    };
     Ok((counts.len() <= fields.len()).then_some(interval))
 }
 
@@ -227,11 +280,14 @@ pub(crate) fn to_interval(c: &Context, value: &Datum, unit: &str) -> Result<Opti
 pub(crate) fn moved(us: i64, interval: Interval, times: i64) -> Option<i64> {
     let (days, time) = split(us);
     let date = Civil::from_days(days);
-    let months = (date.year * 12 + date.month - 1).checked_add(i64::from(interval.months).checked_mul(times)?)?;
+    let months = (date.year * 12 + date.month - 1)
+        .checked_add(i64::from(interval.months).checked_mul(times)?)?;
     let mut date = Civil::new(months.div_euclid(12), months.rem_euclid(12) + 1, date.day);
     date.day = date.day.min(date.month_length());
     let start = from_fields([date.year, date.month, date.day, 0, 0, 0])? + time;
-    start.checked_add(interval.micros.checked_mul(times)?).filter(|us| DATETIME_US.contains(us))
+    start
+        .checked_add(interval.micros.checked_mul(times)?)
+        .filter(|us| DATETIME_US.contains(us))
 }
 
 /// The year and the number of a day's week, in one of the eight modes of `WEEK`.
@@ -241,7 +297,12 @@ pub(crate) fn week(days: i64, mode: i64) -> (i64, i64) {
     let start_of = |year| {
         let new_year = Civil::new(year, 1, 1).days();
         let before = (weekday(new_year) - first_weekday).rem_euclid(7);
-        new_year - before + if before == 0 || needs_four_days && before < 4 { 0 } else { 7 }
+        new_year - before
+            + if before == 0 || needs_four_days && before < 4 {
+                0
+            } else {
+                7
+            }
     };
     let mut year = Civil::from_days(days).year;
     if counts_from_one {

@@ -13,7 +13,12 @@ pub(crate) fn prefix(text: &str, is_integer: bool) -> (&str, bool) {
     let text = text.trim_matches(is_space);
     let bytes = text.as_bytes();
     let sign = |at: usize| at + usize::from(matches!(bytes.get(at), Some(b'+' | b'-')));
-    let digits = |at: usize| at + bytes[at..].iter().take_while(|byte| byte.is_ascii_digit()).count();
+    let digits = |at: usize| {
+        at + bytes[at..]
+            .iter()
+            .take_while(|byte| byte.is_ascii_digit())
+            .count()
+    };
     let mut end = digits(sign(0));
     if !is_integer && bytes.get(end) == Some(&b'.') {
         end = digits(end + 1);
@@ -21,7 +26,10 @@ pub(crate) fn prefix(text: &str, is_integer: bool) -> (&str, bool) {
     if !bytes[..end].iter().any(u8::is_ascii_digit) {
         return ("", text.is_empty());
     }
-    if !is_integer && matches!(bytes.get(end), Some(b'e' | b'E')) && digits(sign(end + 1)) > sign(end + 1) {
+    if !is_integer
+        && matches!(bytes.get(end), Some(b'e' | b'E'))
+        && digits(sign(end + 1)) > sign(end + 1)
+    {
         end = digits(sign(end + 1));
     }
     (&text[..end], end == text.len())
@@ -85,8 +93,14 @@ pub(crate) fn to_decimal(c: &Context, value: &Datum, kind: &str) -> Result<Numer
         },
         _ => {
             let text = value.to_mysql_text(6, c).unwrap_or_default();
-            let is_kept = |(at, char): &(usize, char)| char.is_ascii_digit() || *char == '.' || (*at, *char) == (0, '-');
-            let digits: String = text.char_indices().filter(is_kept).map(|(_, char)| char).collect();
+            let is_kept = |(at, char): &(usize, char)| {
+                char.is_ascii_digit() || *char == '.' || (*at, *char) == (0, '-')
+            };
+            let digits: String = text
+                .char_indices()
+                .filter(is_kept)
+                .map(|(_, char)| char)
+                .collect();
             decimal_of(prefix(&digits, false).0)?.trimmed()
         }
     })
@@ -112,7 +126,11 @@ pub(crate) fn to_integer(c: &Context, value: &Datum) -> Result<i128> {
 
 /// The nearest integer that 128 bits hold.
 pub(crate) fn rounded(number: &Numeric) -> Result<i128> {
-    let limit = if number.is_negative() { i128::MIN } else { i128::MAX };
+    let limit = if number.is_negative() {
+        i128::MIN
+    } else {
+        i128::MAX
+    };
     Ok(number.round(0)?.unscaled_at(0).unwrap_or(limit))
 }
 
@@ -132,5 +150,7 @@ pub(crate) fn unsigned(value: u64) -> Datum {
 
 /// A finite number of microseconds for a number of seconds.
 pub(crate) fn micros_of(seconds: &Numeric) -> Result<i64> {
-    Ok(saturated(rounded(&seconds.multiply(&Numeric::integer(1_000_000))?)?))
+    Ok(saturated(rounded(
+        &seconds.multiply(&Numeric::integer(1_000_000))?,
+    )?))
 }

@@ -13,7 +13,7 @@ use crate::plan::{AggregateCall, Expr, SlotSet, SortKey};
 const ORDERED_SET: [&str; 3] = ["percentile_cont", "percentile_disc", "mode"];
 
 impl Binder<'_> {
-    fn check_aggregate_allowed(&self) -> Result<()> {
+    pub(super) fn check_aggregate_allowed(&self) -> Result<()> {
         match self.level.clause {
             Clause::Output | Clause::Having | Clause::WindowArgument => Ok(()),
             clause => fail(
@@ -24,7 +24,7 @@ impl Binder<'_> {
     }
 
     /// Checks what the arguments of an aggregate read.
-    fn check_aggregate_input(&self, read: &SlotSet) -> Result<()> {
+    pub(super) fn check_aggregate_input(&self, read: &SlotSet) -> Result<()> {
         let level = &self.level;
         if level.has_aggregate_in(read) {
             return fail(
@@ -112,7 +112,7 @@ impl Binder<'_> {
         let arguments = self.arguments(&resolved, arguments)?;
         filter.iter().for_each(|filter| filter.add_slots(&mut read));
         self.check_aggregate_input(&read)?;
-        let mut bound = AggregateCall {
+        let bound = AggregateCall {
             slot: 0,
             function: resolved.function,
             arguments,
@@ -120,16 +120,21 @@ impl Binder<'_> {
             filter,
             order,
         };
+        Ok(self.add_aggregate(bound, resolved.result))
+    }
+
+    /// The result of a call. It gets a slot here, unless an equal call has one.
+    pub(super) fn add_aggregate(&mut self, mut bound: AggregateCall, ty: Type) -> Expr {
         for known in &self.level.aggregates {
             bound.slot = known.slot;
             if *known == bound && !bound.arguments.iter().any(Expr::is_volatile) {
-                return Ok(Expr::slot(known.slot, resolved.result));
+                return Expr::slot(known.slot, ty);
             }
         }
-        bound.slot = self.new_slot(name);
-        let value = Expr::slot(bound.slot, resolved.result);
+        bound.slot = self.new_slot(bound.function.name);
+        let value = Expr::slot(bound.slot, ty);
         self.level.aggregates.push(bound);
-        Ok(value)
+        value
     }
 
     pub(super) fn grouping(&mut self, arguments: &[Expr]) -> Result<Expr> {

@@ -120,7 +120,7 @@ impl Binder<'_> {
     }
 
     /// The rows of a table that a change applies to, joined with those of other tables.
-    fn changed_rows(
+    pub(super) fn changed_rows(
         &mut self,
         table: &ast::TableFactor,
         others: &[ast::TableWithJoins],
@@ -160,7 +160,7 @@ impl Binder<'_> {
             ty: output.value.ty,
             modifier: output.modifier,
             base: output.base,
-            shape: Default::default(),
+            shape: output.value.shape,
         });
         let columns = returning.map(|_| columns.collect());
         let returning = outputs.into_iter().map(|output| output.value).collect();
@@ -173,6 +173,7 @@ impl Binder<'_> {
             source,
             kind,
             returning,
+            in_turn: None,
         };
         self.need_for_change(&mut change);
         Ok((Action::Change(Box::new(change)), columns))
@@ -185,8 +186,12 @@ impl Binder<'_> {
             ColumnDefault::None => Expr::null(column.ty),
             ColumnDefault::Value(value) => Expr::constant(value.clone(), column.ty),
             ColumnDefault::Expression(text) => {
-                let value = self.expr_in(Clause::Default, &parse_expr(text)?)?;
-                self.assign(value, column)?
+                // A default is stored in PostgreSQL's dialect.
+                let dialect = std::mem::take(&mut self.dialect);
+                let value = parse_expr(text).and_then(|tree| self.expr_in(Clause::Default, &tree));
+                let value = value.and_then(|value| self.assign(value, column));
+                self.dialect = dialect;
+                value?
             }
         }))
     }

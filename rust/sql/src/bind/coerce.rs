@@ -5,8 +5,8 @@ use aurora_datum::{
 };
 use sqlparser::ast;
 
-use crate::bind::Binder;
 use crate::bind::scope::Clause;
+use crate::bind::{Binder, mysql};
 use crate::catalog::SqlColumn;
 use crate::error::fail;
 use crate::execute::evaluate_constant;
@@ -128,6 +128,9 @@ impl Binder<'_> {
 
     /// Casts a value that a construct needs in one type.
     pub(super) fn expect(&mut self, value: Expr, to: Type, construct: &str) -> Result<Expr> {
+        if self.is_mysql() {
+            return mysql::converted_to(value, to);
+        }
         if coercion(value.ty, to).is_none_or(|needed| needed > Coercion::Assignment) {
             let message = format!(
                 "argument of {construct} must be type {to}, not type {}",
@@ -150,6 +153,9 @@ impl Binder<'_> {
 
     /// Casts a value that is stored in a column.
     pub(super) fn assign(&mut self, value: Expr, column: &SqlColumn) -> Result<Expr> {
+        if self.is_mysql() {
+            return self.mysql_store(value, column);
+        }
         if coercion(value.ty, column.ty).is_none_or(|needed| needed > Coercion::Assignment) {
             let (name, ty) = (&column.name, column.ty);
             let message = format!(
@@ -171,6 +177,9 @@ impl Binder<'_> {
         values: Vec<Expr>,
         construct: &str,
     ) -> Result<(Vec<Expr>, Type)> {
+        if self.is_mysql() {
+            return mysql::unified(values);
+        }
         let types: Vec<Type> = values.iter().map(|value| value.ty).collect();
         let ty = common_type(&types, construct)?;
         let values = values.into_iter().map(|value| self.cast(value, ty));
@@ -195,11 +204,8 @@ impl Binder<'_> {
             return build(self, &value);
         }
         let slot = self.new_slot("operand");
-        let body = build(self, &Expr::slot(slot, value.ty))?;
-        let ty = body.ty;
-        Ok(Expr::new(
-            ExprKind::Let(slot, Box::new(value), Box::new(body)),
-            ty,
-        ))
+        let body = build(self, &Expr::slot(slot, value.ty).with_shape(value.shape))?;
+        let (ty, shape) = (body.ty, body.shape);
+        Ok(Expr::new(ExprKind::Let(slot, Box::new(value), Box::new(body)), ty).with_shape(shape))
     }
 }

@@ -6,7 +6,7 @@ use sqlparser::ast;
 use crate::bind::coerce::folded;
 use crate::bind::expr::{negated_if, without_parentheses};
 use crate::bind::literal::array_of;
-use crate::bind::{Binder, syntax_error, unsupported};
+use crate::bind::{Binder, mysql, syntax_error, unsupported, wrong_width};
 use crate::error::fail;
 use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
 
@@ -43,7 +43,7 @@ fn field_pairs(left: &Expr, right: &Expr) -> Result<Option<Vec<(Expr, Expr)>>> {
         return Ok(None);
     };
     if left.len() != right.len() {
-        return syntax_error("unequal number of entries in row expressions");
+        return wrong_width("unequal number of entries in row expressions");
     }
     Ok(Some(
         left.iter().cloned().zip(right.iter().cloned()).collect(),
@@ -65,6 +65,10 @@ impl Binder<'_> {
         comparison: Comparison,
         right: Expr,
     ) -> Result<(Box<Expr>, Box<Expr>)> {
+        if self.is_mysql() {
+            let (left, right) = mysql::comparands(left, right)?;
+            return Ok((Box::new(left), Box::new(right)));
+        }
         let ty = compared_as(left.ty, comparison, right.ty)?;
         Ok((
             Box::new(self.comparand(left, ty)?),
@@ -80,6 +84,9 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         if let Some(pairs) = field_pairs(&left, &right)? {
             return self.compare_rows(comparison, pairs);
+        }
+        if self.is_mysql() {
+            return mysql::compare(comparison, left, right);
         }
         let (left, right) = self.comparands(left, comparison, right)?;
         Ok(folded(

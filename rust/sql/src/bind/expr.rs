@@ -55,6 +55,11 @@ impl Binder<'_> {
 
     fn value(&mut self, tree: &ast::Expr) -> Result<Expr> {
         use ast::Expr as Tree;
+        if self.is_mysql()
+            && let Some(value) = self.mysql_value(tree)?
+        {
+            return Ok(value);
+        }
         match tree {
             Tree::Identifier(name) => match self.keyword_value(name)? {
                 Some(value) => Ok(value),
@@ -340,14 +345,12 @@ impl Binder<'_> {
             )])?;
             let (mut results, ty) = binder.unify(results, "CASE")?;
             let otherwise = results.remove(0);
+            let shape = otherwise.shape;
             let pairs = conditions
                 .into_iter()
                 .zip(results)
                 .flat_map(<[Expr; 2]>::from);
-            Ok(Expr::new(
-                ExprKind::Case(pairs.chain([otherwise]).collect()),
-                ty,
-            ))
+            Ok(Expr::new(ExprKind::Case(pairs.chain([otherwise]).collect()), ty).with_shape(shape))
         };
         let Some(operand) = operand else {
             return build(self, None);

@@ -9,11 +9,11 @@ use crate::bind::function::{function_name, resolve};
 use crate::bind::names::Named;
 use crate::bind::scope::{Clause, Column, Relation, Scope, find_column};
 use crate::bind::with::rename;
-use crate::bind::{Binder, Rows, syntax_error, unsupported};
+use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
 use crate::catalog::{FullName, SqlTable};
 use crate::error::fail;
-use crate::plan::{Comparison, Expr, ExprKind, JoinKind, Plan, SetCall, Slot};
-use crate::syntax::{name_of, name_parts, refuse};
+use crate::plan::{Comparison, Expr, ExprKind, JoinKind, Plan, SetCall, Shape, Slot};
+use crate::syntax::{Dialect, name_of, name_parts, refuse};
 
 /// Tables in one statement. The time to order a join grows with the cube of their number.
 const RELATIONS_MAX: usize = 100;
@@ -105,6 +105,7 @@ impl Binder<'_> {
             JoinOperator::CrossJoin(constraint @ JoinConstraint::None) => {
                 (constraint, false, false)
             }
+            JoinOperator::CrossJoin(constraint) if self.is_mysql() => (constraint, false, false),
             JoinOperator::Join(constraint) | JoinOperator::Inner(constraint) => {
                 (constraint, false, false)
             }
@@ -135,9 +136,12 @@ impl Binder<'_> {
             JoinConstraint::None if matches!(operator, JoinOperator::CrossJoin(_)) => {
                 Default::default()
             }
+            JoinConstraint::None if self.is_mysql() && !keeps_left && !keeps_right => {
+                Default::default()
+            }
             JoinConstraint::None => return syntax_error("JOIN needs ON or USING"),
             JoinConstraint::Using(_) | JoinConstraint::UsingAlias(..) | JoinConstraint::Natural => {
-                let names = shared_names(constraint, &left.scope, &right.scope)?;
+                let names = shared_names(self.dialect, constraint, &left.scope, &right.scope)?;
                 self.merge_columns(
                     &names,
                     (&mut left.scope, &mut right.scope),
@@ -185,9 +189,12 @@ impl Binder<'_> {
         joined: &mut Scope,
         keeps: (bool, bool),
     ) -> Result<(Vec<Expr>, Vec<(Slot, Expr)>)> {
+        let dialect = self.dialect;
         let take = |scope: &mut Scope, name: &str, side: &str| {
-            let column = find_column(&scope.columns, name)?.cloned();
-            scope.columns.retain(|column| column.name != name);
+            let column = find_column(dialect, &scope.columns, name)?.cloned();
+            scope
+                .columns
+                .retain(|column| !dialect.same_column(&column.name, name));
             let message = || {
                 format!(
                     "column \"{name}\" specified in USING clause does not exist in {side} table"
@@ -205,18 +212,27 @@ impl Binder<'_> {
                 );
             }
             let (ours, theirs) = (take(left, name, "left")?, take(right, name, "right")?);
-            let (mut values, ty) = self.unify(vec![ours.expr(), theirs.expr()], "JOIN/USING")?;
+            let (mut values, ty) = match self.is_mysql() {
+                // There is no full join, so one side gives the column as it is.
+                true => (
+                    vec![ours.expr(), theirs.expr()],
+                    if keeps.1 { theirs.ty } else { ours.ty },
+                ),
+                false => self.unify(vec![ours.expr(), theirs.expr()], "JOIN/USING")?,
+            };
             conditions.push(self.compare(Comparison::Eq, ours.expr(), theirs.expr())?);
             let value = match keeps {
                 (true, true) => Expr::new(ExprKind::Coalesce(values), ty),
                 (_, keeps_right) => values.swap_remove(usize::from(keeps_right)),
             };
+            let shape = value.shape;
             let slot = value.as_slot().unwrap_or_else(|| {
                 computed.push((self.new_slot(name), value));
                 computed[computed.len() - 1].0
             });
             joined.columns.push(Column {
                 name: name.clone(),
+                shape,
                 slot,
                 ty,
                 modifier: Modifier::None,
@@ -293,11 +309,12 @@ impl Binder<'_> {
                 } else {
                     Scope::default()
                 };
-                aliased(
-                    self.seeing(visible, |binder| binder.query(subquery))?,
-                    String::new(),
-                    alias.as_ref(),
-                )
+                let rows = self.seeing(visible, |binder| binder.query(subquery))?;
+                let source = aliased(rows, String::new(), alias.as_ref())?;
+                if self.is_mysql() {
+                    mysql::check_derived(alias.is_some(), &source.scope.columns)?;
+                }
+                Ok(source)
             }
             TableFactor::NestedJoin {
                 table_with_joins,
@@ -405,6 +422,7 @@ impl Binder<'_> {
                 ty,
                 modifier: Modifier::None,
                 base: None,
+                shape: Shape::default(),
             });
             slot
         };
@@ -481,7 +499,12 @@ pub(super) fn plain_table(
 }
 
 /// The names of the columns that USING or NATURAL joins on.
-fn shared_names(constraint: &JoinConstraint, left: &Scope, right: &Scope) -> Result<Vec<String>> {
+fn shared_names(
+    dialect: Dialect,
+    constraint: &JoinConstraint,
+    left: &Scope,
+    right: &Scope,
+) -> Result<Vec<String>> {
     if let JoinConstraint::Using(names) | JoinConstraint::UsingAlias(names, _) = constraint {
         return names
             .iter()
@@ -490,6 +513,11 @@ fn shared_names(constraint: &JoinConstraint, left: &Scope, right: &Scope) -> Res
     }
     let names = left.columns.iter().map(|column| column.name.clone());
     Ok(names
-        .filter(|name| right.columns.iter().any(|column| column.name == *name))
+        .filter(|name| {
+            right
+                .columns
+                .iter()
+                .any(|column| dialect.same_column(&column.name, name))
+        })
         .collect())
 }

@@ -14,9 +14,14 @@ use crate::syntax::name_of;
 
 const GROUPING_SETS_MAX: usize = 4096;
 
+#[derive(Default)]
 pub(super) struct Groups {
     pub keys: Vec<(Slot, Expr)>,
     pub sets: Vec<Vec<usize>>,
+    /// In MySQL, the values that are grouped by their collation keys, each with the position of its key.
+    pub collated: Vec<(Expr, usize)>,
+    /// In MySQL, the slots of the input that have one value in each group.
+    pub determined: SlotSet,
 }
 
 fn too_many_sets<T>() -> Result<T> {
@@ -33,8 +38,8 @@ impl Binder<'_> {
         outputs: &[Output<'_>],
     ) -> Result<Groups> {
         let mut groups = Groups {
-            keys: Vec::new(),
             sets: vec![Vec::new()],
+            ..Groups::default()
         };
         for item in items {
             let choices = self.grouping_sets(item, outputs, &mut groups)?;
@@ -114,14 +119,14 @@ impl Binder<'_> {
         // Unlike in ORDER BY, a column of the input hides an output column of its name.
         let is_input = match without_parentheses(tree) {
             ast::Expr::Identifier(name) => {
-                find_column(&self.level.scope.columns, &name_of(name))?.is_some()
+                find_column(self.dialect, &self.level.scope.columns, &name_of(name))?.is_some()
             }
             _ => false,
         };
         let output = if is_input {
             None
         } else {
-            crate::bind::order::find_output(tree, outputs, "GROUP BY")?
+            crate::bind::order::find_output(self.dialect, tree, outputs, "GROUP BY")?
         };
         let key = match output {
             Some(position) => outputs[position].value.clone(),
@@ -133,7 +138,8 @@ impl Binder<'_> {
             return fail(
                 SqlState::GROUPING_ERROR,
                 "aggregate functions are not allowed in GROUP BY",
-            );
+            )
+            .map_err(|error| error.mysql(1056));
         }
         if level.has_window_call_in(&read) {
             return fail(
@@ -142,9 +148,16 @@ impl Binder<'_> {
             );
         }
         check_comparable(key.ty)?;
-        Ok(groups
-            .position(&key)
-            .unwrap_or_else(|| self.add_key(groups, key)))
+        self.level.mysql.grouped.extend(key.as_slot());
+        let compared = self.group_value(key.clone())?;
+        let is_collated = compared != key;
+        let position = groups
+            .position(&compared)
+            .unwrap_or_else(|| self.add_key(groups, compared));
+        groups
+            .collated
+            .extend(is_collated.then_some((key, position)));
+        Ok(position)
     }
 
     fn add_key(&mut self, groups: &mut Groups, key: Expr) -> usize {
@@ -167,6 +180,9 @@ impl Binder<'_> {
             .filter(|_| !matches!(expr.kind, ExprKind::Constant(_)) || groups.sets.len() > 1)
         {
             expr.kind = ExprKind::Slot(groups.keys[position].0);
+            return Ok(());
+        }
+        if self.is_mysql() && self.mysql_over_groups(expr, groups, input)? {
             return Ok(());
         }
         if let Some(slot) = expr.as_slot().filter(|slot| input.contains(slot)) {

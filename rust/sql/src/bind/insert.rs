@@ -6,7 +6,6 @@ use sqlparser::ast;
 
 use crate::bind::change::{column_position, generated_always, is_default};
 use crate::bind::order::Tail;
-use crate::bind::query::rows_of;
 use crate::bind::scope::{Clause, Relation, Scope};
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::bind::{Namespace, bind_on_row, covers};
@@ -81,7 +80,7 @@ fn refuse_foreign_clauses(insert: &ast::Insert) -> Result<()> {
 }
 
 /// The unique keys of a table, each with its name and its columns; `None` if it has an expression.
-fn unique_keys(table: &SqlTable) -> Vec<(UniqueKey, &str, Option<Vec<usize>>)> {
+pub(super) fn unique_keys(table: &SqlTable) -> Vec<(UniqueKey, &str, Option<Vec<usize>>)> {
     let mut keys = vec![(
         UniqueKey::Primary,
         table.key_name.as_str(),
@@ -272,7 +271,7 @@ impl Binder<'_> {
         if let (ast::SetExpr::Values(values), None, true) =
             (&*query.body, &query.with, Tail::of(query)?.is_empty())
         {
-            let rows = rows_of(values)?;
+            let rows = self.rows_of(values)?;
             let width = rows.first().map_or(0, |row| row.content.len());
             check_width(width, columns.len(), is_listed)?;
             return self.in_clause(Clause::Plain("VALUES"), |binder| {

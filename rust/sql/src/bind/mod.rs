@@ -1,4 +1,5 @@
-//! Resolves the names and types of a syntax tree by PostgreSQL's rules, and gives a plan.
+//! Resolves the names and types of a syntax tree and gives a plan. The rules are PostgreSQL's, except where
+//! a step turns to `mysql`.
 //!
 //! The parser accepts clauses of many dialects. So the binder lists every field of a node, and refuses what it does not
 //! handle.
@@ -13,6 +14,7 @@ mod function;
 mod group;
 mod insert;
 mod literal;
+mod mysql;
 mod names;
 mod needs;
 mod order;
@@ -36,7 +38,7 @@ use crate::bind::with::CommonTable;
 use crate::catalog::{Needs, Object, SqlColumn, SqlTable, Use, short_name};
 use crate::error::fail;
 use crate::plan::{Action, Expr, OutputColumn, Plan, Query, Slot, SlotSet, Statement};
-use crate::syntax::{position, refuse};
+use crate::syntax::{Dialect, position, refuse};
 
 /// A bound query with its named columns.
 struct Rows {
@@ -60,6 +62,8 @@ impl Rows {
 
 struct Binder<'a> {
     text: &'a str,
+    /// That of the text that is being bound, which may be a view's or a default's.
+    dialect: Dialect,
     /// `None` in a stored default, which names nothing.
     names: Option<&'a Namespace<'a>>,
     /// False in the expressions of a table's definition, which have no subqueries or parameters.
@@ -181,6 +185,7 @@ impl<'a> Binder<'a> {
     fn new(text: &'a str, names: Option<&'a Namespace<'a>>) -> Binder<'a> {
         Binder {
             text,
+            dialect: names.map_or(Dialect::Postgres, |names| names.path.dialect),
             names,
             is_statement: false,
             parameters: Vec::new(),
@@ -202,6 +207,9 @@ impl<'a> Binder<'a> {
     }
 
     fn statement(&mut self, tree: &ast::Statement) -> Result<Bound> {
+        if self.is_mysql() && !matches!(tree, ast::Statement::Query(_)) {
+            return self.mysql_change(tree);
+        }
         match tree {
             ast::Statement::Query(query) => self.top_query(query),
             ast::Statement::Insert(insert) => self.insert(insert),
@@ -217,14 +225,25 @@ impl<'a> Binder<'a> {
             query::refuse_clauses_after_change(query)?;
             return self.with(query.with.as_ref(), |binder| binder.statement(change));
         }
-        let rows = self.query(query)?;
+        let mut rows = self.query(query)?;
+        if self.is_mysql() {
+            rows = self.mysql_result(rows)?;
+        }
         let columns = rows.columns.iter().map(Column::output).collect();
         Ok((Action::Query(rows.into_query()), Some(columns)))
     }
 
     fn finish(self, action: Action, columns: Option<Vec<OutputColumn>>) -> Statement {
         let known = |ty| if ty == Type::Unknown { Type::Text } else { ty };
+        let forgives = match &action {
+            Action::Query(_) => self.is_mysql(),
+            Action::Change(change) => change
+                .in_turn
+                .as_ref()
+                .is_some_and(|rules| rules.skips_violations),
+        };
         Statement {
+            forgives,
             action,
             columns,
             parameters: self.parameters.into_iter().map(known).collect(),
@@ -240,6 +259,10 @@ impl<'a> Binder<'a> {
         }
     }
 
+    fn is_mysql(&self) -> bool {
+        self.dialect == Dialect::MySql
+    }
+
     fn new_slot(&mut self, name: impl Into<String>) -> Slot {
         self.slot_names.push(name.into());
         self.slot_names.len() - 1
@@ -251,6 +274,10 @@ impl<'a> Binder<'a> {
             Some(_) => error,
             // The node is in a view's text.
             None if !self.views.is_empty() => error,
+            None if self.is_mysql() => crate::syntax::mysql::in_chars(
+                self.text,
+                error.at(position(self.text, node.span())),
+            ),
             None => error.at(position(self.text, node.span())),
         }
     }
@@ -258,6 +285,11 @@ impl<'a> Binder<'a> {
 
 fn syntax_error<T>(message: impl Into<String>) -> Result<T> {
     fail(SqlState::SYNTAX_ERROR, message)
+}
+
+/// The error for a row or a subquery with the wrong number of columns.
+fn wrong_width<T>(message: &str) -> Result<T> {
+    Err(Error::new(SqlState::SYNTAX_ERROR, message).mysql(1241))
 }
 
 fn unsupported<T>(what: impl std::fmt::Display) -> Result<T> {

@@ -15,7 +15,7 @@ use crate::catalog::{
     Serial, SqlTable, Use, Used, UsedColumn, View, is_system_schema, missing, no_relation,
 };
 use crate::error::fail;
-use crate::plan::{Access, Expr, Plan, Scan, SetCall, Slot};
+use crate::plan::{Access, Expr, Plan, Scan, SetCall, Shape, Slot};
 use crate::syntax::{self, ObjectKind, Privileges, name_parts, parse_query};
 use crate::system;
 
@@ -330,6 +330,7 @@ impl<'a> Binder<'a> {
                     ty: Type::Text,
                     modifier: Modifier::None,
                     base: None,
+                    shape: Shape::default(),
                 }),
             }
         };
@@ -377,6 +378,7 @@ impl<'a> Binder<'a> {
             ty: *ty,
             modifier: Modifier::None,
             base: None,
+            shape: Shape::default(),
         };
         let columns: Vec<Column> = function.columns.iter().map(column).collect();
         let call = SetCall {

@@ -2,7 +2,7 @@
 
 use crate::bind::Binder;
 use crate::catalog::{FullName, Guarded, Need, Serial};
-use crate::plan::{Change, ChangeKind, ConflictAction, Expr};
+use crate::plan::{Change, ChangeKind, ConflictAction, SlotSet};
 use crate::syntax::Privileges;
 
 impl Binder<'_> {
@@ -34,27 +34,30 @@ impl Binder<'_> {
     }
 
     pub(super) fn need_for_change(&mut self, change: &mut Change) {
-        let table = change.target.table.table().clone();
-        let mut need = |any_of| self.need(Guarded::Table(table.clone()), any_of);
-        match &change.kind {
-            ChangeKind::Insert { on_conflict, .. } => {
-                need(Privileges::INSERT);
-                if on_conflict
-                    .as_ref()
-                    .is_some_and(|of| matches!(of.action, ConflictAction::Update { .. }))
-                {
-                    need(Privileges::UPDATE);
+        let read = slots_read(change);
+        for (target, kind) in change.targets() {
+            let mut need = |any_of| self.need(Guarded::Table(target.table.table().clone()), any_of);
+            match kind {
+                ChangeKind::Insert { on_conflict, .. } => {
+                    need(Privileges::INSERT);
+                    match on_conflict.as_ref().map(|of| &of.action) {
+                        Some(ConflictAction::Update { .. }) => need(Privileges::UPDATE),
+                        Some(ConflictAction::Replace) => need(Privileges::DELETE),
+                        Some(ConflictAction::Nothing) | None => {}
+                    }
                 }
+                ChangeKind::Update { .. } => need(Privileges::UPDATE),
+                ChangeKind::Delete { .. } => need(Privileges::DELETE),
             }
-            ChangeKind::Update { .. } => need(Privileges::UPDATE),
-            ChangeKind::Delete { .. } => need(Privileges::DELETE),
+            if target.slots.iter().any(|slot| read.contains(slot)) {
+                need(Privileges::SELECT);
+            }
         }
-        if reads_target(change) {
-            need(Privileges::SELECT);
-        }
+        let table = change.target.table.table().clone();
         if let (ChangeKind::Insert { values, .. }, Some(serial)) =
             (&change.kind, Serial::of(&table))
             && !serial.is_identity
+            && change.in_turn.is_none()
             && values[serial.position].is_none()
         {
             self.need(
@@ -65,14 +68,17 @@ impl Binder<'_> {
     }
 }
 
-/// Whether a condition, a new value or RETURNING reads a column of the changed table.
-fn reads_target(change: &mut Change) -> bool {
-    let target = change.target.slots.clone();
-    let reads = |expr: &Expr| expr.slots().iter().any(|slot| target.contains(slot));
-    let mut found = change.exprs_mut().into_iter().any(|expr| reads(expr));
-    change
-        .source
-        .plan
-        .walk(&mut |plan| found |= plan.exprs().into_iter().any(reads));
-    found
+/// The slots that a condition, a new value or RETURNING reads.
+fn slots_read(change: &mut Change) -> SlotSet {
+    let mut read = SlotSet::new();
+    for expr in change.exprs_mut() {
+        expr.add_slots(&mut read);
+    }
+    let plan = &change.source.plan;
+    plan.walk(&mut |plan| {
+        plan.exprs()
+            .into_iter()
+            .for_each(|expr| expr.add_slots(&mut read))
+    });
+    read
 }

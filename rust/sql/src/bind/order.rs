@@ -9,11 +9,11 @@ use crate::bind::expr::without_parentheses;
 use crate::bind::literal::integer_constant;
 use crate::bind::scope::Clause;
 use crate::bind::select::Output;
-use crate::bind::{Binder, syntax_error, unsupported};
+use crate::bind::{Binder, mysql, syntax_error, unsupported};
 use crate::catalog::Guarded;
 use crate::error::fail;
 use crate::plan::{Expr, Plan, RowLock, Slot, SortKey};
-use crate::syntax::{Privileges, name_of, name_parts, refuse};
+use crate::syntax::{Dialect, Privileges, name_of, name_parts, refuse};
 
 /// The clauses that follow the body of a query.
 #[derive(Clone, Copy, Default)]
@@ -67,6 +67,9 @@ impl<'t> Tail<'t> {
             }) if limit_by.is_empty() => {
                 (limit.as_ref(), offset.as_ref().map(|offset| &offset.value))
             }
+            Some(ast::LimitClause::OffsetCommaLimit { offset, limit }) => {
+                (Some(limit), Some(offset))
+            }
             Some(_) => {
                 return syntax_error(
                     "this form of LIMIT is not PostgreSQL's: use LIMIT and OFFSET",
@@ -95,6 +98,7 @@ impl<'t> Tail<'t> {
 
 /// The output column that a key of ORDER BY, GROUP BY or DISTINCT ON names, numbers or repeats.
 pub(super) fn find_output(
+    dialect: Dialect,
     tree: &ast::Expr,
     outputs: &[Output<'_>],
     clause: &str,
@@ -102,8 +106,12 @@ pub(super) fn find_output(
     match without_parentheses(tree) {
         ast::Expr::Identifier(name) => {
             let name = name_of(name);
-            let mut named = (0..outputs.len())
-                .filter(|position| outputs[*position].name.as_ref() == Some(&name));
+            let mut named = (0..outputs.len()).filter(|position| {
+                outputs[*position]
+                    .name
+                    .as_ref()
+                    .is_some_and(|own| dialect.same_column(own, &name))
+            });
             let first = named.next();
             if first.is_some_and(|first| {
                 named.any(|other| outputs[other].value != outputs[first].value)
@@ -126,6 +134,7 @@ pub(super) fn find_output(
                     SqlState::INVALID_COLUMN_REFERENCE,
                     format!("{clause} position {number} is not in select list"),
                 ),
+                Err(_) if dialect == Dialect::MySql => Ok(None),
                 Err(_) => syntax_error(format!("non-integer constant in {clause}")),
             }
         }
@@ -136,7 +145,7 @@ pub(super) fn find_output(
 }
 
 /// A sort key with the direction that was written.
-pub(super) fn directed(value: Expr, key: &ast::OrderByExpr) -> Result<SortKey> {
+pub(super) fn directed(dialect: Dialect, value: Expr, key: &ast::OrderByExpr) -> Result<SortKey> {
     let ast::OrderByExpr {
         expr: _,
         options: ast::OrderByOptions { sort, nulls_first },
@@ -156,7 +165,7 @@ pub(super) fn directed(value: Expr, key: &ast::OrderByExpr) -> Result<SortKey> {
     Ok(SortKey {
         value,
         descending,
-        nulls_first: nulls_first.unwrap_or(descending),
+        nulls_first: nulls_first.unwrap_or(descending == (dialect == Dialect::Postgres)),
     })
 }
 
@@ -164,7 +173,26 @@ impl Binder<'_> {
     /// A sort key of an aggregate or a window, which cannot name an output column.
     pub(super) fn sort_key(&mut self, key: &ast::OrderByExpr) -> Result<SortKey> {
         let value = self.expr(&key.expr)?;
-        directed(self.typed(value)?, key)
+        let value = self.typed(value)?;
+        directed(self.dialect, self.sort_value(value)?, key)
+    }
+
+    /// What a value is sorted by.
+    pub(super) fn sort_value(&self, value: Expr) -> Result<Expr> {
+        if self.is_mysql() {
+            mysql::order_key(value)
+        } else {
+            Ok(value)
+        }
+    }
+
+    /// What is equal for the values of one group.
+    pub(super) fn group_value(&self, value: Expr) -> Result<Expr> {
+        if self.is_mysql() {
+            mysql::equality_key(value)
+        } else {
+            Ok(value)
+        }
     }
 
     pub(super) fn check_no_own_column(&self, value: &Expr, construct: &str) -> Result<()> {
@@ -190,6 +218,9 @@ impl Binder<'_> {
         clause: &'static str,
     ) -> Result<Option<Expr>> {
         let Some(tree) = tree else { return Ok(None) };
+        if self.is_mysql() {
+            return self.mysql_row_count(tree).map(Some);
+        }
         let count = self.expr_in(Clause::Plain(clause), tree)?;
         self.check_no_own_column(&count, clause)?;
         self.expect(count, Type::Int8, clause).map(Some)
@@ -244,8 +275,12 @@ impl Binder<'_> {
                 None => &self.level.scope.relations,
             };
             for relation in relations {
+                // MySQL locks the rows that there are, and none of a derived table.
+                if self.is_mysql() && relation.table.is_none() {
+                    continue;
+                }
                 refuse(&[(
-                    relation.is_optional,
+                    relation.is_optional && !self.is_mysql(),
                     "FOR UPDATE on the nullable side of an outer join",
                 )])?;
                 let Some((table, slots)) = relation.table.clone() else {

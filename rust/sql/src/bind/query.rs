@@ -7,7 +7,7 @@ use crate::bind::compare::check_comparable;
 use crate::bind::order::Tail;
 use crate::bind::scope::{Clause, Column, Relation, Scope};
 use crate::bind::select::Output;
-use crate::bind::{Binder, Rows, syntax_error, unsupported};
+use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
 use crate::plan::{Expr, ExprKind, Plan, Query, SetKind};
 use crate::syntax::refuse;
 
@@ -28,24 +28,6 @@ pub(super) fn is_all(quantifier: SetQuantifier) -> Result<bool> {
         SetQuantifier::None | SetQuantifier::Distinct => Ok(false),
         _ => unsupported("a set operation BY NAME"),
     }
-}
-
-pub(super) fn rows_of(values: &ast::Values) -> Result<&[ast::Parens<Vec<ast::Expr>>]> {
-    let ast::Values {
-        explicit_row,
-        value_keyword,
-        rows,
-    } = values;
-    if *explicit_row || *value_keyword || rows.iter().any(|row| row.content.is_empty()) {
-        return syntax_error("write VALUES (value, ...), ...");
-    }
-    if rows
-        .iter()
-        .any(|row| row.content.len() != rows[0].content.len())
-    {
-        return syntax_error("VALUES lists must all be the same length");
-    }
-    Ok(rows)
 }
 
 impl Binder<'_> {
@@ -98,30 +80,59 @@ impl Binder<'_> {
             let is_computed =
                 outputs.len() > rows.columns.len() && matches!(body, SetExpr::SetOperation { .. });
             refuse(&[(
-                is_computed,
+                is_computed && !binder.is_mysql(),
                 "an expression in the ORDER BY of a set operation",
             )])?;
             binder.arranged(rows.plan, outputs, arrangement, tail)
         })
     }
 
+    pub(super) fn rows_of<'t>(
+        &self,
+        values: &'t ast::Values,
+    ) -> Result<&'t [ast::Parens<Vec<ast::Expr>>]> {
+        let ast::Values {
+            explicit_row,
+            value_keyword,
+            rows,
+        } = values;
+        if !self.is_mysql()
+            && (*explicit_row || *value_keyword || rows.iter().any(|row| row.content.is_empty()))
+        {
+            return syntax_error("write VALUES (value, ...), ...");
+        }
+        if rows
+            .iter()
+            .any(|row| row.content.len() != rows[0].content.len())
+        {
+            return syntax_error("VALUES lists must all be the same length")
+                .map_err(|error| error.mysql(1136));
+        }
+        Ok(rows)
+    }
+
     fn values(&mut self, values: &ast::Values) -> Result<Rows> {
-        let written = rows_of(values)?;
+        let written = self.rows_of(values)?;
         let (mut rows, mut columns) = (vec![Vec::new(); written.len()], Vec::new());
         for position in 0..written.first().map_or(0, |row| row.content.len()) {
             let cells = written.iter().map(|row| &row.content[position]);
             let cells = self.in_clause(Clause::Plain("VALUES"), |binder| binder.exprs(cells))?;
             let (cells, ty) = self.unify(cells, "VALUES")?;
+            let shape = cells[0].shape;
             rows.iter_mut()
                 .zip(cells)
                 .for_each(|(row, cell): (&mut Vec<Expr>, _)| row.push(cell));
-            let name = format!("column{}", position + 1);
+            let name = match self.is_mysql() {
+                true => format!("column_{position}"),
+                false => format!("column{}", position + 1),
+            };
             columns.push(Column {
                 slot: self.new_slot(&name),
                 name,
                 ty,
                 modifier: Modifier::None,
                 base: None,
+                shape,
             });
         }
         let slots = columns.iter().map(|column| column.slot).collect();
@@ -165,7 +176,8 @@ impl Binder<'_> {
         if left.columns.len() != right.columns.len() {
             return syntax_error(format!(
                 "each {construct} query must have the same number of columns"
-            ));
+            ))
+            .map_err(|error| error.mysql(1222));
         }
         let mut columns = self.fresh_columns(&left.columns);
         for (column, other) in columns.iter_mut().zip(&right.columns) {
@@ -173,7 +185,13 @@ impl Binder<'_> {
                 column.modifier = Modifier::None;
             }
             column.base = None;
-            column.ty = common_type(&[column.ty, other.ty], &construct)?;
+            (column.ty, column.shape) = match self.is_mysql() {
+                true => mysql::column_type(&[column.expr(), other.expr()])?,
+                false => (
+                    common_type(&[column.ty, other.ty], &construct)?,
+                    column.shape,
+                ),
+            };
             if !all || kind != SetKind::Union {
                 check_comparable(column.ty)?;
             }
@@ -182,6 +200,14 @@ impl Binder<'_> {
             self.conformed(left, &columns)?,
             self.conformed(right, &columns)?,
         );
+        if self.is_mysql()
+            && kind != SetKind::Union
+            && columns
+                .iter()
+                .any(|column| mysql::ignores_case(&column.expr()))
+        {
+            return self.matching_rows((kind, all), left, right, columns);
+        }
         let mut inputs = match left.plan {
             // A chain of unions becomes one operator, so that it does not nest.
             Plan::Set {
@@ -203,7 +229,9 @@ impl Binder<'_> {
             inputs,
             slots: slots.clone(),
         };
-        if kind == SetKind::Union && !all {
+        if kind == SetKind::Union && !all && self.is_mysql() {
+            plan = self.mysql_distinct(plan, &columns)?;
+        } else if kind == SetKind::Union && !all {
             plan = Plan::Distinct {
                 input: Box::new(plan),
                 keys: slots,
@@ -216,6 +244,14 @@ impl Binder<'_> {
     pub(super) fn conformed(&mut self, mut rows: Rows, columns: &[Column]) -> Result<Query> {
         let (mut casts, mut slots) = (Vec::new(), rows.slots());
         for ((column, wanted), slot) in rows.columns.iter().zip(columns).zip(&mut slots) {
+            if self.is_mysql() {
+                let value = mysql::conformed(column.expr(), &wanted.expr())?;
+                if value.as_slot().is_none() {
+                    *slot = self.new_slot(&column.name);
+                    casts.push((*slot, value));
+                }
+                continue;
+            }
             if column.ty == wanted.ty {
                 continue;
             }

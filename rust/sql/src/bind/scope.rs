@@ -5,13 +5,13 @@ use std::sync::Arc;
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use sqlparser::ast;
 
-use crate::bind::{Binder, unsupported};
+use crate::bind::{Binder, mysql, unsupported};
 use crate::catalog::{FullName, SqlColumn, SqlTable, hashed_oid};
 use crate::error::fail;
 use crate::plan::{
-    AggregateCall, BaseColumn, Expr, ExprKind, OutputColumn, SetCall, Slot, SlotSet, Window,
+    AggregateCall, BaseColumn, Expr, ExprKind, OutputColumn, SetCall, Shape, Slot, SlotSet, Window,
 };
-use crate::syntax::name_of;
+use crate::syntax::{Dialect, name_of};
 
 #[derive(Clone, Debug)]
 pub(super) struct Column {
@@ -20,11 +20,12 @@ pub(super) struct Column {
     pub ty: Type,
     pub modifier: Modifier,
     pub base: Option<BaseColumn>,
+    pub shape: Shape,
 }
 
 impl Column {
     pub fn expr(&self) -> Expr {
-        Expr::slot(self.slot, self.ty)
+        Expr::slot(self.slot, self.ty).with_shape(self.shape)
     }
 
     pub fn output(&self) -> OutputColumn {
@@ -33,7 +34,7 @@ impl Column {
             ty: self.ty,
             modifier: self.modifier,
             base: self.base,
-            shape: Default::default(),
+            shape: self.shape,
         }
     }
 }
@@ -140,8 +141,14 @@ impl Scope {
 }
 
 /// The only column of a name, if there is one.
-pub(super) fn find_column<'c>(columns: &'c [Column], name: &str) -> Result<Option<&'c Column>> {
-    let mut found = columns.iter().filter(|column| column.name == name);
+pub(super) fn find_column<'c>(
+    dialect: Dialect,
+    columns: &'c [Column],
+    name: &str,
+) -> Result<Option<&'c Column>> {
+    let mut found = columns
+        .iter()
+        .filter(|column| dialect.same_column(&column.name, name));
     match (found.next(), found.next()) {
         (_, Some(_)) => fail(
             SqlState::AMBIGUOUS_COLUMN,
@@ -190,6 +197,7 @@ pub(super) struct Level {
     pub windows: Vec<Window>,
     pub named_windows: Vec<(String, ast::WindowSpec)>,
     pub set_calls: Vec<SetCall>,
+    pub mysql: mysql::Names,
 }
 
 impl Level {
@@ -256,6 +264,11 @@ impl Binder<'_> {
                     ty: column.ty,
                     modifier: column.modifier,
                     base: None,
+                    shape: if self.is_mysql() {
+                        mysql::shape_of(column)
+                    } else {
+                        Shape::default()
+                    },
                 });
             }
         }
@@ -335,18 +348,19 @@ impl Binder<'_> {
         let (name, table) = path.split_last().ok_or_else(undefined)?;
         if !table.is_empty() {
             let relation = self.relation(table)?;
-            let found = find_column(&relation.columns, name)?.or(relation.system_column(name));
+            let found = find_column(self.dialect, &relation.columns, name)?
+                .or(relation.system_column(name));
             return found.map(Column::expr).ok_or_else(undefined);
         }
         for scope in self.scopes() {
-            if let Some(column) = find_column(&scope.columns, name)? {
+            if let Some(column) = find_column(self.dialect, &scope.columns, name)? {
                 return Ok(column.expr());
             }
             let relations = scope.relations.iter();
             let hidden: Vec<_> = relations
                 .filter_map(|of| of.system_column(name).cloned())
                 .collect();
-            if let Some(column) = find_column(&hidden, name)? {
+            if let Some(column) = find_column(self.dialect, &hidden, name)? {
                 return Ok(column.expr());
             }
         }

@@ -10,7 +10,7 @@ use crate::bind::function::function_name;
 use crate::bind::group::Groups;
 use crate::bind::order::{Tail, directed, find_output};
 use crate::bind::scope::{Clause, Column};
-use crate::bind::{Binder, Rows, syntax_error, unsupported};
+use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
 use crate::error::fail;
 use crate::plan::{Aggregate, BaseColumn, Expr, JoinKind, Plan, SetCall, Slot, SlotSet, SortKey};
 use crate::syntax::{name_of, name_parts, refuse, type_of};
@@ -214,12 +214,19 @@ impl Binder<'_> {
     pub(super) fn select(
         &mut self,
         select: &ast::Select,
-        tail: Tail<'_>,
+        mut tail: Tail<'_>,
         expected: &[Type],
     ) -> Result<Rows> {
         refuse_foreign_clauses(select)?;
-        let group_by = match &select.group_by {
-            ast::GroupByExpr::Expressions(items, modifiers) if modifiers.is_empty() => items,
+        let (group_by, has_rollup) = match &select.group_by {
+            ast::GroupByExpr::Expressions(items, modifiers) if modifiers.is_empty() => {
+                (items, false)
+            }
+            ast::GroupByExpr::Expressions(items, modifiers)
+                if self.is_mysql() && *modifiers == [ast::GroupByWithModifier::Rollup] =>
+            {
+                (items, true)
+            }
             _ => return unsupported("this form of GROUP BY"),
         };
         let from = self.from(&select.from)?;
@@ -227,8 +234,13 @@ impl Binder<'_> {
         let mut plan = from.filtered(conditions);
         self.define_windows(&select.named_window)?;
         let mut outputs = self.outputs(&select.projection, expected)?;
-        let groups = self.group_by(group_by, &outputs)?;
-        let having = select
+        if self.is_mysql()
+            && (!group_by.is_empty() || select.having.is_some() || !tail.order.is_empty())
+        {
+            self.level.mysql.add_aliases(&outputs);
+        }
+        let mut groups = self.group_by(group_by, &outputs)?;
+        let mut having = select
             .having
             .as_ref()
             .map(|having| self.condition(Clause::Having, having))
@@ -236,22 +248,39 @@ impl Binder<'_> {
         let arrangement = self.arrangement(select.distinct.as_ref(), tail, &mut outputs)?;
         let level = &self.level;
         let is_grouped = !(group_by.is_empty()
-            && having.is_none()
+            && (having.is_none() || self.is_mysql())
             && level.aggregates.is_empty()
             && level.groupings.is_empty());
+        let is_derived = is_grouped
+            || arrangement.distinct.is_some()
+            || !level.windows.is_empty()
+            || !level.set_calls.is_empty();
+        if !is_grouped {
+            plan = plan.filtered(Vec::from_iter(having.take()));
+        }
+        if is_grouped && self.is_mysql() {
+            groups.determined = mysql::determined_by(&groups, &plan);
+        }
         if !tail.locks.is_empty() {
-            let is_derived = is_grouped
-                || arrangement.distinct.is_some()
-                || !level.windows.is_empty()
-                || !level.set_calls.is_empty();
+            if !is_derived {
+                return self.locking_select(plan, outputs, arrangement, tail);
+            }
             refuse(&[(
-                is_derived,
+                !self.is_mysql(),
                 "FOR UPDATE with groups, DISTINCT, window functions or set-returning functions",
             )])?;
-            return self.locking_select(plan, outputs, arrangement, tail);
+            plan = self.locked(plan, Vec::new(), tail)?;
+            tail.locks = &[];
         }
         if is_grouped {
-            plan = self.grouped(plan, groups, having, &mut outputs)?;
+            let order = if has_rollup {
+                self.roll_up(&mut groups)
+            } else {
+                Vec::new()
+            };
+            plan = self
+                .grouped(plan, groups, having, &mut outputs)?
+                .sorted(order);
         }
         for mut window in std::mem::take(&mut self.level.windows) {
             window.input = plan;
@@ -275,6 +304,10 @@ impl Binder<'_> {
         let mut outputs = Vec::new();
         for item in items {
             let (tree, name) = match item {
+                ast::SelectItem::UnnamedExpr(tree) if self.is_mysql() => mysql::named(tree),
+                ast::SelectItem::ExprWithAlias { expr, alias } if self.is_mysql() => {
+                    (mysql::named(expr).0, name_of(alias))
+                }
                 ast::SelectItem::UnnamedExpr(tree) => (
                     tree,
                     name_for(tree).map_or("?column?".into(), |(name, _)| name),
@@ -290,12 +323,13 @@ impl Binder<'_> {
             };
             let value = self.expr(tree)?;
             let value = match expected.get(outputs.len()) {
+                _ if self.is_mysql() => mysql::rounded(value)?,
                 Some(ty) if value.ty == Type::Unknown => self.cast(value, *ty)?,
                 _ => self.typed(value)?,
             };
             let modifier = match without_parentheses(tree) {
                 // The cast of a constant is folded, which leaves no trace of the length.
-                ast::Expr::Cast { data_type, .. } => self.type_of(data_type)?.1,
+                ast::Expr::Cast { data_type, .. } if !self.is_mysql() => self.type_of(data_type)?.1,
                 _ => self.modifier_of(&value),
             };
             let base = (self.column_of(&value))
@@ -325,11 +359,14 @@ impl Binder<'_> {
         };
         match item {
             Item::Wildcard(_) if self.level.scope.relations.is_empty() => {
-                syntax_error("SELECT * needs a FROM clause")
+                syntax_error("SELECT * needs a FROM clause").map_err(|error| error.mysql(1096))
             }
             Item::Wildcard(options) if is_plain(options) => Ok(&self.level.scope.columns),
             Item::QualifiedWildcard(Of::ObjectName(name), options) if is_plain(options) => {
-                Ok(&self.relation(&name_parts(name)?)?.columns)
+                Ok(&self
+                    .qualifier(&name_parts(name)?)
+                    .map_err(|error| error.mysql(1051))?
+                    .columns)
             }
             _ => unsupported(format_args!("the select item {item}")),
         }
@@ -342,26 +379,27 @@ impl Binder<'_> {
         outputs: &mut Vec<Output<'t>>,
         clause: &str,
     ) -> Result<usize> {
-        let position =
-            match find_output(tree, outputs, clause).map_err(|error| self.locate(error, tree))? {
-                Some(position) => position,
-                None => {
-                    let value = self.expr(tree)?;
-                    outputs
-                        .iter()
-                        .position(|output| output.value == value)
-                        .unwrap_or_else(|| {
-                            outputs.push(Output {
-                                name: None,
-                                tree: Some(tree),
-                                value,
-                                modifier: Modifier::None,
-                                base: None,
-                            });
-                            outputs.len() - 1
-                        })
-                }
-            };
+        let position = match find_output(self.dialect, tree, outputs, clause)
+            .map_err(|error| self.locate(error, tree))?
+        {
+            Some(position) => position,
+            None => {
+                let value = self.expr(tree)?;
+                outputs
+                    .iter()
+                    .position(|output| output.value == value)
+                    .unwrap_or_else(|| {
+                        outputs.push(Output {
+                            name: None,
+                            tree: Some(tree),
+                            value,
+                            modifier: Modifier::None,
+                            base: None,
+                        });
+                        outputs.len() - 1
+                    })
+            }
+        };
         outputs[position].value = self.typed(outputs[position].value.clone())?;
         Ok(position)
     }
@@ -375,12 +413,17 @@ impl Binder<'_> {
         let (visible, mut arrangement) = (outputs.len(), Arrangement::default());
         for key in tail.order {
             let position = self.output_for(&key.expr, outputs, "ORDER BY")?;
-            arrangement
-                .order
-                .push((position, directed(outputs[position].value.clone(), key)?));
+            arrangement.order.push((
+                position,
+                directed(self.dialect, outputs[position].value.clone(), key)?,
+            ));
         }
         let keys: Vec<usize> = match distinct {
             None | Some(ast::Distinct::All) => return Ok(arrangement),
+            Some(ast::Distinct::Distinct) if self.is_mysql() => {
+                mysql::check_distinct_order(outputs.split_at(visible))?;
+                (0..visible).collect()
+            }
             Some(ast::Distinct::Distinct) if outputs.len() > visible => {
                 let message =
                     "for SELECT DISTINCT, ORDER BY expressions must appear in select list";
@@ -440,7 +483,7 @@ impl Binder<'_> {
         for (slot, arguments) in &self.level.groupings {
             let Some(keys) = arguments
                 .iter()
-                .map(|argument| groups.position(argument))
+                .map(|argument| groups.position(&self.group_value(argument.clone()).ok()?))
                 .collect()
             else {
                 return fail(
@@ -472,7 +515,8 @@ impl Binder<'_> {
                 self.level.windows.push(*window);
             }
         }
-        let (Groups { keys, sets }, calls) = (groups, std::mem::take(&mut self.level.aggregates));
+        let (Groups { keys, sets, .. }, calls) =
+            (groups, std::mem::take(&mut self.level.aggregates));
         Ok(Plan::Aggregate(Box::new(Aggregate {
             input,
             keys,
@@ -497,7 +541,7 @@ impl Binder<'_> {
             tree: _,
         } in outputs
         {
-            let ty = value.ty;
+            let (ty, shape) = (value.ty, value.shape);
             let slot = value
                 .as_slot()
                 .filter(|slot| own.contains(slot) && !slots.contains(slot))
@@ -517,6 +561,7 @@ impl Binder<'_> {
                 ty,
                 modifier,
                 base,
+                shape,
             }));
         }
         (
@@ -541,20 +586,36 @@ impl Binder<'_> {
             .iter()
             .map(|(position, _)| slots[*position])
             .collect();
-        let key = |(position, key): (usize, SortKey)| SortKey {
-            value: Expr::slot(slots[position], key.value.ty),
-            ..key
-        };
-        plan = plan.sorted(arrangement.order.into_iter().map(key).collect());
+        let mut keys = Vec::new();
+        for (position, key) in arrangement.order {
+            let value = Expr::slot(slots[position], key.value.ty).with_shape(key.value.shape);
+            keys.push(SortKey {
+                value: self.sort_value(value)?,
+                ..key
+            });
+        }
+        plan = plan.sorted(keys);
         if let Some(keys) = arrangement.distinct {
-            plan = Plan::Distinct {
-                input: Box::new(plan),
-                keys: keys.iter().map(|position| slots[*position]).collect(),
+            plan = match self.is_mysql() {
+                true => self.mysql_distinct(plan, &columns)?,
+                false => Plan::Distinct {
+                    input: Box::new(plan),
+                    keys: keys.iter().map(|position| slots[*position]).collect(),
+                },
             };
         }
         Ok(Rows {
             plan: self.limit(plan, tail, order)?,
             columns,
+        })
+    }
+
+    /// Locks the rows in the order of the keys.
+    fn locked(&mut self, plan: Plan, keys: Vec<SortKey>, tail: Tail<'_>) -> Result<Plan> {
+        Ok(Plan::Lock {
+            locks: self.row_locks(tail.locks)?,
+            recheck: plan.row_conditions(),
+            input: Box::new(plan.sorted(keys)),
         })
     }
 
@@ -566,13 +627,15 @@ impl Binder<'_> {
         arrangement: Arrangement,
         tail: Tail<'_>,
     ) -> Result<Rows> {
-        let (locks, recheck) = (self.row_locks(tail.locks)?, plan.row_conditions());
-        let (positions, keys): (Vec<usize>, _) = arrangement.order.into_iter().unzip();
-        let plan = Plan::Lock {
-            input: Box::new(plan.sorted(keys)),
-            locks,
-            recheck,
-        };
+        let (mut positions, mut keys) = (Vec::new(), Vec::new());
+        for (position, key) in arrangement.order {
+            positions.push(position);
+            keys.push(SortKey {
+                value: self.sort_value(key.value)?,
+                ..key
+            });
+        }
+        let plan = self.locked(plan, keys, tail)?;
         let (Rows { plan, columns }, slots) = self.computed(plan, outputs);
         Ok(Rows {
             plan: self.limit(

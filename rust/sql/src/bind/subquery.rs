@@ -6,7 +6,7 @@ use sqlparser::ast;
 use crate::bind::expr::record;
 use crate::bind::literal::array_of;
 use crate::bind::scope::Column;
-use crate::bind::{Binder, Rows, syntax_error, unsupported};
+use crate::bind::{Binder, Rows, unsupported, wrong_width};
 use crate::plan::{Expr, ExprKind, Quantifier, Query, Subquery, SubqueryKind};
 
 fn subquery(kind: SubqueryKind, query: Query, ty: Type) -> Expr {
@@ -23,7 +23,7 @@ fn subquery(kind: SubqueryKind, query: Query, ty: Type) -> Expr {
 fn only_type(rows: &Rows) -> Result<Type> {
     match &rows.columns[..] {
         [column] => Ok(column.ty),
-        _ => syntax_error("subquery must return only one column"),
+        _ => wrong_width("subquery must return only one column"),
     }
 }
 
@@ -41,8 +41,8 @@ impl Binder<'_> {
 
     pub(super) fn scalar_subquery(&mut self, query: &ast::Query) -> Result<Expr> {
         let rows = self.subquery_rows(query)?;
-        let ty = only_type(&rows)?;
-        Ok(subquery(SubqueryKind::Scalar, rows.into_query(), ty))
+        let (ty, shape) = (only_type(&rows)?, rows.columns[0].shape);
+        Ok(subquery(SubqueryKind::Scalar, rows.into_query(), ty).with_shape(shape))
     }
 
     pub(super) fn array_subquery(&mut self, query: &ast::Query) -> Result<Expr> {
@@ -66,7 +66,7 @@ impl Binder<'_> {
             (ExprKind::Record(..), [column]) if column.ty == Type::Record => column.clone(),
             (ExprKind::Record(..), _) => record(columns),
             (_, [column]) => column.clone(),
-            _ => return syntax_error("subquery must return only one column"),
+            _ => return wrong_width("subquery must return only one column"),
         };
         let test = self.infix(value, symbol, other)?;
         self.expect(test, Type::Bool, "a comparison with a subquery")

@@ -117,6 +117,16 @@ impl Binder<'_> {
         call: &Call<'_>,
         window: &ast::WindowType,
     ) -> Result<Expr> {
+        self.over_window(call, window, |binder| binder.window_signature(call))
+    }
+
+    /// `signature` gives the function, its arguments and the type of its result.
+    pub(super) fn over_window(
+        &mut self,
+        call: &Call<'_>,
+        window: &ast::WindowType,
+        signature: impl FnOnce(&mut Self) -> Result<(WindowFunction, Vec<Expr>, Type)>,
+    ) -> Result<Expr> {
         if self.level.clause != Clause::Output {
             return invalid(format!(
                 "window functions are not allowed in {}",
@@ -139,7 +149,8 @@ impl Binder<'_> {
             for key in &spec.partition_by {
                 let key = binder.expr(key)?;
                 check_comparable(key.ty)?;
-                partition.push(binder.typed(key)?);
+                let key = binder.typed(key)?;
+                partition.push(binder.group_value(key)?);
             }
             let order = spec
                 .order_by
@@ -147,7 +158,7 @@ impl Binder<'_> {
                 .map(|key| binder.sort_key(key))
                 .collect::<Result<Vec<_>>>()?;
             let frame = binder.frame(spec.window_frame.as_ref(), &order)?;
-            let (function, arguments, ty) = binder.window_signature(call)?;
+            let (function, arguments, ty) = signature(binder)?;
             let filter = call
                 .filter
                 .map(|filter| binder.boolean(filter, "FILTER"))
@@ -185,7 +196,10 @@ impl Binder<'_> {
         })
     }
 
-    fn window_signature(&mut self, call: &Call<'_>) -> Result<(WindowFunction, Vec<Expr>, Type)> {
+    pub(super) fn window_signature(
+        &mut self,
+        call: &Call<'_>,
+    ) -> Result<(WindowFunction, Vec<Expr>, Type)> {
         use WindowFunction::*;
         let (name, arguments) = (call.name.as_str(), self.written_arguments(call.arguments)?);
         let Some(function) = window_function(name) else {
@@ -294,7 +308,15 @@ impl Binder<'_> {
             Written::Preceding(Some(offset)) => (offset, true),
             Written::Following(Some(offset)) => (offset, false),
         };
-        let offset = self.expr_in(Clause::Plain("a frame's offset"), offset)?;
+        let offset = self.in_clause(
+            Clause::Plain("a frame's offset"),
+            |binder| match &**offset {
+                ast::Expr::Interval(interval) if binder.is_mysql() => {
+                    binder.mysql_interval(interval)
+                }
+                tree => binder.expr(tree),
+            },
+        )?;
         self.check_no_own_column(&offset, "a frame's offset")?;
         if unit != FrameUnit::Range {
             return Ok(FrameBound::Offset {

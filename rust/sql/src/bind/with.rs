@@ -207,7 +207,10 @@ impl Binder<'_> {
         )])?;
         let all = is_all(*set_quantifier)?;
         self.with(query.with.as_ref(), |binder| {
-            let first = binder.body(left, Tail::default(), &[])?;
+            let mut first = binder.body(left, Tail::default(), &[])?;
+            if binder.is_mysql() {
+                first = binder.mysql_result(first)?;
+            }
             let mut columns = binder.fresh_columns(&first.columns);
             rename(&mut columns, alias)?;
             let id = binder.new_slot("recursion");
@@ -219,6 +222,9 @@ impl Binder<'_> {
             }
             check_step(&step.plan)?;
             for (number, (column, later)) in (1..).zip(columns.iter().zip(&step.columns)) {
+                if binder.is_mysql() {
+                    break;
+                }
                 let overall = common_type(&[column.ty, later.ty], "UNION")?;
                 if overall != column.ty {
                     let message = format!("column {number} has type {} in the non-recursive term but type {overall} overall: cast it there", column.ty);

@@ -155,3 +155,17 @@ pub fn member_relations(table: &Table) -> impl Iterator<Item = String> {
         .chain(has_key(table).then(|| key_name(table)))
         .chain(Serial::of(table).map(|serial| serial.name))
 }
+
+/// The position of the column whose collation keys a part of an index holds, if it holds such keys.
+pub fn collated_column(source: &aurora_engine::IndexSource) -> Option<usize> {
+    use aurora_scan::expr::{Expr, Function};
+    let aurora_engine::IndexSource::Expr(bound) = source else {
+        return None;
+    };
+    match bound.expr() {
+        Expr::Call(Function::CollationKey, text) if matches!(**text, [Expr::Column(_)]) => {
+            bound.columns().first().copied()
+        }
+        _ => None,
+    }
+}

@@ -27,8 +27,8 @@ pub use column::{ColumnDefault, SqlColumn, visible_column};
 pub use guarded::{Guarded, Need, Needs};
 pub use identity::Identity;
 pub use members::{
-    Serial, column_subject, has_key, hashed_oid, is_unique_constraint, key_name, member_relations,
-    note, visible_indexes,
+    Serial, collated_column, column_subject, has_key, hashed_oid, is_unique_constraint, key_name,
+    member_relations, note, visible_indexes,
 };
 pub use names::{
     ADMIN, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE, PG_CATALOG,

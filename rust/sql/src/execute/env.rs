@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Instant;
 
-use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_datum::{Datum, Error, Result, SqlState, Warnings};
 use aurora_engine::{Attempt, RowView, Table, Txn};
 use aurora_page::{Lsn, ValueRef};
 use aurora_session::{Engine, LongValues, Transaction};
@@ -16,7 +16,7 @@ use super::operator::{Counts, Spool, Usage};
 use super::rows::{KeySet, Memory, Rows};
 use super::subquery::SubqueryState;
 use crate::catalog::{Objects, Sequence, SqlColumn, SqlTable};
-use crate::error::OrSql;
+use crate::error::{OrSql, mysql_code};
 use crate::plan::Slot;
 use crate::recurse;
 use crate::syntax::Privileges;
@@ -35,7 +35,12 @@ pub(super) struct Run {
 }
 
 impl Run {
-    pub fn new(inputs: Inputs) -> Run {
+    pub fn new(mut inputs: Inputs) -> Run {
+        if inputs.statement.forgives {
+            let settings = inputs.settings.clone();
+            let report = move |fault: Error| settings.warn(mysql_code(&fault).0, fault.to_string());
+            inputs.context.warnings = Some(Warnings(Arc::new(report)));
+        }
         Run {
             memory: Memory::new(inputs.settings.memory_bytes),
             usage: Usage::default(),

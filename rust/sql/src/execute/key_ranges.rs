@@ -1,15 +1,20 @@
 //! The keys and key ranges that an access path reads.
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::sync::LazyLock;
 
-use aurora_datum::{Datum, Result};
+use aurora_datum::{Datum, Modifier, Result, Type};
 use aurora_engine::{IndexSource, RangeSpec, Table};
 use aurora_page::{KeyBuf, Value};
 use smallvec::SmallVec;
 
 use super::env::Env;
-use crate::catalog::SqlColumn;
+use crate::catalog::{SqlColumn, collated_column};
 use crate::plan::{Bound, Scan};
+
+/// Stands for a part of an index that holds collation keys.
+static COLLATION_KEYS: LazyLock<Option<SqlColumn>> =
+    LazyLock::new(|| SqlColumn::new(String::new(), Type::Bytea, Modifier::None).ok());
 
 pub(super) enum Lookup {
     /// A whole primary key.
@@ -96,7 +101,7 @@ impl<'p> Tree<'p> {
             None => self.tree.schema.key().get(place)?.column,
             Some(index) => match index.parts().nth(place)? {
                 (IndexSource::Column(position), _) => *position,
-                (IndexSource::Expr(_), _) => return None,
+                (source, _) => return collated_column(source).and(COLLATION_KEYS.as_ref()),
             },
         };
         self.scan

@@ -189,6 +189,7 @@ pub fn evaluating<'e, T>(
         tables: Vec::new(),
         assumed: Vec::new(),
         writes: false,
+        forgives: false,
         needs: Needs::default(),
     };
     let run = Run::new(Inputs {

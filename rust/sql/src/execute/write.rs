@@ -49,15 +49,20 @@ pub(super) fn number_row(env: &Env<'_, '_>, table: &SqlTable, row: &mut [Value])
 
 impl Write {
     pub fn apply(&self, env: &Env<'_, '_>, table: &SqlTable) -> Result<()> {
+        self.apply_with(env, table, true).map(drop)
+    }
+
+    /// Unless it `postpones` them, all constraints are checked at once. Returns whether the row was there.
+    pub fn apply_with(&self, env: &Env<'_, '_>, table: &SqlTable, postpones: bool) -> Result<bool> {
         let stored = table.table();
         env.step(|engine, txn| {
-            txn.defer_until_statement_ends();
+            if postpones {
+                txn.defer_until_statement_ends();
+            }
             match self {
-                Write::Insert(row) => engine.insert(txn, stored, row.clone()),
-                Write::Update(key, changes) => engine
-                    .update_row(txn, stored, key, changes.clone())
-                    .map(drop),
-                Write::Delete(key) => engine.delete(txn, stored, key).map(drop),
+                Write::Insert(row) => engine.insert(txn, stored, row.clone()).map(|()| true),
+                Write::Update(key, changes) => engine.update_row(txn, stored, key, changes.clone()),
+                Write::Delete(key) => engine.delete(txn, stored, key),
             }
         })
     }

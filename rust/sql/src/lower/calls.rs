@@ -50,6 +50,7 @@ impl Lowering<'_> {
             ("length" | "char_length" | "character_length", [text]) => {
                 call(Function::Length, [self.expr(text)?])
             }
+            ("collation_key", [text]) => call(Function::CollationKey, [self.expr(text)?]),
             ("octet_length", [text]) if is_text => call(Function::LengthBytes, [self.expr(text)?]),
             ("lower", [text]) if is_text => call(Function::LowerChars, [self.expr(text)?]),
             ("upper", [text]) if is_text => call(Function::UpperChars, [self.expr(text)?]),

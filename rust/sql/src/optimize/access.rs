@@ -6,6 +6,7 @@ use aurora_datum::Result;
 use aurora_engine::{Index, IndexSource};
 
 use crate::bind::covers;
+use crate::catalog::collated_column;
 use crate::execute::SMALL_TABLE_ROWS;
 use crate::optimize::Optimizer;
 use crate::optimize::estimate::{UNKNOWN_SHARE, is_quick, list_length};
@@ -24,11 +25,37 @@ fn whole_table_cost(rows: f64) -> f64 {
     rows.min(SMALL_TABLE_ROWS) + rows * BATCH_ROW_COST
 }
 
+/// A column, or its collation key.
+#[derive(Clone, Copy, PartialEq)]
+struct Part {
+    column: usize,
+    is_collated: bool,
+}
+
+impl Part {
+    fn plain(column: u16) -> Part {
+        Part {
+            column: column.into(),
+            is_collated: false,
+        }
+    }
+
+    fn is(self, scan: &Scan, expr: &Expr) -> bool {
+        let column = if self.is_collated {
+            expr.collated()
+        } else {
+            Some(expr)
+        };
+        let slot = column.and_then(Expr::as_slot);
+        slot.is_some_and(|slot| scan.columns.contains(&(self.column, slot)))
+    }
+}
+
 /// The primary key or an index.
 struct Path {
     index: Option<Arc<Index>>,
     /// The columns by which it is ordered, and whether each descends.
-    parts: Vec<(usize, bool)>,
+    parts: Vec<(Part, bool)>,
     /// How many of them are its own. The primary key follows those of an index.
     own: usize,
     is_unique: bool,
@@ -40,7 +67,7 @@ fn paths(scan: &Scan) -> Vec<Path> {
         .schema
         .key()
         .iter()
-        .map(|part| (usize::from(part.column), part.descending))
+        .map(|part| (Part::plain(part.column), part.descending))
         .collect();
     let mut paths = vec![Path {
         index: None,
@@ -63,8 +90,17 @@ fn paths(scan: &Scan) -> Vec<Path> {
         let plain = index
             .parts()
             .map_while(|(source, descending)| match source {
-                IndexSource::Column(position) => Some((usize::from(*position), descending)),
-                IndexSource::Expr(_) => None,
+                IndexSource::Column(position) => Some((Part::plain(*position), descending)),
+                IndexSource::Expr(_) => {
+                    let column = collated_column(source)?;
+                    Some((
+                        Part {
+                            column,
+                            is_collated: true,
+                        },
+                        descending,
+                    ))
+                }
             });
         let mut parts: Vec<_> = plain.collect();
         let (own, is_whole) = (parts.len(), parts.len() == index.def.parts.len());
@@ -85,7 +121,7 @@ fn paths(scan: &Scan) -> Vec<Path> {
         let native = path
             .parts
             .iter()
-            .take_while(|(column, _)| scan.table.columns[*column].is_searchable())
+            .take_while(|(part, _)| scan.table.columns[part.column].is_searchable())
             .count();
         path.is_unique &= native >= path.own;
         path.own = path.own.min(native);
@@ -102,7 +138,10 @@ enum Restriction<'e> {
 
 /// The value is computed for the range and again for the condition, so it must be repeatable and cheap.
 fn restriction<'e>(condition: &'e Expr, own: &SlotSet) -> Option<(&'e Expr, Restriction<'e>)> {
-    let is_column = |expr: &Expr| expr.as_slot().is_some_and(|slot| own.contains(&slot));
+    let is_column = |expr: &Expr| {
+        let slot = expr.collated().unwrap_or(expr).as_slot();
+        slot.is_some_and(|slot| own.contains(&slot))
+    };
     let is_known =
         |expr: &Expr| expr.slots().is_disjoint(own) && !expr.is_volatile() && !expr.has_subquery();
     match &condition.kind {
@@ -121,22 +160,15 @@ fn restriction<'e>(condition: &'e Expr, own: &SlotSet) -> Option<(&'e Expr, Rest
     }
 }
 
-fn slot_of(scan: &Scan, column: usize) -> Option<Slot> {
-    scan.columns
-        .iter()
-        .find(|(position, _)| *position == column)
-        .map(|(_, slot)| *slot)
-}
-
 /// Whether the primary key or an index of a scan in the plan begins with the column of this slot.
 pub(super) fn is_indexed(plan: &Plan, slot: Slot) -> bool {
     let mut found = false;
     plan.walk(&mut |plan| {
         if let Plan::Scan(scan) = plan {
             found |= paths(scan).iter().any(|path| {
-                path.parts
-                    .first()
-                    .is_some_and(|(column, _)| slot_of(scan, *column) == Some(slot))
+                path.parts.first().is_some_and(|(part, _)| {
+                    !part.is_collated && scan.columns.contains(&(part.column, slot))
+                })
             });
         }
     });
@@ -216,12 +248,11 @@ impl Optimizer<'_> {
             table_rows,
             1.0,
         );
-        for (column, _) in &path.parts[..path.own] {
-            let slot = slot_of(scan, *column);
+        for (part, _) in &path.parts[..path.own] {
             let on_column = || {
                 restrictions
                     .iter()
-                    .filter(|(column, _)| column.as_slot() == slot)
+                    .filter(|(column, _)| part.is(scan, column))
             };
             let equal = on_column().find_map(|(column, restriction)| match restriction {
                 Restriction::Compare(Comparison::Eq, value) => Some((column, value)),
@@ -239,7 +270,8 @@ impl Optimizer<'_> {
                 rows *= seeks / self.distinct(column);
                 break;
             }
-            for (_, restriction) in on_column().filter(|_| scan.table.columns[*column].is_native())
+            for (_, restriction) in
+                on_column().filter(|_| scan.table.columns[part.column].is_native())
             {
                 let (side, value, inclusive) = match restriction {
                     Restriction::Compare(is @ (Comparison::Gt | Comparison::Ge), value) => {
@@ -323,19 +355,16 @@ fn direction(scan: &Scan, path: &Path, fixed: usize, keys: &[SortKey]) -> Option
     let (constant, varying) = path.parts.split_at(fixed);
     let (mut parts, mut reverse, mut moves_nulls) = (varying.iter(), None, false);
     for key in keys {
-        let slot = Some(key.value.as_slot()?);
-        if constant
-            .iter()
-            .any(|(column, _)| slot_of(scan, *column) == slot)
-        {
+        if constant.iter().any(|(part, _)| part.is(scan, &key.value)) {
             continue;
         }
-        let (column, descending) = parts.next().filter(|(column, _)| {
-            slot_of(scan, *column) == slot && scan.table.columns[*column].is_native()
-        })?;
+        let (part, descending) = parts.next()?;
+        let column = &scan.table.columns[part.column];
+        if !part.is(scan, &key.value) || !column.is_native() {
+            return None;
+        }
         // The engine sorts null as the smallest value.
-        let nulls_agree =
-            !scan.table.columns[*column].nullable || key.nulls_first != key.descending;
+        let nulls_agree = !column.nullable || key.nulls_first != key.descending;
         let backwards = key.descending != *descending;
         // Only the nulls of the first column lie together.
         let is_first = reverse.is_none() && fixed < path.own;

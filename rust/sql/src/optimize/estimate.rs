@@ -20,7 +20,8 @@ const ANALYZED_FACTOR_MAX: f64 = 1.5;
 /// With fewer matches in a sample, the share is only known to be small.
 const MATCHES_MIN: usize = 3;
 /// The functions that are tried on a sample. They are quick on any arguments, and planning has no time limit.
-const QUICK_FUNCTIONS: [&str; 16] = [
+const QUICK_FUNCTIONS: [&str; 17] = [
+    "collation_key",
     "+",
     "-",
     "*",
@@ -179,7 +180,7 @@ impl Optimizer<'_> {
     }
 
     pub(super) fn distinct(&self, expr: &Expr) -> f64 {
-        match self.column(expr) {
+        match self.column(expr.collated().unwrap_or(expr)) {
             Some(ColumnEstimate {
                 distinct: Some(distinct),
                 ..

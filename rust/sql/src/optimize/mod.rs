@@ -103,13 +103,16 @@ impl Optimizer<'_> {
     }
 
     fn change(&mut self, change: &mut Change) -> Result<()> {
-        let target = &change.target;
-        let mut read: SlotSet = target
-            .table
-            .key()
-            .into_iter()
-            .map(|column| target.slots[column])
-            .collect();
+        let mut read = SlotSet::new();
+        for (target, _) in change.targets() {
+            read.extend(
+                target
+                    .table
+                    .key()
+                    .into_iter()
+                    .map(|column| target.slots[column]),
+            );
+        }
         for expr in change.exprs_mut() {
             self.plan_subqueries(expr)?;
             expr.add_slots(&mut read);

@@ -18,6 +18,17 @@ pub struct Change {
     pub kind: ChangeKind,
     /// Computed with the target's slots holding the new row, or the deleted one.
     pub returning: Vec<Expr>,
+    pub in_turn: Option<InTurn>,
+}
+
+/// Makes a change work as MySQL's do. An assignment sees those before it, constraints are checked after each row, a row
+/// that keeps its values is not written, and null or 0 asks for the next number of the auto-increment column.
+#[derive(Clone, Debug, Default)]
+pub struct InTurn {
+    /// Whether a row that violates a constraint is skipped, with a warning.
+    pub skips_violations: bool,
+    /// The further tables of an update or a delete.
+    pub others: Vec<(Target, ChangeKind)>,
 }
 
 #[derive(Clone, Debug)]
@@ -61,6 +72,8 @@ pub enum UniqueKey {
 #[derive(Clone, Debug)]
 pub enum ConflictAction {
     Nothing,
+    /// Deletes the rows that are in the way.
+    Replace,
     /// The target's slots hold the existing row, and `excluded` the one that was to be inserted.
     Update {
         excluded: Vec<Slot>,
@@ -73,7 +86,24 @@ impl Change {
     /// Its expressions, apart from those of the source.
     pub fn exprs_mut(&mut self) -> Vec<&mut Expr> {
         let mut all: Vec<&mut Expr> = self.returning.iter_mut().collect();
-        match &mut self.kind {
+        let others = self.in_turn.iter_mut().flat_map(|rules| &mut rules.others);
+        for kind in std::iter::once(&mut self.kind).chain(others.map(|(_, kind)| kind)) {
+            kind.add_exprs(&mut all);
+        }
+        all
+    }
+
+    /// Each table that it changes, and how.
+    pub fn targets(&self) -> impl Iterator<Item = (&Target, &ChangeKind)> {
+        let others = self.in_turn.iter().flat_map(|rules| &rules.others);
+        std::iter::once((&self.target, &self.kind))
+            .chain(others.map(|(target, kind)| (target, kind)))
+    }
+}
+
+impl ChangeKind {
+    fn add_exprs<'e>(&'e mut self, all: &mut Vec<&'e mut Expr>) {
+        match self {
             ChangeKind::Insert {
                 values,
                 on_conflict,
@@ -108,6 +138,5 @@ impl Change {
             ),
             ChangeKind::Delete { recheck } => all.extend(recheck),
         }
-        all
     }
 }

@@ -5,13 +5,22 @@ use std::cmp::Ordering;
 use aurora_datum::{Coercion, Datum, Function, Modifier, Type, Volatility, cast_is_immutable};
 pub use aurora_scan::expr::Comparison;
 
-use crate::plan::{Query, Slot, SlotSet};
+use crate::collation::key_function;
+use crate::plan::{Query, Shape, Slot, SlotSet};
 use crate::recurse;
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct Expr {
     pub kind: ExprKind,
     pub ty: Type,
+    pub shape: Shape,
+}
+
+/// The shape has no part in the value.
+impl PartialEq for Expr {
+    fn eq(&self, other: &Expr) -> bool {
+        self.ty == other.ty && self.kind == other.kind
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,7 +136,20 @@ macro_rules! operands {
 
 impl Expr {
     pub fn new(kind: ExprKind, ty: Type) -> Expr {
-        Expr { kind, ty }
+        let shape = Shape::default();
+        Expr { kind, ty, shape }
+    }
+
+    pub fn with_shape(self, shape: Shape) -> Expr {
+        Expr { shape, ..self }
+    }
+
+    /// The text of which it is the collation key, if it is one.
+    pub fn collated(&self) -> Option<&Expr> {
+        match &self.kind {
+            ExprKind::Call(function, text) if *function == key_function() => text.first(),
+            _ => None,
+        }
     }
 
     pub fn constant(value: Datum, ty: Type) -> Expr {

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use aurora_datum::{Modifier, Type};
 use aurora_engine::Table;
 
-pub use change::{Change, ChangeKind, ConflictAction, OnConflict, Target, UniqueKey};
+pub use change::{Change, ChangeKind, ConflictAction, InTurn, OnConflict, Target, UniqueKey};
 pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind};
 pub use operator::{
     Access, Aggregate, AggregateCall, Bound, Frame, FrameBound, FrameUnit, Join, JoinFilters,
@@ -91,5 +91,7 @@ pub struct Statement {
     pub assumed: Vec<(String, Option<Arc<Table>>)>,
     /// Whether it changes or locks rows.
     pub writes: bool,
+    /// Whether an invalid value gives a warning in place of an error: see [`aurora_datum::Context::warn`].
+    pub forgives: bool,
     pub needs: Needs,
 }

@@ -1,6 +1,6 @@
 //! What MySQL knows about a value besides its [`Type`]. Only the binder and the description of a result read it.
 
-use aurora_datum::{Modifier, Type};
+use aurora_datum::{EnumType, Modifier, Type};
 
 use super::OutputColumn;
 
@@ -68,8 +68,14 @@ pub struct Shape {
     pub(crate) firmness: Firmness,
     /// Whether it is a hexadecimal or bit literal, which is a number among numbers.
     pub(crate) is_bits: bool,
-    /// The digits after the point of a decimal or of a second.
-    pub(crate) scale: u8,
+    /// The bytes of a `BIT` column.
+    pub(crate) bit_bytes: u8,
+    /// The digits after the point of a decimal or of a second, if all values have the same.
+    pub(crate) scale: Option<u8>,
+    /// Whether a decimal has other digits than those, until it is shown. A quotient has more.
+    pub(crate) is_unrounded: bool,
+    /// The labels of an `ENUM`, which sorts by their positions.
+    pub(crate) labels: Option<&'static EnumType>,
 }
 
 /// A result column as MySQL's protocol describes it.
@@ -115,8 +121,14 @@ impl OutputColumn {
         );
         let is_text = is_string && self.ty != Type::Bytea;
         let sign = u32::from(!shape.is_unsigned);
-        let point = u32::from(shape.scale > 0);
-        let fraction = point + u32::from(shape.scale);
+        let scale = shape.scale.unwrap_or(match (ty, self.modifier) {
+            (_, Modifier::Precision(digits)) => digits,
+            (FieldType::Time | FieldType::DateTime | FieldType::Timestamp, _) => 6,
+            (FieldType::Decimal, _) => 30,
+            _ => 0,
+        });
+        let point = u32::from(scale > 0);
+        let fraction = point + u32::from(scale);
         let length = match (ty, self.modifier) {
             (FieldType::Null, _) => 0,
             (FieldType::Tiny, _) => 3 + sign,
@@ -144,7 +156,7 @@ impl OutputColumn {
             length,
             decimals: match ty {
                 FieldType::Float | FieldType::Double => FLOATING,
-                _ => shape.scale,
+                _ => scale,
             },
             is_unsigned: shape.is_unsigned,
             is_text,

@@ -125,6 +125,7 @@ impl SqlDatabase {
             zone: settings.zone.clone(),
             transaction_us,
             statement_us,
+            warnings: None,
         })
     }
 

@@ -75,6 +75,12 @@ impl Dialect {
         }
     }
 
+    /// Whether two names stand for the same column.
+    pub(crate) fn same_column(self, one: &str, other: &str) -> bool {
+        let lower = |name| str::chars(name).flat_map(char::to_lowercase);
+        one == other || self == Dialect::MySql && lower(one).eq(lower(other))
+    }
+
     /// The number of parameters that a statement takes.
     pub(crate) fn parameter_count(self, text: &str) -> usize {
         match self {

@@ -11,17 +11,31 @@ use crate::time::Context;
 use crate::value::Datum;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
-    aggregate("_first(any) any nulls", || Box::new(Chosen(None, |_, _| false))),
+    aggregate("_first(any) any nulls", || {
+        Box::new(Chosen(None, |_, _| false))
+    }),
     // The value with the least or the greatest key.
-    aggregate("_min_by(any, any) any", || Box::new(Chosen(None, |new, old| new[1] < old[1]))),
-    aggregate("_max_by(any, any) any", || Box::new(Chosen(None, |new, old| new[1] > old[1]))),
-    aggregate("_bit_and(any) numeric", || Box::new(Bits(u64::MAX, |a, b| a & b))),
+    aggregate("_min_by(any, any) any", || {
+        Box::new(Chosen(None, |new, old| new[1] < old[1]))
+    }),
+    aggregate("_max_by(any, any) any", || {
+        Box::new(Chosen(None, |new, old| new[1] > old[1]))
+    }),
+    aggregate("_bit_and(any) numeric", || {
+        Box::new(Bits(u64::MAX, |a, b| a & b))
+    }),
     aggregate("_bit_or(any) numeric", || Box::new(Bits(0, |a, b| a | b))),
     aggregate("_bit_xor(any) numeric", || Box::new(Bits(0, |a, b| a ^ b))),
     // The value, the separator, and for DISTINCT a key.
-    aggregate("_concat_agg(text, text, any?) text", || Box::<Concatenation>::default()),
-    aggregate("_json_array_agg(json) jsonb", || Box::<Collection>::default()),
-    aggregate("_json_object_agg(json, json) jsonb", || Box::<Collection>::default()),
+    aggregate("_concat_agg(text, text, any?) text", || {
+        Box::<Concatenation>::default()
+    }),
+    aggregate("_json_array_agg(json) jsonb", || {
+        Box::<Collection>::default()
+    }),
+    aggregate("_json_object_agg(json, json) jsonb", || {
+        Box::<Collection>::default()
+    }),
 ];
 
 /// The arguments of one row, and whether those of another replace them.
@@ -36,7 +50,11 @@ impl Accumulator for Chosen {
     }
 
     fn result(&self, _: &Context) -> Result<Datum> {
-        Ok(self.0.as_ref().map(|row| row[0].clone()).unwrap_or_default())
+        Ok(self
+            .0
+            .as_ref()
+            .map(|row| row[0].clone())
+            .unwrap_or_default())
     }
 }
 

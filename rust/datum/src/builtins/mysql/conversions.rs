@@ -11,47 +11,81 @@ use crate::time::calendar::split;
 use crate::value::Datum;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
-    scalar("_integer(any) int8", |c, a| Ok(Datum::Int(saturated(to_integer(c, &a[0])?)))),
+    scalar("_integer(any) int8", |c, a| {
+        Ok(Datum::Int(saturated(to_integer(c, &a[0])?)))
+    }),
     scalar("_signed(any) int8", |c, a| match a[0] {
         Datum::Float4(_) | Datum::Float8(_) => Ok(Datum::Int(saturated(to_integer(c, &a[0])?))),
         _ => Ok(Datum::Int(to_bits(c, &a[0])?.cast_signed())),
     }),
-    scalar("_unsigned(any) numeric", |c, a| to_bits(c, &a[0]).map(unsigned)),
-    scalar("_decimal(any) numeric", |c, a| to_decimal(c, &a[0], "DECIMAL").map(Datum::Numeric)),
-    scalar("_number(any) numeric", |c, a| to_decimal(c, &a[0], "DOUBLE").map(Datum::Numeric)),
-    scalar("_double(any) float8", |c, a| to_float(c, &a[0]).map(Datum::Float8)),
+    scalar("_unsigned(any) numeric", |c, a| {
+        to_bits(c, &a[0]).map(unsigned)
+    }),
+    scalar("_decimal(any) numeric", |c, a| {
+        to_decimal(c, &a[0], "DECIMAL").map(Datum::Numeric)
+    }),
+    scalar("_number(any) numeric", |c, a| {
+        to_decimal(c, &a[0], "DOUBLE").map(Datum::Numeric)
+    }),
+    scalar("_double(any) float8", |c, a| {
+        to_float(c, &a[0]).map(Datum::Float8)
+    }),
     scalar("_fit_decimal(numeric, int8, int8) numeric", |c, a| {
         let (fitted, is_changed) = fit_decimal(a[0].numeric(), a[1].int(), a[2].int())?;
         if is_changed {
-            c.warn(SqlState::NUMERIC_VALUE_OUT_OF_RANGE.error("Out of range value for a decimal").mysql(1264))?;
+            c.warn(
+                SqlState::NUMERIC_VALUE_OUT_OF_RANGE
+                    .error("Out of range value for a decimal")
+                    .mysql(1264),
+            )?;
         }
         Ok(Datum::Numeric(fitted))
     }),
     scalar("_text(any, int8) text", |c, a| {
-        Ok(a[0].to_mysql_text(a[1].int() as u8, c).map_or(Datum::Null, Datum::text))
+        Ok(a[0]
+            .to_mysql_text(a[1].int() as u8, c)
+            .map_or(Datum::Null, Datum::text))
     }),
-    scalar("_utf8(bytea) text", |c, a| match str::from_utf8(a[0].bytes()) {
-        Ok(text) => Ok(Datum::text(text)),
-        Err(_) => {
-            let fault = SqlState::CHARACTER_NOT_IN_REPERTOIRE.error("Invalid utf8mb4 character string");
-            c.warn(fault).map(|()| Datum::Null)
+    scalar("_utf8(bytea) text", |c, a| {
+        match str::from_utf8(a[0].bytes()) {
+            Ok(text) => Ok(Datum::text(text)),
+            Err(_) => {
+                let fault =
+                    SqlState::CHARACTER_NOT_IN_REPERTOIRE.error("Invalid utf8mb4 character string");
+                c.warn(fault).map(|()| Datum::Null)
+            }
         }
     }),
-    scalar("_bytes(text) bytea", |_, a| Ok(Datum::Bytes(a[0].bytes().into()))),
+    scalar("_bytes(text) bytea", |_, a| {
+        Ok(Datum::Bytes(a[0].bytes().into()))
+    }),
     // With these two, a function on characters works on bytes.
     scalar("_widen(bytea) text", |_, a| {
-        Ok(Datum::text(a[0].bytes().iter().map(|byte| char::from(*byte)).collect::<String>()))
+        Ok(Datum::text(
+            a[0].bytes()
+                .iter()
+                .map(|byte| char::from(*byte))
+                .collect::<String>(),
+        ))
     }),
     scalar("_narrow(text) bytea", |_, a| {
-        Ok(Datum::Bytes(a[0].str().chars().map(|char| char as u8).collect()))
+        Ok(Datum::Bytes(
+            a[0].str().chars().map(|char| char as u8).collect(),
+        ))
     }),
     scalar("_cut(text, int8, bool) text", cut),
     scalar("_bits_of(bytea) numeric", |_, a| {
-        Ok(unsigned(a[0].bytes().iter().fold(0, |bits, byte| bits << 8 | u64::from(*byte))))
+        Ok(unsigned(
+            a[0].bytes()
+                .iter()
+                .fold(0, |bits, byte| bits << 8 | u64::from(*byte)),
+        ))
     }),
     scalar("_bytes_of(any, int8) bytea", |c, a| {
         let skipped = 8 - a[1].int().clamp(0, 8) as usize;
-        Ok(Datum::Bytes(to_bits(c, &a[0])?.to_be_bytes()[skipped..].into()))
+        Ok(Datum::Bytes(
+            to_bits(c, &a[0])?.to_be_bytes()[skipped..].into(),
+        ))
     }),
     scalar("_datetime(any) timestamp", datetime),
     scalar("_today_at(interval) timestamp stable", datetime),
@@ -59,11 +93,19 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(to_datetime(c, &a[0])?.map_or(Datum::Null, |read| Datum::Date(split(read.us).0 as i32)))
     }),
     scalar("_time(any) interval", |c, a| to_time(c, &a[0])),
-    scalar("_round_time(any, int8) any", |_, a| Ok(round_time(&a[0], a[1].int()))),
-    scalar("_json_value(any) jsonb nulls", |c, a| json::of_value(c, &a[0]).map(Datum::Jsonb)),
-    scalar("_json_scalar(any) jsonb", |c, a| json::of_value(c, &a[0]).map(Datum::Jsonb)),
+    scalar("_round_time(any, int8) any", |_, a| {
+        Ok(round_time(&a[0], a[1].int()))
+    }),
+    scalar("_json_value(any) jsonb nulls", |c, a| {
+        json::of_value(c, &a[0]).map(Datum::Jsonb)
+    }),
+    scalar("_json_scalar(any) jsonb", |c, a| {
+        json::of_value(c, &a[0]).map(Datum::Jsonb)
+    }),
     scalar("_json(text) jsonb", |_, a| {
-        json::parse(a[0].str()).map(Datum::Jsonb).map_err(|error| error.mysql(3141))
+        json::parse(a[0].str())
+            .map(Datum::Jsonb)
+            .map_err(|error| error.mysql(3141))
     }),
     scalar("_same(any) any", |_, a| Ok(a[0].clone())),
 ];
@@ -76,10 +118,15 @@ fn datetime(c: &Context, a: &[Datum]) -> Result<Datum> {
 fn cut(c: &Context, a: &[Datum]) -> Result<Datum> {
     let (text, length) = (a[0].str(), usize::try_from(a[1].int()).unwrap_or(0));
     match text.char_indices().nth(length) {
-        Some((end, _)) => c.warn(truncated(&format!("CHAR({length})"), text)).map(|()| Datum::text(&text[..end])),
+        Some((end, _)) => c
+            .warn(truncated(&format!("CHAR({length})"), text))
+            .map(|()| Datum::text(&text[..end])),
         None if !a[2].bool() => Ok(a[0].clone()),
         None => super::strings::within_packet(c, length, || {
-            text.chars().chain(std::iter::repeat('\0')).take(length).collect()
+            text.chars()
+                .chain(std::iter::repeat('\0'))
+                .take(length)
+                .collect()
         }),
     }
 }
@@ -92,16 +139,29 @@ pub(super) fn fit_decimal(number: &Numeric, precision: i64, scale: i64) -> Resul
         return Ok((rounded, false));
     }
     let greatest = Numeric::parse(&format!("{}e-{scale}", "9".repeat(precision as usize)))?;
-    Ok((if number.is_negative() { greatest.negated() } else { greatest }, true))
+    Ok((
+        if number.is_negative() {
+            greatest.negated()
+        } else {
+            greatest
+        },
+        true,
+    ))
 }
 
 /// Rounds the fraction of a second. It gives null beyond the year 9999.
 pub(super) fn round_time(value: &Datum, digits: i64) -> Datum {
     let unit = fraction_unit(digits);
-    let round = |us: i64| us.saturating_add(unit / 2).div_euclid(unit).saturating_mul(unit);
+    let round = |us: i64| {
+        us.saturating_add(unit / 2)
+            .div_euclid(unit)
+            .saturating_mul(unit)
+    };
     match value {
         Datum::Timestamp(us) if DATETIME_US.contains(&round(*us)) => Datum::Timestamp(round(*us)),
-        Datum::Interval(time) => time_value(time.micros.signum() * round(time.micros.saturating_abs())),
+        Datum::Interval(time) => {
+            time_value(time.micros.signum() * round(time.micros.saturating_abs()))
+        }
         _ => Datum::Null,
     }
 }

@@ -4,13 +4,15 @@ use crate::error::{Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::format;
 use crate::mysql::moment::{
-    DATETIME_US, clamped_time, fraction_unit, full_year, moved, now, read_offset, read_time, read_value, time_value,
-    to_datetime, to_interval, to_time, unit_fields, week,
+    DATETIME_US, clamped_time, fraction_unit, full_year, moved, now, read_offset, read_time,
+    read_value, time_value, to_datetime, to_interval, to_time, unit_fields, week,
 };
 use crate::mysql::number::micros_of;
 use crate::numeric::Numeric;
 use crate::time::Context;
-use crate::time::calendar::{Civil, DAY_US, HOUR_US, MINUTE_US, MONTHS, SECOND_US, WEEKDAYS, clock, split, weekday};
+use crate::time::calendar::{
+    Civil, DAY_US, HOUR_US, MINUTE_US, MONTHS, SECOND_US, WEEKDAYS, clock, split, weekday,
+};
 use crate::time::zone::Zone;
 use crate::value::Datum;
 
@@ -21,70 +23,136 @@ const UNIX_US_MAX: i64 = 32_536_771_200 * SECOND_US - 1;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("_now(int8) timestamp stable", |c, a| Ok(cut(now(c), &a[0]))),
-    scalar("_utc_now(int8) timestamp stable", |c, a| Ok(cut(c.statement_us, &a[0]))),
+    scalar("_utc_now(int8) timestamp stable", |c, a| {
+        Ok(cut(c.statement_us, &a[0]))
+    }),
     scalar("year(date) int8", |_, a| Ok(Datum::Int(civil(a).year))),
-    scalar("quarter(date) int8", |_, a| Ok(Datum::Int((civil(a).month + 2) / 3))),
+    scalar("quarter(date) int8", |_, a| {
+        Ok(Datum::Int((civil(a).month + 2) / 3))
+    }),
     scalar("month(date) int8", |_, a| Ok(Datum::Int(civil(a).month))),
-    scalar("day dayofmonth(date) int8", |_, a| Ok(Datum::Int(civil(a).day))),
-    scalar("dayofyear(date) int8", |_, a| Ok(Datum::Int(civil(a).day_of_year()))),
-    scalar("dayofweek(date) int8", |_, a| Ok(Datum::Int(weekday(days(a)) + 1))),
-    scalar("weekday(date) int8", |_, a| Ok(Datum::Int(weekday(days(a) - 1)))),
-    scalar("dayname(date) text", |_, a| Ok(Datum::text(WEEKDAYS[weekday(days(a)) as usize]))),
-    scalar("monthname(date) text", |_, a| Ok(Datum::text(MONTHS[civil(a).month as usize - 1]))),
-    scalar("week(date, int8?) int8", |_, a| Ok(Datum::Int(week(days(a), a.get(1).map_or(0, Datum::int)).1))),
-    scalar("weekofyear(date) int8", |_, a| Ok(Datum::Int(week(days(a), 3).1))),
+    scalar("day dayofmonth(date) int8", |_, a| {
+        Ok(Datum::Int(civil(a).day))
+    }),
+    scalar("dayofyear(date) int8", |_, a| {
+        Ok(Datum::Int(civil(a).day_of_year()))
+    }),
+    scalar("dayofweek(date) int8", |_, a| {
+        Ok(Datum::Int(weekday(days(a)) + 1))
+    }),
+    scalar("weekday(date) int8", |_, a| {
+        Ok(Datum::Int(weekday(days(a) - 1)))
+    }),
+    scalar("dayname(date) text", |_, a| {
+        Ok(Datum::text(WEEKDAYS[weekday(days(a)) as usize]))
+    }),
+    scalar("monthname(date) text", |_, a| {
+        Ok(Datum::text(MONTHS[civil(a).month as usize - 1]))
+    }),
+    scalar("week(date, int8?) int8", |_, a| {
+        Ok(Datum::Int(week(days(a), a.get(1).map_or(0, Datum::int)).1))
+    }),
+    scalar("weekofyear(date) int8", |_, a| {
+        Ok(Datum::Int(week(days(a), 3).1))
+    }),
     scalar("yearweek(date, int8?) int8", |_, a| {
         let (year, week) = week(days(a), a.get(1).map_or(0, Datum::int) | 2);
         Ok(Datum::Int(100 * year + week))
     }),
-    scalar("hour(interval) int8", |_, a| Ok(Datum::Int(clock(span(&a[0]))[0].abs()))),
-    scalar("minute(interval) int8", |_, a| Ok(Datum::Int(clock(span(&a[0]))[1].abs()))),
-    scalar("second(interval) int8", |_, a| Ok(Datum::Int(clock(span(&a[0]))[2].abs()))),
-    scalar("microsecond(interval) int8", |_, a| Ok(Datum::Int(clock(span(&a[0]))[3].abs()))),
-    scalar("_extract(text, any) int8", extract),
-    scalar("last_day(date) date", |_, a| Ok(date(days(a) - civil(a).day + civil(a).month_length()))),
-    scalar("to_days(date) int8", |_, a| Ok(Datum::Int(days(a) + EPOCH_DAY))),
-    scalar("from_days(int8) date", |_, a| Ok(date(a[0].int().saturating_sub(EPOCH_DAY)))),
-    scalar("to_seconds(timestamp) int8", |_, a| {
-        Ok(Datum::Int(a[0].micros().div_euclid(SECOND_US) + EPOCH_DAY * 86_400))
+    scalar("hour(interval) int8", |_, a| {
+        Ok(Datum::Int(clock(span(&a[0]))[0].abs()))
     }),
-    scalar("datediff(date, date) int8", |_, a| Ok(Datum::Int(days(a) - days(&a[1..])))),
+    scalar("minute(interval) int8", |_, a| {
+        Ok(Datum::Int(clock(span(&a[0]))[1].abs()))
+    }),
+    scalar("second(interval) int8", |_, a| {
+        Ok(Datum::Int(clock(span(&a[0]))[2].abs()))
+    }),
+    scalar("microsecond(interval) int8", |_, a| {
+        Ok(Datum::Int(clock(span(&a[0]))[3].abs()))
+    }),
+    scalar("_extract(text, any) int8", extract),
+    scalar("last_day(date) date", |_, a| {
+        Ok(date(days(a) - civil(a).day + civil(a).month_length()))
+    }),
+    scalar("to_days(date) int8", |_, a| {
+        Ok(Datum::Int(days(a) + EPOCH_DAY))
+    }),
+    scalar("from_days(int8) date", |_, a| {
+        Ok(date(a[0].int().saturating_sub(EPOCH_DAY)))
+    }),
+    scalar("to_seconds(timestamp) int8", |_, a| {
+        Ok(Datum::Int(
+            a[0].micros().div_euclid(SECOND_US) + EPOCH_DAY * 86_400,
+        ))
+    }),
+    scalar("datediff(date, date) int8", |_, a| {
+        Ok(Datum::Int(days(a) - days(&a[1..])))
+    }),
     scalar("makedate(int8, int8) date", |_, a| {
-        let year = if (0..100).contains(&a[0].int()) { full_year(a[0].int()) } else { a[0].int() };
+        let year = if (0..100).contains(&a[0].int()) {
+            full_year(a[0].int())
+        } else {
+            a[0].int()
+        };
         let is_valid = (0..=9999).contains(&year) && a[1].int() > 0;
-        Ok(if is_valid { date(Civil::new(year, 1, 0).days().saturating_add(a[1].int())) } else { Datum::Null })
+        Ok(if is_valid {
+            date(Civil::new(year, 1, 0).days().saturating_add(a[1].int()))
+        } else {
+            Datum::Null
+        })
     }),
     scalar("maketime(int8, int8, numeric) interval", |c, a| {
-        let (hours, minutes, us) = (a[0].int().clamp(-9999, 9999), a[1].int(), micros_of(a[2].numeric())?);
+        let (hours, minutes, us) = (
+            a[0].int().clamp(-9999, 9999),
+            a[1].int(),
+            micros_of(a[2].numeric())?,
+        );
         if !(0..60).contains(&minutes) || !(0..MINUTE_US).contains(&us) {
             return Ok(Datum::Null);
         }
-        clamped_time(c, hours * HOUR_US + if hours < 0 { -1 } else { 1 } * (minutes * MINUTE_US + us))
+        clamped_time(
+            c,
+            hours * HOUR_US + if hours < 0 { -1 } else { 1 } * (minutes * MINUTE_US + us),
+        )
     }),
-    scalar("time_to_sec(interval) int8", |_, a| Ok(Datum::Int(span(&a[0]) / SECOND_US))),
-    scalar("sec_to_time(numeric) interval", |c, a| clamped_time(c, micros_of(a[0].numeric())?)),
+    scalar("time_to_sec(interval) int8", |_, a| {
+        Ok(Datum::Int(span(&a[0]) / SECOND_US))
+    }),
+    scalar("sec_to_time(numeric) interval", |c, a| {
+        clamped_time(c, micros_of(a[0].numeric())?)
+    }),
     scalar("timediff(any, any) interval", timediff),
     scalar("_interval(any, text) interval", |c, a| {
         Ok(to_interval(c, &a[0], a[1].str())?.map_or(Datum::Null, Datum::Interval))
     }),
     // The interval is added so many times. The flag says whether it has a time of day.
-    scalar("_add_to_datetime(any, interval, int8, bool) timestamp", |c, a| {
-        Ok(add(c, a)?.map_or(Datum::Null, |(us, _)| Datum::Timestamp(us)))
-    }),
+    scalar(
+        "_add_to_datetime(any, interval, int8, bool) timestamp",
+        |c, a| Ok(add(c, a)?.map_or(Datum::Null, |(us, _)| Datum::Timestamp(us))),
+    ),
     scalar("_add_to_text(any, interval, int8, bool) text", |c, a| {
-        Ok(add(c, a)?.map_or(Datum::Null, |(us, has_time)| match has_time || a[3].bool() {
-            true => as_text(c, &Datum::Timestamp(us), us),
-            false => as_text(c, &date(split(us).0), 0),
+        Ok(add(c, a)?.map_or(Datum::Null, |(us, has_time)| {
+            match has_time || a[3].bool() {
+                true => as_text(c, &Datum::Timestamp(us), us),
+                false => as_text(c, &date(split(us).0), 0),
+            }
         }))
     }),
-    scalar("_add_to_time(any, interval, int8, bool) interval", add_to_time),
-    scalar("_add_time_to_text(any, interval, int8, bool) text", |c, a| {
-        let sum = match is_datetime(c, &a[0]) {
-            true => add(c, a)?.map_or(Datum::Null, |(us, _)| Datum::Timestamp(us)),
-            false => add_to_time(c, a)?,
-        };
-        Ok(as_text(c, &sum, read_time(c, &sum).map_or(0, |(us, _)| us)))
-    }),
+    scalar(
+        "_add_to_time(any, interval, int8, bool) interval",
+        add_to_time,
+    ),
+    scalar(
+        "_add_time_to_text(any, interval, int8, bool) text",
+        |c, a| {
+            let sum = match is_datetime(c, &a[0]) {
+                true => add(c, a)?.map_or(Datum::Null, |(us, _)| Datum::Timestamp(us)),
+                false => add_to_time(c, a)?,
+            };
+            Ok(as_text(c, &sum, read_time(c, &sum).map_or(0, |(us, _)| us)))
+        },
+    ),
     scalar("timestampdiff(text, timestamp, timestamp) int8", |_, a| {
         let (start, end) = (a[1].micros(), a[2].micros());
         Ok(match unit_fields(a[0].str()) {
@@ -98,25 +166,38 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         let (days, time) = split(a[0].micros());
         Ok(formatted(Some(days), time, &a[1]))
     }),
-    scalar("time_format(interval, text) text", |_, a| Ok(formatted(None, span(&a[0]), &a[1]))),
-    // The flag says whether the template has a date.
-    scalar("_str_to_date(text, text, bool) timestamp", |c, a| match format::read(a[0].str(), a[1].str(), a[2].bool()) {
-        Some(us) => Ok(datetime(us)),
-        None => {
-            let message = format!("Incorrect datetime value: '{:.128}' for function str_to_date", a[0].str());
-            c.warn(SqlState::INVALID_DATETIME_FORMAT.error(message).mysql(1411)).map(|()| Datum::Null)
-        }
+    scalar("time_format(interval, text) text", |_, a| {
+        Ok(formatted(None, span(&a[0]), &a[1]))
     }),
+    // The flag says whether the template has a date.
+    scalar(
+        "_str_to_date(text, text, bool) timestamp",
+        |c, a| match format::read(a[0].str(), a[1].str(), a[2].bool()) {
+            Some(us) => Ok(datetime(us)),
+            None => {
+                let message = format!(
+                    "Incorrect datetime value: '{:.128}' for function str_to_date",
+                    a[0].str()
+                );
+                c.warn(SqlState::INVALID_DATETIME_FORMAT.error(message).mysql(1411))
+                    .map(|()| Datum::Null)
+            }
+        },
+    ),
     scalar("_unix_time(timestamptz) numeric", |_, a| {
         let us = Some(a[0].micros()).filter(|us| (SECOND_US..=UNIX_US_MAX).contains(us));
         Ok(Datum::Numeric(Numeric::new(us.unwrap_or(0).into(), 6)))
     }),
     scalar("_statement_time() timestamptz stable", |c, _| {
-        Ok(Datum::TimestampTz(c.statement_us - c.statement_us.rem_euclid(SECOND_US)))
+        Ok(Datum::TimestampTz(
+            c.statement_us - c.statement_us.rem_euclid(SECOND_US),
+        ))
     }),
     scalar("from_unixtime(numeric) timestamp stable", |c, a| {
         let us = Some(micros_of(a[0].numeric())?).filter(|us| (0..=UNIX_US_MAX).contains(us));
-        Ok(us.map_or(Datum::Null, |us| datetime(us + c.zone.offset_at(us) * SECOND_US)))
+        Ok(us.map_or(Datum::Null, |us| {
+            datetime(us + c.zone.offset_at(us) * SECOND_US)
+        }))
     }),
     scalar("convert_tz(timestamp, text, text) timestamp", |_, a| {
         let (Some(source), Some(target)) = (zone(a[1].str()), zone(a[2].str())) else {
@@ -143,11 +224,19 @@ fn span(time: &Datum) -> i64 {
 }
 
 fn date(days: i64) -> Datum {
-    if DATETIME_US.contains(&days.saturating_mul(DAY_US)) { Datum::Date(days as i32) } else { Datum::Null }
+    if DATETIME_US.contains(&days.saturating_mul(DAY_US)) {
+        Datum::Date(days as i32)
+    } else {
+        Datum::Null
+    }
 }
 
 fn datetime(us: i64) -> Datum {
-    if DATETIME_US.contains(&us) { Datum::Timestamp(us) } else { Datum::Null }
+    if DATETIME_US.contains(&us) {
+        Datum::Timestamp(us)
+    } else {
+        Datum::Null
+    }
 }
 
 /// Drops all but so many digits of the second's fraction.
@@ -158,7 +247,9 @@ fn cut(us: i64, digits: &Datum) -> Datum {
 /// A computed text shows the fraction of its second only if it has one.
 fn as_text(c: &Context, value: &Datum, us: i64) -> Datum {
     let digits = if us % SECOND_US == 0 { 0 } else { 6 };
-    value.to_mysql_text(digits, c).map_or(Datum::Null, Datum::text)
+    value
+        .to_mysql_text(digits, c)
+        .map_or(Datum::Null, Datum::text)
 }
 
 fn formatted(days: Option<i64>, time: i64, template: &Datum) -> Datum {
@@ -177,9 +268,12 @@ fn zone(name: &str) -> Option<Zone> {
 /// Whether a value that may be either is a date and time rather than a `TIME`.
 fn is_datetime(c: &Context, value: &Datum) -> bool {
     match value {
-        Datum::Text(text) => text.contains([' ', 'T']) && read_value(c, value).is_some_and(|read| read.has_time),
+        Datum::Text(text) => {
+            text.contains([' ', 'T']) && read_value(c, value).is_some_and(|read| read.has_time)
+        }
         Datum::Interval(_) => false,
-        _ => read_value(c, value).is_some_and(|read| read.has_time || matches!(value, Datum::Date(_))),
+        _ => read_value(c, value)
+            .is_some_and(|read| read.has_time || matches!(value, Datum::Date(_))),
     }
 }
 
@@ -190,7 +284,11 @@ fn add(c: &Context, a: &[Datum]) -> Result<Option<(i64, bool)>> {
     };
     let sum = moved(start.us, a[1].interval(), a[2].int());
     if sum.is_none() {
-        c.warn(SqlState::DATETIME_FIELD_OVERFLOW.error("Datetime function: datetime field overflow").mysql(1441))?;
+        c.warn(
+            SqlState::DATETIME_FIELD_OVERFLOW
+                .error("Datetime function: datetime field overflow")
+                .mysql(1441),
+        )?;
     }
     Ok(sum.map(|us| (us, start.has_time)))
 }
@@ -198,7 +296,10 @@ fn add(c: &Context, a: &[Datum]) -> Result<Option<(i64, bool)>> {
 fn add_to_time(c: &Context, a: &[Datum]) -> Result<Datum> {
     match to_time(c, &a[0])? {
         Datum::Null => Ok(Datum::Null),
-        start => clamped_time(c, span(&start).saturating_add(span(&a[1]).saturating_mul(a[2].int()))),
+        start => clamped_time(
+            c,
+            span(&start).saturating_add(span(&a[1]).saturating_mul(a[2].int())),
+        ),
     }
 }
 
@@ -225,7 +326,8 @@ fn whole_months(start: i64, end: i64) -> i64 {
 /// The digits of the unit's fields, one after another.
 fn extract(c: &Context, a: &[Datum]) -> Result<Datum> {
     let fields = unit_fields(a[0].str());
-    let has_date = fields.iter().any(|(months, _)| *months > 0) || matches!(a[0].str(), "day" | "week");
+    let has_date =
+        fields.iter().any(|(months, _)| *months > 0) || matches!(a[0].str(), "day" | "week");
     let (days, time) = match has_date || is_datetime(c, &a[1]) {
         true => match to_datetime(c, &a[1])? {
             Some(read) => (Some(split(read.us).0), time_value(split(read.us).1)),
@@ -236,7 +338,10 @@ fn extract(c: &Context, a: &[Datum]) -> Result<Datum> {
     let Some(time) = time.non_null().map(span) else {
         return Ok(Datum::Null);
     };
-    let (date, [hour, minute, second, micros]) = (days.map_or(Civil::new(0, 0, 0), Civil::from_days), clock(time));
+    let (date, [hour, minute, second, micros]) = (
+        days.map_or(Civil::new(0, 0, 0), Civil::from_days),
+        clock(time),
+    );
     let append = |digits: i64, field: &(i64, i64)| match *field {
         (12, _) => date.year,
         (3, _) => (date.month + 2) / 3,

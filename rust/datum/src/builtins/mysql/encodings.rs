@@ -20,34 +20,55 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         check_size(2 * a[0].bytes().len())?;
         Ok(Datum::text(to_hex(a[0].bytes()).to_ascii_uppercase()))
     }),
-    scalar("_hex(any) text", |c, a| Ok(Datum::text(format!("{:X}", to_bits(c, &a[0])?)))),
+    scalar("_hex(any) text", |c, a| {
+        Ok(Datum::text(format!("{:X}", to_bits(c, &a[0])?)))
+    }),
     scalar("unhex(text) bytea", |_, a| {
         let digits = ["0".repeat(a[0].str().len() % 2).as_str(), a[0].str()].concat();
-        let bytes = from_hex(&digits).ok().filter(|bytes| 2 * bytes.len() == digits.len());
+        let bytes = from_hex(&digits)
+            .ok()
+            .filter(|bytes| 2 * bytes.len() == digits.len());
         Ok(bytes.map_or(Datum::Null, |bytes| Datum::Bytes(bytes.into())))
     }),
     scalar("bin(text) text", |_, a| Ok(rebased(a[0].str(), 10, 2))),
     scalar("oct(text) text", |_, a| Ok(rebased(a[0].str(), 10, 8))),
-    scalar("conv(text, int8, int8) text", |_, a| Ok(rebased(a[0].str(), a[1].int(), a[2].int()))),
+    scalar("conv(text, int8, int8) text", |_, a| {
+        Ok(rebased(a[0].str(), a[1].int(), a[2].int()))
+    }),
     scalar("char(int8...) bytea nulls", |_, a| {
         let bytes_of = |code: &Datum| {
             let code = code.int() as u32;
-            code.to_be_bytes().into_iter().skip((code.leading_zeros() as usize / 8).min(3))
+            code.to_be_bytes()
+                .into_iter()
+                .skip((code.leading_zeros() as usize / 8).min(3))
         };
-        Ok(Datum::Bytes(a.iter().filter_map(Datum::non_null).flat_map(bytes_of).collect()))
+        Ok(Datum::Bytes(
+            a.iter()
+                .filter_map(Datum::non_null)
+                .flat_map(bytes_of)
+                .collect(),
+        ))
     }),
     scalar("to_base64(bytea) text", |_, a| {
         const LINE_BYTES: usize = 57;
         check_size(2 * a[0].bytes().len())?;
-        let lines: Vec<String> = a[0].bytes().chunks(LINE_BYTES).map(|line| STANDARD.encode(line)).collect();
+        let lines: Vec<String> = a[0]
+            .bytes()
+            .chunks(LINE_BYTES)
+            .map(|line| STANDARD.encode(line))
+            .collect();
         Ok(Datum::text(lines.join("\n")))
     }),
     scalar("from_base64(text) bytea", |_, a| {
         let bytes = STANDARD.decode(a[0].str().replace([' ', '\t', '\r', '\n'], ""));
         Ok(bytes.map_or(Datum::Null, |bytes| Datum::Bytes(bytes.into())))
     }),
-    scalar("md5(bytea) text", |_, a| Ok(Datum::text(to_hex(&Md5::digest(a[0].bytes()))))),
-    scalar("sha sha1(bytea) text", |_, a| Ok(hashed(&digest::SHA1_FOR_LEGACY_USE_ONLY, &a[0]))),
+    scalar("md5(bytea) text", |_, a| {
+        Ok(Datum::text(to_hex(&Md5::digest(a[0].bytes()))))
+    }),
+    scalar("sha sha1(bytea) text", |_, a| {
+        Ok(hashed(&digest::SHA1_FOR_LEGACY_USE_ONLY, &a[0]))
+    }),
     scalar("sha2(bytea, int8) text", |_, a| match a[1].int() {
         0 | 256 => Ok(hashed(&digest::SHA256, &a[0])),
         384 => Ok(hashed(&digest::SHA384, &a[0])),
@@ -59,23 +80,40 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         const POLYNOMIAL: u32 = 0xedb8_8320;
         let shift = |sum: u32, _| (sum >> 1) ^ ((sum & 1) * POLYNOMIAL);
         let add = |sum: u32, byte: &u8| (0..8).fold(sum ^ u32::from(*byte), shift);
-        Ok(Datum::Int((!a[0].bytes().iter().fold(u32::MAX, add)).into()))
+        Ok(Datum::Int(
+            (!a[0].bytes().iter().fold(u32::MAX, add)).into(),
+        ))
     }),
     scalar("uuid() text volatile", |c, _| {
         // Version 1, with a random clock sequence and node. Time counts 100 ns since 1582.
         const EPOCH: u64 = 0x01b2_1dd2_1381_4000;
-        let time = (c.statement_us.cast_unsigned().wrapping_mul(10).wrapping_add(EPOCH) | 1 << 60).to_be_bytes();
+        let time = (c
+            .statement_us
+            .cast_unsigned()
+            .wrapping_mul(10)
+            .wrapping_add(EPOCH)
+            | 1 << 60)
+            .to_be_bytes();
         let mut uuid = random_bytes()?;
         uuid[..8].copy_from_slice(&[&time[4..], &time[2..4], &time[..2]].concat());
         (uuid[8], uuid[10]) = (uuid[8] & 0x3f | 0x80, uuid[10] | 1);
-        Ok(Datum::Uuid(uuid).to_text(c).map_or(Datum::Null, Datum::text))
+        Ok(Datum::Uuid(uuid)
+            .to_text(c)
+            .map_or(Datum::Null, Datum::text))
     }),
-    scalar("is_uuid(text) bool", |c, a| Ok(Datum::Bool(Datum::parse(c, a[0].str(), Type::Uuid).is_ok()))),
-    scalar("uuid_to_bin(text, int8?) bytea", |c, a| match Datum::parse(c, a[0].str(), Type::Uuid) {
-        Ok(Datum::Uuid(id)) if swaps(a) => Ok(Datum::Bytes([&id[6..8], &id[4..6], &id[..4], &id[8..]].concat().into())),
-        Ok(Datum::Uuid(id)) => Ok(Datum::Bytes(id.into())),
-        _ => no_uuid(),
+    scalar("is_uuid(text) bool", |c, a| {
+        Ok(Datum::Bool(Datum::parse(c, a[0].str(), Type::Uuid).is_ok()))
     }),
+    scalar(
+        "uuid_to_bin(text, int8?) bytea",
+        |c, a| match Datum::parse(c, a[0].str(), Type::Uuid) {
+            Ok(Datum::Uuid(id)) if swaps(a) => Ok(Datum::Bytes(
+                [&id[6..8], &id[4..6], &id[..4], &id[8..]].concat().into(),
+            )),
+            Ok(Datum::Uuid(id)) => Ok(Datum::Bytes(id.into())),
+            _ => no_uuid(),
+        },
+    ),
     scalar("bin_to_uuid(bytea, int8?) text", |c, a| {
         let Ok(mut id) = <[u8; 16]>::try_from(a[0].bytes()) else {
             return no_uuid();
@@ -87,8 +125,16 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(Datum::Uuid(id).to_text(c).map_or(Datum::Null, Datum::text))
     }),
     scalar("inet_aton(text) int8", |_, a| {
-        let parts: Option<Vec<u8>> = a[0].str().split('.').map(|part| part.parse().ok()).collect();
-        let Some((last, first)) = parts.as_deref().filter(|parts| parts.len() <= 4).and_then(<[u8]>::split_last) else {
+        let parts: Option<Vec<u8>> = a[0]
+            .str()
+            .split('.')
+            .map(|part| part.parse().ok())
+            .collect();
+        let Some((last, first)) = parts
+            .as_deref()
+            .filter(|parts| parts.len() <= 4)
+            .and_then(<[u8]>::split_last)
+        else {
             return Ok(Datum::Null);
         };
         let mut bytes = [0, 0, 0, *last];
@@ -96,7 +142,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(Datum::Int(u32::from_be_bytes(bytes).into()))
     }),
     scalar("inet_ntoa(int8) text", |_, a| {
-        Ok(u32::try_from(a[0].int()).map_or(Datum::Null, |bits| Datum::text(Ipv4Addr::from(bits).to_string())))
+        Ok(u32::try_from(a[0].int()).map_or(Datum::Null, |bits| {
+            Datum::text(Ipv4Addr::from(bits).to_string())
+        }))
     }),
 ];
 
@@ -109,23 +157,43 @@ fn swaps(a: &[Datum]) -> bool {
 }
 
 fn no_uuid() -> Result<Datum> {
-    Err(SqlState::INVALID_TEXT_REPRESENTATION.error("Incorrect string value for a UUID").mysql(1411))
+    Err(SqlState::INVALID_TEXT_REPRESENTATION
+        .error("Incorrect string value for a UUID")
+        .mysql(1411))
 }
 
 /// A negative base stands for signed numbers.
 fn rebased(text: &str, from: i64, to: i64) -> Datum {
-    let bases = [from, to].map(|base| u32::try_from(base.unsigned_abs()).ok().filter(|base| (2..=36).contains(base)));
+    let bases = [from, to].map(|base| {
+        u32::try_from(base.unsigned_abs())
+            .ok()
+            .filter(|base| (2..=36).contains(base))
+    });
     let ([Some(source), Some(target)], false) = (bases, text.is_empty()) else {
         return Datum::Null;
     };
     let text = text.trim_start();
-    let digits = text.trim_start_matches(['-', '+']).chars().map_while(|digit| digit.to_digit(source));
-    let mut value = digits.fold(0_u64, |value, digit| value.saturating_mul(source.into()).saturating_add(digit.into()));
+    let digits = text
+        .trim_start_matches(['-', '+'])
+        .chars()
+        .map_while(|digit| digit.to_digit(source));
+    let mut value = digits.fold(0_u64, |value, digit| {
+        value
+            .saturating_mul(source.into())
+            .saturating_add(digit.into())
+    });
     if text.starts_with('-') {
         value = value.wrapping_neg();
     }
     let is_negative = to < 0 && value.cast_signed() < 0;
-    let (mut rest, mut out) = (if is_negative { value.wrapping_neg() } else { value }, Vec::new());
+    let (mut rest, mut out) = (
+        if is_negative {
+            value.wrapping_neg()
+        } else {
+            value
+        },
+        Vec::new(),
+    );
     while rest > 0 || out.is_empty() {
         out.extend(char::from_digit((rest % u64::from(target)) as u32, target));
         rest /= u64::from(target);

@@ -15,12 +15,21 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Jsonb::array(a.iter().map(|item| item.jsonb().clone()).collect()).map(Datum::Jsonb)
     }),
     scalar("json_object(json?...) jsonb", |_, a| {
-        let members = pairs(a)?.iter().map(|[key, value]| member(key.jsonb(), value.jsonb()));
+        let members = pairs(a)?
+            .iter()
+            .map(|[key, value]| member(key.jsonb(), value.jsonb()));
         Jsonb::object(members.collect::<Result<_>>()?).map(Datum::Jsonb)
     }),
     scalar("json_extract(jsonb, text...) jsonb", |_, a| {
-        let paths = a[1..].iter().map(|path| Path::parse(path.str())).collect::<Result<Vec<_>>>()?;
-        let found: Vec<Jsonb> = paths.iter().flat_map(|path| path.find(a[0].jsonb())).cloned().collect();
+        let paths = a[1..]
+            .iter()
+            .map(|path| Path::parse(path.str()))
+            .collect::<Result<Vec<_>>>()?;
+        let found: Vec<Jsonb> = paths
+            .iter()
+            .flat_map(|path| path.find(a[0].jsonb()))
+            .cloned()
+            .collect();
         Ok(match (&paths[..], &found[..]) {
             (_, []) => Datum::Null,
             ([path], [only]) if path.is_single() => Datum::Jsonb(only.clone()),
@@ -30,12 +39,16 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("json_unquote(any) text", |c, a| match &a[0] {
         Datum::Jsonb(json) => Ok(Datum::Text(unquoted(json))),
         Datum::Text(text) if text.len() > 1 && text.starts_with('"') && text.ends_with('"') => {
-            Ok(Datum::Text(unquoted(&reader::parse(text).map_err(|error| error.mysql(3141))?)))
+            Ok(Datum::Text(unquoted(
+                &reader::parse(text).map_err(|error| error.mysql(3141))?,
+            )))
         }
         other => Ok(other.to_mysql_text(0, c).map_or(Datum::Null, Datum::text)),
     }),
     scalar("json_quote(text) text", |_, a| {
-        Ok(Datum::text(Jsonb::scalar(Node::String(a[0].str().into())).to_string()))
+        Ok(Datum::text(
+            Jsonb::scalar(Node::String(a[0].str().into())).to_string(),
+        ))
     }),
     scalar("json_valid(any) bool", |_, a| {
         Ok(Datum::Bool(match &a[0] {
@@ -54,22 +67,32 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             Node::Object(_) => "OBJECT",
         }))
     }),
-    scalar("json_depth(jsonb) int8", |_, a| Ok(Datum::Int(depth(a[0].jsonb())))),
-    scalar("json_length(jsonb, text?) int8", |_, a| {
-        Ok(part(&a[0], a.get(1))?.map_or(Datum::Null, |json| match json.node() {
-            Node::Object(members) => Datum::count(members.len()),
-            _ => Datum::count(json.as_items().len()),
-        }))
+    scalar("json_depth(jsonb) int8", |_, a| {
+        Ok(Datum::Int(depth(a[0].jsonb())))
     }),
-    scalar("json_keys(jsonb, text?) jsonb", |_, a| match part(&a[0], a.get(1))?.map(Jsonb::node) {
-        Some(Node::Object(members)) => {
-            let keys = members.iter().map(|(key, _)| Jsonb::scalar(Node::String(key.clone())));
-            Jsonb::array(keys.collect()).map(Datum::Jsonb)
+    scalar("json_length(jsonb, text?) int8", |_, a| {
+        Ok(
+            part(&a[0], a.get(1))?.map_or(Datum::Null, |json| match json.node() {
+                Node::Object(members) => Datum::count(members.len()),
+                _ => Datum::count(json.as_items().len()),
+            }),
+        )
+    }),
+    scalar("json_keys(jsonb, text?) jsonb", |_, a| {
+        match part(&a[0], a.get(1))?.map(Jsonb::node) {
+            Some(Node::Object(members)) => {
+                let keys = members
+                    .iter()
+                    .map(|(key, _)| Jsonb::scalar(Node::String(key.clone())));
+                Jsonb::array(keys.collect()).map(Datum::Jsonb)
+            }
+            _ => Ok(Datum::Null),
         }
-        _ => Ok(Datum::Null),
     }),
     scalar("json_contains(jsonb, jsonb, text?) bool", |_, a| {
-        Ok(part(&a[0], a.get(2))?.map_or(Datum::Null, |json| Datum::Bool(contains(json, a[1].jsonb()))))
+        Ok(part(&a[0], a.get(2))?.map_or(Datum::Null, |json| {
+            Datum::Bool(contains(json, a[1].jsonb()))
+        }))
     }),
     scalar("json_contains_path(jsonb, text, text...) bool", |_, a| {
         let has = |path: &Datum| Ok(!Path::parse(path.str())?.find(a[0].jsonb()).is_empty());
@@ -77,35 +100,61 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         match a[1].str().to_ascii_lowercase().as_str() {
             "one" => Ok(Datum::Bool(found.contains(&true))),
             "all" => Ok(Datum::Bool(!found.contains(&false))),
-            _ => Err(Error::invalid_parameter("The oneOrAll argument may take 'one' or 'all'").mysql(3154)),
+            _ => Err(
+                Error::invalid_parameter("The oneOrAll argument may take 'one' or 'all'")
+                    .mysql(3154),
+            ),
         }
     }),
     scalar("json_overlaps(jsonb, jsonb) bool", |_, a| {
         let (own, other) = (a[0].jsonb(), a[1].jsonb());
         Ok(Datum::Bool(match (own.node(), other.node()) {
-            (Node::Object(members), Node::Object(_)) => members.iter().any(|(key, value)| other.field(key) == Some(value)),
+            (Node::Object(members), Node::Object(_)) => members
+                .iter()
+                .any(|(key, value)| other.field(key) == Some(value)),
             _ => {
                 let items: rustc_hash::FxHashSet<_> = other.as_items().iter().collect();
                 own.as_items().iter().any(|item| items.contains(item))
             }
         }))
     }),
-    scalar("_member_of(jsonb, jsonb) bool", |_, a| Ok(Datum::Bool(a[1].jsonb().as_items().contains(a[0].jsonb())))),
-    scalar("json_set(jsonb, json, json...) jsonb", |_, a| edit(a, |_, new| Ok(Some(new.clone())))),
-    scalar("json_insert(jsonb, json, json...) jsonb", |_, a| edit(a, |old, new| Ok(Some(old.unwrap_or(new).clone())))),
-    scalar("json_replace(jsonb, json, json...) jsonb", |_, a| edit(a, |old, new| Ok(old.map(|_| new.clone())))),
+    scalar("_member_of(jsonb, jsonb) bool", |_, a| {
+        Ok(Datum::Bool(a[1].jsonb().as_items().contains(a[0].jsonb())))
+    }),
+    scalar("json_set(jsonb, json, json...) jsonb", |_, a| {
+        edit(a, |_, new| Ok(Some(new.clone())))
+    }),
+    scalar("json_insert(jsonb, json, json...) jsonb", |_, a| {
+        edit(a, |old, new| Ok(Some(old.unwrap_or(new).clone())))
+    }),
+    scalar("json_replace(jsonb, json, json...) jsonb", |_, a| {
+        edit(a, |old, new| Ok(old.map(|_| new.clone())))
+    }),
     scalar("json_array_append(jsonb, json, json...) jsonb", |_, a| {
-        edit(a, |old, new| old.map(|old| Jsonb::array([old.as_items(), std::slice::from_ref(new)].concat())).transpose())
+        edit(a, |old, new| {
+            old.map(|old| Jsonb::array([old.as_items(), std::slice::from_ref(new)].concat()))
+                .transpose()
+        })
     }),
     scalar("json_remove(jsonb, text...) jsonb", |_, a| {
         let remove = |json: Jsonb, path: &Datum| match Path::parse_single(path.str())? {
-            path if path.is_root() => Err(Error::invalid_parameter("The path '$' is not allowed here").mysql(3153)),
+            path if path.is_root() => {
+                Err(Error::invalid_parameter("The path '$' is not allowed here").mysql(3153))
+            }
             path => path.edited(&json, &|_| Ok(None)),
         };
-        a[1..].iter().try_fold(a[0].jsonb().clone(), remove).map(Datum::Jsonb)
+        a[1..]
+            .iter()
+            .try_fold(a[0].jsonb().clone(), remove)
+            .map(Datum::Jsonb)
     }),
-    scalar("json_merge_patch(jsonb, jsonb...) jsonb", |_, a| merge(a, |old, new| patched(Some(old), new))),
-    scalar("json_merge_preserve json_merge(jsonb, jsonb...) jsonb", |_, a| merge(a, preserved)),
+    scalar("json_merge_patch(jsonb, jsonb...) jsonb", |_, a| {
+        merge(a, |old, new| patched(Some(old), new))
+    }),
+    scalar(
+        "json_merge_preserve json_merge(jsonb, jsonb...) jsonb",
+        |_, a| merge(a, preserved),
+    ),
     // A value that sorts as MySQL sorts the kinds of JSON.
     scalar("_json_key(jsonb) jsonb", |_, a| {
         let rank = match a[0].jsonb().node() {
@@ -124,7 +173,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
 fn pairs(values: &[Datum]) -> Result<&[[Datum; 2]]> {
     match values.as_chunks() {
         (pairs, []) => Ok(pairs),
-        _ => Err(SqlState::UNDEFINED_FUNCTION.error("Incorrect parameter count in the call to a JSON function").mysql(1582)),
+        _ => Err(SqlState::UNDEFINED_FUNCTION
+            .error("Incorrect parameter count in the call to a JSON function")
+            .mysql(1582)),
     }
 }
 
@@ -137,7 +188,10 @@ fn unquoted(json: &Jsonb) -> Arc<str> {
 
 pub(super) fn member(key: &Jsonb, value: &Jsonb) -> Result<Member> {
     match key.node() {
-        Node::Null => Err(Error::invalid_parameter("JSON documents may not contain NULL member names").mysql(3158)),
+        Node::Null => Err(Error::invalid_parameter(
+            "JSON documents may not contain NULL member names",
+        )
+        .mysql(3158)),
         _ => Ok((unquoted(key), value.clone())),
     }
 }
@@ -152,10 +206,13 @@ fn part<'j>(json: &'j Datum, path: Option<&Datum>) -> Result<Option<&'j Jsonb>> 
 
 fn contains(own: &Jsonb, other: &Jsonb) -> bool {
     descend(|| match (own.node(), other.node()) {
-        (Node::Array(items), _) => other.as_items().iter().all(|wanted| items.iter().any(|item| contains(item, wanted))),
-        (Node::Object(_), Node::Object(members)) => {
-            members.iter().all(|(key, wanted)| own.field(key).is_some_and(|value| contains(value, wanted)))
-        }
+        (Node::Array(items), _) => other
+            .as_items()
+            .iter()
+            .all(|wanted| items.iter().any(|item| contains(item, wanted))),
+        (Node::Object(_), Node::Object(members)) => members
+            .iter()
+            .all(|(key, wanted)| own.field(key).is_some_and(|value| contains(value, wanted))),
         _ => own == other,
     })
 }
@@ -167,13 +224,16 @@ fn edit(a: &[Datum], choose: fn(Option<&Jsonb>, &Jsonb) -> Result<Option<Jsonb>>
         if matches!(path.jsonb().node(), Node::Null) {
             return Ok(Datum::Null);
         }
-        json = Path::parse_single(&unquoted(path.jsonb()))?.edited(&json, &|old| choose(old, value.jsonb()))?;
+        json = Path::parse_single(&unquoted(path.jsonb()))?
+            .edited(&json, &|old| choose(old, value.jsonb()))?;
     }
     Ok(Datum::Jsonb(json))
 }
 
 fn merge(a: &[Datum], two: fn(&Jsonb, &Jsonb) -> Result<Jsonb>) -> Result<Datum> {
-    let merged = a[1..].iter().try_fold(a[0].jsonb().clone(), |old, new| two(&old, new.jsonb()));
+    let merged = a[1..]
+        .iter()
+        .try_fold(a[0].jsonb().clone(), |old, new| two(&old, new.jsonb()));
     merged.map(Datum::Jsonb)
 }
 
@@ -187,8 +247,14 @@ fn patched(old: Option<&Jsonb>, patch: &Jsonb) -> Result<Jsonb> {
         _ => Vec::new(),
     };
     members.retain(|(key, _)| patch.field(key).is_none());
-    for (key, value) in changes.iter().filter(|(_, value)| !matches!(value.node(), Node::Null)) {
-        members.push((key.clone(), descend(|| patched(old.and_then(|old| old.field(key)), value))?));
+    for (key, value) in changes
+        .iter()
+        .filter(|(_, value)| !matches!(value.node(), Node::Null))
+    {
+        members.push((
+            key.clone(),
+            descend(|| patched(old.and_then(|old| old.field(key)), value))?,
+        ));
     }
     Jsonb::object(members)
 }
@@ -199,7 +265,10 @@ fn preserved(old: &Jsonb, new: &Jsonb) -> Result<Jsonb> {
     };
     let mut members = members.clone();
     for (key, value) in added {
-        let merged = old.field(key).map(|own| descend(|| preserved(own, value))).transpose()?;
+        let merged = old
+            .field(key)
+            .map(|own| descend(|| preserved(own, value)))
+            .transpose()?;
         members.push((key.clone(), merged.unwrap_or_else(|| value.clone())));
     }
     Jsonb::object(members)

@@ -12,66 +12,144 @@ use crate::value::Datum;
 const QUOTIENT_DIGITS: i64 = 4;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
-    scalar("_add(float8, float8) float8", |_, a| finite(a[0].float() + a[1].float())),
-    scalar("_subtract(float8, float8) float8", |_, a| finite(a[0].float() - a[1].float())),
-    scalar("_multiply(float8, float8) float8", |_, a| finite(a[0].float() * a[1].float())),
+    scalar("_add(float8, float8) float8", |_, a| {
+        finite(a[0].float() + a[1].float())
+    }),
+    scalar("_subtract(float8, float8) float8", |_, a| {
+        finite(a[0].float() - a[1].float())
+    }),
+    scalar("_multiply(float8, float8) float8", |_, a| {
+        finite(a[0].float() * a[1].float())
+    }),
     scalar("_divide_float(float8, float8) float8", |c, a| {
-        unless_zero(c, a[1].float() == 0.0, || finite(a[0].float() / a[1].float()))
+        unless_zero(c, a[1].float() == 0.0, || {
+            finite(a[0].float() / a[1].float())
+        })
     }),
     // The flag says whether the binder knows the digits to show, and rounds later.
     scalar("_divide(numeric, numeric, bool) numeric", |c, a| {
-        unless_zero(c, a[1].numeric().is_zero(), || divide(a[0].numeric(), a[1].numeric(), a[2].bool()))
+        unless_zero(c, a[1].numeric().is_zero(), || {
+            divide(a[0].numeric(), a[1].numeric(), a[2].bool())
+        })
     }),
     scalar("_div(numeric, numeric) numeric", |c, a| {
-        unless_zero(c, a[1].numeric().is_zero(), || a[0].numeric().divide_whole(a[1].numeric()).map(Datum::Numeric))
+        unless_zero(c, a[1].numeric().is_zero(), || {
+            a[0].numeric()
+                .divide_whole(a[1].numeric())
+                .map(Datum::Numeric)
+        })
     }),
     scalar("_mod_integer(int8, int8) int8", |c, a| {
-        unless_zero(c, a[1].int() == 0, || Ok(Datum::Int(a[0].int().wrapping_rem(a[1].int()))))
+        unless_zero(c, a[1].int() == 0, || {
+            Ok(Datum::Int(a[0].int().wrapping_rem(a[1].int())))
+        })
     }),
     scalar("_mod_decimal(numeric, numeric) numeric", |c, a| {
-        unless_zero(c, a[1].numeric().is_zero(), || a[0].numeric().remainder(a[1].numeric()).map(Datum::Numeric))
+        unless_zero(c, a[1].numeric().is_zero(), || {
+            a[0].numeric().remainder(a[1].numeric()).map(Datum::Numeric)
+        })
     }),
     scalar("_mod_float(float8, float8) float8", |c, a| {
-        unless_zero(c, a[1].float() == 0.0, || finite(a[0].float() % a[1].float()))
+        unless_zero(c, a[1].float() == 0.0, || {
+            finite(a[0].float() % a[1].float())
+        })
     }),
     scalar("_check_unsigned(numeric) numeric", |_, a| {
         let value = u64::try_from(rounded(a[0].numeric())?);
-        value.map(unsigned).map_err(|_| Error::out_of_range("BIGINT UNSIGNED value is"))
+        value
+            .map(unsigned)
+            .map_err(|_| Error::out_of_range("BIGINT UNSIGNED value is"))
     }),
-    scalar("_and(any, any) numeric", |c, a| Ok(unsigned(to_bits(c, &a[0])? & to_bits(c, &a[1])?))),
-    scalar("_or(any, any) numeric", |c, a| Ok(unsigned(to_bits(c, &a[0])? | to_bits(c, &a[1])?))),
-    scalar("_xor(any, any) numeric", |c, a| Ok(unsigned(to_bits(c, &a[0])? ^ to_bits(c, &a[1])?))),
-    scalar("_not(any) numeric", |c, a| Ok(unsigned(!to_bits(c, &a[0])?))),
-    scalar("_shift_left(any, any) numeric", |c, a| shift(c, a, u64::checked_shl)),
-    scalar("_shift_right(any, any) numeric", |c, a| shift(c, a, u64::checked_shr)),
-    scalar("bit_count(any) int8", |c, a| Ok(Datum::Int(to_bits(c, &a[0])?.count_ones().into()))),
-    scalar("_round(numeric, int8) numeric", |_, a| a[0].numeric().round(places(a)).map(Datum::Numeric)),
-    scalar("_truncate(numeric, int8) numeric", |_, a| a[0].numeric().truncate(places(a)).map(Datum::Numeric)),
-    scalar("_round_float(float8, int8) float8", |_, a| Ok(at_places(a, f64::round_ties_even))),
-    scalar("_truncate_float(float8, int8) float8", |_, a| Ok(at_places(a, f64::trunc))),
-    scalar("sign(float8) int8", |_, a| Ok(Datum::Int(i64::from(a[0].float() > 0.0) - i64::from(a[0].float() < 0.0)))),
-    scalar("pow power(float8, float8) float8", |_, a| finite(libm::pow(a[0].float(), a[1].float()))),
+    scalar("_and(any, any) numeric", |c, a| {
+        Ok(unsigned(to_bits(c, &a[0])? & to_bits(c, &a[1])?))
+    }),
+    scalar("_or(any, any) numeric", |c, a| {
+        Ok(unsigned(to_bits(c, &a[0])? | to_bits(c, &a[1])?))
+    }),
+    scalar("_xor(any, any) numeric", |c, a| {
+        Ok(unsigned(to_bits(c, &a[0])? ^ to_bits(c, &a[1])?))
+    }),
+    scalar("_not(any) numeric", |c, a| {
+        Ok(unsigned(!to_bits(c, &a[0])?))
+    }),
+    scalar("_shift_left(any, any) numeric", |c, a| {
+        shift(c, a, u64::checked_shl)
+    }),
+    scalar("_shift_right(any, any) numeric", |c, a| {
+        shift(c, a, u64::checked_shr)
+    }),
+    scalar("bit_count(any) int8", |c, a| {
+        Ok(Datum::Int(to_bits(c, &a[0])?.count_ones().into()))
+    }),
+    scalar("_round(numeric, int8) numeric", |_, a| {
+        a[0].numeric().round(places(a)).map(Datum::Numeric)
+    }),
+    scalar("_truncate(numeric, int8) numeric", |_, a| {
+        a[0].numeric().truncate(places(a)).map(Datum::Numeric)
+    }),
+    scalar("_round_float(float8, int8) float8", |_, a| {
+        Ok(at_places(a, f64::round_ties_even))
+    }),
+    scalar("_truncate_float(float8, int8) float8", |_, a| {
+        Ok(at_places(a, f64::trunc))
+    }),
+    scalar("sign(float8) int8", |_, a| {
+        Ok(Datum::Int(
+            i64::from(a[0].float() > 0.0) - i64::from(a[0].float() < 0.0),
+        ))
+    }),
+    scalar("pow power(float8, float8) float8", |_, a| {
+        finite(libm::pow(a[0].float(), a[1].float()))
+    }),
     scalar("exp(float8) float8", |_, a| finite(libm::exp(a[0].float()))),
-    scalar("sqrt(float8) float8", |_, a| Ok(or_null(a[0].float().sqrt()))),
-    scalar("ln(float8) float8", |c, a| logarithm(c, a, libm::log(a[0].float()))),
-    scalar("log2(float8) float8", |c, a| logarithm(c, a, libm::log2(a[0].float()))),
-    scalar("log10(float8) float8", |c, a| logarithm(c, a, libm::log10(a[0].float()))),
+    scalar("sqrt(float8) float8", |_, a| {
+        Ok(or_null(a[0].float().sqrt()))
+    }),
+    scalar("ln(float8) float8", |c, a| {
+        logarithm(c, a, libm::log(a[0].float()))
+    }),
+    scalar("log2(float8) float8", |c, a| {
+        logarithm(c, a, libm::log2(a[0].float()))
+    }),
+    scalar("log10(float8) float8", |c, a| {
+        logarithm(c, a, libm::log10(a[0].float()))
+    }),
     scalar("log(float8, float8?) float8", |c, a| {
         let first = libm::log(a[0].float());
-        logarithm(c, a, a.get(1).map_or(first, |value| libm::log(value.float()) / first))
+        logarithm(
+            c,
+            a,
+            a.get(1)
+                .map_or(first, |value| libm::log(value.float()) / first),
+        )
     }),
     scalar("sin(float8) float8", |_, a| finite(libm::sin(a[0].float()))),
     scalar("cos(float8) float8", |_, a| finite(libm::cos(a[0].float()))),
     scalar("tan(float8) float8", |_, a| finite(libm::tan(a[0].float()))),
-    scalar("cot(float8) float8", |_, a| finite(libm::tan(a[0].float()).recip())),
-    scalar("asin(float8) float8", |_, a| Ok(or_null(libm::asin(a[0].float())))),
-    scalar("acos(float8) float8", |_, a| Ok(or_null(libm::acos(a[0].float())))),
-    scalar("atan atan2(float8, float8?) float8", |_, a| {
-        finite(libm::atan2(a[0].float(), a.get(1).map_or(1.0, Datum::float)))
+    scalar("cot(float8) float8", |_, a| {
+        finite(libm::tan(a[0].float()).recip())
     }),
-    scalar("degrees(float8) float8", |_, a| finite(a[0].float().to_degrees())),
-    scalar("radians(float8) float8", |_, a| finite(a[0].float().to_radians())),
-    scalar("pi() float8", |_, _| Ok(Datum::Float8(std::f64::consts::PI))),
+    scalar("asin(float8) float8", |_, a| {
+        Ok(or_null(libm::asin(a[0].float())))
+    }),
+    scalar("acos(float8) float8", |_, a| {
+        Ok(or_null(libm::acos(a[0].float())))
+    }),
+    scalar("atan atan2(float8, float8?) float8", |_, a| {
+        finite(libm::atan2(
+            a[0].float(),
+            a.get(1).map_or(1.0, Datum::float),
+        ))
+    }),
+    scalar("degrees(float8) float8", |_, a| {
+        finite(a[0].float().to_degrees())
+    }),
+    scalar("radians(float8) float8", |_, a| {
+        finite(a[0].float().to_radians())
+    }),
+    scalar("pi() float8", |_, _| {
+        Ok(Datum::Float8(std::f64::consts::PI))
+    }),
     scalar("rand() float8 volatile", |_, _| random::fraction()),
 ];
 
@@ -83,10 +161,18 @@ fn finite(value: f64) -> Result<Datum> {
 }
 
 fn or_null(value: f64) -> Datum {
-    if value.is_nan() { Datum::Null } else { Datum::Float8(value) }
+    if value.is_nan() {
+        Datum::Null
+    } else {
+        Datum::Float8(value)
+    }
 }
 
-fn unless_zero(c: &Context, is_zero: bool, divide: impl FnOnce() -> Result<Datum>) -> Result<Datum> {
+fn unless_zero(
+    c: &Context,
+    is_zero: bool,
+    divide: impl FnOnce() -> Result<Datum>,
+) -> Result<Datum> {
     match is_zero {
         true => c.warn(Error::division_by_zero()).map(|()| Datum::Null),
         false => divide(),
@@ -100,8 +186,14 @@ fn divide(dividend: &Numeric, divisor: &Numeric, keeps_groups: bool) -> Result<D
     let (own, other) = (i64::from(dividend.scale()), i64::from(divisor.scale()));
     let digits = (in_groups(own) + in_groups(other)).max(in_groups(own + other + QUOTIENT_DIGITS));
     let unit = Numeric::new(1, digits.min(DIGITS_MAX) as u16);
-    let quotient = dividend.divide_whole(&divisor.multiply(&unit)?)?.multiply(&unit)?;
-    Ok(Datum::Numeric(if keeps_groups { quotient } else { quotient.round((own + QUOTIENT_DIGITS).min(30))? }))
+    let quotient = dividend
+        .divide_whole(&divisor.multiply(&unit)?)?
+        .multiply(&unit)?;
+    Ok(Datum::Numeric(if keeps_groups {
+        quotient
+    } else {
+        quotient.round((own + QUOTIENT_DIGITS).min(30))?
+    }))
 }
 
 fn shift(c: &Context, a: &[Datum], shift: fn(u64, u32) -> Option<u64>) -> Result<Datum> {

@@ -7,7 +7,9 @@ use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::json;
 use crate::mysql::moment::{full_year, read_time, read_value, time_value};
-use crate::mysql::number::{decimal_of, prefix, rounded, string_of, to_decimal, to_float, to_integer};
+use crate::mysql::number::{
+    decimal_of, prefix, rounded, string_of, to_decimal, to_float, to_integer,
+};
 use crate::numeric::Numeric;
 use crate::time::Context;
 use crate::time::calendar::{DAY_US, split};
@@ -15,10 +17,15 @@ use crate::value::Datum;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("_store_integer(any, text, int8, int8) int8", |c, a| {
-        Ok(Datum::Int(integer(c, a, a[2].int().into(), a[3].int().into())? as i64))
+        Ok(Datum::Int(
+            integer(c, a, a[2].int().into(), a[3].int().into())? as i64,
+        ))
     }),
     scalar("_store_unsigned(any, text) numeric", |c, a| {
-        Ok(Datum::Numeric(Numeric::new(integer(c, a, 0, u64::MAX.into())?, 0)))
+        Ok(Datum::Numeric(Numeric::new(
+            integer(c, a, 0, u64::MAX.into())?,
+            0,
+        )))
     }),
     scalar("_store_year(any, text) int8", |c, a| {
         let year = integer(c, a, 0, i16::MAX.into())? as i64;
@@ -29,16 +36,19 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             _ => c.warn(out_of_range(a)).map(|()| 0)?,
         }))
     }),
-    scalar("_store_decimal(any, text, int8, int8, bool) numeric", |c, a| {
-        let number = number(c, a, "decimal", (1366, 1366))?;
-        let is_refused = a[4].bool() && number.is_negative();
-        let number = if is_refused { Numeric::ZERO } else { number };
-        let (fitted, is_changed) = fit_decimal(&number, a[2].int(), a[3].int())?;
-        if is_refused || is_changed {
-            c.warn(out_of_range(a))?;
-        }
-        Ok(Datum::Numeric(fitted))
-    }),
+    scalar(
+        "_store_decimal(any, text, int8, int8, bool) numeric",
+        |c, a| {
+            let number = number(c, a, "decimal", (1366, 1366))?;
+            let is_refused = a[4].bool() && number.is_negative();
+            let number = if is_refused { Numeric::ZERO } else { number };
+            let (fitted, is_changed) = fit_decimal(&number, a[2].int(), a[3].int())?;
+            if is_refused || is_changed {
+                c.warn(out_of_range(a))?;
+            }
+            Ok(Datum::Numeric(fitted))
+        },
+    ),
     scalar("_store_float(any, text, float8, float8) float8", |c, a| {
         let value = match string_of(c, &a[0]) {
             Some(_) => number(c, a, "double", (1265, 1265))?.to_f64(),
@@ -59,16 +69,26 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             return Ok(a[0].clone());
         }
         let length = length.min(bytes.len().max(u8::MAX.into()));
-        Ok(Datum::Bytes(bytes.iter().copied().chain(std::iter::repeat(0)).take(length).collect()))
+        Ok(Datum::Bytes(
+            bytes
+                .iter()
+                .copied()
+                .chain(std::iter::repeat(0))
+                .take(length)
+                .collect(),
+        ))
     }),
     scalar("_store_datetime(any, text, int8) timestamp", |c, a| {
         let read = read_value(c, &a[0]).filter(|read| read.is_whole);
         let rounded = read.map(|read| round_time(&Datum::Timestamp(read.us), a[2].int()));
-        rounded.filter(|value| !value.is_null()).ok_or_else(|| incorrect(c, a, "datetime", 1292))
+        rounded
+            .filter(|value| !value.is_null())
+            .ok_or_else(|| incorrect(c, a, "datetime", 1292))
     }),
     scalar("_store_date(any, text) date", |c, a| {
         let read = read_value(c, &a[0]).filter(|read| read.is_whole);
-        read.map(|read| Datum::Date(split(read.us).0 as i32)).ok_or_else(|| incorrect(c, a, "date", 1292))
+        read.map(|read| Datum::Date(split(read.us).0 as i32))
+            .ok_or_else(|| incorrect(c, a, "date", 1292))
     }),
     scalar("_store_time(any, text, int8) time", |c, a| {
         let Some((us, true)) = read_time(c, &a[0]) else {
@@ -76,59 +96,91 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         };
         match round_time(&time_value(us), a[2].int()).interval().micros {
             us @ 0..DAY_US => Ok(Datum::Time(us)),
-            _ => Err(Error::unsupported("storing a TIME that is negative or 24 hours or more")),
+            _ => Err(Error::unsupported(
+                "storing a TIME that is negative or 24 hours or more",
+            )),
         }
     }),
     // The range of a TIMESTAMP, in seconds since 1970.
-    scalar("_store_instant(timestamptz, text) timestamptz", |c, a| match a[0].micros() / 1_000_000 {
-        1..=0x7fff_ffff => Ok(a[0].clone()),
-        _ => Err(incorrect(c, a, "datetime", 1292)),
-    }),
+    scalar(
+        "_store_instant(timestamptz, text) timestamptz",
+        |c, a| match a[0].micros() / 1_000_000 {
+            1..=0x7fff_ffff => Ok(a[0].clone()),
+            _ => Err(incorrect(c, a, "datetime", 1292)),
+        },
+    ),
     scalar("_store_json(any, text) jsonb", |_, a| {
         let parsed = match &a[0] {
             Datum::Text(text) => json::parse(text),
             _ => Err(SqlState::INVALID_TEXT_REPRESENTATION.error("not a JSON text, may need CAST")),
         };
         parsed.map(Datum::Jsonb).map_err(|error| {
-            let message = format!("Invalid JSON text in value for column '{}': {error}", a[1].str());
+            let message = format!(
+                "Invalid JSON text in value for column '{}': {error}",
+                a[1].str()
+            );
             error.state().error(message).mysql(3140)
         })
     }),
     // The labels follow the position of the label that was named, which is 0 for none.
     scalar("_store_enum(any, text, int8, text...) text", |c, a| {
         let written = || a[0].to_mysql_text(0, c)?.trim().parse().ok();
-        let position = usize::try_from(a[2].int()).ok().filter(|at| *at > 0).or_else(written);
+        let position = usize::try_from(a[2].int())
+            .ok()
+            .filter(|at| *at > 0)
+            .or_else(written);
         let label = position.and_then(|at| a[3..].get(at.checked_sub(1)?));
         label.cloned().ok_or_else(|| data_truncated(a))
     }),
     // Gives the first value, after a fault with this number and message.
-    scalar("_instead(any, int8, text) any stable nulls", |c, a| match (&a[1], &a[2]) {
-        (Datum::Int(number), Datum::Text(message)) => {
-            let fault = SqlState::NOT_NULL_VIOLATION.error(&**message).mysql(*number as u16);
-            if a[0].is_null() { Err(fault) } else { c.warn(fault).map(|()| a[0].clone()) }
-        }
-        _ => Ok(Datum::Null),
-    }),
+    scalar(
+        "_instead(any, int8, text) any stable nulls",
+        |c, a| match (&a[1], &a[2]) {
+            (Datum::Int(number), Datum::Text(message)) => {
+                let fault = SqlState::NOT_NULL_VIOLATION
+                    .error(&**message)
+                    .mysql(*number as u16);
+                if a[0].is_null() {
+                    Err(fault)
+                } else {
+                    c.warn(fault).map(|()| a[0].clone())
+                }
+            }
+            _ => Ok(Datum::Null),
+        },
+    ),
 ];
 
 fn out_of_range(a: &[Datum]) -> Error {
     let message = format!("Out of range value for column '{}'", a[1].str());
-    SqlState::NUMERIC_VALUE_OUT_OF_RANGE.error(message).mysql(1264)
+    SqlState::NUMERIC_VALUE_OUT_OF_RANGE
+        .error(message)
+        .mysql(1264)
 }
 
 fn too_long(a: &[Datum]) -> Error {
-    SqlState::STRING_DATA_RIGHT_TRUNCATION.error(format!("Data too long for column '{}'", a[1].str()))
+    SqlState::STRING_DATA_RIGHT_TRUNCATION
+        .error(format!("Data too long for column '{}'", a[1].str()))
 }
 
 fn data_truncated(a: &[Datum]) -> Error {
     let message = format!("Data truncated for column '{}'", a[1].str());
-    SqlState::INVALID_TEXT_REPRESENTATION.error(message).mysql(1265)
+    SqlState::INVALID_TEXT_REPRESENTATION
+        .error(message)
+        .mysql(1265)
 }
 
 fn incorrect(c: &Context, a: &[Datum], kind: &str, number: u16) -> Error {
     let text = a[0].to_mysql_text(0, c).unwrap_or_default();
-    let message = format!("Incorrect {kind} value: '{text:.128}' for column '{}'", a[1].str());
-    let state = if number == 1292 { SqlState::INVALID_DATETIME_FORMAT } else { SqlState::INVALID_TEXT_REPRESENTATION };
+    let message = format!(
+        "Incorrect {kind} value: '{text:.128}' for column '{}'",
+        a[1].str()
+    );
+    let state = if number == 1292 {
+        SqlState::INVALID_DATETIME_FORMAT
+    } else {
+        SqlState::INVALID_TEXT_REPRESENTATION
+    };
     state.error(message).mysql(number)
 }
 
@@ -139,8 +191,16 @@ fn number(c: &Context, a: &[Datum], kind: &str, faults: (u16, u16)) -> Result<Nu
     };
     let (digits, is_whole) = prefix(&text, false);
     if digits.is_empty() || !is_whole {
-        let number = if digits.is_empty() { faults.0 } else { faults.1 };
-        c.warn(if number == 1265 { data_truncated(a) } else { incorrect(c, a, kind, number) })?;
+        let number = if digits.is_empty() {
+            faults.0
+        } else {
+            faults.1
+        };
+        c.warn(if number == 1265 {
+            data_truncated(a)
+        } else {
+            incorrect(c, a, kind, number)
+        })?;
     }
     decimal_of(digits)
 }
@@ -162,14 +222,21 @@ fn text(c: &Context, a: &[Datum]) -> Result<Datum> {
         Datum::Text(text) if text.len() <= chars_max.min(bytes_max) => return Ok(a[0].clone()),
         Datum::Text(text) => text,
         other => {
-            let valid = other.bytes().utf8_chunks().next().map_or("", |chunk| chunk.valid());
+            let valid = other
+                .bytes()
+                .utf8_chunks()
+                .next()
+                .map_or("", |chunk| chunk.valid());
             if valid.len() < other.bytes().len() {
                 c.warn(incorrect(c, a, "string", 1366))?;
             }
             valid
         }
     };
-    let end = text.char_indices().nth(chars_max).map_or(text.len(), |(at, _)| at);
+    let end = text
+        .char_indices()
+        .nth(chars_max)
+        .map_or(text.len(), |(at, _)| at);
     let (kept, rest) = text.split_at(text.floor_char_boundary(end.min(bytes_max)));
     if rest.bytes().any(|byte| byte != b' ') {
         c.warn(too_long(a))?;

@@ -11,14 +11,26 @@ const RESULT_BYTES_MAX: usize = 64 << 20;
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("concat(text...) text", |c, a| joined(c, a, "")),
     scalar("concat_ws(text, text...) text nulls", |c, a| {
-        a[0].non_null().map_or(Ok(Datum::Null), |separator| joined(c, &a[1..], separator.str()))
+        a[0].non_null().map_or(Ok(Datum::Null), |separator| {
+            joined(c, &a[1..], separator.str())
+        })
     }),
-    scalar("length octet_length(bytea) int8", |_, a| Ok(Datum::count(a[0].bytes().len()))),
-    scalar("bit_length(bytea) int8", |_, a| Ok(Datum::count(8 * a[0].bytes().len()))),
-    scalar("ascii(bytea) int8", |_, a| Ok(Datum::Int(a[0].bytes().first().map_or(0, |byte| (*byte).into())))),
+    scalar("length octet_length(bytea) int8", |_, a| {
+        Ok(Datum::count(a[0].bytes().len()))
+    }),
+    scalar("bit_length(bytea) int8", |_, a| {
+        Ok(Datum::count(8 * a[0].bytes().len()))
+    }),
+    scalar("ascii(bytea) int8", |_, a| {
+        Ok(Datum::Int(
+            a[0].bytes().first().map_or(0, |byte| (*byte).into()),
+        ))
+    }),
     scalar("ord(text) int8", |_, a| {
         let first = take(a[0].str(), 1).bytes();
-        Ok(Datum::Int(first.fold(0, |code, byte| code << 8 | i64::from(byte))))
+        Ok(Datum::Int(
+            first.fold(0, |code, byte| code << 8 | i64::from(byte)),
+        ))
     }),
     scalar("substring substr mid(text, int8, int8?) text", |_, a| {
         let rest = match a[1].int() {
@@ -26,47 +38,82 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             first if first == 0 || first < -length(a[0].str()) => "",
             first => skip(a[0].str(), length(a[0].str()) + first),
         };
-        Ok(Datum::text(a.get(2).map_or(rest, |count| take(rest, count.int()))))
+        Ok(Datum::text(
+            a.get(2).map_or(rest, |count| take(rest, count.int())),
+        ))
     }),
-    scalar("left(text, int8) text", |_, a| Ok(Datum::text(take(a[0].str(), a[1].int())))),
+    scalar("left(text, int8) text", |_, a| {
+        Ok(Datum::text(take(a[0].str(), a[1].int())))
+    }),
     scalar("right(text, int8) text", |_, a| {
-        Ok(Datum::text(skip(a[0].str(), length(a[0].str()) - a[1].int().max(0))))
+        Ok(Datum::text(skip(
+            a[0].str(),
+            length(a[0].str()) - a[1].int().max(0),
+        )))
     }),
     scalar("substring_index(text, text, int8) text", |_, a| {
         let (text, gap, count) = (a[0].str(), a[1].str(), a[2].int());
         let nth = (count.unsigned_abs() as usize).saturating_sub(1);
         Ok(Datum::text(match count {
             _ if count == 0 || gap.is_empty() => "",
-            1.. => text.match_indices(gap).nth(nth).map_or(text, |(at, _)| &text[..at]),
-            _ => text.rmatch_indices(gap).nth(nth).map_or(text, |(at, _)| &text[at + gap.len()..]),
+            1.. => text
+                .match_indices(gap)
+                .nth(nth)
+                .map_or(text, |(at, _)| &text[..at]),
+            _ => text
+                .rmatch_indices(gap)
+                .nth(nth)
+                .map_or(text, |(at, _)| &text[at + gap.len()..]),
         }))
     }),
     scalar("trim(text, text?) text", |_, a| {
-        Ok(Datum::text(a[0].str().trim_start_matches(trimmed(a)).trim_end_matches(trimmed(a))))
+        Ok(Datum::text(
+            a[0].str()
+                .trim_start_matches(trimmed(a))
+                .trim_end_matches(trimmed(a)),
+        ))
     }),
-    scalar("ltrim(text, text?) text", |_, a| Ok(Datum::text(a[0].str().trim_start_matches(trimmed(a))))),
-    scalar("rtrim(text, text?) text", |_, a| Ok(Datum::text(a[0].str().trim_end_matches(trimmed(a))))),
+    scalar("ltrim(text, text?) text", |_, a| {
+        Ok(Datum::text(a[0].str().trim_start_matches(trimmed(a))))
+    }),
+    scalar("rtrim(text, text?) text", |_, a| {
+        Ok(Datum::text(a[0].str().trim_end_matches(trimmed(a))))
+    }),
     scalar("lpad(text, int8, text) text", |c, a| padded(c, a, true)),
     scalar("rpad(text, int8, text) text", |c, a| padded(c, a, false)),
-    scalar("repeat(text, int8) text", |c, a| repeated(c, a[0].str(), a[1].int())),
+    scalar("repeat(text, int8) text", |c, a| {
+        repeated(c, a[0].str(), a[1].int())
+    }),
     scalar("space(int8) text", |c, a| repeated(c, " ", a[0].int())),
-    scalar("reverse(text) text", |_, a| Ok(Datum::text(a[0].str().chars().rev().collect::<String>()))),
+    scalar("reverse(text) text", |_, a| {
+        Ok(Datum::text(a[0].str().chars().rev().collect::<String>()))
+    }),
     scalar("replace(text, text, text) text", |c, a| {
         let (text, old, new) = (a[0].str(), a[1].str(), a[2].str());
         if old.is_empty() {
             return Ok(a[0].clone());
         }
         let count = text.matches(old).count();
-        within_packet(c, text.len() - count * old.len() + count * new.len(), || text.replace(old, new))
+        within_packet(
+            c,
+            text.len() - count * old.len() + count * new.len(),
+            || text.replace(old, new),
+        )
     }),
     scalar("insert(text, int8, int8, text) text", |c, a| {
         let (text, first, count) = (a[0].str(), a[1].int(), a[2].int());
         if !(1..=length(text)).contains(&first) {
             return Ok(a[0].clone());
         }
-        let after = if count < 0 { "" } else { skip(skip(text, first - 1), count) };
+        let after = if count < 0 {
+            ""
+        } else {
+            skip(skip(text, first - 1), count)
+        };
         let parts = [take(text, first - 1), a[3].str(), after];
-        within_packet(c, parts.iter().map(|part| part.len()).sum(), || parts.concat())
+        within_packet(c, parts.iter().map(|part| part.len()).sum(), || {
+            parts.concat()
+        })
     }),
     scalar("_locate(text, text, int8?) int8", |_, a| {
         let (text, first) = (a[1].str(), a.get(2).map_or(1, Datum::int));
@@ -74,30 +121,54 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             return Ok(Datum::Int(0));
         }
         let rest = skip(text, first - 1);
-        Ok(Datum::Int(rest.find(a[0].str()).map_or(0, |at| first + length(&rest[..at]))))
+        Ok(Datum::Int(
+            rest.find(a[0].str())
+                .map_or(0, |at| first + length(&rest[..at])),
+        ))
     }),
     scalar("_find_in_set(text, text) int8", |_, a| {
         let found = a[1].str().split(',').position(|item| item == a[0].str());
-        Ok(Datum::count(found.filter(|_| !a[1].str().is_empty()).map_or(0, |at| at + 1)))
+        Ok(Datum::count(
+            found
+                .filter(|_| !a[1].str().is_empty())
+                .map_or(0, |at| at + 1),
+        ))
     }),
     scalar("_field(any, any...) int8 nulls", |_, a| {
-        let found = a[1..].iter().position(|item| *item == a[0] && !item.is_null());
+        let found = a[1..]
+            .iter()
+            .position(|item| *item == a[0] && !item.is_null());
         Ok(Datum::count(found.map_or(0, |at| at + 1)))
     }),
-    scalar("_order(any, any) int8", |_, a| Ok(Datum::Int(a[0].cmp(&a[1]) as i64))),
+    scalar("_order(any, any) int8", |_, a| {
+        Ok(Datum::Int(a[0].cmp(&a[1]) as i64))
+    }),
     // Pairs of a value and what it is compared by.
-    scalar("_greatest(any...) any", |_, a| Ok(extreme(a, std::cmp::Ordering::Greater))),
-    scalar("_least(any...) any", |_, a| Ok(extreme(a, std::cmp::Ordering::Less))),
+    scalar("_greatest(any...) any", |_, a| {
+        Ok(extreme(a, std::cmp::Ordering::Greater))
+    }),
+    scalar("_least(any...) any", |_, a| {
+        Ok(extreme(a, std::cmp::Ordering::Less))
+    }),
     scalar("elt(int8, text...) text nulls", |_, a| {
-        let position = a[0].non_null().and_then(|at| usize::try_from(at.int()).ok());
-        Ok(position.filter(|at| *at > 0).and_then(|at| a.get(at)).cloned().unwrap_or_default())
+        let position = a[0]
+            .non_null()
+            .and_then(|at| usize::try_from(at.int()).ok());
+        Ok(position
+            .filter(|at| *at > 0)
+            .and_then(|at| a.get(at))
+            .cloned()
+            .unwrap_or_default())
     }),
     scalar("quote(text) text nulls", |_, a| {
         let Some(text) = a[0].non_null() else {
             return Ok(Datum::text("NULL"));
         };
         let text = text.str().replace('\\', "\\\\").replace('\'', "\\'");
-        Ok(Datum::text(format!("'{}'", text.replace('\0', "\\0").replace('\x1a', "\\Z"))))
+        Ok(Datum::text(format!(
+            "'{}'",
+            text.replace('\0', "\\0").replace('\x1a', "\\Z")
+        )))
     }),
     scalar("format(numeric, int8) text", |_, a| {
         let text = a[0].numeric().round(a[1].int().clamp(0, 30))?.to_string();
@@ -111,12 +182,18 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
 ];
 
 /// Builds a result of so many bytes, unless it would be too long.
-pub(super) fn within_packet(c: &Context, bytes: usize, build: impl FnOnce() -> String) -> Result<Datum> {
+pub(super) fn within_packet(
+    c: &Context,
+    bytes: usize,
+    build: impl FnOnce() -> String,
+) -> Result<Datum> {
     if bytes <= RESULT_BYTES_MAX {
         return Ok(Datum::text(build()));
     }
-    let message = format!("Result of a function was larger than max_allowed_packet ({RESULT_BYTES_MAX})");
-    c.warn(SqlState::PROGRAM_LIMIT_EXCEEDED.error(message).mysql(1301)).map(|()| Datum::Null)
+    let message =
+        format!("Result of a function was larger than max_allowed_packet ({RESULT_BYTES_MAX})");
+    c.warn(SqlState::PROGRAM_LIMIT_EXCEEDED.error(message).mysql(1301))
+        .map(|()| Datum::Null)
 }
 
 pub(super) fn length(text: &str) -> i64 {
@@ -129,7 +206,9 @@ pub(super) fn skip(text: &str, count: i64) -> &str {
 }
 
 fn take(text: &str, count: i64) -> &str {
-    text.char_indices().nth(count.max(0) as usize).map_or(text, |(end, _)| &text[..end])
+    text.char_indices()
+        .nth(count.max(0) as usize)
+        .map_or(text, |(end, _)| &text[..end])
 }
 
 fn trimmed(a: &[Datum]) -> &str {
@@ -137,13 +216,21 @@ fn trimmed(a: &[Datum]) -> &str {
 }
 
 fn joined(c: &Context, parts: &[Datum], separator: &str) -> Result<Datum> {
-    let parts: Vec<&str> = parts.iter().filter_map(Datum::non_null).map(Datum::str).collect();
+    let parts: Vec<&str> = parts
+        .iter()
+        .filter_map(Datum::non_null)
+        .map(Datum::str)
+        .collect();
     let bytes = parts.iter().map(|part| part.len() + separator.len()).sum();
     within_packet(c, bytes, || parts.join(separator))
 }
 
 fn repeated(c: &Context, text: &str, count: i64) -> Result<Datum> {
-    let count = if text.is_empty() { 0 } else { count.max(0) as usize };
+    let count = if text.is_empty() {
+        0
+    } else {
+        count.max(0) as usize
+    };
     within_packet(c, text.len().saturating_mul(count), || text.repeat(count))
 }
 
@@ -155,13 +242,23 @@ fn padded(c: &Context, a: &[Datum], is_left: bool) -> Result<Datum> {
         _ if filler.is_empty() => Ok(Datum::text("")),
         missing => within_packet(c, wanted as usize, || {
             let filler: String = filler.chars().cycle().take(missing as usize).collect();
-            if is_left { filler + text } else { [text, &filler].concat() }
+            if is_left {
+                filler + text
+            } else {
+                [text, &filler].concat()
+            }
         }),
     }
 }
 
 fn extreme(pairs: &[Datum], wanted: std::cmp::Ordering) -> Datum {
     let pairs = pairs.as_chunks::<2>().0.iter();
-    let best = pairs.reduce(|best, next| if next[1].cmp(&best[1]) == wanted { next } else { best });
+    let best = pairs.reduce(|best, next| {
+        if next[1].cmp(&best[1]) == wanted {
+            next
+        } else {
+            best
+        }
+    });
     best.map(|[value, _]| value.clone()).unwrap_or_default()
 }

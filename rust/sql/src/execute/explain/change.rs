@@ -20,6 +20,9 @@ impl<'p> Tree<'_, '_, 'p> {
                     Some(ConflictAction::Nothing) => {
                         vec![("Conflict Resolution", "NOTHING".to_owned())]
                     }
+                    Some(ConflictAction::Replace) => {
+                        vec![("Conflict Resolution", "REPLACE".to_owned())]
+                    }
                     Some(ConflictAction::Update {
                         assignments,
                         condition,

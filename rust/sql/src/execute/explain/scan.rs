@@ -4,6 +4,7 @@ use aurora_datum::Result;
 use aurora_engine::IndexSource;
 
 use super::{Details, Tree};
+use crate::catalog::collated_column;
 use crate::execute::env::{Env, address};
 use crate::execute::push_down::{Lowering, project};
 use crate::execute::push_groups::grouped_table;
@@ -155,6 +156,9 @@ fn is_key_column(scan: &Scan, slot: Slot) -> bool {
     };
     match &scan.access.index {
         None => scan.table.key().contains(position),
-        Some(index) => index.parts().any(|(source, _)| matches!(source, IndexSource::Column(column) if usize::from(*column) == *position)),
+        Some(index) => index.parts().any(|(source, _)| match source {
+            IndexSource::Column(column) => usize::from(*column) == *position,
+            IndexSource::Expr(_) => collated_column(source) == Some(*position),
+        }),
     }
 }

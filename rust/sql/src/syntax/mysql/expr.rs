@@ -9,8 +9,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::Token;
 
 use super::operand::{call, cast, is_subquery, name, operand, take, text_literal};
-use super::words::is_reserved;
-use crate::syntax::tokens::is_word;
+use super::words::{is_reserved, is_word};
 
 pub(super) type Parse<T> = Result<T, ParserError>;
 

@@ -7,8 +7,7 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 use super::expr::{Level, Parse, expression, interval, subquery, unit_argument};
-use super::words::is_reserved;
-use crate::syntax::tokens::is_word;
+use super::words::{is_reserved, is_word};
 
 /// The reserved words that are functions without parentheses.
 const NILADIC: &str = "current_date current_time current_timestamp current_user localtime localtimestamp utc_date \
@@ -162,7 +161,7 @@ pub(super) fn operand(parser: &mut Parser<'_>) -> Parse<Expr> {
 fn named(parser: &mut Parser<'_>, is_reserved: bool, first: Ident) -> Parse<Expr> {
     let word = first.value.to_ascii_lowercase();
     let is_among =
-        |words: &str| first.quote_style.is_none() && words.split(' ').any(|known| known == word);
+        |words: &str| first.quote_style != Some('`') && words.split(' ').any(|known| known == word);
     match &parser.peek_token_ref().token {
         Token::Period => {
             let mut path = vec![first];

@@ -5,7 +5,7 @@ use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 use super::lexer::source;
-use super::words::is_reserved;
+use super::words::{BARE, is_reserved};
 use crate::syntax::tokens::{begins_with, is_word};
 
 /// MySQL cuts the name that it gives a result column after this many bytes.
@@ -22,7 +22,18 @@ pub(super) fn respelled(text: &str, mut tokens: Vec<TokenWithSpan>) -> Result<Ve
             word.keyword = Keyword::NoKeyword;
         }
     }
-    Ok(with_item_texts(text, rewritten(&tokens)?))
+    let mut tokens = with_item_texts(text, rewritten(&tokens)?);
+    let mut is_qualified = false;
+    for TokenWithSpan { token, .. } in &mut tokens {
+        if let Token::Word(word) = token
+            && word.keyword == Keyword::NoKeyword
+            && (is_qualified || !is_reserved(word))
+        {
+            word.quote_style.get_or_insert(BARE);
+        }
+        is_qualified = *token == Token::Period;
+    }
+    Ok(tokens)
 }
 
 fn keyword(token: Option<&TokenWithSpan>) -> Keyword {

@@ -1,6 +1,9 @@
 //! MySQL's reserved words.
 
-use sqlparser::tokenizer::Word;
+use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
+
+/// The quote that a name without one gets before it is parsed, so that it keeps its case.
+pub(super) const BARE: char = '"';
 
 /// In the order of their bytes.
 #[rustfmt::skip]
@@ -38,4 +41,11 @@ pub(super) fn is_reserved(word: &Word) -> bool {
     let lower = || word.value.bytes().map(|byte| byte.to_ascii_lowercase());
     let found = || RESERVED.binary_search_by(|known| known.bytes().cmp(lower()));
     word.quote_style.is_none() && found().is_ok()
+}
+
+/// Whether a token that the parser reads is this word, written without quotes.
+pub(super) fn is_word(token: &TokenWithSpan, wanted: &str) -> bool {
+    let is_it =
+        |word: &Word| word.quote_style != Some('`') && word.value.eq_ignore_ascii_case(wanted);
+    matches!(&token.token, Token::Word(word) if is_it(word))
 }

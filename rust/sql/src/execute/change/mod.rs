@@ -3,19 +3,23 @@
 //! A subquery must not see the statement's own changes. So all new rows and RETURNING are computed before the first
 //! write. ON CONFLICT is the exception: each row depends on the writes before it.
 
+mod in_turn;
+
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::{LockMode, LockWaiting};
 use aurora_page::{KeyBuf, Lsn, Value};
 use rustc_hash::FxHashSet;
 
-use super::env::Env;
+use super::env::{Env, Run};
 use super::lock::{key_in_slots, lock_row, still_passes};
 use super::operator::Node;
 use super::rows::{Reservation, Rows, bytes_of, is_identical, restore};
 use super::write::{Write, apply_all, check_row, number_row, stored_value};
-use crate::catalog::SqlTable;
+use crate::catalog::{SqlColumn, SqlTable};
 use crate::error::OrSql;
-use crate::plan::{Change, ChangeKind, ConflictAction, Expr, OnConflict, Plan, Slot, UniqueKey};
+use crate::plan::{
+    Change, ChangeKind, ConflictAction, Expr, OnConflict, Plan, Slot, Target, UniqueKey,
+};
 
 const FOR_UPDATE: (LockMode, LockWaiting) = (LockMode::Exclusive, LockWaiting::Wait);
 
@@ -36,6 +40,12 @@ struct Changer<'p> {
 
 /// Runs a change. Returns the number of changed rows, and the rows of RETURNING.
 pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64, Rows<'p>)> {
+    if let Some(rules) = &change.in_turn {
+        return Ok((
+            in_turn::run(env, change, rules)?,
+            Rows::new(&env.run.memory, 0),
+        ));
+    }
     if let ChangeKind::Insert {
         values,
         on_conflict: None,
@@ -43,7 +53,25 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
         && change.returning.is_empty()
         && !matches!(change.source.plan, Plan::Values { .. })
     {
-        return Ok((append(env, change, values)?, Rows::new(&env.run.memory, 0)));
+        let table = &change.target.table;
+        // `currval` must know the last number of a serial column.
+        let is_asked =
+            |(value, column): (&Option<Expr>, &SqlColumn)| value.is_none() && !column.hidden;
+        let is_numbered = values.iter().zip(&table.columns).any(is_asked);
+        let count = append(env, change, &|env| {
+            let mut row = Vec::with_capacity(values.len());
+            for (position, expr) in values.iter().enumerate() {
+                row.push(match expr {
+                    Some(expr) => stored_value(table, position, &env.value(expr)?)?,
+                    None => Value::Null,
+                });
+            }
+            if is_numbered {
+                number_row(env, table, &mut row)?;
+            }
+            Ok(row)
+        })?;
+        return Ok((count, Rows::new(&env.run.memory, 0)));
     }
     loop {
         if let Some(outcome) = attempt(env, change)? {
@@ -57,32 +85,17 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
 fn append<'p>(
     env: &mut Env<'_, 'p>,
     change: &'p Change,
-    values: &'p [Option<Expr>],
+    row_of: &dyn Fn(&mut Env<'_, 'p>) -> Result<Vec<Value>>,
 ) -> Result<u64> {
     let (run, waiter, table) = (env.run, env.waiter, &change.target.table);
     let mut rows = run
         .transaction()?
         .schema(waiter)
         .append(table.table().clone());
-    // `currval` must know the last number of a serial column.
-    let is_numbered = values
-        .iter()
-        .zip(&table.columns)
-        .any(|(value, column)| value.is_none() && !column.hidden);
     let (mut source, mut count) = (Node::new(run, &change.source.plan), 0);
     source.open(env)?;
     while source.next(env)? {
-        let mut row = Vec::with_capacity(values.len());
-        for (position, expr) in values.iter().enumerate() {
-            row.push(match expr {
-                Some(expr) => stored_value(table, position, &env.value(expr)?)?,
-                None => Value::Null,
-            });
-        }
-        if is_numbered {
-            number_row(env, table, &mut row)?;
-        }
-        waiter.finish(rows.push(row))?;
+        waiter.finish(rows.push(row_of(env)?))?;
         count += 1;
     }
     drop(source);
@@ -95,19 +108,8 @@ fn attempt<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<Option<(u64,
     let (run, source) = (env.run, &change.source);
     let read_at = env.snapshot()?;
     let rows = Node::new(run, &source.plan).read_all(env, &source.slots)?;
-    let mut changer = Changer {
-        change,
-        table: &change.target.table,
-        slots: &change.target.slots,
-        touched: FxHashSet::default(),
-        missed_a_row: false,
-        writes: Vec::new(),
-        inserts_at_once: None,
-        reserved: Reservation::new(&run.memory),
-        count: 0,
-        returned: Rows::new(&run.memory, change.returning.len()),
-    };
-    let early = changer.assign_early(env, &rows)?;
+    let mut changer = Changer::new(run, change, &change.target);
+    let early = changer.assign_early(env, &change.kind, &rows)?;
     for (number, row) in rows.iter().enumerate() {
         env.tick()?;
         restore(env.slots, &source.slots, row);
@@ -121,13 +123,7 @@ fn attempt<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<Option<(u64,
                 recheck,
             } => {
                 if let Some(key) = changer.lock(env, recheck, (row, read_at))? {
-                    let early = early
-                        .as_ref()
-                        .map(|early| early.row(number).split_at(changer.slots.len()));
-                    let values = match early {
-                        Some((old, new)) if changer.has_row(env, old) => new.to_vec(),
-                        _ => new_values(env, assignments)?,
-                    };
+                    let values = changer.values_for(env, assignments, early.as_ref(), number)?;
                     let write = changer.assign(env, key, assignments, values)?;
                     changer.postpone(env, write)?;
                 }
@@ -147,16 +143,32 @@ fn attempt<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<Option<(u64,
     Ok(Some((changer.count, changer.returned)))
 }
 
-fn new_values<'p>(env: &mut Env<'_, 'p>, assignments: &'p [(usize, Expr)]) -> Result<Vec<Datum>> {
-    env.list(assignments.iter().map(|(_, value)| value))
-}
-
 impl<'p> Changer<'p> {
+    fn new(run: &'p Run, change: &'p Change, target: &'p Target) -> Changer<'p> {
+        Changer {
+            change,
+            table: &target.table,
+            slots: &target.slots,
+            touched: FxHashSet::default(),
+            missed_a_row: false,
+            writes: Vec::new(),
+            inserts_at_once: None,
+            reserved: Reservation::new(&run.memory),
+            count: 0,
+            returned: Rows::new(&run.memory, change.returning.len()),
+        }
+    }
+
     /// Computes assignments that have a subquery before a lock moves the snapshot.
     ///
     /// For each source row, the result has the target row as it was read, and then the new values.
-    fn assign_early(&self, env: &mut Env<'_, 'p>, source: &Rows<'p>) -> Result<Option<Rows<'p>>> {
-        let ChangeKind::Update { assignments, .. } = &self.change.kind else {
+    fn assign_early(
+        &self,
+        env: &mut Env<'_, 'p>,
+        kind: &'p ChangeKind,
+        source: &Rows<'p>,
+    ) -> Result<Option<Rows<'p>>> {
+        let ChangeKind::Update { assignments, .. } = kind else {
             return Ok(None);
         };
         if !assignments.iter().any(|(_, value)| value.has_subquery()) {
@@ -177,7 +189,7 @@ impl<'p> Changer<'p> {
                     self.slots.iter().copied().enumerate(),
                 )?;
             }
-            let values = new_values(env, assignments)?;
+            let values = self.new_values(env, assignments)?;
             early.push(
                 self.slots
                     .iter()
@@ -186,6 +198,31 @@ impl<'p> Changer<'p> {
             )?;
         }
         Ok(Some(early))
+    }
+
+    fn new_values(
+        &self,
+        env: &mut Env<'_, 'p>,
+        assignments: &'p [(usize, Expr)],
+    ) -> Result<Vec<Datum>> {
+        match self.change.in_turn {
+            Some(_) => self.values_in_turn(env, assignments),
+            None => env.list(assignments.iter().map(|(_, value)| value)),
+        }
+    }
+
+    /// The new values for the source row with this number, whose target row is locked.
+    fn values_for(
+        &self,
+        env: &mut Env<'_, 'p>,
+        assignments: &'p [(usize, Expr)],
+        early: Option<&Rows<'p>>,
+        number: usize,
+    ) -> Result<Vec<Datum>> {
+        match early.map(|early| early.row(number).split_at(self.slots.len())) {
+            Some((old, new)) if self.has_row(env, old) => Ok(new.to_vec()),
+            _ => self.new_values(env, assignments),
+        }
     }
 
     /// Whether the target's slots hold this row.
@@ -237,6 +274,9 @@ impl<'p> Changer<'p> {
             return Ok(None);
         };
         if at != read_at && !still_passes(env, recheck, (&self.change.source.slots, row))? {
+            // Under a limit, another row must take its place.
+            self.missed_a_row |= matches!(self.change.source.plan, Plan::Limit { .. })
+                && self.change.in_turn.is_some();
             return Ok(None);
         }
         self.touched.insert(key.clone());
@@ -382,7 +422,7 @@ impl<'p> Changer<'p> {
         key: KeyBuf,
         assignments: &'p [(usize, Expr)],
     ) -> Result<()> {
-        let values = new_values(env, assignments)?;
+        let values = self.new_values(env, assignments)?;
         self.assign(env, key, assignments, values)?
             .apply(env, self.table)?;
         self.touched

@@ -1,0 +1,301 @@
+//! Aggregates and window functions.
+
+use aurora_datum::{Function, Result, SqlState, Type};
+use sqlparser::ast;
+
+use super::arithmetic::{bits, quotient};
+use super::compare::{equality_key, ignores_case, order_key};
+use super::fault;
+use super::types::{Class, call, collation_of, converted, number, plain, rounded, signature, wide};
+use crate::bind::expr::record;
+use crate::bind::function::{Call, resolve};
+use crate::bind::scope::Clause;
+use crate::bind::window::window_function;
+use crate::bind::{Binder, syntax_error};
+use crate::plan::{AggregateCall, Expr, Shape, SlotSet, SortKey, WindowFunction};
+
+const AGGREGATES: &str = "count sum avg min max group_concat json_arrayagg json_objectagg bit_and bit_or bit_xor std \
+    stddev stddev_pop stddev_samp variance var_pop var_samp";
+
+/// A function, its arguments, and the type of its result.
+type Signature = (&'static Function, Vec<Expr>, Type);
+
+/// What all aggregates of one written call have in common.
+struct Written<'t> {
+    call: &'t Call<'t>,
+    over: Option<&'t ast::WindowType>,
+    is_distinct: bool,
+    order: Vec<SortKey>,
+    filter: Option<Expr>,
+}
+
+/// An aggregate that PostgreSQL has too.
+fn shared(name: &str, arguments: Vec<Expr>) -> Result<Signature> {
+    let resolved = resolve(name, &arguments)?;
+    Ok((resolved.function, arguments, resolved.result))
+}
+
+fn extreme(name: &str, value: Expr) -> Result<Signature> {
+    let key = match Class::of(&value) {
+        Class::Json => order_key(value.clone())?,
+        _ if ignores_case(&value) => equality_key(value.clone().with_shape(Shape::default()))?,
+        Class::Bytes => value.clone(),
+        Class::Int => return shared(name, vec![number(value)?]),
+        _ => return shared(name, vec![value]),
+    };
+    signature(&format!("_{name}_by"), vec![value, key])
+}
+
+impl Binder<'_> {
+    /// `None` if the call is that of a scalar function.
+    pub(super) fn mysql_aggregate(
+        &mut self,
+        call: &Call<'_>,
+        over: Option<&ast::WindowType>,
+    ) -> Result<Option<Expr>> {
+        let name = call.name.as_str();
+        if window_function(name).is_some() {
+            let over =
+                over.map_or_else(|| syntax_error(format!("{name} needs an OVER clause")), Ok)?;
+            return self.mysql_window_call(call, over).map(Some);
+        }
+        if !AGGREGATES.split(' ').any(|known| known == name) {
+            return Ok(None);
+        }
+        if over.is_none() && self.check_aggregate_allowed().is_err() {
+            let number = if self.level.clause == Clause::GroupBy {
+                1056
+            } else {
+                1111
+            };
+            return fault(
+                SqlState::GROUPING_ERROR,
+                number,
+                "Invalid use of group function",
+            );
+        }
+        let clause = if over.is_some() {
+            Clause::WindowArgument
+        } else {
+            Clause::AggregateArgument
+        };
+        let (arguments, order) = self.in_clause(clause, |binder| {
+            let arguments = binder.written_arguments(call.arguments)?;
+            let order = call
+                .order
+                .iter()
+                .map(|key| binder.argument_order(key, &arguments));
+            let order = order.collect::<Result<Vec<_>>>()?;
+            Ok((arguments, order))
+        })?;
+        if over.is_none() {
+            let mut read = SlotSet::new();
+            arguments
+                .iter()
+                .for_each(|argument| argument.add_slots(&mut read));
+            self.check_aggregate_input(&read)
+                .map_err(|error| match error.state() {
+                    SqlState::GROUPING_ERROR => error.mysql(1111),
+                    _ => error,
+                })?;
+        }
+        let written = Written {
+            call,
+            over,
+            is_distinct: call.distinct,
+            order,
+            filter: None,
+        };
+        self.aggregate_of(written, arguments).map(Some)
+    }
+
+    /// A key of the ORDER BY of GROUP_CONCAT. A number stands for an argument.
+    fn argument_order(&mut self, key: &ast::OrderByExpr, arguments: &[Expr]) -> Result<SortKey> {
+        let position = match &key.expr {
+            ast::Expr::Value(value) => value.to_string().parse::<usize>().ok(),
+            _ => None,
+        };
+        match position.and_then(|position| arguments.get(position.checked_sub(1)?)) {
+            Some(argument) => {
+                crate::bind::order::directed(self.dialect, order_key(argument.clone())?, key)
+            }
+            None => self.sort_key(key),
+        }
+    }
+
+    fn mysql_window_call(&mut self, call: &Call<'_>, over: &ast::WindowType) -> Result<Expr> {
+        let mut shape = Shape::default();
+        let value = self.over_window(call, over, |binder| {
+            let (function, arguments, ty) = binder.window_signature(call)?;
+            if let Some(first) = arguments
+                .first()
+                .filter(|_| function != WindowFunction::Ntile)
+            {
+                shape = first.shape;
+            }
+            Ok((function, arguments, ty))
+        })?;
+        Ok(value.with_shape(shape))
+    }
+
+    fn add_call(
+        &mut self,
+        written: &Written<'_>,
+        (function, arguments, ty): Signature,
+    ) -> Result<Expr> {
+        if let Some(over) = written.over {
+            return self.over_window(written.call, over, |_| {
+                Ok((WindowFunction::Aggregate(function), arguments, ty))
+            });
+        }
+        let (distinct, filter, order) = (
+            written.is_distinct,
+            written.filter.clone(),
+            written.order.clone(),
+        );
+        Ok(self.add_aggregate(
+            AggregateCall {
+                slot: 0,
+                function,
+                arguments,
+                distinct,
+                filter,
+                order,
+            },
+            ty,
+        ))
+    }
+
+    fn aggregate_of(&mut self, mut written: Written<'_>, mut arguments: Vec<Expr>) -> Result<Expr> {
+        let name = written.call.name.as_str();
+        let (signature, shape) = match (name, arguments.len()) {
+            ("count", 0) if written.call.is_star() => (shared(name, arguments)?, Shape::default()),
+            ("count", 1) if !written.is_distinct => (
+                shared(name, vec![rounded(arguments.remove(0))?])?,
+                Shape::default(),
+            ),
+            ("count", 1..) if written.is_distinct => {
+                let mut keys = arguments
+                    .into_iter()
+                    .map(equality_key)
+                    .collect::<Result<Vec<_>>>()?;
+                if keys.len() > 1 {
+                    written.filter = Some(Expr::all(
+                        keys.iter()
+                            .map(|key| key.clone().tested_for_null().negated())
+                            .collect(),
+                    ));
+                    keys = vec![record(keys)];
+                }
+                (shared(name, keys)?, Shape::default())
+            }
+            ("sum" | "avg", 1) => {
+                return self.sum_or_average(&written, number(arguments.remove(0))?);
+            }
+            ("min" | "max", 1) => {
+                let value = plain(arguments.remove(0))?;
+                let shape = Shape {
+                    labels: None,
+                    ..value.shape
+                };
+                written.is_distinct = false;
+                (extreme(name, value)?, shape)
+            }
+            ("group_concat", 2..) => return self.concatenation(written, arguments),
+            _ if written.is_distinct => return syntax_error(format!("{name} takes no DISTINCT")),
+            ("json_arrayagg", 1) => (signature("_json_array_agg", arguments)?, Shape::default()),
+            ("json_objectagg", 2) => (signature("_json_object_agg", arguments)?, Shape::default()),
+            ("bit_and" | "bit_or" | "bit_xor", 1) => {
+                let signature = signature(&format!("_{name}"), vec![bits(arguments.remove(0))?])?;
+                return self.add_call(&written, signature).map(wide);
+            }
+            (
+                "std" | "stddev" | "stddev_pop" | "stddev_samp" | "variance" | "var_pop"
+                | "var_samp",
+                1,
+            ) => {
+                let name = match name {
+                    "std" | "stddev" => "stddev_pop",
+                    "variance" => "var_pop",
+                    name => name,
+                };
+                (
+                    shared(name, vec![converted(arguments.remove(0), Class::Double)?])?,
+                    Shape::default(),
+                )
+            }
+            _ => {
+                return syntax_error(format!(
+                    "wrong number of arguments for the aggregate {name}"
+                ));
+            }
+        };
+        Ok(self.add_call(&written, signature)?.with_shape(shape))
+    }
+
+    fn sum_or_average(&mut self, written: &Written<'_>, value: Expr) -> Result<Expr> {
+        let (class, own) = (Class::of(&value), value.shape);
+        let scale = if class <= Class::Wide {
+            Some(0)
+        } else {
+            own.scale
+        };
+        let shape = Shape {
+            scale,
+            is_unrounded: own.is_unrounded,
+            ..Shape::default()
+        };
+        let counted = (written.call.name == "avg").then(|| value.clone());
+        let sum = self
+            .add_call(written, shared("sum", vec![value])?)?
+            .with_shape(shape);
+        let Some(counted) = counted else {
+            return Ok(sum);
+        };
+        let count = self.add_call(written, shared("count", vec![counted])?)?;
+        // Without rows the sum is null, so nothing is divided by zero.
+        match class {
+            Class::Double => call("_divide_float", [sum, count]),
+            _ => quotient(sum, count),
+        }
+    }
+
+    /// GROUP_CONCAT. The last argument is its separator.
+    fn concatenation(&mut self, mut written: Written<'_>, mut values: Vec<Expr>) -> Result<Expr> {
+        let (separator, shape) = (values.remove(values.len() - 1), collation_of(&values));
+        let is_binary = values.iter().any(|value| Class::of(value) == Class::Bytes);
+        let mut keys = Vec::new();
+        if std::mem::take(&mut written.is_distinct) {
+            keys = values
+                .iter()
+                .cloned()
+                .map(order_key)
+                .collect::<Result<_>>()?;
+            let ascending = |key: &Expr| SortKey {
+                value: key.clone(),
+                descending: false,
+                nulls_first: true,
+            };
+            written.order.extend(keys.iter().map(ascending));
+        }
+        let text = |value| {
+            if is_binary {
+                call("_widen", [value])
+            } else {
+                Ok(value)
+            }
+        };
+        let arguments = vec![text(self.scalar_call("concat", values)?)?, text(separator)?];
+        let key = (!keys.is_empty()).then(|| record(keys));
+        let (function, converted, ty) = signature("_concat_agg", arguments)?;
+        let joined = self.add_call(
+            &written,
+            (function, converted.into_iter().chain(key).collect(), ty),
+        )?;
+        if is_binary {
+            call("_narrow", [joined])
+        } else {
+            Ok(joined.with_shape(shape))
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! CAST, CONVERT and COLLATE.
+
+use aurora_datum::{Result, SqlState, Type};
+use sqlparser::ast;
+
+use super::fault;
+use super::temporal::precision;
+use super::types::{
+    Class, SCALE_MAX, call, cast, converted, integer, is_read_as_number, number, scaled, wide,
+};
+use crate::bind::{syntax_error, unsupported};
+use crate::catalog::mysql::{Charset, Collation};
+use crate::plan::{Expr, FieldType, Firmness, Shape};
+
+fn with_collation(text: Expr, collation: Collation, firmness: Firmness) -> Expr {
+    text.with_shape(Shape {
+        is_exact: !collation.ignores_case(),
+        firmness,
+        ..Shape::default()
+    })
+}
+
+fn decimal(value: Expr, precision: i64, scale: i64) -> Result<Expr> {
+    const PRECISION_MAX: i64 = 65;
+    let number = match () {
+        () if scale > SCALE_MAX.into() => 1425,
+        () if precision > PRECISION_MAX => 1426,
+        () if scale > precision => 1427,
+        () => {
+            return Ok(scaled(
+                call("_fit_decimal", [value, integer(precision), integer(scale)])?,
+                Some(scale as u8),
+            ));
+        }
+    };
+    fault(
+        SqlState::INVALID_PARAMETER_VALUE,
+        number,
+        "a decimal has at most 65 digits, and 30 of them after the point",
+    )
+}
+
+pub(super) fn written_cast(value: Expr, data_type: &ast::DataType) -> Result<Expr> {
+    let ast::DataType::Custom(name, modifiers) = data_type else {
+        return unsupported(format_args!("a cast to {data_type}"));
+    };
+    let modifiers: Vec<i64> = modifiers
+        .iter()
+        .map(|number| number.to_string().parse().unwrap_or(i64::MAX))
+        .collect();
+    let operand = |value: Expr| {
+        if is_read_as_number(&value) {
+            Ok(value)
+        } else {
+            number(value)
+        }
+    };
+    Ok(match (name.to_string().as_str(), &modifiers[..]) {
+        ("SIGNED", []) => call("_signed", [operand(value)?])?,
+        ("UNSIGNED", []) => wide(call("_unsigned", [operand(value)?])?),
+        ("DECIMAL" | "DEC", [] | [_] | [_, _]) => decimal(
+            value,
+            modifiers.first().copied().unwrap_or(10),
+            modifiers.get(1).copied().unwrap_or(0),
+        )?,
+        ("FLOAT", [] | [..=24]) => {
+            scaled(cast(converted(value, Class::Double)?, Type::Float4), None)
+        }
+        ("DOUBLE" | "REAL", []) | ("FLOAT", [..=53]) => {
+            scaled(converted(value, Class::Double)?, None)
+        }
+        ("CHAR" | "NCHAR", [] | [_]) => {
+            let mut text = converted(value, Class::Text)?;
+            if let [length] = modifiers[..] {
+                text = call("_cut", [text, integer(length), Expr::boolean(false)])?;
+            }
+            with_collation(text, Collation::DEFAULT, Firmness::Column)
+        }
+        ("BINARY", []) => scaled(converted(value, Class::Bytes)?, None),
+        ("BINARY", [length]) => call(
+            "_narrow",
+            [call(
+                "_cut",
+                [
+                    call("_widen", [value])?,
+                    integer(*length),
+                    Expr::boolean(true),
+                ],
+            )?],
+        )?,
+        ("DATE", []) => converted(value, Class::Date)?,
+        (name @ ("DATETIME" | "TIME"), [] | [_]) => {
+            let digits = precision(modifiers.first().copied().unwrap_or(0))?;
+            let moment = converted(
+                value,
+                if name == "TIME" {
+                    Class::Time
+                } else {
+                    Class::DateTime
+                },
+            )?;
+            scaled(
+                call("_round_time", [moment, integer(digits)])?,
+                Some(digits),
+            )
+        }
+        ("YEAR", []) => {
+            let year = match Class::of(&value).is_temporal() {
+                true => call("year", [value])?,
+                false => call(
+                    "_store_year",
+                    [value, crate::bind::literal::text_constant("YEAR")],
+                )?,
+            };
+            year.with_shape(Shape {
+                field: Some(FieldType::Year),
+                is_unsigned: true,
+                ..Shape::default()
+            })
+        }
+        ("JSON", []) if Class::of(&value) == Class::Text => call("_json", [value])?,
+        ("JSON", []) => converted(value, Class::Json)?,
+        _ => return syntax_error(format!("there is no cast to {data_type}")),
+    })
+}
+
+/// `CONVERT(value USING set)`. All text is UTF-8, so another character set is taken only for a text that is ASCII.
+pub(super) fn to_charset(value: Expr, name: &str) -> Result<Expr> {
+    let is_ascii = matches!(&value.kind, crate::plan::ExprKind::Constant(aurora_datum::Datum::Text(text)) if text.is_ascii());
+    let firmness = if value.slots().is_empty() {
+        Firmness::Literal
+    } else {
+        Firmness::Column
+    };
+    match Charset::named(name) {
+        Some(Charset::Binary) => Ok(scaled(converted(value, Class::Bytes)?, None)),
+        Some(set) if is_ascii || matches!(set, Charset::Utf8mb3 | Charset::Utf8mb4) => {
+            Ok(with_collation(
+                converted(value, Class::Text)?,
+                set.default_collation(),
+                firmness,
+            ))
+        }
+        _ => unsupported(format_args!("converting to the character set {name}")),
+    }
+}
+
+pub(super) fn collate(value: Expr, name: &str) -> Result<Expr> {
+    let Some(collation) = Collation::named(name) else {
+        return fault(
+            SqlState::UNDEFINED_OBJECT,
+            1273,
+            format!("Unknown collation: '{name}'"),
+        );
+    };
+    match (
+        Class::of(&value) == Class::Bytes,
+        collation == Collation::BINARY,
+    ) {
+        (true, true) => Ok(value),
+        (false, false) => Ok(with_collation(
+            converted(value, Class::Text)?,
+            collation,
+            Firmness::Explicit,
+        )),
+        _ => fault(
+            SqlState::DATATYPE_MISMATCH,
+            1253,
+            format!("the collation {name} is not valid for this character set"),
+        ),
+    }
+}

@@ -1,0 +1,318 @@
+//! Comparisons, collations, IN and LIKE.
+
+use aurora_datum::{Context, Datum, Result, SqlState, Type};
+use sqlparser::ast;
+
+use super::fault;
+use super::types::{Class, apply, call, cast, collation_of, converted, is_read_as_number, plain};
+use crate::bind::Binder;
+use crate::bind::coerce::folded;
+use crate::bind::literal::array_of;
+use crate::collation::{key_function, spelling_function};
+use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
+
+pub fn ignores_case(value: &Expr) -> bool {
+    Class::of(value) == Class::Text && !value.shape.is_exact && value.ty != Type::Record
+}
+
+fn collation_key(text: Expr) -> Result<Expr> {
+    // The function ignores the padding, and without a cast an index can serve it.
+    let text = if text.ty == Type::Char {
+        text
+    } else {
+        converted(text, Class::Text)?
+    };
+    Ok(apply(key_function(), vec![text], Type::Bytea))
+}
+
+/// What is equal for the values that MySQL finds equal.
+pub fn equality_key(value: Expr) -> Result<Expr> {
+    match value.ty {
+        _ if ignores_case(&value) && value.shape.labels.is_none() => collation_key(value),
+        Type::Record | Type::Json => plain(value),
+        _ => Ok(value),
+    }
+}
+
+/// What sorts as MySQL sorts the value.
+pub fn order_key(value: Expr) -> Result<Expr> {
+    match (value.shape.labels, Class::of(&value)) {
+        (Some(labels), _) if value.ty == Type::Text => Ok(cast(value, Type::Enum(labels))),
+        (_, Class::Json) => call("_json_key", [value]),
+        _ => equality_key(value),
+    }
+}
+
+/// Whether a value is the same for all rows.
+fn is_known(value: &Expr) -> bool {
+    !value.contains(&|part| matches!(part.kind, ExprKind::Slot(_) | ExprKind::Subquery(_)))
+        && !value.is_volatile()
+}
+
+/// The class in which two values are compared.
+fn compared_as(left: &Expr, right: &Expr) -> Class {
+    let (low, high) = if Class::of(left) <= Class::of(right) {
+        (left, right)
+    } else {
+        (right, left)
+    };
+    match (Class::of(low), Class::of(high)) {
+        (Class::Null, other) => other,
+        (Class::Json, _) | (_, Class::Json) => Class::Json,
+        (one, other) if one == other || other.is_number() => other,
+        (Class::Text, _) => Class::Bytes,
+        (Class::Time, _) => Class::Time,
+        (one, _) if one.is_temporal() => Class::DateTime,
+        (_, Class::Time) if is_known(low) => Class::Time,
+        (_, other) if other.is_temporal() && is_known(low) => Class::DateTime,
+        (one, _) if one != Class::Double && high.shape.is_bits => Class::Decimal,
+        // As a float, a large integer would equal its neighbours.
+        (Class::Int | Class::Wide, _) if is_known(high) => Class::Decimal,
+        _ => Class::Double,
+    }
+}
+
+/// Converts a value to the class of a comparison.
+fn comparand(value: Expr, class: Class, is_exact: bool) -> Result<Expr> {
+    match class {
+        Class::Int if value.ty.is_integer() => Ok(value),
+        Class::Text if !is_exact => collation_key(value),
+        Class::Wide => converted(value, Class::Decimal),
+        Class::Decimal if is_read_as_number(&value) => call("_number", [value]),
+        Class::DateTime => {
+            let written = match &value.kind {
+                ExprKind::Constant(Datum::Text(text)) => Some(text.clone()),
+                _ => None,
+            };
+            let moment = converted(value, class)?;
+            let is_invalid = || matches!(forgiven(&moment), Some(Datum::Null));
+            match written.filter(|_| !matches!(moment.kind, ExprKind::Constant(_)) && is_invalid())
+            {
+                Some(text) => fault(
+                    SqlState::INVALID_DATETIME_FORMAT,
+                    1525,
+                    format!("Incorrect DATETIME value: '{text:.128}'"),
+                ),
+                None => Ok(moment),
+            }
+        }
+        _ => converted(value, class),
+    }
+}
+
+/// The value of a call on constants if its faults are forgiven.
+fn forgiven(call: &Expr) -> Option<Datum> {
+    let warnings = Some(aurora_datum::Warnings(std::sync::Arc::new(drop)));
+    crate::execute::evaluate_constant(
+        call,
+        0,
+        &Context {
+            warnings,
+            ..Context::default()
+        },
+    )
+    .ok()
+}
+
+/// Two values in the form in which they compare.
+pub fn comparands(left: Expr, right: Expr) -> Result<(Expr, Expr)> {
+    let (class, is_exact) = (
+        compared_as(&left, &right),
+        collation_of([&left, &right]).is_exact,
+    );
+    if left.ty == right.ty
+        && matches!(
+            left.ty,
+            Type::Bool | Type::Time | Type::TimestampTz | Type::Uuid
+        )
+    {
+        return Ok((left, right));
+    }
+    Ok((
+        comparand(left, class, is_exact)?,
+        comparand(right, class, is_exact)?,
+    ))
+}
+
+/// For a column that a comparison must convert, the value of its own type that is nearest to the other side.
+fn nearest(column: &Expr, other: &Expr) -> Result<Option<Expr>> {
+    let ExprKind::Cast(column) = &column.kind else {
+        return Ok(None);
+    };
+    if column.as_slot().is_none() || !is_known(other) {
+        return Ok(None);
+    }
+    Ok(Some(match (column.ty, other.ty) {
+        (ty, Type::Numeric | Type::Float8) if ty.is_integer() => call("_integer", [other.clone()])?,
+        (Type::Date, Type::Timestamp) => cast(other.clone(), Type::Date),
+        _ => return Ok(None),
+    }))
+}
+
+/// The value in the type of a column, if nothing is lost. The column then needs no conversion.
+fn in_type_of(column: &Expr, value: &Expr) -> Result<Option<Expr>> {
+    Ok(Some(match (column.ty, &value.kind) {
+        _ if column.as_slot().is_none() => return Ok(None),
+        (Type::Bool, ExprKind::Constant(Datum::Int(bit @ (0 | 1)))) => Expr::boolean(*bit == 1),
+        (Type::TimestampTz, _)
+            if is_known(value) && compared_as(column, value) == Class::DateTime =>
+        {
+            cast(
+                comparand(value.clone(), Class::DateTime, true)?,
+                Type::TimestampTz,
+            )
+        }
+        _ => return Ok(None),
+    }))
+}
+
+pub fn compare(comparison: Comparison, left: Expr, right: Expr) -> Result<Expr> {
+    use Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
+    if right.as_slot().is_some() && is_known(&left) {
+        return compare(comparison.mirrored(), right, left);
+    }
+    let right = in_type_of(&left, &right)?.unwrap_or(right);
+    let (mut left, mut right) = comparands(left, right)?;
+    if left.ty == Type::Jsonb && !matches!(comparison, Eq | Ne) {
+        (left, right) = (order_key(left)?, order_key(right)?);
+    }
+    // A condition on the column itself lets an index serve the comparison.
+    let mut conditions = Vec::new();
+    if let (Some(near), ExprKind::Cast(column)) = (nearest(&left, &right)?, &left.kind) {
+        if matches!(near.kind, ExprKind::Constant(_)) && cast(near.clone(), right.ty) == right {
+            return Ok(Expr::compare(comparison, (**column).clone(), near));
+        }
+        let implied = match comparison {
+            Lt | Le => Some(Le),
+            Gt | Ge => Some(Ge),
+            _ => (comparison == Eq).then_some(Eq),
+        };
+        conditions.extend(implied.map(|implied| Expr::compare(implied, (**column).clone(), near)));
+    }
+    conditions.push(folded(
+        ExprKind::Compare(comparison, Box::new(left), Box::new(right)),
+        Type::Bool,
+    ));
+    Ok(Expr::all(conditions))
+}
+
+/// Values of one class, in the form in which they compare.
+pub(super) fn keys_of(values: &[Expr]) -> Result<Vec<Expr>> {
+    let widest = values
+        .iter()
+        .map(|value| compared_as(&values[0], value))
+        .max()
+        .unwrap_or(Class::Null);
+    let is_mixed = values.iter().any(|value| Class::of(value).is_number()) && widest >= Class::Text;
+    let (class, is_exact) = (
+        if is_mixed { Class::Double } else { widest },
+        collation_of(values).is_exact,
+    );
+    values
+        .iter()
+        .map(|value| comparand(value.clone(), class, is_exact))
+        .collect()
+}
+
+fn is_among(value: Expr, items: Vec<Expr>) -> Result<Expr> {
+    let ty = array_of(items[0].ty)?;
+    let items = Box::new(folded(ExprKind::Array(items), ty));
+    Ok(Expr::new(
+        ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, Box::new(value), items),
+        Type::Bool,
+    ))
+}
+
+/// Texts in a form in which a search by code points follows their collation. The first is what is searched for.
+pub(super) fn searchable([pattern, text]: [Expr; 2]) -> Result<[Expr; 2]> {
+    if [&pattern, &text]
+        .iter()
+        .any(|value| Class::of(value) == Class::Bytes)
+    {
+        return Ok([call("_widen", [pattern])?, call("_widen", [text])?]);
+    }
+    let is_exact = collation_of([&pattern, &text]).is_exact;
+    let texts = [
+        converted(pattern, Class::Text)?,
+        converted(text, Class::Text)?,
+    ];
+    let pattern = texts[0].clone();
+    Ok(match is_exact {
+        true => texts,
+        false => {
+            texts.map(|text| apply(spelling_function(), vec![text, pattern.clone()], Type::Text))
+        }
+    })
+}
+
+impl Binder<'_> {
+    pub(super) fn mysql_in(&mut self, value: &ast::Expr, list: &[ast::Expr]) -> Result<Expr> {
+        let (value, items) = (self.expr(value)?, self.exprs(list)?);
+        let mut classes = items
+            .iter()
+            .filter(|item| Class::of(item) != Class::Null)
+            .map(|item| compared_as(&value, item));
+        let class = classes
+            .next()
+            .filter(|first| classes.all(|other| other == *first));
+        let Some(class) = class.filter(|_| items.len() > 1 && value.ty != Type::Record) else {
+            return self.sharing(value, |binder, value| {
+                let tests = items
+                    .into_iter()
+                    .map(|item| binder.compare(Comparison::Eq, value.clone(), item));
+                Ok(Expr::any(tests.collect::<Result<_>>()?))
+            });
+        };
+        let is_exact = collation_of(items.iter().chain([&value])).is_exact;
+        let value = comparand(value, class, is_exact)?;
+        let items = items
+            .into_iter()
+            .map(|item| comparand(item, class, is_exact))
+            .collect::<Result<Vec<_>>>()?;
+        let near = items
+            .iter()
+            .map(|item| nearest(&value, item))
+            .collect::<Result<Option<Vec<_>>>>()?;
+        let mut conditions = Vec::new();
+        if let (Some(near), ExprKind::Cast(column)) = (near, &value.kind) {
+            conditions.push(is_among((**column).clone(), near)?);
+        }
+        conditions.push(is_among(value, items)?);
+        Ok(Expr::all(conditions))
+    }
+
+    /// Calls a function that searches a text for a pattern. `build` gets both as [`searchable`] gives them.
+    pub(super) fn searching(
+        &mut self,
+        [pattern, text]: [Expr; 2],
+        build: impl FnOnce([Expr; 2]) -> Result<Expr>,
+    ) -> Result<Expr> {
+        self.sharing(pattern, |_, pattern| {
+            build(searchable([pattern.clone(), text])?)
+        })
+    }
+
+    pub(super) fn mysql_like(
+        &mut self,
+        text: &ast::Expr,
+        pattern: &ast::Expr,
+        escape: Option<&ast::Expr>,
+    ) -> Result<Expr> {
+        let (text, mut pattern) = (self.expr(text)?, self.expr(pattern)?);
+        if let Some(escape) = escape {
+            let (shape, is_binary) = (pattern.shape, Class::of(&pattern) == Class::Bytes);
+            let written = if is_binary {
+                call("_widen", [pattern])?
+            } else {
+                pattern
+            };
+            pattern = call("_like_escape", [written, self.expr(escape)?])?.with_shape(shape);
+            if is_binary {
+                pattern = call("_narrow", [pattern])?;
+            }
+        }
+        self.searching([pattern, text], |[pattern, text]| {
+            call("_like", [text, pattern])
+        })
+    }
+}

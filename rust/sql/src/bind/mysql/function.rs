@@ -1,0 +1,295 @@
+//! Calls of scalar functions.
+
+use aurora_datum::{Datum, Result, SqlState, Type, mysql_function};
+use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArgumentClause};
+
+use super::compare::{comparands, keys_of};
+use super::types::{
+    Class, apply, call, collation_of, column_type, conformed, converted, converted_to, number,
+    plain, rounded, shared_call, unified, wrong_count,
+};
+use super::{arithmetic, cast, fault, temporal};
+use crate::bind::function::Call;
+use crate::bind::literal::text_constant;
+use crate::bind::{Binder, syntax_error, unsupported};
+use crate::execute::resolve_external;
+use crate::plan::{Comparison, Expr, ExprKind, Firmness, Shape};
+use crate::syntax::name_parts;
+
+/// These give bytes, and count in bytes, if one of their strings is binary.
+const ON_BYTES: &str = "concat concat_ws substring substr mid left right substring_index trim ltrim rtrim lpad rpad repeat \
+    reverse replace insert elt ord";
+
+/// MySQL's functions that are missing here. Any other unknown name would be that of a stored function.
+const MISSING: &str = "aes_decrypt aes_encrypt benchmark charset coercibility collation compress current_role export_set \
+    format_bytes get_format inet6_aton inet6_ntoa is_ipv4 is_ipv6 is_used_lock json_array_insert json_pretty json_schema_valid \
+    json_search json_storage_size json_value load_file make_set name_const period_add period_diff point random_bytes soundex \
+    uncompress uuid_short weight_string";
+
+fn is_among(names: &str, name: &str) -> bool {
+    names.split(' ').any(|known| known == name)
+}
+
+fn is_binary(value: &Expr) -> bool {
+    Class::of(value) == Class::Bytes
+}
+
+/// A function of the table. A text that it gives has the collation of its arguments.
+fn declared(name: &str, mut arguments: Vec<Expr>) -> Result<Expr> {
+    let Some(function) = mysql_function(name).filter(|_| !name.starts_with('_')) else {
+        if is_among(MISSING, name) || name.starts_with("st_") {
+            return unsupported(format_args!("the function {name}"));
+        }
+        return fault(
+            SqlState::UNDEFINED_FUNCTION,
+            1305,
+            format!("FUNCTION {name} does not exist"),
+        );
+    };
+    if !function.takes(arguments.len()) {
+        return wrong_count(name);
+    }
+    let is_string = |index: usize| function.parameter_type(index) == Some(Type::Text);
+    let strings = || {
+        (0..arguments.len())
+            .filter(|index| is_string(*index))
+            .map(|index| &arguments[index])
+    };
+    let (mut shape, on_bytes) = (
+        collation_of(strings()),
+        is_among(ON_BYTES, name) && strings().any(is_binary),
+    );
+    if name.starts_with("json_") {
+        shape = Shape {
+            is_exact: true,
+            firmness: Firmness::Column,
+            ..Shape::default()
+        };
+    }
+    if on_bytes {
+        let widen = |(index, value)| {
+            if is_string(index) {
+                call("_widen", [value])
+            } else {
+                Ok(value)
+            }
+        };
+        arguments = arguments
+            .into_iter()
+            .enumerate()
+            .map(widen)
+            .collect::<Result<_>>()?;
+    }
+    match call(name, arguments)? {
+        text if text.ty == Type::Text && on_bytes => call("_narrow", [text]),
+        value => Ok(value.with_shape(shape)),
+    }
+}
+
+/// A function of the session.
+fn external(name: &str, arguments: &mut Vec<Expr>) -> Result<Option<Expr>> {
+    let unknown = vec![Type::Unknown; arguments.len()];
+    let Some(resolved) = resolve_external(&format!("mysql_{name}"), &unknown) else {
+        return Ok(None);
+    };
+    let resolved = resolved.or_else(|_| wrong_count(name))?;
+    let arguments = arguments
+        .drain(..)
+        .zip(resolved.parameters)
+        .map(|(value, ty)| converted_to(value, ty));
+    Ok(Some(apply(
+        resolved.function,
+        arguments.collect::<Result<_>>()?,
+        resolved.result,
+    )))
+}
+
+fn extreme(name: &str, values: Vec<Expr>) -> Result<Expr> {
+    let (mut ty, mut shape) = column_type(&values)?;
+    let temporal: Vec<Expr> = values
+        .iter()
+        .filter(|value| Class::of(value).is_temporal())
+        .cloned()
+        .collect();
+    if !temporal.is_empty() {
+        (ty, shape) = column_type(&temporal)?;
+    }
+    let model = Expr::null(ty).with_shape(shape);
+    let values = values
+        .into_iter()
+        .map(|value| conformed(value, &model))
+        .collect::<Result<Vec<_>>>()?;
+    let keys = keys_of(&values)?;
+    let pairs: Vec<Expr> = values
+        .into_iter()
+        .zip(keys)
+        .flat_map(<[Expr; 2]>::from)
+        .collect();
+    Ok(call(&format!("_{name}"), pairs)?.with_shape(shape))
+}
+
+fn regexp(name: &str, arguments: Vec<Expr>) -> Result<Expr> {
+    let shape = collation_of(arguments.iter().take(2));
+    let is_exact = shape.is_exact || arguments.iter().take(2).any(is_binary);
+    let flags = text_constant(if is_exact { "c" } else { "i" });
+    let arguments: Vec<Expr> = std::iter::once(flags).chain(arguments).collect();
+    Ok(call(&format!("_{name}"), arguments)?.with_shape(shape))
+}
+
+impl Binder<'_> {
+    pub(super) fn mysql_function(&mut self, function: &ast::Function) -> Result<Expr> {
+        let ast::FunctionArguments::List(list) = &function.args else {
+            return unsupported("this form of a function call");
+        };
+        let written = Call {
+            name: name_parts(&function.name)?.join("."),
+            arguments: &list.args,
+            distinct: list.duplicate_treatment.is_some(),
+            order: match &list.clauses[..] {
+                [FunctionArgumentClause::OrderBy(keys)] => keys,
+                _ => &[],
+            },
+            within_group: &[],
+            filter: None,
+        };
+        if let Some(value) = self.mysql_aggregate(&written, function.over.as_ref())? {
+            return Ok(value);
+        }
+        let name = written.name.as_str();
+        let tree = |argument| match argument {
+            &FunctionArg::Unnamed(FunctionArgExpr::Expr(ref tree)) => Some(tree),
+            _ => None,
+        };
+        let trees: Option<Vec<&ast::Expr>> = list.args.iter().map(tree).collect();
+        let Some(trees) = trees.filter(|_| !written.distinct && function.over.is_none()) else {
+            return syntax_error(format!("{name} is not an aggregate function"));
+        };
+        match (name, &trees[..]) {
+            ("date_add" | "adddate", [start, ast::Expr::Interval(interval)]) => {
+                self.with_interval(start, interval, 1)
+            }
+            ("date_sub" | "subdate", [start, ast::Expr::Interval(interval)]) => {
+                self.with_interval(start, interval, -1)
+            }
+            ("values", [column]) => self.inserted_value(column),
+            ("default", [column]) => self.default_value(column),
+            _ => {
+                let arguments = self.exprs(trees)?;
+                self.scalar_call(name, arguments)
+            }
+        }
+    }
+
+    pub(super) fn scalar_call(&mut self, name: &str, mut arguments: Vec<Expr>) -> Result<Expr> {
+        if let Some(value) = temporal::function(name, &arguments)? {
+            return Ok(value);
+        }
+        if let Some(value) = arithmetic::function(name, &mut arguments)? {
+            return Ok(value);
+        }
+        if let Some(value) = external(name, &mut arguments)? {
+            return Ok(value);
+        }
+        match (name, arguments.len()) {
+            ("coalesce", 1..) | ("ifnull", 2) => {
+                let (ty, shape) = column_type(&arguments)?;
+                let model = Expr::null(ty).with_shape(shape);
+                let values = arguments.into_iter().map(|value| conformed(value, &model));
+                Ok(
+                    Expr::new(ExprKind::Coalesce(values.collect::<Result<_>>()?), ty)
+                        .with_shape(shape),
+                )
+            }
+            ("if", 3) => {
+                let (results, ty) = unified(arguments.split_off(1))?;
+                let (shape, condition) = (
+                    results[0].shape,
+                    converted_to(arguments.remove(0), Type::Bool)?,
+                );
+                let parts = std::iter::once(condition).chain(results).collect();
+                Ok(Expr::new(ExprKind::Case(parts), ty).with_shape(shape))
+            }
+            ("greatest" | "least", 2..) => extreme(name, arguments),
+            ("field", 2..) => call("_field", keys_of(&arguments)?),
+            ("grouping", 1..) => self.grouping(&arguments),
+            ("regexp_like" | "regexp_substr" | "regexp_instr" | "regexp_replace", _) => {
+                regexp(name, arguments)
+            }
+            ("locate", 3) => {
+                let (first, pair) = (
+                    arguments.remove(2),
+                    [arguments.remove(0), arguments.remove(0)],
+                );
+                self.searching(pair, |[wanted, text]| {
+                    call("_locate", [wanted, text, first])
+                })
+            }
+            ("rand", 1) => unsupported("RAND with a seed"),
+            (_, 1) => unary(name, arguments.remove(0)),
+            (_, 2) => self.binary_call(name, [arguments.remove(0), arguments.remove(0)]),
+            _ => otherwise(name, arguments),
+        }
+    }
+
+    fn binary_call(&mut self, name: &str, [first, second]: [Expr; 2]) -> Result<Expr> {
+        match (name, &second.kind) {
+            ("nullif", _) => self.sharing(plain(first)?, |binder, value| {
+                let is_equal = binder.compare(Comparison::Eq, value.clone(), second)?;
+                let parts = vec![is_equal, Expr::null(value.ty), value.clone()];
+                Ok(Expr::new(ExprKind::Case(parts), value.ty).with_shape(value.shape))
+            }),
+            ("convert", ExprKind::Constant(Datum::Text(set))) => cast::to_charset(first, set),
+            ("locate", _) => self.searching([first, second], |pair| call("_locate", pair)),
+            ("instr", _) => self.searching([second, first], |pair| call("_locate", pair)),
+            ("find_in_set", _) => {
+                self.searching([first, second], |pair| call("_find_in_set", pair))
+            }
+            ("strcmp", _) => {
+                let string = |value: Expr| {
+                    if is_binary(&value) {
+                        Ok(value)
+                    } else {
+                        converted(value, Class::Text)
+                    }
+                };
+                call(
+                    "_order",
+                    <[Expr; 2]>::from(comparands(string(first)?, string(second)?)?),
+                )
+            }
+            ("member of", _) => call("_member_of", [converted(first, Class::Json)?, second]),
+            _ => otherwise(name, vec![first, second]),
+        }
+    }
+}
+
+fn unary(name: &str, value: Expr) -> Result<Expr> {
+    let (class, collation) = (Class::of(&value), collation_of([&value]));
+    let on_text = |name, value| shared_call(name, [converted(value, Class::Text)?]);
+    match (name, class) {
+        ("isnull", _) => Ok(plain(value)?.tested_for_null()),
+        ("any_value", _) => {
+            let (value, function) = (plain(rounded(value)?)?, super::group::any_value_marker());
+            let (ty, shape) = (value.ty, value.shape);
+            Ok(apply(function, vec![value], ty).with_shape(shape))
+        }
+        ("lower" | "lcase" | "upper" | "ucase", Class::Bytes) => Ok(value),
+        ("lower" | "lcase", _) => Ok(on_text("lower", value)?.with_shape(collation)),
+        ("upper" | "ucase", _) => Ok(on_text("upper", value)?.with_shape(collation)),
+        ("char_length" | "character_length", Class::Bytes) => call("length", [value]),
+        ("char_length" | "character_length", _) => on_text("char_length", value),
+        ("length" | "octet_length", Class::Text) => on_text("octet_length", value),
+        ("hex", _) if class.is_number() => call("_hex", [number(value)?]),
+        ("bit_count", _) => call(name, [arithmetic::bits(value)?]),
+        _ => otherwise(name, vec![value]),
+    }
+}
+
+fn otherwise(name: &str, arguments: Vec<Expr>) -> Result<Expr> {
+    const COUNTED: &str = "coalesce ifnull if nullif greatest least field locate instr find_in_set strcmp isnull any_value \
+        lower lcase upper ucase char_length character_length";
+    match is_among(COUNTED, name) {
+        true => wrong_count(name),
+        false => declared(name, arguments),
+    }
+}

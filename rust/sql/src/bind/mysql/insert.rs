@@ -1,0 +1,283 @@
+//! INSERT and REPLACE.
+
+use std::sync::Arc;
+
+use aurora_datum::{Result, SqlState};
+use sqlparser::ast;
+
+use super::change::assigned_path;
+use super::fault;
+use super::names::unknown_column;
+use super::types::null;
+use crate::bind::insert::unique_keys;
+use crate::bind::order::Tail;
+use crate::bind::scope::{Clause, Column, Relation, Scope};
+use crate::bind::{Binder, Bound, syntax_error, unsupported};
+use crate::catalog::{FullName, SqlTable};
+use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target};
+use crate::syntax::{Dialect, name_of, name_parts, refuse};
+
+/// The rows to insert, the value of each listed column, and the tables that ON DUPLICATE KEY UPDATE can name besides.
+type Source = (Plan, Vec<Expr>, Scope);
+
+fn position_of(table: &SqlTable, path: &[String]) -> Result<usize> {
+    let Some((name, qualifier)) = path.split_last() else {
+        return unknown_column(path);
+    };
+    let is_own = qualifier
+        .last()
+        .is_none_or(|named| named == table.short_name());
+    let find = |dialect: Dialect| {
+        table
+            .columns
+            .iter()
+            .position(|column| !column.hidden && dialect.same_column(&column.name, name))
+    };
+    let found = find(Dialect::Postgres)
+        .or_else(|| find(Dialect::MySql))
+        .filter(|_| is_own);
+    found.map_or_else(|| unknown_column(path), Ok)
+}
+
+fn check_width(values: usize, columns: usize) -> Result<()> {
+    match values == columns {
+        true => Ok(()),
+        false => fault(
+            SqlState::SYNTAX_ERROR,
+            1136,
+            "Column count doesn't match value count",
+        ),
+    }
+}
+
+/// The positions of the columns that get a value.
+fn listed_columns(table: &SqlTable, insert: &ast::Insert) -> Result<Vec<usize>> {
+    let mut positions = Vec::new();
+    for path in insert
+        .columns
+        .iter()
+        .map(name_parts)
+        .chain(insert.assignments.iter().map(assigned_path))
+    {
+        let position = position_of(table, &path?)?;
+        if positions.contains(&position) {
+            let message = format!("Column '{}' specified twice", table.columns[position].name);
+            return fault(SqlState::DUPLICATE_COLUMN, 1110, message);
+        }
+        positions.push(position);
+    }
+    if positions.is_empty() {
+        positions
+            .extend((0..table.columns.len()).filter(|position| !table.columns[*position].hidden));
+    }
+    Ok(positions)
+}
+
+/// Whether each row of a plan is one of its FROM clause.
+fn keeps_rows(plan: &Plan) -> bool {
+    match plan {
+        Plan::Compute { input, .. }
+        | Plan::Filter { input, .. }
+        | Plan::Sort { input, .. }
+        | Plan::Limit { input, .. } => keeps_rows(input),
+        other => !matches!(other, Plan::Aggregate(_)),
+    }
+}
+
+impl Binder<'_> {
+    /// The clauses of other dialects begin with words that are no keywords here, so the parser has read none of them.
+    pub(super) fn mysql_insert(&mut self, insert: &ast::Insert) -> Result<Bound> {
+        let (ast::TableObject::TableName(name), None, false) =
+            (&insert.table, &insert.or, insert.has_table_keyword)
+        else {
+            return unsupported("this form of INSERT");
+        };
+        refuse(&[(
+            insert.partitioned.is_some() || insert.returning.is_some(),
+            "this clause of INSERT",
+        )])?;
+        let table = self.table(name)?;
+        let mut positions = listed_columns(&table, insert)?;
+        let (plan, given, sources) = self.insert_source(insert, &table, &mut positions)?;
+        let mut values = vec![None; table.columns.len()];
+        for (position, value) in positions.iter().zip(given) {
+            values[*position] = Some(value);
+        }
+        for (value, column) in values
+            .iter_mut()
+            .zip(&table.columns)
+            .filter(|(value, _)| value.is_none())
+        {
+            *value = self.mysql_default(column)?;
+        }
+        let (visible, slots) = self.base_columns(table.short_name(), &table);
+        let own = Relation {
+            origin: Some(FullName::of_stored(table.name())),
+            table: Some((table.clone(), slots.clone())),
+            ..Relation::new(table.short_name().to_owned(), visible)
+        };
+        self.level.scope = Scope::of(own);
+        self.level.scope.relations.extend(sources.relations);
+        self.level.scope.columns.extend(sources.columns);
+        let action = match (&insert.on, insert.replace_into) {
+            (None, false) => None,
+            (None, true) if !insert.ignore => Some(ConflictAction::Replace),
+            (Some(ast::OnInsert::DuplicateKeyUpdate(assignments)), false) => {
+                Some(self.on_duplicate(insert, (&table, &positions), assignments)?)
+            }
+            _ => return syntax_error("REPLACE takes no IGNORE and no ON DUPLICATE KEY UPDATE"),
+        };
+        let keys = || {
+            unique_keys(&table)
+                .into_iter()
+                .map(|(key, ..)| key)
+                .collect()
+        };
+        let on_conflict = action.map(|action| OnConflict {
+            keys: keys(),
+            action,
+        });
+        let target = (
+            Target { table, slots },
+            ChangeKind::Insert {
+                values,
+                on_conflict,
+            },
+        );
+        Ok(self.in_turn(plan, vec![target], insert.ignore))
+    }
+
+    fn insert_source(
+        &mut self,
+        insert: &ast::Insert,
+        table: &Arc<SqlTable>,
+        positions: &mut Vec<usize>,
+    ) -> Result<Source> {
+        let Some(query) = &insert.source else {
+            refuse(&[(
+                insert.assignments.is_empty() || !insert.columns.is_empty(),
+                "this form of INSERT",
+            )])?;
+            let row = insert
+                .assignments
+                .iter()
+                .map(|assignment| &assignment.value)
+                .collect();
+            return self.written_rows(vec![row], (table, positions), insert.ignore);
+        };
+        let tail = Tail::of(query)?;
+        let (rows, scope) = match (&*query.body, &query.with) {
+            (ast::SetExpr::Values(values), None) if tail.is_empty() => {
+                let rows: Vec<Vec<_>> = self
+                    .rows_of(values)?
+                    .iter()
+                    .map(|row| row.content.iter().collect())
+                    .collect();
+                if rows[0].is_empty() && insert.columns.is_empty() {
+                    positions.clear();
+                }
+                check_width(rows[0].len(), positions.len())?;
+                return self.written_rows(rows, (table, positions), insert.ignore);
+            }
+            (ast::SetExpr::Select(select), None) => self.nested(Scope::default(), |binder| {
+                let rows = binder.select(select, tail, &[])?;
+                let scope = if keeps_rows(&rows.plan) {
+                    binder.level.scope.clone()
+                } else {
+                    Scope::default()
+                };
+                Ok((rows, scope))
+            })?,
+            _ => (self.query(query)?, Scope::default()),
+        };
+        check_width(rows.columns.len(), positions.len())?;
+        let store = |(given, position): (&Column, &usize)| {
+            self.stored(given.expr(), &table.columns[*position], insert.ignore)
+        };
+        let values = rows
+            .columns
+            .iter()
+            .zip(&*positions)
+            .map(store)
+            .collect::<Result<_>>()?;
+        Ok((rows.plan, values, scope))
+    }
+
+    fn written_rows(
+        &mut self,
+        written: Vec<Vec<&ast::Expr>>,
+        (table, positions): (&SqlTable, &[usize]),
+        ignores: bool,
+    ) -> Result<Source> {
+        let columns = || positions.iter().map(|position| &table.columns[*position]);
+        let mut rows = Vec::with_capacity(written.len());
+        for trees in written {
+            let row = self.in_clause(Clause::Plain("VALUES"), |binder| {
+                let value = |(tree, column)| {
+                    Ok(binder.assigned(tree, column, ignores)?.unwrap_or_else(null))
+                };
+                trees.into_iter().zip(columns()).map(value).collect()
+            });
+            rows.push(row?);
+        }
+        let slots: Vec<_> = columns()
+            .map(|column| self.new_slot(&column.name))
+            .collect();
+        let values = slots
+            .iter()
+            .zip(columns())
+            .map(|(slot, column)| Expr::slot(*slot, column.ty))
+            .collect();
+        Ok((Plan::Values { rows, slots }, values, Scope::default()))
+    }
+
+    fn on_duplicate(
+        &mut self,
+        insert: &ast::Insert,
+        (table, positions): (&SqlTable, &[usize]),
+        written: &[ast::Assignment],
+    ) -> Result<ConflictAction> {
+        let (inserted, excluded) = self.table_columns("new", &table.columns);
+        if let Some(ast::InsertAliases {
+            row_alias,
+            col_aliases,
+        }) = &insert.insert_alias
+        {
+            let listed = |position: &usize| {
+                inserted
+                    .iter()
+                    .find(|column| column.slot == excluded[*position])
+                    .cloned()
+            };
+            let mut columns: Vec<Column> = positions.iter().filter_map(listed).collect();
+            let names = col_aliases.as_deref().unwrap_or_default();
+            if !names.is_empty() {
+                check_width(names.len(), columns.len()).map_err(|error| error.mysql(1353))?;
+                columns
+                    .iter_mut()
+                    .zip(names)
+                    .for_each(|(column, name)| column.name = name_of(name));
+                self.level.scope.columns.extend(columns.clone());
+            }
+            let relations = vec![Relation::new(name_parts(row_alias)?.join("."), columns)];
+            self.level.scope.extend(Scope {
+                relations,
+                columns: Vec::new(),
+            })?;
+        }
+        self.level.mysql.inserted = inserted;
+        let mut assignments = Vec::new();
+        for assignment in written {
+            let position = position_of(table, &assigned_path(assignment)?)?;
+            assignments.push((
+                position,
+                self.updated(&assignment.value, &table.columns[position], insert.ignore)?,
+            ));
+        }
+        Ok(ConflictAction::Update {
+            excluded,
+            assignments,
+            condition: None,
+        })
+    }
+}

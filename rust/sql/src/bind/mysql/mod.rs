@@ -1,0 +1,43 @@
+//! MySQL's rules for names, types, functions and data changes.
+//!
+//! Every value has a type from the start: `NULL` and a parameter of unknown type are text. A column keeps the type in which
+//! it is stored until an operation converts it, so that the optimizer still sees the column.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `types` | the classes of values, and the conversions between them |
+//! | `compare` | comparisons, collations and `LIKE` |
+//! | `arithmetic` | operators and functions whose type follows that of a number |
+//! | `temporal` | the same for dates and times |
+//! | `cast`, `function`, `aggregate` | the other calls |
+//! | `names`, `expr` | columns, literals, and the dispatch over the syntax |
+//! | `group`, `query` | `GROUP BY`, `DISTINCT`, set operations and results |
+//! | `store`, `change`, `insert` | data changes |
+
+mod aggregate;
+mod arithmetic;
+mod cast;
+mod change;
+mod compare;
+mod expr;
+mod function;
+mod group;
+mod insert;
+mod names;
+mod query;
+mod store;
+mod temporal;
+mod types;
+
+use aurora_datum::{Error, Result, SqlState};
+
+pub(super) use compare::{comparands, compare, equality_key, ignores_case, order_key};
+pub(super) use group::determined_by;
+pub(super) use names::{Names, named};
+pub(super) use query::{check_derived, check_distinct_order};
+pub(super) use types::{column_type, conformed, converted_to, rounded, shape_of, unified};
+
+/// An error with MySQL's number.
+fn fault<T>(state: SqlState, number: u16, message: impl Into<String>) -> Result<T> {
+    Err(Error::new(state, message).mysql(number))
+}

@@ -1,0 +1,164 @@
+//! DISTINCT, set operations, LIMIT and the columns of a result.
+
+use aurora_datum::{Result, SqlState, Type};
+use sqlparser::ast;
+
+use super::compare::equality_key;
+use super::fault;
+use super::types::{Class, converted, integer, number, plain};
+use crate::bind::expr::record;
+use crate::bind::scope::Column;
+use crate::bind::select::Output;
+use crate::bind::{Binder, Rows, syntax_error};
+use crate::plan::{Comparison, Expr, ExprKind, JoinKind, Plan, Query, SetKind, Slot};
+use crate::syntax::{Dialect, refuse};
+
+/// A greater count stands for this one, so that an offset can be added to it.
+const ROWS_MAX: i64 = i64::MAX / 2;
+
+pub fn check_derived(has_alias: bool, columns: &[Column]) -> Result<()> {
+    if !has_alias {
+        return fault(
+            SqlState::SYNTAX_ERROR,
+            1248,
+            "Every derived table must have its own alias",
+        );
+    }
+    for (at, Column { name, .. }) in columns.iter().enumerate() {
+        if columns[..at]
+            .iter()
+            .any(|other| Dialect::MySql.same_column(&other.name, name))
+        {
+            return fault(
+                SqlState::DUPLICATE_COLUMN,
+                1060,
+                format!("Duplicate column name '{name}'"),
+            );
+        }
+    }
+    Ok(())
+}
+
+/// With DISTINCT, a sort key may read only the columns of the result.
+pub fn check_distinct_order((visible, keys): (&[Output<'_>], &[Output<'_>])) -> Result<()> {
+    let is_visible = |slot: &Slot| {
+        visible
+            .iter()
+            .any(|output| output.value.as_slot() == Some(*slot))
+    };
+    if keys
+        .iter()
+        .all(|key| key.value.slots().iter().all(is_visible))
+    {
+        return Ok(());
+    }
+    fault(
+        SqlState::INVALID_COLUMN_REFERENCE,
+        3065,
+        "with DISTINCT, ORDER BY can use only the columns of the select list",
+    )
+}
+
+impl Binder<'_> {
+    /// The slot of a value. If it must be computed, that is added to `computed`.
+    fn slot_for(&mut self, value: Expr, name: &str, computed: &mut Vec<(Slot, Expr)>) -> Slot {
+        value.as_slot().unwrap_or_else(|| {
+            let slot = self.new_slot(name);
+            computed.push((slot, value));
+            slot
+        })
+    }
+
+    /// Gives the columns the types in which they leave a query.
+    pub(in crate::bind) fn mysql_result(
+        &mut self,
+        Rows { plan, mut columns }: Rows,
+    ) -> Result<Rows> {
+        let mut computed = Vec::new();
+        for column in &mut columns {
+            let value = match column.ty {
+                _ if column.shape.bit_bytes > 0 => converted(column.expr(), Class::Bytes)?,
+                Type::Int2 | Type::Int4 | Type::Varchar => continue,
+                Type::Bool => number(column.expr())?,
+                _ => plain(column.expr())?,
+            };
+            column.ty = value.ty;
+            column.slot = self.slot_for(value, &column.name, &mut computed);
+        }
+        Ok(Rows {
+            plan: plan.computing(computed),
+            columns,
+        })
+    }
+
+    /// Keeps the first of the rows that are equal in these columns.
+    pub(in crate::bind) fn mysql_distinct(
+        &mut self,
+        plan: Plan,
+        columns: &[Column],
+    ) -> Result<Plan> {
+        let (mut computed, mut keys) = (Vec::new(), Vec::new());
+        for column in columns {
+            keys.push(self.slot_for(equality_key(column.expr())?, "key", &mut computed));
+        }
+        Ok(Plan::Distinct {
+            input: Box::new(plan.computing(computed)),
+            keys,
+        })
+    }
+
+    /// INTERSECT or EXCEPT on text that ignores case.
+    pub(in crate::bind) fn matching_rows(
+        &mut self,
+        (kind, all): (SetKind, bool),
+        left: Query,
+        right: Query,
+        columns: Vec<Column>,
+    ) -> Result<Rows> {
+        refuse(&[(all, "INTERSECT ALL or EXCEPT ALL on text that ignores case")])?;
+        let in_slots = |slots: &[Slot]| -> Vec<Column> {
+            columns
+                .iter()
+                .zip(slots)
+                .map(|(column, slot)| Column {
+                    slot: *slot,
+                    ..column.clone()
+                })
+                .collect()
+        };
+        // Unlike their fields, two records are equal if both have a null.
+        let key = |columns: &[Column]| -> Result<Expr> {
+            Ok(record(
+                columns
+                    .iter()
+                    .map(|column| equality_key(column.expr()))
+                    .collect::<Result<_>>()?,
+            ))
+        };
+        let (own, other) = (in_slots(&left.slots), in_slots(&right.slots));
+        let matches = vec![Expr::compare(Comparison::Eq, key(&own)?, key(&other)?)];
+        let kind = if kind == SetKind::Intersect {
+            JoinKind::Semi
+        } else {
+            JoinKind::Anti
+        };
+        let plan = self.mysql_distinct(left.plan.joined(kind, right.plan, matches), &own)?;
+        Ok(Rows { plan, columns: own })
+    }
+
+    pub(in crate::bind) fn mysql_row_count(&mut self, tree: &ast::Expr) -> Result<Expr> {
+        match tree {
+            ast::Expr::Value(value) if matches!(value.value, ast::Value::Placeholder(_)) => {
+                let counts = vec![converted(self.expr(tree)?, Class::Int)?, integer(ROWS_MAX)];
+                Ok(Expr::new(
+                    ExprKind::Extreme(std::cmp::Ordering::Less, counts),
+                    Type::Int8,
+                ))
+            }
+            ast::Expr::Value(value) if value.to_string().parse::<u64>().is_ok() => Ok(integer(
+                value.to_string().parse().unwrap_or(ROWS_MAX).min(ROWS_MAX),
+            )),
+            _ => syntax_error("LIMIT takes only integers without a sign, and parameters"),
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! The conversion of a value that is stored in a column, and the values that a column gets without one.
+
+use aurora_datum::{Datum, Result, Type};
+
+use super::compare::keys_of;
+use super::types::{
+    Class, call, cast, converted, converted_to, integer, is_read_as_number, number, rounded,
+    shape_of,
+};
+use crate::bind::Binder;
+use crate::bind::coerce::folded;
+use crate::bind::literal::text_constant;
+use crate::catalog::mysql::MySqlType;
+use crate::catalog::{ColumnDefault, SqlColumn};
+use crate::plan::{Expr, ExprKind, Shape};
+
+fn float(value: f64) -> Expr {
+    Expr::constant(Datum::Float8(value), Type::Float8)
+}
+
+fn stored_number(value: Expr, ty: &MySqlType, column: &SqlColumn) -> Result<Expr> {
+    let name = text_constant(&column.name);
+    let value = match ty {
+        MySqlType::Bit(_) if is_read_as_number(&value) => call("_bits_of", [value])?,
+        MySqlType::Year if Class::of(&value).is_temporal() => call("year", [value])?,
+        _ if is_read_as_number(&value) => value,
+        _ => number(value)?,
+    };
+    let within = |value, name, greatest: f64| {
+        call(
+            "_store_float",
+            [
+                value,
+                name,
+                float(if ty.is_unsigned() { 0.0 } else { -greatest }),
+                float(greatest),
+            ],
+        )
+    };
+    match (ty, ty.int_range()) {
+        (MySqlType::Year, _) => call("_store_year", [value, name]),
+        (MySqlType::Float { .. }, _) => within(value, name, f32::MAX.into()),
+        (MySqlType::Double { .. }, _) => within(value, name, f64::MAX),
+        (MySqlType::Decimal { .. }, _)
+            if !column.is_native() && column.modifier == aurora_datum::Modifier::None =>
+        {
+            converted(rounded(value)?, Class::Decimal)
+        }
+        (
+            MySqlType::Decimal {
+                precision,
+                scale,
+                unsigned,
+            },
+            _,
+        ) => call(
+            "_store_decimal",
+            [
+                value,
+                name,
+                integer(*precision),
+                integer(*scale),
+                Expr::boolean(*unsigned),
+            ],
+        ),
+        _ if column.ty == Type::Numeric => call("_store_unsigned", [value, name]),
+        (_, range) => {
+            let (least, greatest) = range.filter(|_| column.ty != Type::Bool).unwrap_or((0, 1));
+            let [least, greatest] =
+                [least, greatest].map(|end| integer(i64::try_from(end).unwrap_or(i64::MAX)));
+            call("_store_integer", [value, name, least, greatest])
+        }
+    }
+}
+
+fn stored_label(value: Expr, labels: &[String], column: &SqlColumn) -> Result<Expr> {
+    let labels = labels.iter().map(|label| text_constant(label));
+    let position = match Class::of(&value).is_number() {
+        true => integer(0),
+        false => {
+            let text = call("rtrim", [value.clone()])?.with_shape(Shape {
+                labels: None,
+                ..shape_of(column)
+            });
+            call(
+                "_field",
+                keys_of(
+                    &std::iter::once(text)
+                        .chain(labels.clone())
+                        .collect::<Vec<_>>(),
+                )?,
+            )?
+        }
+    };
+    let arguments = [value, text_constant(&column.name), position]
+        .into_iter()
+        .chain(labels);
+    call("_store_enum", arguments.collect::<Vec<_>>())
+}
+
+/// What MySQL stores in place of a null that it forgives. A date has no such value here.
+fn zero(column: &SqlColumn) -> Expr {
+    match column.mysql_type() {
+        MySqlType::Date | MySqlType::DateTime(_) | MySqlType::Timestamp(_) => super::types::null(),
+        MySqlType::Json => text_constant("null"),
+        MySqlType::Enum(_) => integer(1),
+        ty if ty.length().is_some() => text_constant(""),
+        _ => integer(0),
+    }
+}
+
+impl Binder<'_> {
+    pub(in crate::bind) fn mysql_store(&mut self, value: Expr, column: &SqlColumn) -> Result<Expr> {
+        let (ty, class, name) = (
+            column.mysql_type(),
+            Class::of(&value),
+            text_constant(&column.name),
+        );
+        let digits = integer(ty.fraction_digits().unwrap_or(0));
+        let moment = |value| {
+            if class == Class::Time {
+                converted(value, Class::DateTime)
+            } else {
+                Ok(value)
+            }
+        };
+        let stored = match &ty {
+            _ if class == Class::Null => return Ok(Expr::null(column.ty)),
+            MySqlType::Enum(labels) => self.sharing(value, |_, value| {
+                stored_label(value.clone(), labels, column)
+            })?,
+            MySqlType::Char(_) | MySqlType::Varchar(_) | MySqlType::Text(_) => {
+                let value = if class == Class::Bytes {
+                    value
+                } else {
+                    converted(value, Class::Text)?
+                };
+                let (length, any) = (integer(ty.length().unwrap_or(u32::MAX)), integer(u32::MAX));
+                let [chars, bytes] = if ty.is_lob() {
+                    [any, length]
+                } else {
+                    [length, any]
+                };
+                call("_store_text", [value, name, chars, bytes])?
+            }
+            MySqlType::Binary(_) | MySqlType::Varbinary(_) | MySqlType::Blob(_) => {
+                let is_padded = Expr::boolean(matches!(ty, MySqlType::Binary(_)));
+                call(
+                    "_store_bytes",
+                    [
+                        value,
+                        name,
+                        integer(ty.length().unwrap_or(u32::MAX)),
+                        is_padded,
+                    ],
+                )?
+            }
+            MySqlType::Date => call("_store_date", [moment(value)?, name])?,
+            MySqlType::Time(_) => call("_store_time", [value, name, digits])?,
+            MySqlType::DateTime(_) => call("_store_datetime", [moment(value)?, name, digits])?,
+            MySqlType::Timestamp(_) => {
+                let local = call("_store_datetime", [moment(value)?, name.clone(), digits])?;
+                call("_store_instant", [local, name])?
+            }
+            MySqlType::Json if class == Class::Json => converted(value, Class::Json)?,
+            MySqlType::Json if class == Class::Bytes => converted_to(value, Type::Jsonb)?,
+            MySqlType::Json => call("_store_json", [value, name])?,
+            _ => stored_number(value, &ty, column)?,
+        };
+        Ok(match (stored.ty, column.ty) {
+            // Its range has been checked.
+            (Type::Int8, Type::Int2 | Type::Int4) => Expr {
+                ty: column.ty,
+                ..stored
+            },
+            (Type::Text, Type::Char) => {
+                let padded = ExprKind::Modify(
+                    Box::new(cast(stored, Type::Char)),
+                    column.modifier,
+                    aurora_datum::Coercion::Assignment,
+                );
+                folded(padded, Type::Char)
+            }
+            _ => cast(stored, column.ty),
+        })
+    }
+
+    /// Gives the zero of a column's type with a warning, or fails with this number.
+    fn zero_instead(&mut self, column: &SqlColumn, number: u16, message: &str) -> Result<Expr> {
+        let value = self.mysql_store(zero(column), column)?;
+        let function = aurora_datum::mysql_function("_instead")
+            .unwrap_or_else(|| unreachable!("it is declared"));
+        Ok(Expr::new(
+            ExprKind::Call(
+                function,
+                vec![value, integer(number), text_constant(message)],
+            ),
+            column.ty,
+        ))
+    }
+
+    /// The default of a column; `None` for the next number of the auto-increment column.
+    pub(super) fn mysql_default(&mut self, column: &SqlColumn) -> Result<Option<Expr>> {
+        Ok(Some(match (&column.default, column.nullable) {
+            (ColumnDefault::None, false) if matches!(column.mysql_type(), MySqlType::Enum(_)) => {
+                self.mysql_store(zero(column), column)?
+            }
+            (ColumnDefault::None, false) => self.zero_instead(
+                column,
+                1364,
+                &format!("Field '{}' doesn't have a default value", column.name),
+            )?,
+            _ => return self.default_of(column),
+        }))
+    }
+
+    /// With IGNORE, a null that a column refuses becomes its zero.
+    pub(super) fn forgiving_null(&mut self, value: Expr, column: &SqlColumn) -> Result<Expr> {
+        if column.nullable || matches!(column.default, ColumnDefault::Auto { .. }) {
+            return Ok(value);
+        }
+        let zero = self.zero_instead(
+            column,
+            1048,
+            &format!("Column '{}' cannot be null", column.name),
+        )?;
+        Ok(Expr::new(ExprKind::Coalesce(vec![value, zero]), column.ty))
+    }
+}
