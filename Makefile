@@ -204,6 +204,10 @@ fmt: $(VENV)/.dev ## Format Rust and Python
 record-sql: debug-engine postgres ## Record PostgreSQL's answers in tests/sql/cases; FILES=path for some files
 	$(PY) -m tests.sql.record $(FILES)
 
+.PHONY: record-mysql
+record-mysql: debug-engine mysql ## Record MySQL's answers in tests/mysql/cases; FILES=path for some files
+	$(PY) -m tests.mysql.record $(FILES)
+
 # Installs a package of Debian's.
 APT_INSTALL = { \
 	command -v apt-get >/dev/null || { echo "$(1) is needed: install it with your system's packages" >&2; exit 1; }; \

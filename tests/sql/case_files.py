@@ -33,8 +33,9 @@ To add a case, write the statement without an answer and run ``make record-sql``
 
 import json
 import re
+import textwrap
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -84,7 +85,7 @@ class CaseFile:
 
 
 def paths(under: Path = CASES) -> list[Path]:
-    return sorted(under.rglob("*.sql"))
+    return sorted(under.rglob("*.sql")) if under.is_dir() else [under]
 
 
 def read(path: Path) -> CaseFile:
@@ -178,3 +179,38 @@ def _excerpt(label: str, lines: list[str]) -> list[str]:
     if len(lines) > len(shown):
         shown.append(f"({len(lines) - len(shown)} more)")
     return [f"  {'' if index else label:8} {line}" for index, line in enumerate(shown)]
+
+
+def record(path: Path, ask: Callable[[Case], tuple[Answer, str]]) -> None:
+    """Replaces the answers in a file with those of a reference, which also gives the message of an error."""
+    file = read(path)
+    changed_count = 0
+    for case in file.cases:
+        answer, message = ask(case)
+        if difference(case.statement, case.answer, answer) is None:
+            continue
+        case.answer = answer
+        changed_count += 1
+        # A typing mistake would otherwise become a test of the error that it causes.
+        if message:
+            print(f"  {answer[0]} {message}: {' '.join(case.statement.split())[:80]}")
+    if changed_count:
+        file.write()
+    print(f"{path}: {len(file.cases)} statements, {changed_count} answers changed")
+
+
+def check(path: Path, ask: Callable[[Case], tuple[Answer, str]]) -> str | None:
+    """Describes all answers that differ from those in a file. Returns None if there is none."""
+    cases = read(path).cases
+    assert all(case.answer for case in cases), f"{path} has statements without an answer; record them"
+    reports = []
+    for case in cases:
+        try:
+            got, message = ask(case)
+        except Exception as error:  # noqa: BLE001 - reported together with the file's other differences
+            got, message = [f"! {type(error).__name__}"], str(error)
+        if found := difference(case.statement, case.answer, got, message):
+            reports.append(
+                f"{path.name}:{case.line}: {textwrap.shorten(case.statement, 300, placeholder=' ...')}\n{found}"
+            )
+    return "\n".join([f"{len(reports)} of {len(cases)} answers differ", *reports]) if reports else None

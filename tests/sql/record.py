@@ -7,21 +7,8 @@ from tests.sql import case_files, postgres
 
 
 def record(server: postgres.Server, path: Path) -> None:
-    file = case_files.read(path)
-    changed_count = 0
     with server.fresh_session() as session:
-        for case in file.cases:
-            answer, message = session.ask(case.statement, case.parameters)
-            if case_files.difference(case.statement, case.answer, answer) is None:
-                continue
-            case.answer = answer
-            changed_count += 1
-            # A typing mistake would otherwise become a test of the error that it causes.
-            if message:
-                print(f"  {answer[0]} {message}: {' '.join(case.statement.split())[:80]}")
-    if changed_count:
-        file.write()
-    print(f"{path}: {len(file.cases)} statements, {changed_count} answers changed")
+        case_files.record(path, lambda case: session.ask(case.statement, case.parameters))
 
 
 def main() -> None:
@@ -34,7 +21,7 @@ def main() -> None:
         if server.version != postgres.VERSION:
             print(f"This is PostgreSQL {server.version}; some answers may differ from those of {postgres.VERSION}.")
         for given in chosen:
-            for path in case_files.paths(given) if given.is_dir() else [given]:
+            for path in case_files.paths(given):
                 record(server, path)
 
 

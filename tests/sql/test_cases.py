@@ -1,7 +1,6 @@
 """The engine answers the statements in ``cases/`` as PostgreSQL did. ``case_files.py`` describes the format."""
 
 import re
-import textwrap
 
 import pytest
 
@@ -19,22 +18,12 @@ def runs():
 
 @pytest.mark.parametrize(("path", "push_down"), list(runs()))
 def test_the_answers_are_those_of_postgresql(path, push_down):
-    cases = case_files.read(path).cases
-    assert all(case.answer for case in cases), f"{path} has statements without an answer; run `make record-sql`"
-    reports = []
     with au.open(memory=True) as db:
         session = db.sql_session()
         session.sql(f"SET aurora_parallel_query = {push_down}")
-        for case in cases:
-            try:
-                got, message = case_files.ask_engine(session, case.statement, case.parameters)
-            except Exception as error:  # noqa: BLE001 - reported together with the file's other differences
-                got, message = [f"! {type(error).__name__}"], str(error)
-            if difference := case_files.difference(case.statement, case.answer, got, message):
-                statement = textwrap.shorten(case.statement, 300, placeholder=" ...")
-                reports.append(f"{path.relative_to(case_files.CASES)}:{case.line}: {statement}\n{difference}")
-    if reports:
-        pytest.fail("\n".join([f"{len(reports)} of {len(cases)} answers differ", *reports]), pytrace=False)
+        report = case_files.check(path, lambda case: case_files.ask_engine(session, case.statement, case.parameters))
+    if report:
+        pytest.fail(report, pytrace=False)
 
 
 @pytest.mark.parametrize(
