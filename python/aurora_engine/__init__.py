@@ -62,6 +62,7 @@ from aurora_engine._schema.types import (
     zoned,
 )
 from aurora_engine.aio import Aio
+from aurora_engine.aio.change_log import AsyncChangeStream
 from aurora_engine.aio.reads import AsyncScan, AsyncView
 from aurora_engine.backup import (
     Backups,
@@ -77,6 +78,7 @@ from aurora_engine.backup import (
     explain_restore,
 )
 from aurora_engine.backup.verify import verify
+from aurora_engine.change_log import ChangeBatch, ChangeLog, ChangeStream, LoggedCommit, RowChange, TableChange
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.drill import drill
 from aurora_engine.cluster.drop import drop_cluster
@@ -94,12 +96,14 @@ from aurora_engine.exceptions import (
     UsageError,
 )
 from aurora_engine.history import Backtrack, BacktrackWindow, Change, Changes, Snapshot
+from aurora_engine.replication.state import ReplicationStatus
 from aurora_engine.server import Server
 from aurora_engine.status import Event, InstanceStatus, NodeStatus, Status
 
 __all__ = [
     "Agg",
     "Aio",
+    "AsyncChangeStream",
     "AsyncSavepoint",
     "AsyncScan",
     "AsyncTransaction",
@@ -112,6 +116,9 @@ __all__ = [
     "BackupWarning",
     "Backups",
     "Change",
+    "ChangeBatch",
+    "ChangeLog",
+    "ChangeStream",
     "Changes",
     "Check",
     "Cluster",
@@ -137,17 +144,20 @@ __all__ = [
     "Int64",
     "Isolation",
     "Json",
+    "LoggedCommit",
     "NodeStatus",
     "OutcomeUnknown",
     "Partition",
     "Partitions",
     "Reader",
+    "ReplicationStatus",
     "RestorePlan",
     "RestoreProof",
     "RestoreStatus",
     "RestoredCluster",
     "Retryable",
     "Row",
+    "RowChange",
     "RowIterator",
     "Savepoint",
     "Scan",
@@ -160,6 +170,7 @@ __all__ = [
     "SqlSession",
     "Status",
     "Table",
+    "TableChange",
     "TableDigest",
     "TableProof",
     "TableStatistics",

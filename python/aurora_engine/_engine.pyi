@@ -31,9 +31,11 @@ _Scope: TypeAlias = Cluster | Transaction
 __all__ = [
     "Agg",
     "Aio",
+    "Applier",
     "AsyncRowIterator",
     "AsyncSavepoint",
     "AsyncTransaction",
+    "AttachedLog",
     "Batches",
     "Cancellable",
     "Cells",
@@ -46,8 +48,11 @@ __all__ = [
     "Index",
     "Instance",
     "Listener",
+    "LogReader",
+    "LoggedLoad",
     "Ready",
     "Retry",
+    "RowChanges",
     "RowIterator",
     "Savepoint",
     "Scan",
@@ -71,6 +76,8 @@ __all__ = [
     "arrow_columns",
     "backups",
     "bounded",
+    "change_log",
+    "change_log_at",
     "coalesce",
     "col",
     "copy_snapshot",
@@ -87,9 +94,12 @@ __all__ = [
     "has_dependents",
     "lit",
     "open_table",
+    "purge_change_log",
     "register_hooks",
     "rename_column",
     "rename_table",
+    "replication_state",
+    "set_change_log",
     "set_default",
     "set_not_null",
     "split_sql",
@@ -100,6 +110,7 @@ __all__ = [
     "table_names",
     "table_schema",
     "truncate",
+    "update_replication_state",
     "widen_column",
 ]
 
@@ -217,6 +228,60 @@ def drop_index(scope: _Scope, table: Table[Any] | str, name: str) -> None: ...
 _JoinKeys: TypeAlias = Expr | str | Sequence[Expr | str]
 # An operand of an expression: another expression, or a constant.
 _Operand: TypeAlias = Expr | float | Decimal | str | bytes | dt.date | dt.time | dt.timedelta | uuid.UUID | None
+
+@final
+class RowChanges:
+    """Changes of one table in one commit."""
+
+    @property
+    def table(self) -> str: ...
+    @property
+    def schema(self) -> Schema: ...
+    def __len__(self) -> int: ...
+    def images(self) -> list[tuple[dict[str, Any] | None, dict[str, Any] | None]]: ...
+    def to_arrow(self, others: Sequence[RowChanges]) -> Batches: ...
+
+@final
+class LoggedLoad:
+    """The rows of a load, which are fetched as they are read."""
+
+    @property
+    def table(self) -> str: ...
+    def __iter__(self) -> Iterator[RowChanges]: ...
+
+_LogEvent: TypeAlias = RowChanges | LoggedLoad | tuple[RowChanges | None, RowChanges | None, bool, bool]
+_StateChanges: TypeAlias = Sequence[tuple[str, str | None]]
+
+@final
+class LogReader:
+    """A place in a change log."""
+
+    def __new__(cls, db: Cluster, after: int | None, instance: Instance | None) -> Self: ...
+    @property
+    def position(self) -> int: ...
+    def read(self, wait_s: float) -> list[tuple[int, int, str | None, list[_LogEvent]]]: ...
+
+@final
+class AttachedLog:
+    """Reads the change log of the cluster in a directory, through the process that has it open."""
+
+    def __new__(cls, path: str) -> Self: ...
+    def fetch(self, request: bytes) -> bytes: ...
+    def close(self) -> None: ...
+
+@final
+class Applier:
+    """Applies the log that ``fetch`` reads."""
+
+    def __new__(cls, db: Cluster, fetch: Callable[[bytes], bytes], after: int, expected: _StateChanges) -> Self: ...
+    def apply(self, most: int, wait_s: float) -> int: ...
+
+def change_log(db: Cluster) -> tuple[int, int, int, int] | None: ...
+def change_log_at(view: View) -> tuple[int, int, int, int] | None: ...
+def set_change_log(db: Cluster, retention_us: int | None) -> None: ...
+def purge_change_log(db: Cluster, before: int) -> None: ...
+def replication_state(db: Cluster) -> dict[str, str]: ...
+def update_replication_state(db: Cluster, expected: _StateChanges, changes: _StateChanges) -> bool: ...
 
 @final
 class Batches:

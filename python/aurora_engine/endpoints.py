@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, TypeVar
 from aurora_engine import _engine
 from aurora_engine._schema.rows import Row
 from aurora_engine._util.arguments import invalid_option, seconds_of
+from aurora_engine.change_log import ChangeStream
 from aurora_engine.exceptions import InstanceGone, InvalidOption, ReplicaLag, UnknownEndpoint, UnknownInstance
 
 if TYPE_CHECKING:
@@ -183,6 +184,10 @@ class Endpoint:
         """Returns the rows with these keys, all from one snapshot. Otherwise like ``get``."""
         with self.view(after=after, timeout=timeout) as view:
             return view.get_many(table, keys)
+
+    def change_stream(self, after: int | None = None, *, timeout: float | dt.timedelta | None = None) -> ChangeStream:
+        """Reads the change log on one of the instances. Otherwise like ``Cluster.change_stream``."""
+        return ChangeStream(self._cluster, after, timeout, self.pick())
 
     @contextmanager
     def transaction(

@@ -167,6 +167,10 @@ class OwnerUnavailable(Retryable):
     owner: str
 
 
+class ReplicationChanged(Retryable):
+    """Another process has advanced or promoted a replica while this one applied commits to it."""
+
+
 class ReplicaLag(Retryable):
     """A replica did not reach a commit within the timeout of ``view(after=...)``."""
 
@@ -490,6 +494,10 @@ class LoadOrder(UsageError, ValueError):
     got: str
 
 
+class ChangeLogOff(UsageError):
+    """The cluster has no change log. Switch it on with ``enable_change_log``."""
+
+
 class MissingExtra(UsageError, ImportError):
     """An optional library is not installed. The message names the extra that provides it."""
 
@@ -567,10 +575,34 @@ class NewerFormat(EnvironmentFault):
 
 
 class RegionMismatch(EnvironmentFault):
-    """The requested region is not the cluster's region. A cluster cannot span regions."""
+    """An instance is not in its cluster's region, or a region replica would be in its source's."""
 
     expected: str
     got: str
+
+
+class ChangeLogGap(EnvironmentFault):
+    """The change log does not continue at a consumer's position. Copy the data again, and start from a new one."""
+
+    position: int
+
+
+class ChangeLogPurged(ChangeLogGap):
+    """Commits after the position were purged, or were made while the change log was off."""
+
+    earliest: int
+
+
+class ChangeLogRewound(ChangeLogGap):
+    """A backtrack or a restore has undone the commit at the position. ``to`` is the last one before it that remains."""
+
+    to: int
+
+
+class ReplicationStopped(EnvironmentFault):
+    """A replica cannot apply the commit after ``position``. The message says why."""
+
+    position: int
 
 
 class ReadOnlyCluster(EnvironmentFault):

@@ -27,6 +27,7 @@ from aurora_engine._schema.statistics import TableStatistics
 from aurora_engine._util.replay import replayable
 from aurora_engine._util.retry import RETRIES, check_retries
 from aurora_engine.aio._loop import sleep, to_thread
+from aurora_engine.aio.change_log import AsyncChangeStream
 from aurora_engine.aio.reads import AsyncScan, AsyncView, in_thread, sql_in
 from aurora_engine.backup import RestorePlan
 from aurora_engine.endpoints import Endpoint, Failover
@@ -365,6 +366,10 @@ class Aio(_engine.Aio, Generic[C]):
     async def changes(self, table: _engine.Table[Any] | str, since: Moment, until: Moment | None = None) -> Changes:
         """The awaitable form of ``Cluster.changes``."""
         return await to_thread(self.cluster.changes, table, since, until)
+
+    async def change_stream(self, after: int | None = None, **options: Any) -> AsyncChangeStream:
+        """Opens ``Cluster.change_stream`` for ``async for``."""
+        return AsyncChangeStream(await to_thread(self.cluster.change_stream, after, **options))
 
     async def preview_backtrack(self, to: Moment) -> dict[str, Changes]:
         """The awaitable form of ``Cluster.preview_backtrack``."""

@@ -1,12 +1,13 @@
 """The ``Cluster`` class, and the functions that open, restore and drop clusters.
 
 Transactions, pages and quorums are implemented in Rust. ``Cluster`` adds independent mixins on top: ``tables``,
-``ddl``, ``objects``, ``indexes``, ``writes``, ``time_travel``, ``backups`` and ``serve``. The modules ``open``,
-``restore``, ``drill`` and ``drop`` use ``Cluster``, so this module must not import them.
+``ddl``, ``objects``, ``indexes``, ``writes``, ``time_travel``, ``backups``, ``regions`` and ``serve``. The modules
+``open``, ``restore``, ``drill`` and ``drop`` use ``Cluster``, so this module must not import them.
 """
 
 from __future__ import annotations
 
+import contextlib
 import os
 import threading
 from collections.abc import Callable
@@ -20,12 +21,14 @@ from aurora_engine.cluster.ddl import Definitions
 from aurora_engine.cluster.indexes import Indexing
 from aurora_engine.cluster.instance_classes import instance
 from aurora_engine.cluster.objects import Objects
+from aurora_engine.cluster.regions import Regions
 from aurora_engine.cluster.serve import Serving
 from aurora_engine.cluster.shared import TIER_MAX
 from aurora_engine.cluster.tables import Tables
 from aurora_engine.cluster.time_travel import TimeTravel
 from aurora_engine.cluster.writes import Writing
 from aurora_engine.endpoints import Endpoint, Endpoints, Failover, Reader, failover_of
+from aurora_engine.exceptions import AuroraError
 from aurora_engine.faults import Faults
 from aurora_engine.status import Event, NodeStatus, Status, status_of
 from aurora_engine.status.metrics import Metric, MetricsServer, metrics_of
@@ -35,7 +38,7 @@ _MAKING = threading.Lock()
 """Guards attributes that are created on first use and shared by all threads."""
 
 
-class Cluster(Writing, Tables, Definitions, Objects, Indexing, TimeTravel, BackupControl, Serving):
+class Cluster(Writing, Tables, Definitions, Objects, Indexing, TimeTravel, BackupControl, Regions, Serving):
     """An open cluster. It is a context manager, and any number of threads and event loops can share it."""
 
     _aio: Aio[Self] | None = None
@@ -51,6 +54,7 @@ class Cluster(Writing, Tables, Definitions, Objects, Indexing, TimeTravel, Backu
         The owner of a shared cluster hands it over to another process.
         """
         self._stop_servers()
+        self._stop_following()
         alerts, self._backup_alerts = self._backup_alerts, None
         if alerts is not None:
             alerts.stop()
@@ -97,7 +101,11 @@ class Cluster(Writing, Tables, Definitions, Objects, Indexing, TimeTravel, Backu
 
     def status(self) -> Status:
         """Returns the state of the nodes, LSNs, fault domains, storage and cache. Print it for a summary."""
-        return status_of(self._status(), self.last_drill)
+        raw = self._status()
+        # A cluster that cannot read its tables still has a status.
+        with contextlib.suppress(AuroraError):
+            raw["replication"] = self.replication()
+        return status_of(raw, self.last_drill)
 
     @property
     def aio(self) -> Aio[Self]:

@@ -258,6 +258,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         space = DrillSpace.choose(drill_directory, cluster.path, read_only=read_only)
         _start_drills(cluster, place, backup_drill, space)
         cluster._watch_backup()  # noqa: SLF001
+        if not read_only:
+            is_named = sharing is not None and sharing[0] != "worker"
+            cluster._start_following(is_named=is_named, only_as_owner=True)  # noqa: SLF001
     except BaseException:
         # The warning may have been turned into an error.
         cluster.close()

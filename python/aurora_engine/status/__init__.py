@@ -13,6 +13,7 @@ from aurora_engine._util import html
 from aurora_engine._util.text import plural
 from aurora_engine.backup import BackupStatus, DrillReport, RestoreStatus
 from aurora_engine.history import BacktrackWindow
+from aurora_engine.replication.state import ReplicationStatus
 
 _UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
 _STANDARD_STATES = {"silent": "unresponsive"}
@@ -256,10 +257,12 @@ class Status:
     history_bytes: int | None = None
     """About how much of ``used_bytes`` only past versions need. It is sampled every few seconds in the background, so
     it is ``None`` just after an open, and when no process has the cluster open for writing."""
+    replication: ReplicationStatus | None = None
+    """How a region replica follows its source. ``None`` for a writable cluster."""
 
     def __setstate__(self, state: list[Any]) -> None:
         # The pickles of release 1 end before `history_bytes`.
-        for field, value in zip(fields(self), [*state, None], strict=False):
+        for field, value in zip(fields(self), [*state, None, None], strict=False):
             object.__setattr__(self, field.name, value)
 
     @property
@@ -293,6 +296,8 @@ class Status:
         ]
         if self.restore is not None:
             lines.append(f"  restore   {self.restore}")
+        if self.replication is not None:
+            lines.append(f"  replica   {self.replication}")
         for instance in self.instances:
             behind = "" if instance.role == "writer" else f", {instance.lag_ms:.1f} ms behind"
             lines.append(
@@ -322,6 +327,7 @@ class Status:
             ("copies", self.fault_domains),
             ("backup", self.backup or "none (losing every copy would lose the data)"),
             *([] if self.restore is None else [("restore", self.restore)]),
+            *([] if self.replication is None else [("replica", self.replication)]),
         ]
         instances = [
             (one.name, one.role, one.instance_class, f"{one.readable:,}", f"{one.lag_ms:.1f} ms", one.connections)

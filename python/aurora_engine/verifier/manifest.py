@@ -16,7 +16,7 @@ Format 2 has places that are out, format 3 the setting ``tails``: ids of nodes t
 volume with the setting ``spread``, whose nodes have some groups each. The setting ``log:<directory>`` lists the nodes
 whose blocks a WAL has, ``also:<directory>`` others whose log it is too. Format 5 has
 ``zone-log:<directory>`` in the place of ``log:log``: one WAL for each zone, all with the same records. Formats 6
-and 7 have the settings ``column-runs`` and ``sql-declarations``.
+to 8 have the settings ``column-runs``, ``sql-declarations`` and ``change-log``.
 
 It lies in seven places, the cluster's directory and those of the first two nodes of each zone, as ``manifest-`` and 20
 digits. A version counts when four of the seven have it.
@@ -38,7 +38,7 @@ from aurora_engine.verifier.postcard import Postcard
 
 PREFIX: Final = "manifest-"
 _HEADER: Final = struct.Struct("<8sIIII")
-_FORMAT: Final = 7
+_FORMAT: Final = 8
 #: Nodes in a place that is held, moving, out.
 _NODES_OF_PLACE: Final = (1, 2, 1)
 

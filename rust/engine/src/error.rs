@@ -193,6 +193,12 @@ pub enum EngineError {
         /// Who writes.
         writer: String,
     },
+    /// A write to a cluster that only replication may change.
+    #[error("the cluster is read-only: {reason}")]
+    ReadOnlyCluster {
+        /// Why, and what to do instead.
+        reason: String,
+    },
     /// A row with this key, or with these values of a unique index, is there already.
     #[error("duplicate key {key} in table {table:?}{}", in_index(index))]
     DuplicateKey {

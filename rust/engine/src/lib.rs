@@ -21,8 +21,8 @@
 //!    end the wait with [`Engine::leave_lock`]. [`Stop::WaitCommit`]: call [`Engine::wait_for_large_commit`].
 //! 4. Tell a caller of a commit only after the VDL has reached [`Commit::lsn`], and of an error only after it has
 //!    reached [`EngineError::rests_on`].
-//! 5. Keep what [`Engine::oldest_read_point`] needs; call [`Engine::sweep`] and [`Engine::purge_tokens`] in the
-//!    background.
+//! 5. Keep what [`Engine::oldest_read_point`] needs; call [`Engine::sweep`], [`Engine::purge_tokens`] and
+//!    [`Engine::purge_changes`] in the background.
 //! 6. One engine writes a volume at a time ([`Role`]); others follow it ([`Engine::apply`]). An engine is dropped, or
 //!    told ([`Engine::rejoin`], [`Engine::become_replica`]), when the volume's History changes.
 //!
@@ -44,6 +44,7 @@
 //! | `catalog` | creating, altering, dropping and looking up tables |
 //! | `read` | point reads, cursors, locking reads and prefetching |
 //! | `index` | index maintenance, index reads and online builds |
+//! | `changes` | the change log |
 //! | `write` | inserts, updates, deletes, foreign keys and commit |
 //! | `constraint_build` | adding constraints to tables that have rows |
 //! | `analyze` | table statistics |
@@ -53,6 +54,7 @@
 
 mod analyze;
 mod catalog;
+mod changes;
 mod constraint_build;
 mod ddl;
 mod engine;
@@ -72,10 +74,18 @@ mod write;
 
 pub use analyze::{Analysis, TableSize};
 pub use catalog::naming::{
-    INTERNAL_PREFIX, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX, check_new_name,
+    INTERNAL_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX, check_new_name,
 };
 pub use catalog::reclaim::Swept;
 pub use catalog::spec::TableSpec;
+pub use changes::format::{
+    EntryHeader, LogEntry, LogEvent, Malformed, RowImages, decode_definitions, decode_row_changes,
+};
+pub use changes::purge::PurgeBefore;
+pub use changes::read::{LogBounds, LogReply, LogRequest};
+pub use changes::tables::{
+    Chunk, LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, RETENTION, chunk_schema,
+};
 pub use constraint_build::RuleBuild;
 pub use ddl::{RowScan, SchemaChange};
 pub use engine::counters::Range as NumberRange;

@@ -29,11 +29,13 @@ pub enum FeatureLevel {
     ColumnRuns = 6,
     /// Table definitions hold SQL declarations. Older code would fail to read the catalog.
     SqlDeclarations = 7,
+    /// It has a change log, is a region replica, or uses MySQL's features. Older code would write without logging.
+    ChangeLog = 8,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::SqlDeclarations;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::ChangeLog;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -51,6 +53,9 @@ impl Manifest {
     /// The setting that a volume gets before its first SQL declaration.
     pub const SQL_DECLARATIONS_KEY: &str = "sql-declarations";
 
+    /// The setting that a volume gets before it needs [`FeatureLevel::ChangeLog`].
+    pub const CHANGE_LOG_KEY: &str = "change-log";
+
     /// Whether the nodes on the cluster directory's disk have a WAL for each zone.
     pub fn has_zone_wals(&self) -> bool {
         let mut keys = self.config.keys();
@@ -59,7 +64,9 @@ impl Manifest {
 
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.config.contains_key(Manifest::SQL_DECLARATIONS_KEY) {
+        if self.config.contains_key(Manifest::CHANGE_LOG_KEY) {
+            FeatureLevel::ChangeLog
+        } else if self.config.contains_key(Manifest::SQL_DECLARATIONS_KEY) {
             FeatureLevel::SqlDeclarations
         } else if self.config.contains_key(Manifest::COLUMN_RUNS_KEY) {
             FeatureLevel::ColumnRuns

@@ -29,9 +29,11 @@
 //! | `cluster` | the cluster, its instances and their administration |
 //! | `aio` | the asyncio classes |
 //! | `ddl` | schema changes and statistics |
+//! | `changes` | the change log and region replicas |
 //! | `server` | the PostgreSQL server |
 
 mod aio;
+mod changes;
 mod cluster;
 mod convert;
 mod db;
@@ -59,6 +61,16 @@ mod _engine {
 
     #[pymodule_export]
     use super::aio::{Aio, AsyncRowIterator, AsyncTransaction};
+    #[pymodule_export]
+    use super::changes::replication::{
+        Applier, AttachedLog, replication_state, update_replication_state,
+    };
+    #[pymodule_export]
+    use super::changes::rows::RowChanges;
+    #[pymodule_export]
+    use super::changes::stream::{
+        LogReader, LoggedLoad, change_log, change_log_at, purge_change_log, set_change_log,
+    };
     #[pymodule_export]
     use super::cluster::backup::{backups, copy_snapshot, explain_restore};
     #[pymodule_export]

@@ -2,7 +2,7 @@
 
 use aurora_engine::Stop;
 use aurora_scan::ScanError;
-use aurora_session::{Error, Waiter};
+use aurora_session::{Error, LogFault, Waiter};
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
@@ -134,6 +134,7 @@ pub fn raise_session(py: Python<'_>, error: Error) -> PyErr {
             Error::Expression { context, source } => raise_expr(py, &context, None, source),
             Error::Evaluation { context, source } => raise_eval(py, &context, None, &source),
             Error::Scan(error) => raise_scan(py, error),
+            Error::ChangeLog(fault) => raise_log_fault(py, &message, fault),
         }
         classes {
             Error::Forked { opened_by, pid } | Error::Inherited { opened_by, pid } => ForkedProcess { opened_by, pid },
@@ -181,6 +182,28 @@ pub fn raise_sql(py: Python<'_>, mut error: aurora_datum::Error) -> PyErr {
 /// The exception for a table that does not exist.
 pub fn unknown_table(py: Python<'_>, name: &str) -> PyErr {
     raise_session(py, Error::UnknownTable { table: name.into() })
+}
+
+fn raise_log_fault(py: Python<'_>, message: &str, fault: LogFault) -> PyErr {
+    exception_table! {
+        (py, message, fault)
+        classes {
+            LogFault::Off => ChangeLogOff {},
+            LogFault::Purged { position, earliest } => ChangeLogPurged { position, earliest },
+            LogFault::Rewound { position, to } => ChangeLogRewound { position, to },
+            LogFault::Malformed(_) => Corrupt {},
+            LogFault::Diverged { table } => SchemaMismatch { table },
+            LogFault::Superseded => ReplicationChanged {},
+        }
+    }
+}
+
+/// Runs a blocking session call without the GIL.
+pub fn blocking<T: Send>(
+    py: Python<'_>,
+    call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, Error> + Send,
+) -> PyResult<T> {
+    aurora_session::block(Gil(py), call).or_raise(py)
 }
 
 fn raise_scan(py: Python<'_>, error: ScanError) -> PyErr {

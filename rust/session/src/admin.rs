@@ -65,8 +65,8 @@ owner_calls! {
     /// Deletes a snapshot.
     Write DeleteSnapshot { name: String } -> () = |at| at.cluster.delete_snapshot(&name)?;
     /// Creates a clone in a directory, and closes it.
-    Act CloneTo { path: std::path::PathBuf, private: bool, target: Option<Target> } -> () = |at| {
-        let options = OpenOptions { private, ..OpenOptions::at(path) };
+    Act CloneTo { path: std::path::PathBuf, private: bool, target: Option<Target>, region: Option<String> } -> () = |at| {
+        let options = OpenOptions { private, region, ..OpenOptions::at(path) };
         at.cluster.clone_to(options, target.as_ref())?.close()?
     };
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::backend::Backend;
 use crate::database::Database;
 use crate::error::{Error, Result};
-use crate::step::{Waiter, block};
+use crate::step::{Interruptible, Waiter, block};
 
 /// What a call does to the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -64,10 +64,7 @@ impl Waiter for AtOwner<'_> {
     }
 
     fn check_interrupt(self) -> Result<()> {
-        match (self.interrupt)() {
-            true => Err(aurora_runtime::Error::Interrupted.into()),
-            false => Ok(()),
-        }
+        Interruptible(self.interrupt).check_interrupt()
     }
 }
 

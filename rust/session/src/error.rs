@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use aurora_engine::EngineError;
+use aurora_engine::{EngineError, Malformed};
 use aurora_page::{Column, Lsn, Schema};
 use aurora_scan::ScanError;
 use aurora_scan::expr::{EvalError, ExprError};
@@ -162,9 +162,58 @@ pub enum Error {
         /// The name that was given.
         index: String,
     },
+    /// A change log cannot be read or applied.
+    #[error(transparent)]
+    ChangeLog(#[from] LogFault),
     /// Rows could not be converted to Arrow or back. This is a bug or undetected corruption.
     #[error("{0}")]
     Internal(String),
+}
+
+/// Why a consumer of a change log cannot continue.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum LogFault {
+    /// The cluster has no change log.
+    #[error("the change log is off; switch it on with enable_change_log()")]
+    Off,
+    /// The entries after a position were deleted, or were never logged.
+    #[error(
+        "the changes after position {position} were purged, or the change log was off meanwhile; it now begins after {earliest}, so copy the data again"
+    )]
+    Purged {
+        /// The consumer's position.
+        position: u64,
+        /// The oldest position after which a consumer can resume.
+        earliest: u64,
+    },
+    /// A position is not on the cluster's timeline.
+    #[error(
+        "position {position} was undone by a backtrack or a restore to position {to}, or belongs to another cluster; copy the data again"
+    )]
+    Rewound {
+        /// The consumer's position.
+        position: u64,
+        /// The last position before it that the log has.
+        to: u64,
+    },
+    /// The log is corrupt.
+    #[error(transparent)]
+    Malformed(Malformed),
+    /// An applier's table has other columns than the source's.
+    #[error("table {table:?} has other columns than at the source; create the replica again")]
+    Diverged {
+        /// The table.
+        table: String,
+    },
+    /// Another applier has moved the position, or the cluster no longer follows this source.
+    #[error("the state of replication has changed; read it again")]
+    Superseded,
+}
+
+impl From<Malformed> for Error {
+    fn from(malformed: Malformed) -> Error {
+        LogFault::Malformed(malformed).into()
+    }
 }
 
 impl Error {

@@ -53,11 +53,13 @@
 //! | `query` | query planning and execution; row cursors |
 //! | `load` | bulk loads |
 //! | `ddl` | schema changes, online index and constraint builds, statistics |
+//! | `changes` | the change log's consumers, and the applier of a region replica |
 //! | `open` | opening and cloning |
 
 pub mod admin;
 mod backend;
 mod call;
+mod changes;
 mod database;
 mod ddl;
 mod error;
@@ -75,13 +77,17 @@ mod transaction;
 
 pub use backend::Backend;
 pub use call::OwnerCall;
+pub use changes::applier::Applier;
+pub use changes::reader::{ChangeReader, LoadCursor};
+pub use changes::settings::{ReplicationState, StateChanges};
+pub use changes::source::{LocalSource, LogSource};
 pub use database::{Commit, Database};
 pub use ddl::alter::column_position;
 pub use ddl::build::{index_named, index_spec};
 pub use ddl::editor::SchemaEditor;
 pub use ddl::statistics::TableStatistics;
 pub use ddl::table_builder::{Appender, TableBuilder};
-pub use error::{Error, Result};
+pub use error::{Error, LogFault, Result};
 pub use fork::{ForkSafe, watch_forks};
 pub use load::Load;
 pub use parallel_query::ParallelQuery;
@@ -98,7 +104,7 @@ pub use statement::long_values::LongValues;
 pub use statement::read::{Get, GetMany};
 pub use statement::write::{Changes, Delete, Insert, Update, UpdateKey, Upsert};
 pub use statement::write_many::WriteMany;
-pub use step::{Engine, Halt, HeldError, Progress, Thread, Tried, Waiter};
+pub use step::{Engine, Halt, HeldError, Interruptible, Progress, Thread, Tried, Waiter, block};
 pub use table::defaults::Defaults;
 pub use table::handle::TableHandle;
 pub use transaction::commit::Submitted;

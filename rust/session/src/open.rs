@@ -12,10 +12,12 @@ use crate::database::Database;
 use crate::error::Result;
 use crate::fork::watch_forks;
 use crate::step::Waiter;
-use crate::{admin, ddl, load};
+use crate::{admin, changes, ddl, load};
 
 /// How long a member looks for an owner, unless the caller says otherwise. It covers the owner's recovery.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
+/// The cache of an attachment, which reads only the change log.
+const ATTACHED_CACHE_BYTES: u64 = 16 << 20;
 /// The pause between two attempts to get the directory.
 const RETRY: Duration = Duration::from_millis(10);
 
@@ -67,6 +69,19 @@ impl Database {
         })
     }
 
+    /// Attaches as a reader to a cluster that another handle has open. It never takes the directory's lock.
+    pub fn attach(path: &Path, interrupt: &dyn Fn() -> bool) -> Result<Database> {
+        watch_forks();
+        let options = OpenOptions {
+            read_only: true,
+            create: false,
+            cache_bytes: ATTACHED_CACHE_BYTES,
+            ..OpenOptions::at(path)
+        };
+        let member = Member::open(options, serve, JOIN_TIMEOUT, interrupt)?;
+        Ok(Database::on(Backend::Member(member)))
+    }
+
     /// Wraps a cluster that was opened in this process, and lets readers in other processes attach to it.
     pub fn serving(cluster: Cluster) -> Database {
         let owner = Owner::exclusive(&cluster, serve);
@@ -93,6 +108,7 @@ impl Database {
                     path,
                     private,
                     target,
+                    region: options.region.clone(),
                 },
             )?;
             return Database::open(
@@ -113,6 +129,7 @@ impl Database {
                 path,
                 private,
                 target,
+                region: None,
             },
         )?;
         let on_disk = waiter.block(|_| Cluster::open(OpenOptions::at(&scratch.0)))?;
@@ -150,6 +167,7 @@ fn serve(served: &Served<'_>, request: &[u8]) -> Result<Vec<u8>, Error> {
     };
     service
         .or_else(|| load::service(&name))
+        .or_else(|| changes::settings::service(&name))
         .ok_or_else(unknown)?(served, request)
 }
 

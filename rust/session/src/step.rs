@@ -114,8 +114,28 @@ impl Waiter for Thread {
     }
 }
 
+/// The waiter of a thread that may block, and stops once the function returns true.
+#[derive(Clone, Copy)]
+pub struct Interruptible<'a>(pub &'a dyn Fn() -> bool);
+
+impl Waiter for Interruptible<'_> {
+    fn block<T: Send>(
+        self,
+        call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, aurora_runtime::Error> + Send,
+    ) -> Result<T> {
+        Ok(call(self.0)?)
+    }
+
+    fn check_interrupt(self) -> Result<()> {
+        match (self.0)() {
+            true => Err(aurora_runtime::Error::Interrupted.into()),
+            false => Ok(()),
+        }
+    }
+}
+
 /// [`Waiter::block`] for a call that returns this crate's errors.
-pub(crate) fn block<T: Send>(
+pub fn block<T: Send>(
     waiter: impl Waiter,
     call: impl FnOnce(&dyn Fn() -> bool) -> Result<T> + Send,
 ) -> Result<T> {

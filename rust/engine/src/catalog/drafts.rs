@@ -6,7 +6,7 @@ use aurora_proto::Volume;
 
 use crate::catalog::naming::is_listed;
 use crate::engine::Engine;
-use crate::error::{Attempt, EngineError};
+use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::{Table, same_definition, schema_changed};
 use crate::txn::Txn;
 
@@ -32,6 +32,16 @@ impl<V: Volume> Engine<V> {
             Some(Some(table)) => Ok(table.clone()),
             Some(None) => Err(EngineError::unknown_table(name, txn.snapshot()).into()),
         }
+    }
+
+    /// As [`Engine::head_for`], for a table that a foreign key links to `table`. If it has gone, `table` has changed too.
+    pub(crate) fn linked_head(&self, txn: &Txn, table: &Table, name: &str) -> Attempt<Arc<Table>> {
+        self.head_for(txn, name).map_err(|stop| match stop {
+            Stop::Failed(EngineError::UnknownTable { .. } | EngineError::TableDropped { .. }) => {
+                schema_changed(table, self.published()).into()
+            }
+            stop => stop,
+        })
     }
 
     /// The transaction's draft of a table, if it has one. Fails if `table` is another definition than that.

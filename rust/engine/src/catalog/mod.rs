@@ -16,7 +16,10 @@ use aurora_page::{
 };
 use aurora_proto::Volume;
 
-use crate::catalog::naming::{can_exist, check_name, check_new_name, hidden_name, is_listed};
+use crate::catalog::naming::{
+    LOG_PREFIX, LOG_STATE, can_exist, check_name, check_new_name, hidden_name, is_listed,
+    is_replicated,
+};
 use crate::catalog::spec::TableSpec;
 use crate::engine::Engine;
 use crate::engine::feed::{CatalogChange, StoredTable};
@@ -122,6 +125,7 @@ impl<V: Volume> Engine<V> {
         exist_ok: bool,
         now_us: i64,
     ) -> Attempt<(Arc<Table>, Option<Commit>)> {
+        let foreign = self.foreign_ids()?;
         let mut chains = Chains::default();
         let create = |edit: &mut Edit<'_>, _: &_| {
             if edit.entry(name)?.is_some() {
@@ -130,6 +134,13 @@ impl<V: Volume> Engine<V> {
             // LSNs are never given twice, so neither are numbers made from the newest one before the table. No MTR has fewer
             // records than it makes objects: each begins with the page of its root.
             let newest = self.volume.spent();
+            if foreign.contains(&ObjectId(FIRST_USER_OBJECT + newest.0)) {
+                // These records only move the LSN on.
+                let nothing = ObjectId(0);
+                edit.set_sequence(nothing, 1)?;
+                edit.forget_sequence(nothing)?;
+                return Ok(None);
+            }
             let (table, parents) = edit.make_table(name, spec, newest)?;
             let table = Arc::new(table);
             edit.insert_entry(&table, STATE_LIVE, name)?;
@@ -147,8 +158,19 @@ impl<V: Volume> Engine<V> {
                 self.committing.lock().counts.begin(table.id);
                 Ok((table, commit))
             }
-            (None, _) => Ok((self.existing(name, spec, exist_ok)?, None)),
+            (None, Some(_)) => self.create_named(name, spec, exist_ok, now_us),
+            (None, None) => Ok((self.existing(name, spec, exist_ok)?, None)),
         }
+    }
+
+    /// The ids that a new table must not get. A region replica's tables keep the stable ids that they have at the source.
+    fn foreign_ids(&self) -> Attempt<Vec<ObjectId>> {
+        let at = self.published();
+        if !self.config.replication || self.table(LOG_STATE, at)?.is_none() {
+            return Ok(Vec::new());
+        }
+        let tables = self.tables_named(at, is_replicated)?;
+        Ok(tables.iter().map(|table| table.stable_id()).collect())
     }
 
     fn existing(&self, name: &str, spec: &TableSpec, exist_ok: bool) -> Attempt<Arc<Table>> {
@@ -335,6 +357,10 @@ impl<V: Volume> Engine<V> {
 
     /// All tables at a read point, by name.
     pub fn tables(&self, at: Lsn) -> Attempt<Vec<Arc<Table>>> {
+        self.tables_named(at, is_listed)
+    }
+
+    fn tables_named(&self, at: Lsn, is_wanted: fn(&str) -> bool) -> Attempt<Vec<Arc<Table>>> {
         let (catalogue, view) = (&self.system.tables, self.view(at));
         let (mut found, mut from) = (Vec::new(), KeyBuf::new());
         loop {
@@ -342,9 +368,9 @@ impl<V: Volume> Engine<V> {
             let leaf = LeafRef::new(&page)?;
             for rank in 0..leaf.len() {
                 let entry = Entry::of_row(&leaf, rank);
-                let is_listed =
-                    matches!(leaf.value_at(rank, 0), ValueRef::Text(name) if is_listed(name));
-                if entry.live && is_listed {
+                let is_wanted =
+                    matches!(leaf.value_at(rank, 0), ValueRef::Text(name) if is_wanted(name));
+                if entry.live && is_wanted {
                     found.push(self.table_of_row(&view, &leaf, rank)?);
                 }
             }
@@ -551,6 +577,9 @@ impl Edit<'_> {
     }
 
     pub(crate) fn insert_entry(&mut self, table: &Table, state: i64, name: &str) -> Attempt<()> {
+        if self.watches_entry(name) {
+            self.effects.added.push(table.clone());
+        }
         let tables = self.system.tables.clone();
         let mut row = [
             Value::Text(name.to_owned()),
@@ -575,10 +604,38 @@ impl Edit<'_> {
         let Ok(rank) = found.rank else {
             return Ok(());
         };
+        if self.watches_entry(name) {
+            let table = self.read_table(name)?;
+            self.effects.removed.push(table);
+        }
         let columns = [tables_column::SCHEMA, tables_column::DEFINITION];
         let outside = self.overflows(&found, rank, columns)?;
         self.delete_at(&tables, &found, rank)?;
         self.free_values(outside, chains)
+    }
+
+    /// An entry of the catalog is about to change. Returns whether the effects must have its definition.
+    fn watches_entry(&mut self, name: &str) -> bool {
+        self.effects.changes_policy |= name.starts_with(LOG_PREFIX);
+        self.effects.is_watched() && is_replicated(name)
+    }
+
+    /// The name of the table with this id, as of before the MTR.
+    pub(crate) fn name_of(&self, id: ObjectId) -> Attempt<Option<String>> {
+        if let Some(head) = self.names.read().live.get(&id) {
+            return Ok(Some(head.name.clone()));
+        }
+        let mut from = Some(KeyBuf::new());
+        while let Some(key) = from {
+            let (page, fences) = descend_to(self, &self.system.tables, &key)?;
+            let leaf = LeafRef::new(&page)?;
+            let found = (0..leaf.len()).find(|rank| Entry::of_row(&leaf, *rank).id == id);
+            if let Some(ValueRef::Text(name)) = found.map(|rank| leaf.value_at(rank, 0)) {
+                return Ok(Some(name.to_owned()));
+            }
+            from = fences.upper;
+        }
+        Ok(None)
     }
 
     /// Rewrites the catalog entries of `tables`, in this order.

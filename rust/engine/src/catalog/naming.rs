@@ -5,6 +5,7 @@
 //! | none | in the default schema | yes |
 //! | `aurora.sql.` | in another schema or database | yes |
 //! | `aurora.internal.` | holds SQL's own objects | no |
+//! | `aurora.internal.log.` | holds the change log, or the state of replication | no |
 //! | `aurora.scratch.` | being built by an open transaction | no |
 //! | `aurora.dropped.` | waits for its extents to be freed | no |
 
@@ -22,6 +23,9 @@ const RESERVED_PREFIX: &str = "aurora.";
 pub const QUALIFIED_PREFIX: &str = "aurora.sql.";
 /// Begins the name of a table that is not listed. Only a transaction can create or change one.
 pub const INTERNAL_PREFIX: &str = "aurora.internal.";
+pub(crate) const LOG_PREFIX: &str = "aurora.internal.log.";
+/// Has the settings of replication, and an applier's position.
+pub const LOG_STATE: &str = "aurora.internal.log.state";
 pub(crate) const SCRATCH_PREFIX: &str = "aurora.scratch.";
 pub(crate) const HIDDEN_PREFIX: &str = "aurora.dropped.";
 
@@ -32,6 +36,12 @@ pub(crate) fn hidden_name(id: ObjectId) -> String {
 
 pub(crate) fn is_listed(name: &str) -> bool {
     !name.starts_with(RESERVED_PREFIX) || name.starts_with(QUALIFIED_PREFIX)
+}
+
+/// Whether the change log has the changes of a table with this name.
+#[inline]
+pub(crate) fn is_replicated(name: &str) -> bool {
+    is_listed(name) || name.starts_with(INTERNAL_PREFIX) && !name.starts_with(LOG_PREFIX)
 }
 
 /// Refuses a name that only a transaction, or nobody, can give to a table.

@@ -107,11 +107,14 @@ impl<V: Volume> Engine<V> {
     /// Sets the next number, to a lower one too. It is at least 1. No rollback takes it back.
     pub fn restart_numbers(&self, id: ObjectId, next: i64, now_us: i64) -> Attempt<Option<Commit>> {
         let set = |edit: &mut Edit<'_>, _: &_| edit.set_sequence(id, next.max(1));
-        let forget = |_: &mut _, _: Lsn, (): &()| {
-            self.sequences.lock().remove(&id);
-            self.feed.note_renumbered(id);
-        };
+        let forget = |_: &mut _, _: Lsn, (): &()| self.forget_numbers(id);
         Ok(self.mutate_pinning(Turn::Beside, now_us, set, forget)?.1)
+    }
+
+    /// A counter was set, so every instance gives up its reserved range. Called under the commit lock.
+    pub(crate) fn forget_numbers(&self, id: ObjectId) {
+        self.sequences.lock().remove(&id);
+        self.feed.note_renumbered(id);
     }
 
     /// Whether any numbers are reserved and unused.
@@ -226,11 +229,14 @@ fn stored_number(pages: &impl Pages, sequences: &Table, id: ObjectId) -> Attempt
 }
 
 impl Edit<'_> {
-    fn sequence(&self, id: ObjectId) -> Attempt<Option<i64>> {
+    pub fn sequence(&self, id: ObjectId) -> Attempt<Option<i64>> {
         stored_number(self, &self.system.sequences, id)
     }
 
-    fn set_sequence(&mut self, id: ObjectId, next: i64) -> Attempt<()> {
+    pub fn set_sequence(&mut self, id: ObjectId, next: i64) -> Attempt<()> {
+        if self.effects.is_watched() {
+            self.effects.numbers.push((id, next));
+        }
         let table = self.system.sequences.clone();
         let key = key_of(&table, id)?;
         let found = self.find(&table, &key)?;

@@ -23,6 +23,7 @@ impl<V: Volume> Engine<V> {
         if let Some(drafted) = txn.drafted(name) {
             return Ok(drafted.cloned());
         }
+        self.check_takes_changes(txn, name)?;
         self.lock_table(txn, name, LockMode::Exclusive, LockWaiting::Wait)?;
         self.move_snapshot(txn)?;
         let Some(base) = self.table_in(txn, name)? else {

@@ -15,6 +15,7 @@
 
 mod change;
 mod draft;
+mod mirror;
 mod scan;
 mod scratch;
 

@@ -72,7 +72,8 @@ impl<V: Volume> Engine<V> {
         self.create_named(name, &spec, false, now_us)
     }
 
-    fn scratch(&self, txn: &mut Txn, name: &str) -> Attempt<Arc<Table>> {
+    /// Moves the snapshot to a state that has a scratch table of the transaction, and returns its definition.
+    pub fn scratch(&self, txn: &mut Txn, name: &str) -> Attempt<Arc<Table>> {
         self.move_snapshot(txn)?;
         let found = self
             .table_in(txn, name)?

@@ -3,6 +3,7 @@
 pub(crate) mod claims;
 pub(crate) mod counters;
 pub(crate) mod feed;
+pub(crate) mod log_head;
 pub(crate) mod replica;
 
 use std::sync::{Arc, OnceLock};
@@ -15,6 +16,7 @@ use rustc_hash::FxHashSet;
 use crate::engine::claims::Turn;
 use crate::engine::counters::{RowCounts, Sequences};
 use crate::engine::feed::{BranchUpdate, Feed};
+use crate::engine::log_head::LogHead;
 use crate::engine::replica::{Role, RoleCell};
 use crate::error::{Attempt, EngineError, Stop};
 use crate::locks::remote::RemoteLocks;
@@ -25,6 +27,7 @@ use crate::schema::cache::Names;
 use crate::schema::table::System;
 use crate::storage::deferred::Deferred;
 use crate::storage::edit::{Edit, View};
+use crate::storage::effects::Effects;
 use crate::storage::free_space::Space;
 use crate::storage::mtr::Work;
 use crate::sync::atomic::{AtomicU64, Ordering};
@@ -48,6 +51,8 @@ pub struct EngineConfig {
     pub conflict_bytes: u64,
     /// The latest commit time in any kept History: commits are later.
     pub last_time_us: i64,
+    /// Whether the volume may have a change log, or be a region replica. If not, the engine never looks.
+    pub replication: bool,
 }
 
 impl Default for EngineConfig {
@@ -59,6 +64,7 @@ impl Default for EngineConfig {
             large_changes: 4096,
             conflict_bytes: 16 * 1024 * 1024,
             last_time_us: 0,
+            replication: false,
         }
     }
 }
@@ -78,6 +84,8 @@ pub(crate) struct Committing {
     pub branch: u64,
     /// Set while a large commit is being built: the pages that it has read.
     pub claimed: Option<FxHashSet<PageId>>,
+    /// `None` until it is read from the volume.
+    pub log: Option<LogHead>,
 }
 
 impl Committing {
@@ -93,6 +101,7 @@ impl Committing {
             sweep_from: KeyBuf::new(),
             branch,
             claimed: None,
+            log: (!config.replication).then(LogHead::default),
         }
     }
 }
@@ -485,6 +494,7 @@ impl<V: Volume> Engine<V> {
             can_grow: self.volume.can_grow(),
             at: self.published(),
             counted: Vec::new(),
+            effects: Effects::default(),
             time_us,
             branch,
         }
@@ -508,14 +518,23 @@ impl<V: Volume> Engine<V> {
             branch,
             counts,
             claimed,
+            log,
             ..
         } = &mut *committing;
         let time_us = now_us.max(last_time_us.saturating_add(1));
         inject_bug!(ClockTrusted => let time_us = now_us);
         let mut edit = self.edit(space, time_us, *branch);
         let mut fed = None;
-        let made = turn.take(claimed.as_ref(), &mut edit, |edit| make(edit, conflicts));
-        let made = made.and_then(|made| {
+        let made = turn.take(claimed.as_ref(), &mut edit, |edit| {
+            let head = match log {
+                Some(head) => head,
+                None => log.insert(edit.read_log_head()?),
+            };
+            edit.effects.policy.clone_from(&head.policy);
+            let made = make(edit, conflicts)?;
+            Ok((made, edit.log_effects(head)?))
+        });
+        let made = made.and_then(|(made, appended)| {
             if edit.work.is_empty() {
                 return Ok((made, None));
             }
@@ -525,6 +544,7 @@ impl<V: Volume> Engine<V> {
             fed = mtr.map(|mtr| (numbered, mtr));
             *last_time_us = time_us;
             counts.add(&edit.counted);
+            self.advance_log(log, appended, edit.effects.changes_policy);
             Ok((
                 made,
                 Some(Commit {

@@ -27,7 +27,8 @@ impl<V: Volume> Engine<V> {
         if self.volume.vdl() < load.referenced {
             return Err(Stop::WaitLsn(load.referenced));
         }
-        let (id, branch) = (load.id, load.branch);
+        self.spool_load(load, now_us)?;
+        let (id, branch, spool) = (load.id, load.branch, load.spool.as_ref());
         let stored = load.over.as_ref().map_or(0, |over| over.rows);
         let grown = load.rows as i64 - stored as i64;
         let table = load.table().clone();
@@ -59,6 +60,7 @@ impl<V: Volume> Engine<V> {
                 }
             };
             edit.check_referred(conflicts, id, &table, parents, referred)?;
+            edit.log_spool(spool, &head)?;
             edit.count(table.id, grown);
             for tree in trees {
                 for run in &tree.runs {
@@ -93,7 +95,7 @@ impl<V: Volume> Engine<V> {
 
     /// The load is no longer under way: what is still marked as its own, `sweep` gives back.
     fn end_load(&self, load: &mut Load) {
-        load.state = State::Ended;
+        (load.state, load.spool) = (State::Ended, None);
         let mut committing = self.committing.lock();
         self.names.write().loads.remove(&load.id);
         committing.conflicts.unwatch(u64::from(load.id));

@@ -17,6 +17,7 @@
 
 mod build;
 mod link;
+mod logging;
 mod merge;
 mod parents;
 mod parts;
@@ -33,6 +34,9 @@ use parents::Parents;
 use parts::Parts;
 use tree::Tree;
 
+use crate::catalog::naming::is_replicated;
+use crate::changes::append::refusal;
+use crate::changes::spool::Spool;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::{Reference, check_values};
@@ -81,6 +85,8 @@ pub struct Load {
     seen: Lsn,
     /// What a load into a table with rows has to know of those.
     over: Option<Over>,
+    /// Its rows for the change log.
+    spool: Option<Spool>,
     page_bytes: usize,
 }
 
@@ -193,8 +199,12 @@ impl<V: Volume> Engine<V> {
         let is_to_index = |of: &Reference| of.def.parent_index.is_some();
         let children = head.definition.referenced.iter().filter(|_| may_replace);
         for name in children {
-            if self
-                .head_named(name)?
+            let child = match self.head_named(name) {
+                // It was dropped after `head` was read, and its foreign keys with it.
+                Err(Stop::Failed(EngineError::UnknownTable { .. })) => continue,
+                child => child?,
+            };
+            if child
                 .references
                 .iter()
                 .any(|of| of.def.parent == head.name && is_to_index(of))
@@ -220,6 +230,11 @@ impl<V: Volume> Engine<V> {
         let take = |edit: &mut Edit<'_>, _: &_| {
             let head = self.check_still_live(table, edit.at)?;
             same_definition(&head, table)?;
+            if let Some(reason) = &edit.effects.policy.read_only
+                && is_replicated(&table.name)
+            {
+                return Err(refusal(reason).into());
+            }
             if head
                 .references
                 .iter()
@@ -281,6 +296,7 @@ impl<V: Volume> Engine<V> {
             state: State::Building,
             seen,
             over,
+            spool: None,
             page_bytes,
         })
     }

@@ -13,7 +13,7 @@ use crate::error::{Attempt, EngineError};
 use crate::lock_wait::TxnId;
 use crate::schema::table::{Table, schema_changed};
 use crate::txn::drafts::Draft;
-use crate::txn::{Isolation, Row, Txn, Write};
+use crate::txn::{Applied, Isolation, Row, Txn, Write};
 
 /// A follower's name for one of its commits [17].
 ///
@@ -80,6 +80,7 @@ pub struct WriteSet {
     pub(crate) tables: Vec<(TableRef, Vec<RowWrite>)>,
     pub(crate) drafts: Vec<Draft<StoredTable>>,
     pub(crate) scratch: Vec<String>,
+    pub(crate) applied: Option<Box<Applied>>,
     pub(crate) read_keys: Vec<u64>,
     pub(crate) read_ranges: Vec<ReadRange>,
     pub(crate) has_ignored_foreign_keys: bool,
@@ -144,6 +145,7 @@ impl WriteSet {
             tables: txn.writes.applied_tables().map(rows_of).collect(),
             drafts: txn.writes.drafts.iter().map(stored).collect(),
             scratch: txn.writes.scratch.clone(),
+            applied: txn.applied.clone(),
             has_ignored_foreign_keys: txn.deferred.has_ignored_foreign_keys,
             read_keys,
             read_ranges: ranges

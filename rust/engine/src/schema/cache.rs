@@ -1,6 +1,6 @@
 //! The engine's cache of table definitions, which saves catalog lookups.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use aurora_page::{Lsn, ObjectId};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -32,6 +32,8 @@ pub(crate) struct Names {
     common: Vec<Lsn>,
     /// Bulk loads that are under way, whoever writes: their extents are not given back.
     pub loads: FxHashSet<u32>,
+    /// Attachments of the change log that are being written. An entry is dead once its writer has dropped it.
+    pub spools: FxHashMap<i64, Weak<()>>,
     /// Indexes that this engine is building.
     pub builds: FxHashSet<ObjectId>,
     /// Whether no index is left that an earlier engine was building.

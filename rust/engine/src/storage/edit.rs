@@ -11,6 +11,7 @@ use crate::schema::cache::Names;
 use crate::schema::table::System;
 use crate::storage::btree::Pages;
 use crate::storage::deferred::Deferred;
+use crate::storage::effects::Effects;
 use crate::storage::free_space::Space;
 use crate::storage::mtr::{PageRef, Work};
 use crate::sync::RwLock;
@@ -32,6 +33,7 @@ pub(crate) struct Edit<'e> {
     pub at: Lsn,
     /// Rows that come and go, by table.
     pub counted: Vec<(ObjectId, i64)>,
+    pub effects: Effects,
     /// The time that the commit will have.
     pub time_us: i64,
     /// Which branch of the volume it changes.

@@ -3,6 +3,7 @@
 pub(crate) mod btree;
 pub(crate) mod deferred;
 pub(crate) mod edit;
+pub(crate) mod effects;
 pub(crate) mod extents;
 pub(crate) mod free_space;
 pub(crate) mod mtr;

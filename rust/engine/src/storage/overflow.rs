@@ -167,7 +167,8 @@ impl Edit<'_> {
         Ok(true)
     }
 
-    fn pages_of<'c>(
+    /// The pages of a value. A restart continues where the walk has stopped.
+    pub fn pages_of<'c>(
         &self,
         reference: OverflowRef,
         chains: &'c mut Chains,

@@ -6,6 +6,7 @@ pub(crate) mod drafts;
 pub(crate) mod read_set;
 pub(crate) mod savepoint;
 
+use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -164,6 +165,10 @@ pub struct Txn {
     pub(crate) reads: Option<Arc<Reads>>,
     /// In the sequencer: set if a follower ran the transaction.
     pub(crate) forwarded: Option<Box<Forwarded>>,
+    /// Set for an applier's transaction.
+    pub(crate) applied: Option<Box<Applied>>,
+    /// How far its commit has logged the tables that it has built. The type belongs to a higher layer.
+    pub(crate) spools: Option<Box<dyn Any + Send + Sync>>,
     pub(crate) deferred: Deferred,
     /// The tables that it has read without locks. A schema change can move the snapshot while these are unchanged.
     pub(crate) tables_read: Mutex<SmallVec<[ObjectId; 4]>>,
@@ -198,6 +203,8 @@ impl Txn {
             locks,
             reads: None,
             forwarded: None,
+            applied: None,
+            spools: None,
             deferred: Deferred::default(),
             tables_read: Mutex::default(),
             last_table_read: AtomicU64::new(0),
@@ -325,6 +332,7 @@ impl Txn {
         self.reads = None;
         self.kept = None;
         self.spares = None;
+        self.spools = None;
         self.pins.release();
         self.locks.release();
     }
@@ -611,6 +619,15 @@ pub(crate) struct Gathering {
     pub(crate) come: usize,
     /// So many of them the shell was told of.
     pub(crate) told: usize,
+}
+
+/// What an applier commits beside rows and definitions.
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+pub(crate) struct Applied {
+    /// The source's commit tokens.
+    pub tokens: Vec<String>,
+    /// The marks of auto-increment counters, by table name. A later one overrides an earlier one.
+    pub numbers: Vec<(String, i64)>,
 }
 
 /// What the sequencer validates and stores for a follower's transaction, beside its writes.

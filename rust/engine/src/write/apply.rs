@@ -1,5 +1,6 @@
 //! Applies a transaction's buffered writes to the pages of an MTR.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use aurora_page::{
@@ -38,25 +39,33 @@ impl<V: Volume> Engine<V> {
         let mut noted = Vec::with_capacity(writes.len());
         let mut derived = Derived::without(writes.drafts.iter().flat_map(|draft| &draft.fresh));
         let mut changes = writes.iter();
+        // An update has two images, and they include the columns that it leaves.
+        let log_bytes_max = self.config.tx_bytes_max.saturating_mul(3);
         while let Some((object, key, write)) = changes.next() {
             // Entries of indexes are in the buffer for the transaction to read; here they follow from the rows.
             let (Some(table), Some(head)) = (writes.table(object), heads.get(&object)) else {
                 continue;
             };
             let table = published.for_leaves(table);
-            let found = edit.find(table, key)?;
+            let (found, is_logged) = (edit.find(table, key)?, edit.logs_rows_of(head));
             if let Some(row) = new_row(write).filter(|_| !head.is_followed()) {
                 let run = changes.clone().take_while(|(of, _, _)| *of == object);
                 let rest = run.map_while(|(_, key, write)| Some((key, new_row(write)?)));
                 let taken = edit.append_run(table, &found, (key, row), rest)?;
                 if taken > 0 {
-                    noted.push((object, key.clone()));
                     let others = changes.by_ref().take(taken - 1);
-                    noted.extend(others.map(|(object, key, _)| (object, key.clone())));
+                    for (_, key, write) in std::iter::once((object, key, write)).chain(others) {
+                        noted.push((object, key.clone()));
+                        if is_logged {
+                            edit.log_row(head, (None, new_row(write)), log_bytes_max)?;
+                        }
+                    }
                     continue;
                 }
             }
             let before = edit.seen_at(head, &found, false)?;
+            let old = is_logged.then(|| edit.image(table, &found, Some(chains)));
+            let old = old.transpose()?;
             let mut change = Change {
                 edit: &mut *edit,
                 table,
@@ -64,6 +73,16 @@ impl<V: Volume> Engine<V> {
                 chains: &mut *chains,
             };
             change.apply(found, write, since)?;
+            if let Some(old) = old {
+                let new = match (write, new_row(write)) {
+                    (Write::Delete, _) => None,
+                    (_, Some(row)) => Some(Cow::Borrowed(row)),
+                    _ => edit
+                        .image(table, &edit.find(table, key)?, None)?
+                        .map(Cow::Owned),
+                };
+                edit.log_row(head, (old.as_deref(), new.as_deref()), log_bytes_max)?;
+            }
             noted.push((object, key.clone()));
             derived.note(head, key, before, edit.seen(head, key, true)?)?;
         }

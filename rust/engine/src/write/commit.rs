@@ -34,6 +34,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::{Table, same_definition};
 use crate::storage::deferred::Claimant;
 use crate::storage::edit::Edit;
+use crate::storage::effects::Effects;
 use crate::storage::free_space::Space;
 use crate::storage::overflow::Chains;
 use crate::txn::conflicts::{Conflicts, Verdict};
@@ -65,6 +66,7 @@ impl<V: Volume> Engine<V> {
         if txn.gathering.is_some() {
             self.gather(txn)?;
         }
+        self.spool_drafts(txn, now_us)?;
         let mut chains = std::mem::take(&mut txn.chains);
         let attempt = self.try_commit(Request { txn, now_us, token }, &mut chains);
         txn.chains = chains;
@@ -101,6 +103,7 @@ impl<V: Volume> Engine<V> {
             return self.commit_with(Turn::Alone, request, |edit, conflicts, heads| {
                 let published = self.publish_drafts(edit, (&txn.writes, chains), conflicts)?;
                 heads.extend(published.tables().map(|table| (table.id, table.clone())));
+                edit.log_draft_spools(txn, published.tables())?;
                 let keys = self.apply_writes(edit, (txn, chains), heads, &published)?;
                 Ok((keys, published))
             });
@@ -132,23 +135,25 @@ impl<V: Volume> Engine<V> {
         let (txn, mut unused) = (request.txn, Space::default());
         let mut build = || {
             let mut edit = self.edit(&mut unused, request.now_us, txn.branch);
+            edit.effects = Effects::under(self.policy(Turn::Large, request.now_us)?);
             edit.work.detach(claimant);
             // No definition changes while there are claims.
             let heads = self.heads_of(&txn.writes, edit.at)?;
             let keys =
                 self.apply_writes(&mut edit, (txn, chains), &heads, &Published::default())?;
-            Ok((edit.work.suspend()?, edit.deferred, edit.counted, keys))
+            let rest = (edit.deferred, edit.counted, edit.effects);
+            Ok((edit.work.suspend()?, rest, keys))
         };
         if !self.is_writer() || txn.branch != self.branch() {
             return Ok(None);
         }
-        let (built, deferred, counted, keys) = match build() {
+        let (built, (deferred, counted, effects), keys) = match build() {
             Err(Stop::Failed(_)) => return Ok(None),
             built => built?,
         };
         self.commit_with(Turn::Large, request, |edit, _, _| {
             edit.work.resume(built);
-            edit.counted = counted;
+            (edit.counted, edit.effects) = (counted, effects);
             edit.apply_deferred(deferred)?;
             Ok((keys, Published::default()))
         })
@@ -176,22 +181,31 @@ impl<V: Volume> Engine<V> {
             inject_bug!(TokenNotWritten => let token = None);
             if let Some(token) = token {
                 tokens::insert(edit, token)?;
+                edit.log_token(token);
             }
+            let renumbered = txn
+                .applied
+                .as_deref()
+                .map(|applied| edit.apply_marks(applied));
+            let renumbered = renumbered.transpose()?.unwrap_or_default();
             if let Some(forwarded) = forwarded {
                 skip_if_bug!(IdentityNotStored, tokens::stamp(edit, &forwarded.identity)?);
             }
-            Ok(noted)
+            Ok((noted, renumbered))
         };
-        let note =
-            |conflicts: &mut Conflicts, lsn: Lsn, (noted, published): &(ChangedKeys, Published)| {
-                self.note_published(published, lsn);
-                for (object, key) in noted {
-                    inject_bug!(ConflictNotNoted => continue);
-                    conflicts.note(*object, key, lsn);
-                }
-                conflicts.trim(oldest);
-                self.feed.note_keys(noted, &txn.writes, forwarded);
-            };
+        let note = |conflicts: &mut Conflicts,
+                    lsn: Lsn,
+                    made: &((ChangedKeys, Published), Vec<ObjectId>)| {
+            let ((noted, published), renumbered) = made;
+            self.note_published(published, lsn);
+            for (object, key) in noted {
+                inject_bug!(ConflictNotNoted => continue);
+                conflicts.note(*object, key, lsn);
+            }
+            conflicts.trim(oldest);
+            self.feed.note_keys(noted, &txn.writes, forwarded);
+            renumbered.iter().for_each(|id| self.forget_numbers(*id));
+        };
         Ok(self.mutate(turn, now_us, make, note)?.1)
     }
 

@@ -78,7 +78,7 @@ impl<V: Volume> Engine<V> {
             {
                 continue;
             }
-            let parent = self.head_for(txn, &reference.def.parent)?;
+            let parent = self.linked_head(txn, table, &reference.def.parent)?;
             let is_itself = parent.id == table.id
                 && match &reference.def.parent_index {
                     None => parent.key(&values).is_ok_and(|own| *own == *key),
@@ -159,7 +159,7 @@ impl<V: Volume> Engine<V> {
     pub(crate) fn links_to(&self, txn: &Txn, parent: &Table) -> Attempt<Vec<Link>> {
         let mut links = Vec::new();
         for name in &parent.definition.referenced {
-            let child = self.head_for(txn, name)?;
+            let child = self.linked_head(txn, parent, name)?;
             let positions = (0..child.references.len())
                 .filter(|at| child.references[*at].def.parent == parent.name);
             links.extend(positions.map(|position| Link {
@@ -291,7 +291,7 @@ impl<V: Volume> Engine<V> {
                     child: table.clone(),
                     position,
                 };
-                let parent = self.head_for(txn, &link.reference().def.parent)?;
+                let parent = self.linked_head(txn, table, &link.reference().def.parent)?;
                 if self.has_parent(txn, link.reference(), &parent, values)?
                     || self.referring(txn, &link, values, 1)?.is_empty()
                 {

@@ -6,6 +6,7 @@ pub(crate) mod batch;
 pub(crate) mod commit;
 pub(crate) mod for_update;
 pub(crate) mod foreign_keys;
+pub(crate) mod marks;
 pub(crate) mod publish;
 pub(crate) mod tokens;
 
@@ -178,8 +179,10 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<Arc<Table>> {
         txn.check_writable(operation)
             .map_err(|error| self.with_writer(error))?;
-        if let Some(written) = txn.writes.table(table.id) {
-            same_definition(written, table)?;
+        match txn.writes.table(table.id) {
+            Some(written) => same_definition(written, table)?,
+            None if txn.writes.is_empty() => self.check_takes_changes(txn, &table.name)?,
+            None => {}
         }
         self.check_live(txn, table)
     }

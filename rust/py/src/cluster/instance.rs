@@ -22,7 +22,7 @@ use crate::transaction::view::View;
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct Instance {
     db: Arc<Db>,
-    instance: Arc<aurora_runtime::Instance>,
+    pub instance: Arc<aurora_runtime::Instance>,
 }
 
 impl Instance {

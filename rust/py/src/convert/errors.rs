@@ -137,6 +137,7 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             E::WriterMoved { writer, .. } => WriterMoved { writer: writer.clone() },
             E::OwnerUnavailable { owner, .. } => OwnerUnavailable { owner },
             E::ReadOnlyInstance { writer } => ReadOnlyInstance { writer },
+            E::ReadOnlyCluster { reason } => ReadOnlyCluster { reason },
             E::UnknownSavepoint { name } => UnknownSavepoint { name },
             E::TransactionTooLarge { what, limit, got } => TransactionTooLarge { what, limit, got },
             E::ReadOnlyTransaction { .. } => ReadOnlyTransaction {},

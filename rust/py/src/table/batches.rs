@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow_array::{ArrayRef, RecordBatch, StringArray};
-use arrow_schema::{DataType, Field, Schema};
+use arrow_schema::{Field, Schema};
 use aurora_page::Value;
 use aurora_runtime::Error;
 use aurora_scan::BatchBuilder;
@@ -16,7 +16,7 @@ use crate::table::handle::PyTable;
 use crate::table::input::row_values;
 
 /// The column that says what became of a row.
-const KIND: &str = "_change";
+pub const KIND: &str = "_change";
 /// Rows of a record batch.
 const BATCH_ROWS: usize = 64 << 10;
 
@@ -58,28 +58,41 @@ impl Batches {
 
 /// Rows of a table, each with what became of it.
 pub fn batches(table: &PyTable, kinds: Vec<String>, rows: &Bound<'_, PyList>) -> PyResult<Batches> {
-    let py = rows.py();
+    let kinds = [(KIND, Arc::new(StringArray::from(kinds)) as ArrayRef)];
+    let mut values = rows.iter().map(|row| row_values(table, &row));
+    labelled(rows.py(), &table.table.schema, &kinds, &mut values)
+}
+
+/// Whole rows as Arrow, after columns that have a value for each of them.
+pub fn labelled(
+    py: Python<'_>,
+    table_schema: &aurora_page::Schema,
+    labels: &[(&str, ArrayRef)],
+    rows: &mut dyn Iterator<Item = PyResult<Vec<Value>>>,
+) -> PyResult<Batches> {
     let internal =
         |error: &dyn std::fmt::Display| Raise::new(py, "InternalError", error.to_string()).err();
-    let table_schema = &table.table.schema;
     let mut builder =
         BatchBuilder::new(table_schema, None, BATCH_ROWS).map_err(|error| internal(&error))?;
-    let mut fields = vec![Arc::new(Field::new(KIND, DataType::Utf8, false))];
+    let field =
+        |(name, values): &(&str, ArrayRef)| Field::new(*name, values.data_type().clone(), false);
+    let mut fields: Vec<_> = labels.iter().map(field).map(Arc::new).collect();
     fields.extend(builder.schema().fields().iter().cloned());
     let schema = Arc::new(Schema::new(fields));
-    let mut done = Vec::new();
-    let mut kinds = kinds.into_iter();
+    let (mut done, mut first) = (Vec::new(), 0);
     let mut finish = |builder: &mut BatchBuilder| -> PyResult<()> {
         let batch = builder.finish().map_err(|error| internal(&error))?;
-        let said: Vec<String> = kinds.by_ref().take(batch.num_rows()).collect();
-        let mut columns: Vec<ArrayRef> = vec![Arc::new(StringArray::from(said))];
-        columns.extend(batch.columns().iter().cloned());
+        let own = labels
+            .iter()
+            .map(|(_, values)| values.slice(first, batch.num_rows()));
+        let columns = own.chain(batch.columns().iter().cloned()).collect();
+        first += batch.num_rows();
         let batch = RecordBatch::try_new(schema.clone(), columns);
         done.push(batch.map_err(|error| internal(&error))?);
         Ok(())
     };
-    for row in rows {
-        let values = row_values(table, &row)?;
+    for values in rows {
+        let values = values?;
         let values: Vec<_> = values.iter().map(Value::as_ref).collect();
         // The values are whole: none lies in overflow pages.
         let mut overflow = |_| Err::<Vec<u8>, Error>(Error::Closed);

@@ -25,7 +25,7 @@ use crate::table::handle::PyTable;
 /// use it in a `with` statement.
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct View {
-    core: Arc<Core>,
+    pub core: Arc<Core>,
     lsn: Lsn,
 }
 

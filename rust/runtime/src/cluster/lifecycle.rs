@@ -102,6 +102,7 @@ impl Cluster {
                 .min(options.cache_bytes_max()),
             conflict_bytes: options.conflict_bytes,
             last_time_us,
+            replication: true,
             ..EngineConfig::default()
         };
         let engine = Engine::new(Arc::new(InstanceVolume::Embedded(volume.clone())), config)?;

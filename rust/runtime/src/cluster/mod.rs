@@ -159,6 +159,19 @@ impl Cluster {
         self.parts().storage.record_feature(key)
     }
 
+    /// Raises the volume's feature level to 8, before it gets a change log or something else that needs that level.
+    pub fn allow_format_8(&self) -> Result<(), Error> {
+        self.check_writable()?;
+        let key = aurora_proto::Manifest::CHANGE_LOG_KEY;
+        self.parts().storage.record_feature(key)
+    }
+
+    /// Whether [`Cluster::allow_format_8`] was ever called.
+    pub fn has_format_8(&self) -> bool {
+        let config = &self.parts().storage.meta.lock().manifest.config;
+        config.contains_key(aurora_proto::Manifest::CHANGE_LOG_KEY)
+    }
+
     /// Refuses a write to a cluster that cannot take it, before it buffers anything.
     pub fn check_writable(&self) -> Result<(), Error> {
         self.parts().storage.check_not_read_only()?;

@@ -305,6 +305,7 @@ impl Instances {
     fn config(&self, class: &str) -> EngineConfig {
         EngineConfig {
             cache_bytes: cache_bytes(class, self.storage.options.replica_cache_bytes()),
+            replication: true,
             ..EngineConfig::default()
         }
     }

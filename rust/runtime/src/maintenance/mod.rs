@@ -332,15 +332,19 @@ impl Maintenance {
         self.storage.is_closed() || !has_writer
     }
 
-    /// The engine's own chores: old commit tokens, and extents that nobody uses. Returns whether more of these are left.
+    /// The engine's own chores: old commit tokens and changes, and extents that nobody uses. Returns whether more of these are left.
     fn engine_upkeep(&self) -> bool {
         let before_us = aged_us() - TOKEN_KEPT_US;
         let purged = self.instances.run(&|| self.must_not_commit(), |engine| {
             engine.purge_tokens(before_us, wall_us())
         });
         let swept = self.sweep_until(Instant::now() + SWEEP_MAX, &|| false);
-        let has_more = matches!(swept, Ok(true));
-        for error in [purged.err(), swept.err()].into_iter().flatten() {
+        let trimmed = self.purge_changes_until(Instant::now() + SWEEP_MAX);
+        let has_more = matches!(swept, Ok(true)) || matches!(trimmed, Ok(true));
+        for error in [purged.err(), swept.err(), trimmed.err()]
+            .into_iter()
+            .flatten()
+        {
             if !matches!(error, Error::Interrupted) {
                 self.storage.background.note(error);
             }

@@ -8,7 +8,7 @@ use aurora_proto::Volume;
 use crate::error::Error;
 use crate::maintenance::gc_horizon::SpaceShortage;
 use crate::maintenance::{GC_EVERY, Maintenance};
-use crate::util::clock::wall_us;
+use crate::util::clock::{aged_us, wall_us};
 
 /// After so long without a commit the cluster is idle.
 const IDLE: Duration = Duration::from_secs(2);
@@ -99,6 +99,21 @@ impl Maintenance {
         while self
             .instances
             .run(&ends, |engine| engine.sweep(wall_us()))?
+        {
+            if Instant::now() >= deadline {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Deletes entries of the change log that are older than its retention. Returns whether more may be left.
+    pub(super) fn purge_changes_until(&self, deadline: Instant) -> Result<bool, Error> {
+        let before = aurora_engine::PurgeBefore::RetentionAt(aged_us());
+        let ends = || self.must_not_commit();
+        while (self.instances)
+            .run(&ends, |engine| engine.purge_changes(before, wall_us()))?
+            .is_some()
         {
             if Instant::now() >= deadline {
                 return Ok(true);

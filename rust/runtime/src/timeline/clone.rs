@@ -215,6 +215,7 @@ pub(crate) fn clone_manifest(
         WINDOW_KEY,
         Manifest::COLUMN_RUNS_KEY,
         Manifest::SQL_DECLARATIONS_KEY,
+        Manifest::CHANGE_LOG_KEY,
     ] {
         config.extend(
             parent

@@ -207,6 +207,11 @@ impl Database {
         waiter.block(|_| cluster.allow_sql_declarations())
     }
 
+    /// Raises the volume's feature level to 8. Call it before you store something that needs that level.
+    pub fn allow_format_8(&self, waiter: impl Waiter) -> Result<()> {
+        self.call(waiter, calls::AllowFormat8 {})
+    }
+
     fn head_ref(&self, waiter: impl Waiter, table: &TableHandle) -> Result<TableRef> {
         self.writable(table)?;
         Ok(TableRef::of(&*self.head_table(waiter, table)?))

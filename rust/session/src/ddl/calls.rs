@@ -25,6 +25,7 @@ owner_calls! {
     };
     Write RestartNumbers { table: ObjectId, next: i64 } -> () = |at| at.db.restart_numbers(at, table, next)?;
     Write AllowDeclarations {} -> () = |at| at.db.allow_declarations(at)?;
+    Write AllowFormat8 {} -> () = |at| at.cluster.allow_format_8()?;
     Write DropTable { name: String } -> () = |at| at.db.drop_table(at, &name)?;
     Write DropIfEmpty { table: TableRef } -> () = |at| match handle(at, &table) {
         Ok(table) => at.db.drop_if_empty(at, &table)?,

@@ -175,6 +175,15 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         into: &mut TableBuilder<'t, W>,
         mut convert: impl FnMut(Vec<Value>) -> Result<Vec<Value>>,
     ) -> Result<()> {
+        self.visit_rows(table, &mut |row| into.push(convert(row)?))
+    }
+
+    /// Visits all rows in key order, with their long values.
+    pub(crate) fn visit_rows(
+        self,
+        table: &Arc<Table>,
+        visit: &mut dyn FnMut(Vec<Value>) -> Result<()>,
+    ) -> Result<()> {
         let (mut scan, mut rows, mut long) = (
             RowScan::new(table.clone()),
             Vec::new(),
@@ -187,8 +196,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
                 Ok(())
             })
         })? {
-            rows.drain(..)
-                .try_for_each(|row| into.push(convert(row)?))?;
+            rows.drain(..).try_for_each(&mut *visit)?;
         }
         Ok(())
     }

@@ -72,6 +72,7 @@ fn session_state(error: &SessionError) -> SqlState {
         E::ParallelQueryRefused { .. } => SqlState::FEATURE_NOT_SUPPORTED,
         E::UnknownColumn { .. } => SqlState::UNDEFINED_COLUMN,
         E::UnknownIndex { .. } => SqlState::UNDEFINED_OBJECT,
+        E::ChangeLog(_) => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
         E::RowNotFound { .. } | E::Internal(_) => SqlState::INTERNAL_ERROR,
     }
 }
@@ -111,7 +112,7 @@ fn engine_state(error: &EngineError) -> SqlState {
         E::RowBreaks { source, .. } | E::LoadRow { source, .. } => engine_state(source),
         E::Deadlock { .. } => SqlState::DEADLOCK_DETECTED,
         E::LockNotAvailable { .. } | E::LockTimeout { .. } => SqlState::LOCK_NOT_AVAILABLE,
-        E::ReadOnlyInstance { .. } | E::ReadOnlyTransaction { .. } => {
+        E::ReadOnlyInstance { .. } | E::ReadOnlyCluster { .. } | E::ReadOnlyTransaction { .. } => {
             SqlState::READ_ONLY_SQL_TRANSACTION
         }
         E::TransactionClosed { .. } => SqlState::NO_ACTIVE_SQL_TRANSACTION,

@@ -196,6 +196,7 @@ impl Member {
         let config = EngineConfig {
             cache_bytes: seeker.options.cache_bytes,
             conflict_bytes: seeker.options.conflict_bytes,
+            replication: true,
             ..EngineConfig::default()
         };
         let followed = Arc::new(InstanceVolume::Followed(volume.clone()));

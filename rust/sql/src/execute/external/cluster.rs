@@ -1,9 +1,10 @@
 //! The functions that show and control the cluster. They act at once, and no rollback takes them back.
 
 use aurora_datum::{Context, Datum, Result, SqlState, Type};
+use aurora_engine::LogRequest;
 use aurora_page::Lsn;
 use aurora_runtime::{SnapshotInfo, Target};
-use aurora_session::{OwnerCall, Waiter, admin};
+use aurora_session::{LocalSource, LogSource, OwnerCall, Waiter, admin, block};
 
 use super::call::{Scalar, Set, text};
 use crate::error::{OrSql, fail};
@@ -31,6 +32,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         Ok(lsn(ask(env, admin::Backtrack { to, use_earliest: false })?.to))
     }),
     ("aurora_failover(text?) text volatile", failover),
+    ("aurora_read_change_log(bytea) bytea volatile", read_change_log),
 ];
 
 #[rustfmt::skip]
@@ -83,6 +85,22 @@ fn lsn(lsn: Lsn) -> Datum {
 
 fn ask<C: OwnerCall>(env: &Env<'_, '_>, call: C) -> Result<C::Reply> {
     env.waiter.finish(env.catalog()?.db.call(env.waiter, call))
+}
+
+/// Serves a region replica that follows this cluster over the network.
+fn read_change_log(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    env.require_superuser("function aurora_read_change_log")?;
+    let request = match &a[0] {
+        Datum::Bytes(bytes) => LogRequest::decode(bytes).ok(),
+        _ => None,
+    };
+    let Some(request) = request else {
+        let message = "the argument is no request for the change log, or one of a newer release";
+        return fail(SqlState::INVALID_PARAMETER_VALUE, message);
+    };
+    let mut source = LocalSource(env.catalog()?.db.clone(), None);
+    let reply = block(env.waiter, |interrupt| source.fetch(request, interrupt));
+    Ok(Datum::Bytes(env.waiter.finish(reply)?.encode().into()))
 }
 
 /// Returns the name of the new writer.

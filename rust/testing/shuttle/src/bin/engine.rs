@@ -19,6 +19,8 @@ mod sync {
 mod analyze;
 #[path = "../../../../engine/src/catalog/mod.rs"]
 mod catalog;
+#[path = "../../../../engine/src/changes/mod.rs"]
+mod changes;
 #[path = "../../../../engine/src/constraint_build.rs"]
 mod constraint_build;
 #[path = "../../../../engine/src/engine/mod.rs"]

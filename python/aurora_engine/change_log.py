@@ -1,0 +1,255 @@
+"""The change log as consumers see it: each commit's changes, in commit order."""
+
+from __future__ import annotations
+
+import datetime as dt
+import functools
+from collections import deque
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any, Literal, Self
+
+from aurora_engine import _engine
+from aurora_engine._schema.sql_text import DATABASE, SCHEMA
+from aurora_engine._util.arguments import check_number, seconds_of
+
+POSITION_MAX = 2**63 - 1
+_EPOCH = dt.datetime(1970, 1, 1, tzinfo=dt.UTC)
+_BATCH_ROWS = 65_536
+
+_Event = (
+    _engine.RowChanges | _engine.LoggedLoad | tuple[_engine.RowChanges | None, _engine.RowChanges | None, bool, bool]
+)
+"""A change of a table is its definitions before and after, whether they differ, and whether it was emptied."""
+
+_names = functools.lru_cache(maxsize=1024)(_engine.full_name)
+
+
+def time_of(microseconds: int) -> dt.datetime:
+    """Converts a commit time."""
+    return _EPOCH + dt.timedelta(microseconds=microseconds)
+
+
+@dataclass(frozen=True, slots=True)
+class ChangeLog:
+    """What a change log holds."""
+
+    position: int
+    """The position of the newest commit."""
+    time: dt.datetime
+    """The time of that commit."""
+    earliest: int
+    """The oldest position after which a stream can start."""
+    retention: dt.timedelta
+    """How long commits are kept."""
+
+
+def change_log_of(bounds: tuple[int, int, int, int] | None) -> ChangeLog | None:
+    """Converts the binding's tuple."""
+    if bounds is None:
+        return None
+    retention, earliest, position, time = bounds
+    return ChangeLog(position, time_of(time), earliest, dt.timedelta(microseconds=retention))
+
+
+@dataclass(frozen=True, slots=True)
+class RowChange:
+    """The net change of a row in one commit. A change of its key is a delete and an insert."""
+
+    kind: Literal["insert", "update", "delete"]
+    """What happened."""
+    table: str
+    """The table's name."""
+    before: dict[str, Any] | None
+    """All columns before the commit, or ``None`` for an insert."""
+    after: dict[str, Any] | None
+    """All columns after it, or ``None`` for a delete."""
+    schema: str = SCHEMA
+    """The table's schema."""
+    database: str = DATABASE
+    """The table's database."""
+
+
+@dataclass(frozen=True, slots=True)
+class TableChange:
+    """A change of a whole table. A rewrite is an ``alter``, a ``truncate`` and an insert of each row."""
+
+    kind: Literal["create", "alter", "truncate", "drop"]
+    """What happened. ``alter`` also covers names, indexes, constraints and defaults."""
+    table: str
+    """The table's name afterwards, or the name of the dropped table."""
+    before: _engine.Schema | None
+    """Its columns and key before the commit, or ``None`` for a new table."""
+    after: _engine.Schema | None
+    """Its columns and key after it, or ``None`` for a dropped table."""
+    schema: str = SCHEMA
+    """The table's schema."""
+    database: str = DATABASE
+    """The table's database."""
+    renamed_from: tuple[str, str, str] | None = None
+    """The database, schema and name that the table had, if it was renamed."""
+
+
+@dataclass(frozen=True, slots=True)
+class LoggedCommit:
+    """One commit. Iterate over it for its changes: first those of tables, then those of rows, by table and key."""
+
+    position: int
+    """Store it once you have handled all changes, and pass it as ``after`` to resume."""
+    time: dt.datetime
+    """The commit time."""
+    token: str | None
+    """The commit token, if it had one."""
+    _events: list[_Event] = field(repr=False, compare=False)
+
+    @property
+    def is_load(self) -> bool:
+        """Whether it has a bulk load, whose rows are fetched as you iterate and need not fit in memory."""
+        return any(isinstance(event, _engine.LoggedLoad) for event in self._events)
+
+    def __iter__(self) -> Iterator[RowChange | TableChange]:
+        for event in self._events:
+            if isinstance(event, tuple):
+                yield from _table_changes(*event)
+            else:
+                for rows in (event,) if isinstance(event, _engine.RowChanges) else event:
+                    yield from row_changes(rows)
+
+
+def row_changes(rows: _engine.RowChanges) -> Iterator[RowChange]:
+    """Converts the binding's rows."""
+    database, schema, table = _names(rows.table)
+    for before, after in rows.images():
+        kind: Literal["insert", "update", "delete"]
+        kind = "insert" if before is None else "delete" if after is None else "update"
+        yield RowChange(kind, table, before, after, schema, database)
+
+
+def _table_changes(
+    before: _engine.RowChanges | None,
+    after: _engine.RowChanges | None,
+    differs: bool,
+    is_emptied: bool,
+) -> Iterator[TableChange]:
+    sides = [side for side in (before, after) if side is not None]
+    old, new = _names(sides[0].table), _names(sides[-1].table)
+    shapes = (None if before is None else before.schema, None if after is None else after.schema)
+    database, schema, table = new
+    if differs:
+        kind: Literal["create", "alter", "drop"] = "create" if before is None else "drop" if after is None else "alter"
+        yield TableChange(kind, table, *shapes, schema, database, None if old == new else old)
+    if is_emptied:
+        yield TableChange("truncate", table, shapes[1], shapes[1], schema, database)
+
+
+@dataclass(frozen=True, slots=True)
+class ChangeBatch:
+    """Changes of one table as an Arrow stream, for pyarrow, Polars or DuckDB.
+
+    The columns are ``_position``, ``_change`` and the table's own. ``_change`` is ``insert``, ``delete``,
+    ``update_before`` or ``update_after``.
+    """
+
+    position: int
+    """Resume after it once you have stored this batch. In the middle of a load it is that of the commit before."""
+    is_emptied: bool
+    """Whether the table lost all its rows before these changes: it was truncated, rewritten, dropped or renamed."""
+    _batches: _engine.Batches = field(repr=False)
+
+    def __arrow_c_stream__(self, requested_schema: Any = None) -> Any:
+        return self._batches.__arrow_c_stream__(requested_schema)
+
+
+class ChangeStream:
+    """An iterator over the commits after a position. One thread at a time may use it.
+
+    It skips commits that only moved a sequence, or changed views, users or other objects that are not tables.
+    """
+
+    def __init__(
+        self,
+        cluster: _engine.Cluster,
+        after: int | None,
+        timeout: dt.timedelta | float | None,
+        instance: _engine.Instance | None = None,
+    ) -> None:
+        if after is not None:
+            check_number("after", after, 0, POSITION_MAX)
+        self._timeout_s = seconds_of("timeout", timeout)
+        self._reader = _engine.LogReader(cluster, after, instance)
+        self._commits: deque[tuple[int, int, str | None, list[_Event]]] = deque()
+        self._position = self._reader.position
+
+    @property
+    def position(self) -> int:
+        """The position of the last commit that it has returned or skipped."""
+        return self._position
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> LoggedCommit:
+        while self._commits or self._fetch(self._timeout_s):
+            if (commit := self._take()) is not None:
+                return commit
+        raise StopIteration
+
+    def _fetch(self, timeout_s: float) -> bool:
+        self._commits.extend(self._reader.read(timeout_s))
+        return bool(self._commits)
+
+    def _take(self) -> LoggedCommit | None:
+        self._position, time, token, events = self._commits.popleft()
+        return LoggedCommit(self._position, time_of(time), token, events) if events else None
+
+    def to_arrow(self, table: str, *, schema: str = SCHEMA, database: str = DATABASE) -> Iterator[ChangeBatch]:
+        """Yields the changes of the table with this name in batches. The columns follow its schema changes."""
+        return self._batches(table, self._timeout_s, schema=schema, database=database)
+
+    def _batches(
+        self, table: str, timeout_s: float, *, schema: str = SCHEMA, database: str = DATABASE
+    ) -> Iterator[ChangeBatch]:
+        batcher = _Batcher(_engine.stored_name(database, schema, table), self._position)
+        while True:
+            # What has gathered goes out before a wait.
+            if not self._commits and not self._fetch(0):
+                yield from batcher.flush()
+                if not self._fetch(timeout_s):
+                    return
+            if (commit := self._take()) is not None:
+                yield from batcher.add(commit._events)  # noqa: SLF001
+            batcher.position = self._position
+            if batcher.rows >= _BATCH_ROWS:
+                yield from batcher.flush()
+
+
+class _Batcher:
+    """Joins the changes of one table into batches. A batch ends with a commit, except in a load."""
+
+    def __init__(self, table: str, position: int) -> None:
+        self.position, self.rows = position, 0
+        self._table, self._is_emptied = table, False
+        self._parts: list[_engine.RowChanges] = []
+
+    def add(self, events: list[_Event]) -> Iterator[ChangeBatch]:
+        for event in events:
+            if isinstance(event, tuple):
+                before, after, _, is_emptied = event
+                if before is not None and before.table == self._table:
+                    yield from self.flush()
+                    is_kept = after is not None and after.table == self._table
+                    if is_emptied or not is_kept:
+                        self._is_emptied, self._parts = True, [after if after is not None and is_kept else before]
+            elif event.table == self._table:
+                for rows in (event,) if isinstance(event, _engine.RowChanges) else event:
+                    is_long_load = rows is not event and self.rows >= _BATCH_ROWS
+                    if is_long_load or (self._parts and self._parts[0].schema != rows.schema):
+                        yield from self.flush()
+                    self._parts.append(rows)
+                    self.rows += len(rows)
+
+    def flush(self) -> Iterator[ChangeBatch]:
+        if self._parts:
+            batch = ChangeBatch(self.position, self._is_emptied, self._parts[0].to_arrow(self._parts[1:]))
+            self._parts, self.rows, self._is_emptied = [], 0, False
+            yield batch

@@ -1,0 +1,97 @@
+"""The commands ``change-log``, ``create-region-replica``, ``promote`` and ``switch-over``."""
+
+from __future__ import annotations
+
+import argparse
+import datetime as dt
+from dataclasses import asdict
+
+from aurora_engine._util.arguments import invalid_option
+from aurora_engine._util.paths import location
+from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, join_or_open, operating, show
+from aurora_engine.cluster.change_log import RETENTION_MAX
+
+_HOUR = dt.timedelta(hours=1)
+
+
+def add_commands(commands: Commands) -> None:
+    """Adds ``change-log``, ``create-region-replica``, ``promote`` and ``switch-over``."""
+    command = add_command(
+        commands, "change-log", _change_log, "show the change log, or switch it on or off",
+        "data/shop", "data/shop --on --retention-hours 72", "data/shop --off",
+    )  # fmt: skip
+    add_directory(command)
+    switch = command.add_mutually_exclusive_group()
+    switch.add_argument("--on", action="store_true", help="start to log; this also gives MySQL clients a binary log")
+    switch.add_argument("--off", action="store_true", help="delete the log; its consumers cannot resume")
+    command.add_argument("--retention-hours", type=float, metavar="HOURS", help="with --on: how long commits are kept")
+    add_output(command, progress=True)
+
+    command = add_command(
+        commands, "create-region-replica", _create, "create a read-only cluster in another region that follows this one",
+        "data/shop /mnt/eu/shop --region eu-west-1",
+        "data/shop /mnt/eu/shop --region eu-west-1 --source postgresql://admin@db.example.com/aurora",
+    )  # fmt: skip
+    add_directory(command, "the source's directory")
+    command.add_argument("place", type=location, help="a new or empty directory")
+    command.add_argument("--region", required=True, help="the replica's region")
+    command.add_argument("--source", metavar="URL", help="the source's server, for a replica on another machine")
+    add_output(command, progress=True)
+
+    command = add_command(commands, "promote", _promote, "make a region replica writable at once", "/mnt/eu/shop")
+    add_directory(command, "the replica's directory")
+    add_output(command, progress=True)
+
+    command = add_command(
+        commands, "switch-over", _switch_over, "exchange the roles of a cluster and its region replica, losing nothing",
+        "data/shop /mnt/eu/shop",
+    )  # fmt: skip
+    add_directory(command, "the source's directory")
+    command.add_argument("replica", type=location, help="the replica's directory")
+    command.add_argument("--timeout", type=float, default=60, help="seconds for the replica to catch up (default: 60)")
+    add_output(command, progress=True)
+
+
+def _change_log(options: argparse.Namespace) -> int:
+    hours = options.retention_hours
+    if hours is not None and not (options.on and 0 < hours <= RETENTION_MAX / _HOUR):
+        raise invalid_option("--retention-hours", f"--on, and above 0 and up to {RETENTION_MAX // _HOUR}", hours)
+    with operating(options, "change log") as db:
+        if options.on:
+            db.enable_change_log(None if hours is None else hours * _HOUR)
+        elif options.off:
+            db.disable_change_log()
+        log = db.change_log()
+    if log is None:
+        show(options, None, "The change log is off.")
+    else:
+        kept = f"keeps commits for {log.retention / _HOUR:g} hours"
+        show(options, asdict(log), f"The change log {kept}, and has those after {log.earliest} up to {log.position}.")
+    return 0
+
+
+def _create(options: argparse.Namespace) -> int:
+    with (
+        operating(options, "create") as db,
+        db.create_region_replica(options.place, region=options.region, source=options.source) as replica,
+    ):
+        status = replica._replica_status()  # noqa: SLF001
+    text = f"Created a replica of {status.source}. It follows while it is open: aurora-engine serve {options.place}"
+    show(options, {"source": status.source, "position": status.position}, text)
+    return 0
+
+
+def _promote(options: argparse.Namespace) -> int:
+    with operating(options, "promote") as db:
+        position = db.promote()
+    applied = "" if position is None else f" It has its source's commits up to position {position}."
+    show(options, {"position": position}, f"{options.directory} is writable.{applied}")
+    return 0
+
+
+def _switch_over(options: argparse.Namespace) -> int:
+    with operating(options, "switch over") as db, join_or_open(options.replica) as replica:
+        db.switch_over(replica, timeout=options.timeout)
+    text = f"{options.replica} is writable, and {options.directory} follows it."
+    show(options, {"writable": options.replica, "replica": options.directory}, text)
+    return 0

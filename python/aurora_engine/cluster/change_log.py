@@ -1,0 +1,63 @@
+"""The methods of ``Cluster`` that control and read its change log."""
+
+from __future__ import annotations
+
+import datetime as dt
+
+from aurora_engine import _engine
+from aurora_engine._util.arguments import check_number, invalid_option
+from aurora_engine.change_log import POSITION_MAX, ChangeLog, ChangeStream, change_log_of
+
+RETENTION = dt.timedelta(days=1)
+RETENTION_MAX = dt.timedelta(days=90)
+
+
+class ChangeLogging(_engine.Cluster):
+    """The change log of ``Cluster``."""
+
+    def enable_change_log(self, retention: dt.timedelta | None = None) -> ChangeLog:
+        """Starts to log every commit's changes, or changes the retention. The setting is stored with the data.
+
+        Args:
+            retention: How long commits are kept, up to 90 days. By default a new log keeps them for one day, and an
+                existing log keeps its retention.
+        """
+        if retention is not None and not (
+            isinstance(retention, dt.timedelta) and dt.timedelta() < retention <= RETENTION_MAX
+        ):
+            raise invalid_option("retention", "a datetime.timedelta above 0 and up to 90 days", repr(retention))
+        while (log := self.change_log()) is None or retention not in (None, log.retention):
+            _engine.set_change_log(self, (retention or RETENTION) // dt.timedelta(microseconds=1))
+        return log
+
+    def disable_change_log(self) -> None:
+        """Deletes the change log. Its consumers, region replicas included, cannot resume afterwards."""
+        _engine.set_change_log(self, None)
+
+    def change_log(self, view: _engine.View | None = None) -> ChangeLog | None:
+        """Returns what the change log holds, or ``None`` while it is off.
+
+        With a view, ``position`` is that of the last commit in the view. Copy tables from the view, and then stream the
+        changes after that position.
+        """
+        return change_log_of(_engine.change_log(self) if view is None else _engine.change_log_at(view))
+
+    def purge_change_log(self, before: int) -> None:
+        """Deletes the commits before a position ahead of their retention. The newest commit always stays."""
+        check_number("before", before, 0, POSITION_MAX)
+        _engine.purge_change_log(self, before)
+
+    def change_stream(self, after: int | None = None, *, timeout: dt.timedelta | float | None = None) -> ChangeStream:
+        """Returns an iterator over the durable commits after a position, in commit order.
+
+        Args:
+            after: A position. It stays valid across restarts and failovers. By default the stream starts now.
+            timeout: The iteration ends when no commit comes for this long, and you can start it again. By default it
+                waits for ever.
+
+        Raises:
+            ChangeLogOff: The change log is off.
+            ChangeLogPurged: Commits after the position are older than the retention.
+            ChangeLogRewound: A backtrack has undone the commit at the position.
+        """
+        return ChangeStream(self, after, timeout)

@@ -1,0 +1,253 @@
+"""The methods of ``Cluster`` that create region replicas, follow a source, and switch between the two roles."""
+
+from __future__ import annotations
+
+import datetime as dt
+import json
+import os
+import shutil
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Self
+
+from aurora_engine._util.arguments import check_flag, check_number, cluster_path, invalid_option, path_of, seconds_of
+from aurora_engine.change_log import POSITION_MAX
+from aurora_engine.cluster.change_log import ChangeLogging
+from aurora_engine.exceptions import ChangeLogOff, InvalidOption, RegionMismatch, ReplicaLag, ReplicationStopped
+from aurora_engine.replication import state
+from aurora_engine.replication.follower import Follower
+from aurora_engine.replication.links import source_of
+from aurora_engine.replication.state import ReplicationStatus
+
+REGION_REPLICAS_MAX = 5
+_IS_REPLICA = "it is a region replica; write to its source, or promote() it"
+_IS_DEMOTED = "it was demoted; write to the cluster that replaced it, or promote() it"
+_POLL_S = 0.005
+
+
+class Regions(ChangeLogging):
+    """The region replicas of ``Cluster``, and its own life as one."""
+
+    _follower: Follower | None = None
+
+    def _start_following(self, *, is_named: bool = False, only_as_owner: bool = False) -> None:
+        self._stop_following()
+        # A named instance is a server, whose cluster another process may turn into a replica at any time.
+        stored = state.read(self)
+        if state.SOURCE in stored or (self._is_member and (is_named or stored)):
+            self._follower = Follower(self, only_as_owner=only_as_owner)
+
+    def _stop_following(self) -> None:
+        follower, self._follower = self._follower, None
+        if follower is not None:
+            follower.stop()
+
+    @property
+    def _region(self) -> str:
+        return str(self._status()["region"])
+
+    def _directory(self) -> str:
+        if self.path is None:
+            message = "a cluster in memory cannot have a region replica; open it in a directory"
+            raise InvalidOption(message, option="memory", expected="a cluster in a directory", got="one in memory")
+        return source_of(self.path)
+
+    def replication(self) -> ReplicationStatus | None:
+        """Returns how this cluster follows its source, or ``None`` if it is writable. ``status()`` has it too."""
+        return state.status_of(state.read(self), is_running=self._follower is not None or self._is_member)
+
+    def region_replicas(self) -> dict[str, str]:
+        """Returns the region of each region replica of this cluster, by its directory."""
+        return state.replicas_of(state.read(self))
+
+    def _register(self, change: Callable[[dict[str, str]], object]) -> None:
+        while True:
+            stored = state.read(self)
+            change(replicas := state.replicas_of(stored))
+            if state.update(self, {state.REPLICAS: json.dumps(replicas)}, {state.REPLICAS: stored.get(state.REPLICAS)}):
+                return
+
+    def create_region_replica(
+        self,
+        place: str | os.PathLike[str],
+        *,
+        region: str,
+        source: str | None = None,
+        private: bool = True,
+    ) -> Self:
+        """Creates a read-only cluster in another region that follows this one, and returns it open.
+
+        It switches the change log on, and copies a snapshot while this cluster takes writes. The replica follows
+        whenever a process has it open. If it stays closed for longer than the log's retention, create it again.
+
+        Args:
+            place: A new or empty directory.
+            region: The replica's region.
+            source: The ``postgresql://`` URL at which the replica reaches this cluster's server. By default it reads
+                through the process that has this cluster's directory open, which must be on the same machine.
+            private: Let only this user read the replica. If false, the umask decides.
+
+        Raises:
+            RegionMismatch: ``region`` is this cluster's own.
+            InvalidOption: The cluster is in memory, or already has five region replicas.
+            NotACluster: The directory is not empty.
+        """
+        own, link = self._directory(), None if source is None else source_of(source)
+        directory = Path(cluster_path(path_of("place", place)) or "").absolute()
+        check_flag("private", private)
+        if not isinstance(region, str) or not region.strip():
+            raise invalid_option("region", "a name", repr(region))
+        if region.strip().casefold() == self._region.strip().casefold():
+            message = f"a region replica must be in another region than its source's, {self._region!r}"
+            raise RegionMismatch(message, expected=f"a region other than {self._region}", got=region)
+        was_known, existed = str(directory) in self.region_replicas(), directory.exists()
+
+        def add(replicas: dict[str, str]) -> None:
+            if len({*replicas, str(directory)}) > REGION_REPLICAS_MAX:
+                message = f"the cluster has {REGION_REPLICAS_MAX} region replicas; free one with forget_region_replica"
+                raise InvalidOption(message, option="place", expected="at most 5 region replicas", got="a sixth")
+            replicas.setdefault(str(directory), region)
+
+        self._register(add)
+        replica = None
+        try:
+            self.enable_change_log()
+            replica = type(self)(str(directory), private=private, region=region, clone_of=self)
+            replica._become_replica(link or own)  # noqa: SLF001
+        except BaseException:
+            if replica is not None:
+                replica.close()
+                shutil.rmtree(directory, ignore_errors=True)
+                if existed:
+                    directory.mkdir(exist_ok=True)
+            if not was_known:
+                self.forget_region_replica(directory)
+            raise
+        self._register(lambda replicas: replicas.update({str(directory): region}))
+        return replica
+
+    def _become_replica(self, source: str) -> None:
+        """Turns a new clone into a replica. Its copy of the log ends with the last commit that it has."""
+        log = self.change_log()
+        if log is None:
+            raise ChangeLogOff("the change log was switched off while the replica was created; create it again")
+        changes = dict.fromkeys((*state.FOLLOWING, state.REPLICAS)) | {
+            state.READ_ONLY: _IS_REPLICA,
+            state.SOURCE: source,
+            state.POSITION: str(log.position),
+            state.TIME: str(round(log.time.timestamp() * 1e6)),
+        }
+        state.update(self, changes)
+        self.disable_change_log()
+        self._start_following()
+
+    def forget_region_replica(self, place: str | os.PathLike[str]) -> None:
+        """Frees the place of a region replica that was promoted or deleted. The replica itself is not touched."""
+        directory = source_of(place)
+        if directory not in self.region_replicas():
+            raise invalid_option("place", f"one of the region replicas {list(self.region_replicas())}", repr(directory))
+        self._register(lambda replicas: replicas.pop(directory, None))
+
+    def wait_for_replication(self, position: int, *, timeout: dt.timedelta | float | None = None) -> None:
+        """Waits until this replica has applied the commit at a position of its source's change log.
+
+        Raises:
+            ReplicationStopped: It has stopped at an earlier commit.
+            ReplicaLag: It did not get there in time.
+        """
+        check_number("position", position, 0, POSITION_MAX)
+        deadline = time.monotonic() + seconds_of("timeout", timeout)
+        while (applied := (status := self._replica_status()).position or 0) < position:
+            if status.state in ("stopped", "idle"):
+                raise ReplicationStopped(f"the replica cannot advance: it is {status}", position=applied)
+            if time.monotonic() >= deadline:
+                message = f"the replica has not reached position {position} in time: it is the replica {status}"
+                raise ReplicaLag(message, instance=self._region, expected=position, got=applied)
+            time.sleep(_POLL_S)
+
+    def _replica_status(self) -> ReplicationStatus:
+        status = self.replication()
+        if status is None:
+            message = "the cluster is writable, and follows no source; call this on a region replica"
+            raise InvalidOption(message, option="cluster", expected="a region replica", got="a writable cluster")
+        return status
+
+    def promote(self) -> int | None:
+        """Makes a read-only cluster writable at once, and ends its replication for good.
+
+        It keeps the commits that it has applied, and returns the position of the last. It does not stop its source. To
+        lose nothing, use ``switch_over``.
+        """
+        self._replica_status()
+        # That rolls back a long transaction, whose lock the promotion would wait for.
+        self._stop_following()
+        try:
+            return self._end_replication()
+        finally:
+            self._start_following(only_as_owner=True)
+
+    def _end_replication(self) -> int | None:
+        while True:
+            position = state.read(self).get(state.POSITION)
+            if state.update(self, dict.fromkeys((state.READ_ONLY, *state.FOLLOWING)), {state.POSITION: position}):
+                return None if position is None else int(position)
+
+    def demote(self) -> int:
+        """Makes this cluster read-only, and returns the position of its last commit. ``promote`` undoes it.
+
+        Transactions that are still open fail with ``ReadOnlyCluster`` when they commit.
+        """
+        self.enable_change_log()
+        state.update(self, {state.READ_ONLY: _IS_DEMOTED}, {state.SOURCE: None})
+        if (status := self._replica_status()).source is not None:
+            message = f"the cluster is already the replica {status}"
+            raise InvalidOption(message, option="cluster", expected="a writable cluster", got="a region replica")
+        return self.enable_change_log().position
+
+    def follow(self, source: str | os.PathLike[str], *, after: int | None = None) -> None:
+        """Sets the source of a read-only cluster: a directory on this machine, or a server's ``postgresql://`` URL.
+
+        Args:
+            source: Where the source is from now on.
+            after: The source's position at which its data was equal to this cluster's. A replica that only reaches
+                its source in another way keeps its position.
+        """
+        changes: dict[str, str | None] = dict.fromkeys((state.LINK_ERROR, state.APPLY_ERROR))
+        changes |= {state.READ_ONLY: _IS_REPLICA, state.SOURCE: source_of(source)}
+        if after is not None:
+            check_number("after", after, 0, POSITION_MAX)
+            changes |= {state.POSITION: str(after), state.TIME: None, state.BEHIND_SINCE: None}
+        while True:
+            if self._replica_status().position is None and after is None:
+                raise invalid_option("after", "the position in the source's change log to start from", "none")
+            if state.update(self, changes, {state.READ_ONLY: state.read(self).get(state.READ_ONLY, "")}):
+                break
+        self._start_following()
+
+    def switch_over(self, replica: Regions, *, timeout: dt.timedelta | float | None = 60) -> None:
+        """Exchanges the roles of this cluster and one of its region replicas, and loses no commit.
+
+        Writes fail from when this cluster becomes read-only until the replica has caught up. If that takes longer than
+        ``timeout``, this cluster becomes writable again.
+        """
+        own, other, log = self._directory(), replica._directory(), self.change_log()
+        if log is None or other not in self.region_replicas() or replica.replication() is None:
+            raise invalid_option("replica", "a region replica of this cluster", other)
+        # Its backlog is applied while this cluster still takes writes.
+        replica.wait_for_replication(log.position, timeout=timeout)
+        replica.enable_change_log(log.retention)
+        last = self.demote()
+        try:
+            replica.wait_for_replication(last, timeout=timeout)
+            if (applied := replica._replica_status().position) != last:
+                message = f"the replica has applied position {applied}, which a backtrack has undone; create it again"
+                raise ReplicationStopped(message, position=applied)
+            start = replica.enable_change_log().position
+        except BaseException:
+            self.promote()
+            raise
+        replica.promote()
+        self.follow(other, after=start)
+        self.forget_region_replica(other)
+        replica._register(lambda replicas: replicas.update({own: self._region}))

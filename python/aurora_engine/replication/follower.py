@@ -1,0 +1,128 @@
+"""The thread that applies a source's commits to a read-only cluster.
+
+It keeps nothing that matters. Each attempt starts from the stored position, and each transaction checks that position,
+so a crash, a broken link or a second follower cannot repeat or skip a commit.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import threading
+import time
+import weakref
+
+from aurora_engine import _engine
+from aurora_engine.exceptions import AuroraError, ClusterClosed, CommitUnknown, ReplicationChanged, Retryable
+from aurora_engine.replication import state
+from aurora_engine.replication.links import Link, LinkError
+
+_BATCH_MAX = 16_384
+"""The most source commits in one transaction."""
+_IDLE_S = 0.25
+"""How long it waits for a commit before it looks at the state again."""
+_RECONNECT_MIN_S, _RETRY_S = 0.05, 1.0
+_STOP_S = 15.0
+
+
+class Follower:
+    """Follows the stored source whenever there is one, until it is stopped or the cluster has gone."""
+
+    def __init__(self, cluster: _engine.Cluster, *, only_as_owner: bool) -> None:
+        self._only_as_owner, self._pid = only_as_owner, os.getpid()
+        self._cluster = weakref.ref(cluster)
+        self._batch = _BATCH_MAX
+        self._pause_s = _RECONNECT_MIN_S
+        self._contact_us: int | None = None
+        self._stopping = threading.Event()
+        self._call = _engine.Cancellable(self._run)
+        self._thread = threading.Thread(target=self._run_until_cancelled, name="aurora-follower", daemon=True)
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Ends the thread. A transaction that it has not committed is rolled back."""
+        if os.getpid() != self._pid:
+            return
+        self._stopping.set()
+        self._call.cancel()
+        if self._thread is not threading.current_thread():
+            self._thread.join(_STOP_S)
+
+    def _run_until_cancelled(self) -> None:
+        try:
+            self._call.run()
+        except BaseException:
+            if not self._stopping.is_set():
+                raise
+
+    def _db(self) -> _engine.Cluster:
+        cluster = self._cluster()
+        if cluster is None or cluster.closed or self._stopping.is_set():
+            raise ClusterClosed("the cluster is closed")
+        return cluster
+
+    def _run(self) -> None:
+        while True:
+            try:
+                pause_s = self._attempt()
+            except ClusterClosed:
+                return
+            except AuroraError:
+                # The cluster cannot even store the error now.
+                pause_s = _RETRY_S
+            self._stopping.wait(pause_s)
+
+    def _attempt(self) -> float:
+        """Follows until something goes wrong or changes. Returns the pause before the next attempt."""
+        if not self._has_turn():
+            return _RETRY_S
+        stored = state.read(self._db())
+        if state.SOURCE not in stored:
+            return _RETRY_S
+        try:
+            with contextlib.closing(Link(stored[state.SOURCE])) as link:
+                self._follow(link, stored)
+        except LinkError as error:
+            self._report(stored, {state.LINK_ERROR: str(error), state.APPLY_ERROR: None})
+            self._pause_s = min(2 * self._pause_s, _RETRY_S)
+            return self._pause_s
+        except ClusterClosed:
+            raise
+        except (ReplicationChanged, Retryable, CommitUnknown):
+            return _RECONNECT_MIN_S
+        except AuroraError as error:
+            # Smaller batches apply every commit before the one that fails.
+            if self._batch > 1:
+                self._batch = max(1, self._batch // 16)
+                return 0
+            cause = f"{type(error).__name__}: {error}"
+            self._report(stored, {state.APPLY_ERROR: cause, state.LINK_ERROR: None})
+            return _RETRY_S
+        return 0
+
+    def _has_turn(self) -> bool:
+        """Of the processes of a shared cluster, the owner follows, and any that was told to."""
+        return not self._only_as_owner or not self._db()._is_member or self._db()._own_instance()[2]  # noqa: SLF001
+
+    def _follow(self, link: Link, stored: state.State) -> None:
+        source = {state.SOURCE: stored[state.SOURCE]}
+        applier = _engine.Applier(self._db(), link.fetch, int(stored[state.POSITION]), list(source.items()))
+        has_error = state.LINK_ERROR in stored or state.APPLY_ERROR in stored
+        while self._has_turn():
+            count = applier.apply(self._batch, 0 if has_error else _IDLE_S)
+            self._contact_us, self._pause_s = time.time_ns() // 1000, _RECONNECT_MIN_S
+            if has_error:
+                names = (state.LINK_ERROR, state.APPLY_ERROR, *(() if count else (state.BEHIND_SINCE,)))
+                has_error = not state.update(self._db(), dict.fromkeys(names), source)
+            if count:
+                self._batch = min(2 * self._batch, _BATCH_MAX)
+            elif state.read(self._db()).get(state.SOURCE) != stored[state.SOURCE]:
+                return
+
+    def _report(self, stored: state.State, errors: dict[str, str | None]) -> None:
+        now = state.read(self._db())
+        # Any commit since the last contact may be missing.
+        since = now.get(state.BEHIND_SINCE) or self._contact_us or now.get(state.TIME)
+        changes = {**errors, state.BEHIND_SINCE: None if since is None else str(since)}
+        if any(now.get(name) != text for name, text in changes.items()):
+            state.update(self._db(), changes, {state.SOURCE: stored[state.SOURCE]})

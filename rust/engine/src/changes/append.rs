@@ -1,0 +1,284 @@
+//! The last step of every MTR: its effects become an entry of the change log, or a read-only cluster refuses them.
+
+use std::sync::Arc;
+
+use aurora_page::{ObjectId, PageKind, put_varint};
+use aurora_proto::Volume;
+
+use crate::catalog::naming::{INTERNAL_PREFIX, LOG_STATE, is_replicated};
+use crate::changes::format::{EntryHeader, encode_definition, put_bytes, put_schema_change, tag};
+use crate::changes::tables::{LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, last_id};
+use crate::engine::Engine;
+use crate::engine::log_head::{Attached, LogHead};
+use crate::error::{Attempt, EngineError};
+use crate::schema::definition::Subject;
+use crate::schema::table::Table;
+use crate::storage::btree::Pages;
+use crate::storage::edit::Edit;
+use crate::storage::effects::{Effects, LogTables, Policy};
+use crate::txn::Txn;
+
+/// A definition is stored again after this many entries, so that a purge knows which copies are still needed.
+const DEFINITION_ENTRIES: u64 = 1 << 16;
+
+/// What an MTR has added to the log.
+pub(crate) struct Appended {
+    position: u64,
+    definitions: Vec<((ObjectId, u64), Attached)>,
+}
+
+fn read_only_reason(state: &Table) -> Option<&str> {
+    state.definition.annotation(Subject::Table, READ_ONLY)
+}
+
+pub(crate) fn refusal(reason: &str) -> EngineError {
+    let reason = reason.to_owned();
+    EngineError::ReadOnlyCluster { reason }
+}
+
+impl<V: Volume> Engine<V> {
+    /// Refuses a change on a read-only cluster early. The commit would refuse it anyway.
+    pub(crate) fn check_takes_changes(&self, txn: &Txn, table: &str) -> Attempt<()> {
+        if !self.config.replication || txn.applied.is_some() || !is_replicated(table) {
+            return Ok(());
+        }
+        let state = self.table(LOG_STATE, self.published())?;
+        match state.as_deref().and_then(read_only_reason) {
+            Some(reason) => Err(refusal(reason).into()),
+            None => Ok(()),
+        }
+    }
+
+    /// Called under the commit lock, once the MTR has its LSN.
+    #[inline]
+    pub(crate) fn advance_log(
+        &self,
+        head: &mut Option<LogHead>,
+        appended: Option<Appended>,
+        changes_policy: bool,
+    ) {
+        if changes_policy && self.config.replication {
+            *head = None;
+            // A read-only cluster could not return them, and its source may hand them out.
+            self.sequences.lock().clear();
+        } else if let (Some(head), Some(appended)) = (head, appended) {
+            (head.last, head.is_own) = (appended.position, true);
+            if !appended.definitions.is_empty() {
+                head.definitions
+                    .retain(|_, of| of.until > appended.position);
+                head.definitions.extend(appended.definitions);
+            }
+        }
+    }
+}
+
+impl Edit<'_> {
+    fn table_if_any(&self, name: &str) -> Attempt<Option<Arc<Table>>> {
+        let table = self.entry(name)?.map(|_| self.read_table(name));
+        Ok(table.transpose()?.map(Arc::new))
+    }
+
+    fn log_tables(&self) -> Attempt<Option<Arc<LogTables>>> {
+        let both = (self.table_if_any(LOG_ENTRIES)?).zip(self.table_if_any(LOG_ATTACHMENTS)?);
+        Ok(both.map(|(entries, attachments)| {
+            Arc::new(LogTables {
+                entries,
+                attachments,
+            })
+        }))
+    }
+
+    #[cold]
+    pub fn read_log_head(&self) -> Attempt<LogHead> {
+        if self.segments == 0 || self.page(self.system.tables.root)?.kind() == PageKind::Free {
+            return Ok(LogHead::default());
+        }
+        let (log, state) = (self.log_tables()?, self.table_if_any(LOG_STATE)?);
+        let last = log.as_ref().map(|log| last_id(self, &log.entries));
+        let read_only = state.as_deref().and_then(read_only_reason).map(Arc::from);
+        Ok(LogHead {
+            last: last.transpose()?.unwrap_or(0) as u64,
+            policy: Policy { log, read_only },
+            ..LogHead::default()
+        })
+    }
+
+    /// Appends the entry for this MTR, if it needs one.
+    #[inline]
+    pub fn log_effects(&mut self, head: &LogHead) -> Attempt<Option<Appended>> {
+        match self.effects.is_watched() || self.effects.changes_policy {
+            true => self.log_watched(head),
+            false => Ok(None),
+        }
+    }
+
+    fn log_watched(&mut self, head: &LogHead) -> Attempt<Option<Appended>> {
+        let effects = std::mem::take(&mut self.effects);
+        self.effects.changes_policy = effects.changes_policy;
+        let (schema, marks) = (schema_events(&effects), self.mark_events(&effects)?);
+        let has_others = !schema.is_empty() || !marks.is_empty();
+        if let Some(reason) = &effects.policy.read_only
+            && !effects.is_applied
+            && (has_others || effects.changes_rows)
+        {
+            return Err(refusal(reason).into());
+        }
+        let log = match effects.changes_policy {
+            true => self.log_tables()?,
+            false => effects.policy.log.clone(),
+        };
+        let Some(log) = log else {
+            return Ok(None);
+        };
+        let is_same = |old: &Arc<LogTables>| old.entries.id == log.entries.id;
+        if !effects.policy.log.as_ref().is_some_and(is_same) {
+            // A new log begins with an empty entry, so that it always has a position.
+            let nothing = (&Effects::default(), &[][..], &[][..]);
+            return self.append(&log, &LogHead::default(), nothing).map(Some);
+        }
+        let has_loads = effects.spooled.iter().any(|of| of.attachment.is_some());
+        (has_others || has_loads || !effects.rows.is_empty())
+            .then(|| self.append(&log, head, (&effects, &schema, &marks)))
+            .transpose()
+    }
+
+    /// The events of counters and tokens.
+    fn mark_events(&self, effects: &Effects) -> Attempt<Vec<u8>> {
+        let (mut out, mut numbers) = (Vec::new(), Vec::new());
+        // A new tree brings the counter that it had as a scratch table.
+        let is_new = |table: &&Table| effects.removed.iter().all(|old| old.id != table.id);
+        for table in effects.added.iter().filter(is_new) {
+            numbers.extend(self.sequence(table.id)?.map(|next| (table.id, next)));
+        }
+        for (id, next) in numbers.iter().chain(&effects.numbers) {
+            let name = match effects.added.iter().find(|table| table.id == *id) {
+                Some(table) => Some(table.name.clone()),
+                None => self.name_of(*id)?,
+            };
+            if let Some(name) = name.filter(|name| is_replicated(name)) {
+                out.push(tag::NUMBERS);
+                put_bytes(&mut out, name.as_bytes());
+                put_varint(&mut out, *next as u64);
+            }
+        }
+        for token in &effects.tokens {
+            out.push(tag::TOKEN);
+            put_bytes(&mut out, token.as_bytes());
+        }
+        Ok(out)
+    }
+
+    fn append(
+        &mut self,
+        log: &LogTables,
+        head: &LogHead,
+        (effects, schema, marks): (&Effects, &[u8], &[u8]),
+    ) -> Attempt<Appended> {
+        // Commit times rise across all timelines, and faster than positions do. So the time is above every position
+        // that was ever given, and a consumer from an abandoned timeline cannot find its own here [22].
+        let position = match head.is_own {
+            true => head.last + 1,
+            false => (head.last + 1).max(self.time_us.max(0) as u64),
+        };
+        let loads = || {
+            let spooled = effects.spooled.iter();
+            spooled.filter_map(|of| Some((&of.table, of.attachment?)))
+        };
+        let tables = (loads().map(|(table, _)| table)).chain(effects.rows.iter().map(|(of, _)| of));
+        let mut entry = Vec::with_capacity(effects.row_bytes as usize + 128);
+        entry.resize(EntryHeader::BYTES, 0);
+        put_varint(&mut entry, (loads().count() + effects.rows.len()) as u64);
+        let definitions = self.refer_to_definitions(log, (head, position), tables, &mut entry)?;
+        entry.extend_from_slice(schema);
+        let mut indexes = 0..;
+        for ((_, attachment), index) in loads().zip(&mut indexes) {
+            self.put_chunks(&log.attachments, (attachment, 0), &position.to_le_bytes())?;
+            entry.push(tag::LOAD);
+            put_varint(&mut entry, index);
+            put_varint(&mut entry, attachment as u64);
+        }
+        for ((_, rows), index) in effects.rows.iter().zip(indexes) {
+            entry.push(tag::ROWS);
+            put_varint(&mut entry, index);
+            put_bytes(&mut entry, rows);
+        }
+        entry.extend_from_slice(marks);
+        let header = EntryHeader {
+            length: entry.len() as u64,
+            previous: head.last,
+            time_us: self.time_us,
+        };
+        entry[..EntryHeader::BYTES].copy_from_slice(&header.encode());
+        self.put_chunks(&log.entries, (position as i64, 0), &entry)?;
+        Ok(Appended {
+            position,
+            definitions,
+        })
+    }
+
+    /// Writes where each table's definition is, and attaches those that the log lacks.
+    fn refer_to_definitions<'t>(
+        &mut self,
+        log: &LogTables,
+        (head, position): (&LogHead, u64),
+        tables: impl Iterator<Item = &'t Arc<Table>>,
+        entry: &mut Vec<u8>,
+    ) -> Attempt<Vec<((ObjectId, u64), Attached)>> {
+        let (mut added, mut bytes) = (Vec::new(), Vec::new());
+        let (attachment, until) = (self.time_us, position + DEFINITION_ENTRIES);
+        for table in tables {
+            let key = (table.id, table.version);
+            let known = head.definitions.get(&key).filter(|of| of.until >= position);
+            let place = known.copied().unwrap_or_else(|| {
+                let place = Attached {
+                    attachment,
+                    index: added.len(),
+                    until,
+                };
+                bytes.extend(encode_definition(table));
+                added.push((key, place));
+                place
+            });
+            put_varint(entry, place.attachment as u64);
+            put_varint(entry, place.index as u64);
+        }
+        if !added.is_empty() {
+            self.put_chunks(&log.attachments, (attachment, 0), &until.to_le_bytes())?;
+            self.put_chunks(&log.attachments, (attachment, 1), &bytes)?;
+        }
+        Ok(added)
+    }
+}
+
+/// The events of the definitions that differ after the MTR.
+fn schema_events(effects: &Effects) -> Vec<u8> {
+    let mut out = Vec::new();
+    // An MTR may rewrite an entry twice. Then the first that left and the last that came count.
+    let before_of = |id| effects.removed.iter().find(|old| old.stable_id() == id);
+    let after_of = |id| effects.added.iter().rfind(|new| new.stable_id() == id);
+    for before in &effects.removed {
+        if after_of(before.stable_id()).is_none() {
+            put_schema_change(&mut out, (Some(&encode_definition(before)), None), false);
+        }
+    }
+    for after in &effects.added {
+        let id = after.stable_id();
+        let mut spooled = effects.spooled.iter();
+        if after_of(id).is_some_and(|last| !std::ptr::eq(last, after))
+            || spooled.any(|of| of.table.id == after.id && of.is_difference)
+        {
+            continue;
+        }
+        let is_internal = after.name.starts_with(INTERNAL_PREFIX);
+        let is_emptied = before_of(id).is_some_and(|before| before.id != after.id);
+        let (before, after) = (
+            before_of(id).map(encode_definition),
+            encode_definition(after),
+        );
+        // SQL redefines an internal table to tell its caches that the rows have changed.
+        if before.as_ref() != Some(&after) || is_internal {
+            put_schema_change(&mut out, (before.as_deref(), Some(&after)), is_emptied);
+        }
+    }
+    out
+}

@@ -1,0 +1,101 @@
+//! Records the images of the rows that a commit changes.
+
+use std::sync::Arc;
+
+use aurora_page::{LeafRef, Value, ValueRef, encode_row};
+
+use crate::catalog::naming::is_replicated;
+use crate::changes::format::put_row_change;
+use crate::error::{Attempt, EngineError};
+use crate::index::maintain::long_value;
+use crate::schema::table::Table;
+use crate::storage::btree::{Found, Pages, column_map};
+use crate::storage::edit::Edit;
+use crate::storage::overflow::Chains;
+
+impl Edit<'_> {
+    /// A row of this tree is about to change. Returns whether the log needs its images.
+    #[inline]
+    pub fn logs_rows_of(&mut self, tree: &Table) -> bool {
+        let effects = &mut self.effects;
+        if !effects.is_watched() || tree.index_of.is_some() || !is_replicated(&tree.name) {
+            return false;
+        }
+        effects.changes_rows = true;
+        // The attachment of a table that the transaction has built includes its later changes.
+        effects.policy.log.is_some() && effects.spooled.iter().all(|of| of.table.id != tree.id)
+    }
+
+    /// The encoded row that was found, with its long values in it. `chains` is for a row that is older than the MTR.
+    pub fn image(
+        &self,
+        table: &Table,
+        found: &Found,
+        mut chains: Option<&mut Chains>,
+    ) -> Attempt<Option<Vec<u8>>> {
+        let Ok(rank) = found.rank else {
+            return Ok(None);
+        };
+        let page = self.page(found.leaf)?;
+        let leaf = LeafRef::new(&page)?;
+        let map = column_map(table, &page, &leaf)?;
+        let value = |column: usize| match &map {
+            None => leaf.value_at(rank, column),
+            Some(map) => map.value(column, |at| leaf.value_at(rank, at)),
+        };
+        let columns = 0..table.schema.columns().len();
+        let is_long = |column| matches!(value(column), ValueRef::Overflow(_));
+        if map.is_none() && !columns.clone().any(is_long) {
+            return Ok(Some(leaf.row_bytes(rank)));
+        }
+        let mut values: Vec<Value> = Vec::with_capacity(columns.len());
+        for column in columns {
+            values.push(match value(column) {
+                ValueRef::Overflow(reference) => {
+                    if let Some(chains) = chains.as_deref_mut() {
+                        // Otherwise each missing page would copy the value from its start again.
+                        self.pages_of(reference, chains)?;
+                    }
+                    long_value(self, table, column as u16, reference)?
+                }
+                value => value.to_owned(),
+            });
+        }
+        Ok(Some(encode_row(&table.schema, &values)))
+    }
+
+    /// Records a change of a row. All images of an MTR together may have `limit` bytes.
+    pub fn log_row(
+        &mut self,
+        table: &Arc<Table>,
+        (before, after): (Option<&[u8]>, Option<&[u8]>),
+        limit: u64,
+    ) -> Attempt<()> {
+        if before == after {
+            return Ok(());
+        }
+        let effects = &mut self.effects;
+        effects.row_bytes += before
+            .into_iter()
+            .chain(after)
+            .map(<[u8]>::len)
+            .sum::<usize>() as u64;
+        if effects.row_bytes > limit {
+            return Err(EngineError::TransactionTooLarge {
+                what: "bytes of rows for the change log",
+                limit,
+                got: effects.row_bytes,
+            }
+            .into());
+        }
+        match effects.rows.last_mut() {
+            Some((last, rows)) if last.id == table.id => put_row_change(rows, before, after),
+            _ => {
+                let mut rows = Vec::new();
+                put_row_change(&mut rows, before, after);
+                effects.rows.push((table.clone(), rows));
+            }
+        }
+        Ok(())
+    }
+}

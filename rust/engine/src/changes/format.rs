@@ -1,0 +1,313 @@
+//! The encoding of the change log. `docs/reference/formats/change-log.md` describes it.
+
+use std::sync::Arc;
+
+use aurora_page::{ObjectId, PageId, Schema, Value, decode_row, put_varint, read_varint};
+use thiserror::Error;
+
+use crate::catalog::plain;
+use crate::schema::definition::{Definition, IndexState};
+use crate::schema::table::Table;
+
+/// The first byte of an event.
+pub(crate) mod tag {
+    pub const SCHEMA: u8 = 1;
+    pub const ROWS: u8 = 2;
+    pub const LOAD: u8 = 3;
+    pub const NUMBERS: u8 = 4;
+    pub const TOKEN: u8 = 5;
+}
+
+/// The bits of the byte that begins a row change or a schema change.
+const BEFORE: u8 = 1;
+const AFTER: u8 = 2;
+const EMPTIED: u8 = 4;
+
+/// Bytes that are not what the change log stores.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
+#[error("the change log has a malformed {0}")]
+pub struct Malformed(pub &'static str);
+
+/// The change of one row: an insert has no `before`, and a delete no `after`. Both have the same key.
+#[derive(Clone, PartialEq, Debug)]
+pub struct RowImages {
+    /// All values before the commit.
+    pub before: Option<Vec<Value>>,
+    /// All values after it.
+    pub after: Option<Vec<Value>>,
+}
+
+/// A part of what a commit did. The tables of an event are definitions only: they cannot be read.
+#[derive(Clone, Debug)]
+pub enum LogEvent {
+    /// A table was created, changed or dropped. Columns keep their ids, and so do indexes unless `id` changes.
+    Schema {
+        /// Its definition before the commit.
+        before: Option<Arc<Table>>,
+        /// Its definition after it.
+        after: Option<Arc<Table>>,
+        /// It has lost all its rows, by a truncation or a rewrite. Later events have those that it keeps.
+        is_emptied: bool,
+    },
+    /// The net change of rows, in key order.
+    Rows {
+        /// The table after the commit.
+        table: Arc<Table>,
+        /// The rows.
+        rows: Vec<RowImages>,
+    },
+    /// The same for any number of rows.
+    Load {
+        /// The table after the commit.
+        table: Arc<Table>,
+        /// The attachment that has the rows.
+        attachment: i64,
+    },
+    /// An auto-increment counter or a sequence has moved.
+    Numbers {
+        /// The name of its table.
+        table: String,
+        /// No number from this one on was handed out.
+        next: i64,
+    },
+    /// A commit token.
+    Token(String),
+}
+
+/// One commit.
+#[derive(Clone, Debug)]
+pub struct LogEntry {
+    /// Its position. Positions ascend, mostly by one, and no other timeline has the same.
+    pub position: u64,
+    /// The position before it; 0 for the entry with which the log began.
+    pub previous: u64,
+    /// Its commit time in microseconds since 1970.
+    pub time_us: i64,
+    /// Schema changes come first, with the drops before the others.
+    pub events: Vec<LogEvent>,
+}
+
+pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+    put_varint(out, bytes.len() as u64);
+    out.extend_from_slice(bytes);
+}
+
+fn sides(has_before: bool, has_after: bool) -> u8 {
+    u8::from(has_before) * BEFORE + u8::from(has_after) * AFTER
+}
+
+pub(crate) fn put_row_change(out: &mut Vec<u8>, before: Option<&[u8]>, after: Option<&[u8]>) {
+    out.push(sides(before.is_some(), after.is_some()));
+    for row in before.into_iter().chain(after) {
+        put_bytes(out, row);
+    }
+}
+
+/// A definition without what consumers do not see: statistics, unfinished indexes and the places of pages.
+pub(crate) fn encode_definition(table: &Table) -> Vec<u8> {
+    let mut definition = Definition {
+        statistics: None,
+        origin: Some(table.stable_id()),
+        adopted: Default::default(),
+        ..table.definition.clone()
+    };
+    definition
+        .indexes
+        .retain(|def| def.state != IndexState::Building);
+    for def in &mut definition.indexes {
+        (def.root, def.state) = (PageId::default(), IndexState::Ready(Default::default()));
+    }
+    let mut out = Vec::new();
+    put_varint(&mut out, table.id.0);
+    put_bytes(&mut out, table.name.as_bytes());
+    put_bytes(&mut out, &table.schema.encode());
+    put_bytes(&mut out, &definition.encode());
+    out
+}
+
+pub(crate) fn put_schema_change(
+    out: &mut Vec<u8>,
+    (before, after): (Option<&[u8]>, Option<&[u8]>),
+    is_emptied: bool,
+) {
+    let flags = sides(before.is_some(), after.is_some()) + u8::from(is_emptied) * EMPTIED;
+    out.extend([tag::SCHEMA, flags]);
+    for definition in before.into_iter().chain(after) {
+        out.extend_from_slice(definition);
+    }
+}
+
+/// What has not been decoded yet, and what to call it in an error.
+pub(crate) struct Input<'b>(pub &'b [u8], pub &'static str);
+
+impl<'b> Input<'b> {
+    pub fn malformed(&self) -> Malformed {
+        Malformed(self.1)
+    }
+
+    pub fn byte(&mut self) -> Result<u8, Malformed> {
+        self.0.split_off_first().copied().ok_or(self.malformed())
+    }
+
+    pub fn number(&mut self) -> Result<u64, Malformed> {
+        let mut at = 0;
+        let number = read_varint(self.0, &mut at).map_err(|_| self.malformed())?;
+        self.0 = &self.0[at..];
+        Ok(number)
+    }
+
+    pub fn bytes(&mut self) -> Result<&'b [u8], Malformed> {
+        let length = usize::try_from(self.number()?).map_err(|_| self.malformed())?;
+        self.0.split_off(..length).ok_or(self.malformed())
+    }
+
+    fn text(&mut self) -> Result<String, Malformed> {
+        String::from_utf8(self.bytes()?.to_vec()).map_err(|_| self.malformed())
+    }
+
+    fn definition(&mut self) -> Result<Arc<Table>, Malformed> {
+        let malformed = Malformed("table definition");
+        let (id, name) = (ObjectId(self.number()?), self.text()?);
+        let schema = Schema::decode(self.bytes()?).or(Err(malformed))?;
+        let definition = Definition::decode(&name, self.bytes()?).or(Err(malformed))?;
+        let table = plain(&name, id, PageId::default(), &schema).defined(1, definition);
+        table.map(Arc::new).or(Err(malformed))
+    }
+
+    /// The encoded images of a row change.
+    fn row_change(&mut self) -> Result<[Option<&'b [u8]>; 2], Malformed> {
+        let flags = self.byte()?;
+        if !(1..=BEFORE + AFTER).contains(&flags) {
+            return Err(self.malformed());
+        }
+        let mut side = |bit| (flags & bit != 0).then(|| self.bytes()).transpose();
+        Ok([side(BEFORE)?, side(AFTER)?])
+    }
+
+    fn event(&mut self, tables: &[Arc<Table>]) -> Result<LogEvent, Malformed> {
+        let table = |input: &mut Input<'_>| {
+            let index = usize::try_from(input.number()?).ok();
+            let found = index.and_then(|index| tables.get(index));
+            found.cloned().ok_or(input.malformed())
+        };
+        Ok(match self.byte()? {
+            tag::SCHEMA => {
+                let flags = self.byte()?;
+                let mut side = |bit| (flags & bit != 0).then(|| self.definition()).transpose();
+                LogEvent::Schema {
+                    before: side(BEFORE)?,
+                    after: side(AFTER)?,
+                    is_emptied: flags & EMPTIED != 0,
+                }
+            }
+            tag::ROWS => {
+                let (table, bytes) = (table(self)?, self.bytes()?);
+                match decode_row_changes(&table, bytes)? {
+                    (rows, used) if used == bytes.len() => LogEvent::Rows { table, rows },
+                    _ => return Err(self.malformed()),
+                }
+            }
+            tag::LOAD => LogEvent::Load {
+                table: table(self)?,
+                attachment: self.number()? as i64,
+            },
+            tag::NUMBERS => LogEvent::Numbers {
+                table: self.text()?,
+                next: self.number()? as i64,
+            },
+            tag::TOKEN => LogEvent::Token(self.text()?),
+            _ => return Err(self.malformed()),
+        })
+    }
+}
+
+/// The complete row changes at the start of `bytes`, and their length.
+pub fn decode_row_changes(
+    table: &Table,
+    bytes: &[u8],
+) -> Result<(Vec<RowImages>, usize), Malformed> {
+    let (mut input, mut rows, mut used) = (Input(bytes, "row change"), Vec::new(), 0);
+    let decode = |row: &[u8]| {
+        let values = decode_row(&table.schema, row).ok();
+        let is_whole =
+            |values: &Vec<Value>| !values.iter().any(|v| matches!(v, Value::Overflow(_)));
+        values.filter(is_whole).ok_or(Malformed("row"))
+    };
+    while let Ok([before, after]) = input.row_change() {
+        rows.push(RowImages {
+            before: before.map(decode).transpose()?,
+            after: after.map(decode).transpose()?,
+        });
+        used = bytes.len() - input.0.len();
+    }
+    Ok((rows, used))
+}
+
+/// The definitions of an attachment.
+pub fn decode_definitions(bytes: &[u8]) -> Result<Vec<Arc<Table>>, Malformed> {
+    let (mut input, mut tables) = (Input(bytes, "attachment"), Vec::new());
+    while !input.0.is_empty() {
+        tables.push(input.definition()?);
+    }
+    Ok(tables)
+}
+
+/// The start of an entry, which its first chunk always has.
+#[derive(Clone, Copy, Debug)]
+pub struct EntryHeader {
+    /// The length of the whole entry.
+    pub length: u64,
+    /// See [`LogEntry::previous`].
+    pub previous: u64,
+    /// See [`LogEntry::time_us`].
+    pub time_us: i64,
+}
+
+impl EntryHeader {
+    pub(crate) const BYTES: usize = 24;
+
+    pub(crate) fn encode(self) -> Vec<u8> {
+        let fields = [self.length, self.previous, self.time_us as u64];
+        fields.into_iter().flat_map(u64::to_le_bytes).collect()
+    }
+
+    /// Reads the header at the start of an entry.
+    pub fn decode(entry: &[u8]) -> Result<EntryHeader, Malformed> {
+        match entry.as_chunks().0 {
+            [length, previous, time_us, ..] => Ok(EntryHeader {
+                length: u64::from_le_bytes(*length),
+                previous: u64::from_le_bytes(*previous),
+                time_us: i64::from_le_bytes(*time_us),
+            }),
+            _ => Err(Malformed("entry")),
+        }
+    }
+}
+
+impl LogEntry {
+    /// Decodes an entry. `definition` gives the table at an index of an attachment.
+    pub fn decode<E: From<Malformed>>(
+        position: u64,
+        bytes: &[u8],
+        mut definition: impl FnMut(i64, usize) -> Result<Arc<Table>, E>,
+    ) -> Result<LogEntry, E> {
+        let header = EntryHeader::decode(bytes)?;
+        let mut input = Input(&bytes[EntryHeader::BYTES..], "entry");
+        let (mut tables, mut events) = (Vec::new(), Vec::new());
+        for _ in 0..input.number()? {
+            tables.push(definition(
+                input.number()? as i64,
+                input.number()? as usize,
+            )?);
+        }
+        while !input.0.is_empty() {
+            events.push(input.event(&tables)?);
+        }
+        Ok(LogEntry {
+            position,
+            previous: header.previous,
+            time_us: header.time_us,
+            events,
+        })
+    }
+}

@@ -1,0 +1,21 @@
+//! The change log: what each commit did to rows and definitions, in the commit's own MTR.
+//!
+//! It consists of ordinary tables, so failover, replicas, backups and clones carry it. The log is on while they exist.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `tables` | its tables, and values that are cut into their rows |
+//! | `format` | the encoding of entries and attachments |
+//! | `capture` | the images of changed rows |
+//! | `append` | turns an MTR's effects into an entry, or refuses them on a read-only cluster |
+//! | `spool` | logs a tree that was built outside of a commit |
+//! | `read` | what a consumer fetches |
+//! | `purge` | deletes old entries |
+
+pub(crate) mod append;
+pub(crate) mod capture;
+pub(crate) mod format;
+pub(crate) mod purge;
+pub(crate) mod read;
+pub(crate) mod spool;
+pub(crate) mod tables;

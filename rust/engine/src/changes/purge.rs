@@ -1,0 +1,103 @@
+//! Deletes old entries of the change log, and the attachments that no entry needs, a part in each step.
+
+use aurora_proto::Volume;
+
+use crate::changes::format::EntryHeader;
+use crate::changes::read::entry_from;
+use crate::changes::tables::{first_from, key_of, last_id, retention_us, visit_from};
+use crate::engine::Engine;
+use crate::engine::claims::Turn;
+use crate::error::Attempt;
+use crate::schema::table::Table;
+use crate::storage::edit::{Edit, View};
+use crate::storage::effects::LogTables;
+use crate::txn::Commit;
+
+/// The most chunks that one step deletes. Commits wait meanwhile.
+const CHUNKS_MAX: usize = 256;
+
+/// Which entries a purge deletes. It always keeps the newest one.
+#[derive(Clone, Copy, Debug)]
+pub enum PurgeBefore {
+    /// Those that are older than the retention at this time.
+    RetentionAt(i64),
+    /// Those before this position.
+    Position(u64),
+}
+
+type Keys = Vec<(i64, i64)>;
+
+impl<V: Volume> Engine<V> {
+    /// One step of a purge. There is no commit once nothing is left to delete.
+    pub fn purge_changes(&self, before: PurgeBefore, now_us: i64) -> Attempt<Option<Commit>> {
+        let Some(log) = self.policy(Turn::Beside, now_us)?.log else {
+            return Ok(None);
+        };
+        let (position, time_us) = match before {
+            PurgeBefore::Position(position) => (position, i64::MAX),
+            PurgeBefore::RetentionAt(at) => match retention_us(&log.entries) {
+                Some(retention) => (u64::MAX, at.saturating_sub(retention)),
+                None => return Ok(None),
+            },
+        };
+        let delete = |edit: &mut Edit<'_>, _: &_| {
+            // The log may have been switched off meanwhile.
+            let Some(log) = edit.effects.policy.log.clone() else {
+                return Ok(());
+            };
+            let view = self.view(edit.at);
+            let (table, keys) = match old_entries(&view, &log.entries, position, time_us)? {
+                keys if keys.is_empty() => (&log.attachments, self.unused(&view, &log, time_us)?),
+                keys => (&log.entries, keys),
+            };
+            edit.count(table.id, -(keys.len() as i64));
+            keys.into_iter()
+                .try_for_each(|(id, chunk)| edit.delete_row(table, &key_of(table, id, chunk)?))
+        };
+        Ok(self
+            .mutate_pinning(Turn::Beside, now_us, delete, |_, _, _| {})?
+            .1)
+    }
+
+    /// Chunks of the first attachment that nothing needs, among those that were begun before a time.
+    fn unused(&self, view: &View<'_>, log: &LogTables, before_us: i64) -> Attempt<Keys> {
+        let (first, _) = entry_from(view, &log.entries, 0)?;
+        let (mut from, mut keys) = (0, Keys::new());
+        while let Some(chunk) = first_from(view, &log.attachments, (from, 0))?
+            && chunk.id < before_us
+        {
+            let is_needed = match chunk.bytes.as_slice().try_into() {
+                Ok(until) if chunk.number == 0 => u64::from_le_bytes(until) >= first,
+                _ => {
+                    let names = self.names.read();
+                    names
+                        .spools
+                        .get(&chunk.id)
+                        .is_some_and(|alive| alive.strong_count() > 0)
+                }
+            };
+            if !is_needed {
+                visit_from(view, &log.attachments, (chunk.id, 0), |of| {
+                    keys.extend((of.id == chunk.id).then_some((of.id, of.number)));
+                    of.id == chunk.id && keys.len() < CHUNKS_MAX
+                })?;
+                break;
+            }
+            from = chunk.id + 1;
+        }
+        Ok(keys)
+    }
+}
+
+fn old_entries(view: &View<'_>, entries: &Table, position: u64, time_us: i64) -> Attempt<Keys> {
+    let (end, mut keys) = (position.min(last_id(view, entries)? as u64), Keys::new());
+    visit_from(view, entries, (0, 0), |chunk| {
+        // Later chunks follow their first one, which an earlier step may have deleted.
+        let is_old = chunk.number > 0
+            || (chunk.id as u64) < end
+                && EntryHeader::decode(&chunk.bytes).is_ok_and(|header| header.time_us < time_us);
+        keys.extend(is_old.then_some((chunk.id, chunk.number)));
+        is_old && keys.len() < CHUNKS_MAX
+    })?;
+    Ok(keys)
+}

@@ -1,0 +1,304 @@
+//! Logs a tree that was built outside of a commit: that of a bulk load, or of a table that a transaction has rewritten.
+//!
+//! Its rows can be too many for one MTR. So the old and the new tree are compared before the commit, and the
+//! differences go into an attachment, a part in each MTR. The commit's entry only names the attachment.
+
+use std::cmp::Ordering;
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, Lsn, Value, encode_row};
+use aurora_proto::Volume;
+use aurora_scan::expr::Kind;
+use aurora_scan::long_value;
+
+use crate::catalog::naming::is_replicated;
+use crate::catalog::spec::TableSpec;
+use crate::changes::format::put_row_change;
+use crate::engine::Engine;
+use crate::engine::claims::Turn;
+use crate::error::{Attempt, Stop};
+use crate::read::cursor::{Cursor, RangeSpec};
+use crate::schema::table::Table;
+use crate::storage::btree::{Pages, is_empty_leaf};
+use crate::storage::edit::Edit;
+use crate::storage::effects::{LogTables, Policy, Spooled};
+use crate::storage::overflow::OverflowReader;
+use crate::storage::row::RowView;
+use crate::txn::{Isolation, Txn};
+
+/// The bytes that one MTR adds to an attachment.
+const PART_BYTES: usize = 1 << 20;
+
+/// The rows of a table in key order. A stop loses no place.
+pub(crate) struct Side {
+    table: Arc<Table>,
+    at: Lsn,
+    rows: VecDeque<RowView>,
+    cursors: VecDeque<Cursor>,
+    /// The next row while its long values are being read.
+    partial: Option<Vec<Value>>,
+    long: Option<OverflowReader>,
+    next: Option<(KeyBuf, Vec<u8>)>,
+}
+
+impl Side {
+    /// These rows, and then those of the cursors, which read at `at`.
+    pub fn new(table: &Arc<Table>, at: Lsn, rows: Vec<RowView>, cursors: Vec<Cursor>) -> Side {
+        Side {
+            table: table.clone(),
+            at,
+            rows: rows.into(),
+            cursors: cursors.into(),
+            partial: None,
+            long: None,
+            next: None,
+        }
+    }
+
+    /// Sets `next`, unless the rows have ended.
+    fn fill<V: Volume>(&mut self, engine: &Engine<V>) -> Attempt<()> {
+        while self.next.is_none() {
+            if let Some(values) = &mut self.partial {
+                for (value, column) in values.iter_mut().zip(self.table.schema.columns()) {
+                    if let Value::Overflow(reference) = *value {
+                        let start = || OverflowReader::new(reference, self.at);
+                        let bytes = engine.read_overflow_on(self.long.get_or_insert_with(start))?;
+                        (*value, self.long) = (long_value(Kind::of(column.data_type), bytes), None);
+                    }
+                }
+                self.next = Some((
+                    self.table.key_of(values)?,
+                    encode_row(&self.table.schema, values),
+                ));
+                self.partial = None;
+            } else if let Some(row) = self.rows.pop_front() {
+                self.partial = Some(row.values()?);
+            } else if let Some(cursor) = self.cursors.front_mut() {
+                match cursor.next_block(engine)? {
+                    Some(block) => self.rows = block.rows()?.into(),
+                    None => drop(self.cursors.pop_front()),
+                }
+            } else {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// An attachment that is being written.
+pub(crate) struct Spool {
+    log: Arc<LogTables>,
+    old: Side,
+    new: Side,
+    is_difference: bool,
+    buffer: Vec<u8>,
+    /// The attachment and its next chunk, once it has one.
+    place: Option<(i64, i64)>,
+    /// Keeps a purge from taking it for abandoned.
+    alive: Arc<()>,
+}
+
+impl Spool {
+    pub fn new(log: &Arc<LogTables>, old: Side, new: Side) -> Spool {
+        Spool {
+            log: log.clone(),
+            old,
+            new,
+            is_difference: false,
+            buffer: Vec::new(),
+            place: None,
+            alive: Arc::default(),
+        }
+    }
+
+    /// Whether it was written to the log that the policy has.
+    pub fn is_for(&self, policy: &Policy) -> bool {
+        let is_same = |log: &Arc<LogTables>| log.attachments.id == self.log.attachments.id;
+        policy.log.as_ref().is_some_and(is_same)
+    }
+
+    /// Moves the next key's difference into the buffer. Returns false after the last key.
+    fn compare<V: Volume>(&mut self, engine: &Engine<V>) -> Attempt<bool> {
+        self.old.fill(engine)?;
+        self.new.fill(engine)?;
+        let order = match (&self.old.next, &self.new.next) {
+            (None, None) => return Ok(false),
+            (Some(_), None) => Ordering::Less,
+            (None, Some(_)) => Ordering::Greater,
+            (Some((old, _)), Some((new, _))) => old.cmp(new),
+        };
+        let before = self.old.next.take_if(|_| order.is_le()).map(|(_, row)| row);
+        let after = self.new.next.take_if(|_| order.is_ge()).map(|(_, row)| row);
+        if before != after {
+            put_row_change(&mut self.buffer, before.as_deref(), after.as_deref());
+        }
+        Ok(true)
+    }
+}
+
+impl<V: Volume> Engine<V> {
+    /// The policy as the next MTR in this turn would find it.
+    pub(crate) fn policy(&self, turn: Turn, now_us: i64) -> Attempt<Policy> {
+        if let Some(head) = &self.committing.lock().log {
+            return Ok(head.policy.clone());
+        }
+        let read = |edit: &mut Edit<'_>, _: &_| Ok(edit.effects.policy.clone());
+        Ok(self.mutate_pinning(turn, now_us, read, |_, _, _| {})?.0)
+    }
+
+    /// All rows of these trees of a table, one tree after the other, at a read point.
+    pub(crate) fn side_at(
+        &self,
+        table: &Arc<Table>,
+        trees: &[Arc<Table>],
+        at: Lsn,
+    ) -> Attempt<Side> {
+        let view = self.begin_txn(Isolation::Snapshot, false, || at);
+        let open = |tree| self.range(&view, tree, RangeSpec::default());
+        let cursors = trees.iter().map(open).collect::<Attempt<_>>()?;
+        Ok(Side::new(table, at, Vec::new(), cursors))
+    }
+
+    /// Writes the rest of an attachment. Called again after a stop, it continues.
+    pub(crate) fn write_spool(&self, spool: &mut Spool, branch: u64, now_us: i64) -> Attempt<()> {
+        loop {
+            while spool.buffer.len() < PART_BYTES && spool.compare(self)? {}
+            if spool.buffer.is_empty() {
+                return Ok(());
+            }
+            let write = |edit: &mut Edit<'_>, _: &_| {
+                edit.check_branch(branch)?;
+                if !spool.is_for(&edit.effects.policy) {
+                    return Err(Stop::WaitCommit);
+                }
+                let (id, first) = spool.place.unwrap_or((edit.time_us, 1));
+                Ok((
+                    id,
+                    edit.put_chunks(&spool.log.attachments, (id, first), &spool.buffer)?,
+                ))
+            };
+            let keep = |_: &mut _, _: Lsn, (id, _): &(i64, i64)| {
+                let spools = &mut self.names.write().spools;
+                spools.retain(|_, alive| alive.strong_count() > 0);
+                spools.insert(*id, Arc::downgrade(&spool.alive));
+            };
+            let (place, _) = self.mutate_pinning(Turn::Beside, now_us, write, keep)?;
+            spool.place = Some(place);
+            spool.buffer.clear();
+        }
+    }
+
+    /// Writes the attachments of the tables to which a transaction has given new trees with rows.
+    pub(crate) fn spool_drafts(&self, txn: &mut Txn, now_us: i64) -> Attempt<()> {
+        if txn.writes.scratch.is_empty() {
+            return Ok(());
+        }
+        let policy = self.policy(Turn::Beside, now_us)?;
+        let Some(log) = &policy.log else {
+            return Ok(());
+        };
+        if !txn
+            .draft_spools()
+            .is_some_and(|of| of.log.entries.id == log.entries.id)
+        {
+            txn.spools = Some(Box::new(self.plan_spools(txn, log)?));
+        }
+        let planned = txn
+            .spools
+            .as_mut()
+            .and_then(|any| any.downcast_mut::<DraftSpools>());
+        let mut spools = planned.into_iter().flat_map(|planned| &mut planned.spools);
+        spools.try_for_each(|spool| self.write_spool(spool, txn.branch, now_us))
+    }
+
+    fn plan_spools(&self, txn: &Txn, log: &Arc<LogTables>) -> Attempt<DraftSpools> {
+        let (mut spools, at) = (Vec::new(), txn.snapshot());
+        for draft in &txn.writes.drafts {
+            let is_new_tree = |table: &&Arc<Table>| {
+                is_replicated(&table.name)
+                    && draft.base.as_ref().is_none_or(|base| base.id != table.id)
+            };
+            let Some(table) = draft.table.as_ref().filter(is_new_tree) else {
+                continue;
+            };
+            if is_empty_leaf(&*self.view(at).page(table.root)?) {
+                continue;
+            }
+            let is_alike = |base: &&Arc<Table>| {
+                (&base.name, &base.definition.referenced)
+                    == (&table.name, &table.definition.referenced)
+                    && TableSpec::of(base) == TableSpec::of(table)
+            };
+            let base: Vec<_> = draft.base.iter().filter(is_alike).cloned().collect();
+            let old = self.side_at(table, &base, at)?;
+            let new = Side::new(
+                table,
+                at,
+                Vec::new(),
+                vec![self.range(txn, table, RangeSpec::default())?],
+            );
+            spools.push(Spool {
+                is_difference: !base.is_empty(),
+                ..Spool::new(log, old, new)
+            });
+        }
+        let log = log.clone();
+        Ok(DraftSpools { log, spools })
+    }
+}
+
+/// The attachments of a transaction's new trees.
+struct DraftSpools {
+    log: Arc<LogTables>,
+    spools: Vec<Spool>,
+}
+
+impl Txn {
+    fn draft_spools(&self) -> Option<&DraftSpools> {
+        self.spools.as_ref()?.downcast_ref()
+    }
+}
+
+impl Edit<'_> {
+    /// Makes an attachment a part of this MTR's entry. `table` is the committed definition.
+    pub fn log_spool(&mut self, spool: Option<&Spool>, table: &Arc<Table>) -> Attempt<()> {
+        if !self.logs_rows_of(table) {
+            return Ok(());
+        }
+        // Otherwise the log was switched on a moment ago. The next attempt writes the attachment.
+        let spool = spool.filter(|spool| spool.is_for(&self.effects.policy));
+        let spool = spool.ok_or(Stop::WaitCommit)?;
+        self.effects.spooled.push(Spooled {
+            table: table.clone(),
+            attachment: spool.place.map(|(id, _)| id),
+            is_difference: spool.is_difference,
+        });
+        Ok(())
+    }
+
+    /// The same for the new trees of a transaction, whose drafts have become `tables`.
+    pub fn log_draft_spools<'t>(
+        &mut self,
+        txn: &Txn,
+        tables: impl Iterator<Item = &'t Arc<Table>>,
+    ) -> Attempt<()> {
+        let Some(log) = &self.effects.policy.log else {
+            return Ok(());
+        };
+        if txn.writes.scratch.is_empty() {
+            return Ok(());
+        }
+        let planned = txn
+            .draft_spools()
+            .filter(|of| of.log.entries.id == log.entries.id);
+        let spools = &planned.ok_or(Stop::WaitCommit)?.spools;
+        for table in tables {
+            if let Some(spool) = spools.iter().find(|spool| spool.new.table.id == table.id) {
+                self.log_spool(Some(spool), table)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,148 @@
+//! The tables of the change log. A value is cut into chunks that fit a leaf, under the key (id, chunk).
+//!
+//! An entry's id is its position. An attachment's id is the time of the MTR that began it, and its chunk 0 has the last
+//! position that needs it. That chunk is written by the commit, so an attachment without it is unfinished or abandoned.
+
+use aurora_page::{
+    Column, DataType, KeyBuf, KeyPart, LeafRef, Schema, SchemaError, Value, ValueRef,
+    encode_row_from, row_heap_max,
+};
+
+use crate::error::{Attempt, EngineError};
+use crate::schema::definition::Subject;
+use crate::schema::table::Table;
+use crate::storage::btree::{Pages, descend_above, descend_below, descend_to};
+use crate::storage::edit::Edit;
+
+/// Has an entry for each commit.
+pub const LOG_ENTRIES: &str = "aurora.internal.log.entries";
+/// Has the definitions that entries refer to, and the rows of bulk loads.
+pub const LOG_ATTACHMENTS: &str = "aurora.internal.log.attachments";
+/// The annotation of [`LOG_ENTRIES`] that has the retention in microseconds.
+pub const RETENTION: &str = "retention";
+/// The annotation of [`crate::LOG_STATE`] that makes the cluster read-only. Its text ends the error of a write.
+pub const READ_ONLY: &str = "read only";
+
+/// The schema of [`LOG_ENTRIES`] and of [`LOG_ATTACHMENTS`].
+pub fn chunk_schema() -> Result<Schema, SchemaError> {
+    let column = |id, name: &str, data_type| Column {
+        id,
+        name: name.to_owned(),
+        data_type,
+        nullable: false,
+    };
+    let columns = vec![
+        column(0, "id", DataType::Int64),
+        column(1, "chunk", DataType::Int64),
+        column(2, "bytes", DataType::Bytes),
+    ];
+    let part = |column| KeyPart {
+        column,
+        descending: false,
+    };
+    Schema::new(1, columns, vec![part(0), part(1)])
+}
+
+pub(crate) fn retention_us(entries: &Table) -> Option<i64> {
+    let text = entries.definition.annotation(Subject::Table, RETENTION)?;
+    text.parse().ok()
+}
+
+/// A row of one of the two tables.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Chunk {
+    /// The value that it belongs to.
+    pub id: i64,
+    /// Its place in that value, from 0.
+    pub number: i64,
+    /// Its part of the value.
+    pub bytes: Vec<u8>,
+}
+
+impl Chunk {
+    fn of(leaf: &LeafRef<'_>, rank: usize, pages: &impl Pages, table: &Table) -> Attempt<Chunk> {
+        match [0, 1, 2].map(|column| leaf.value_at(rank, column)) {
+            [
+                ValueRef::Int(id),
+                ValueRef::Int(number),
+                ValueRef::Bytes(bytes),
+            ] => Ok(Chunk {
+                id,
+                number,
+                bytes: bytes.to_vec(),
+            }),
+            _ => {
+                let fault = "a row of the change log has other columns than a chunk";
+                Err(EngineError::inconsistent(table.root, pages.at(), fault))
+            }
+        }
+    }
+}
+
+pub(crate) fn key_of(table: &Table, id: i64, number: i64) -> Attempt<KeyBuf> {
+    Ok(table.key(&[Value::Int(id), Value::Int(number)])?)
+}
+
+/// The first chunk at or after a key.
+pub(crate) fn first_from(
+    pages: &impl Pages,
+    table: &Table,
+    (id, number): (i64, i64),
+) -> Attempt<Option<Chunk>> {
+    let found = descend_above(pages, table, &key_of(table, id, number)?)?;
+    let chunk = found.map(|(page, rank)| Chunk::of(&LeafRef::new(&page)?, rank, pages, table));
+    chunk.transpose()
+}
+
+/// The id of the last value; 0 if there is none.
+pub(crate) fn last_id(pages: &impl Pages, table: &Table) -> Attempt<i64> {
+    match descend_below(pages, table, &key_of(table, i64::MAX, 0)?)? {
+        Some((page, rank)) => Ok(Chunk::of(&LeafRef::new(&page)?, rank, pages, table)?.id),
+        None => Ok(0),
+    }
+}
+
+/// Visits the chunks from a key on, until `visit` returns false.
+pub(crate) fn visit_from(
+    pages: &impl Pages,
+    table: &Table,
+    (id, number): (i64, i64),
+    mut visit: impl FnMut(Chunk) -> bool,
+) -> Attempt<()> {
+    let mut from = Some(key_of(table, id, number)?);
+    while let Some(key) = from {
+        let (page, fences) = descend_to(pages, table, &key)?;
+        let leaf = LeafRef::new(&page)?;
+        for rank in leaf.lower_bound(&key)..leaf.len() {
+            if !visit(Chunk::of(&leaf, rank, pages, table)?) {
+                return Ok(());
+            }
+        }
+        from = fences.upper;
+    }
+    Ok(())
+}
+
+impl Edit<'_> {
+    /// Stores bytes as chunks from `first` on. Returns the number of the next chunk.
+    pub fn put_chunks(
+        &mut self,
+        table: &Table,
+        (id, first): (i64, i64),
+        bytes: &[u8],
+    ) -> Attempt<i64> {
+        let mut number = first;
+        for piece in bytes.chunks(row_heap_max(self.geometry.page_bytes)) {
+            let values = [
+                ValueRef::Int(id),
+                ValueRef::Int(number),
+                ValueRef::Bytes(piece),
+            ];
+            let row = encode_row_from(&table.schema, values);
+            self.insert_row(table, &key_of(table, id, number)?, &row)?;
+            self.count(table.id, 1);
+            number += 1;
+        }
+        Ok(number)
+    }
+}

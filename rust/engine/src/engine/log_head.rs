@@ -1,0 +1,27 @@
+//! What the writer remembers of the change log between commits.
+
+use aurora_page::ObjectId;
+use rustc_hash::FxHashMap;
+
+use crate::storage::effects::Policy;
+
+/// Where the change log has a definition.
+#[derive(Clone, Copy)]
+pub(crate) struct Attached {
+    pub attachment: i64,
+    pub index: usize,
+    /// The last position that may refer to it.
+    pub until: u64,
+}
+
+/// A writer reads it from the volume before its first MTR, and again after the policy has changed.
+#[derive(Default)]
+pub(crate) struct LogHead {
+    pub policy: Policy,
+    /// The position of the last entry.
+    pub last: u64,
+    /// Whether this writer made that entry. Only then is it certain that no abandoned timeline has the next position.
+    pub is_own: bool,
+    /// By table id and version.
+    pub definitions: FxHashMap<(ObjectId, u64), Attached>,
+}

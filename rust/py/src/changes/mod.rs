@@ -1,0 +1,5 @@
+//! The change log and region replicas, as the Python package builds on them.
+
+pub mod replication;
+pub mod rows;
+pub mod stream;

@@ -1,0 +1,198 @@
+//! Switches the change log on and off, and stores the state of replication. Each is an ordinary transaction.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_engine::{
+    Attempt, Isolation, LOG_ATTACHMENTS, LOG_ENTRIES, LOG_STATE, PurgeBefore, READ_ONLY, RETENTION,
+    SchemaChange, Subject, Table, TableSpec, chunk_schema,
+};
+use aurora_page::{Column, DataType, KeyPart, Schema, Value};
+
+use crate::call::owner_calls;
+use crate::database::Database;
+use crate::error::{Error, Result};
+use crate::step::Interruptible;
+use crate::transaction::{Options, Transaction};
+
+/// Names with their texts. The name [`READ_ONLY`] makes the cluster read-only, and its text ends the error of a write.
+pub type ReplicationState = BTreeMap<String, String>;
+/// Names with their texts, or with `None` for a name that is absent.
+pub type StateChanges = Vec<(String, Option<String>)>;
+
+owner_calls! {
+    Read HasFormat8 {} -> bool = |at| at.cluster.has_format_8();
+    Write PurgeChanges { before: u64 } -> () = |at| {
+        let before = PurgeBefore::Position(before);
+        while let commit = at.db.step(at, |engine| engine.purge_changes(before, at.cluster.now_us()))?
+            && commit.is_some()
+        {
+            at.db.confirm(at, commit)?;
+        }
+    };
+}
+
+fn state_spec() -> Result<TableSpec> {
+    let text = |id, name: &str| Column {
+        id,
+        name: name.to_owned(),
+        data_type: DataType::Text,
+        nullable: false,
+    };
+    let key = KeyPart {
+        column: 0,
+        descending: false,
+    };
+    let schema = Schema::new(1, vec![text(0, "name"), text(1, "text")], vec![key]);
+    Ok(TableSpec::new(schema.map_err(Error::internal)?))
+}
+
+fn annotation(label: &str, text: Option<String>) -> SchemaChange {
+    SchemaChange::Annotate(Subject::Table, label.to_owned(), text)
+}
+
+impl Database {
+    /// A transaction that reads the newest state, and waits for locks until it is interrupted.
+    pub(super) fn begin_waiting(&self, waiter: Interruptible<'_>) -> Result<Transaction> {
+        let options = Options {
+            isolation: Isolation::ReadCommitted,
+            read_only: false,
+            lock_timeout: None,
+        };
+        let txn = Transaction::new(self.clone(), None, options, None);
+        txn.begin(waiter).map(|()| txn)
+    }
+
+    /// Switches the change log on, changes its retention, or with `None` deletes it.
+    pub fn set_change_log(
+        &self,
+        retention: Option<Duration>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<()> {
+        let waiter = Interruptible(interrupt);
+        if retention.is_some() {
+            self.allow_format_8(waiter)?;
+        }
+        let txn = self.begin_waiting(waiter)?;
+        let (editor, schema) = (txn.schema(waiter), chunk_schema().map_err(Error::internal)?);
+        for name in [LOG_ENTRIES, LOG_ATTACHMENTS] {
+            match (editor.lock(name)?, retention) {
+                (None, Some(_)) => {
+                    drop(editor.create_table(name, &TableSpec::new(schema.clone()))?)
+                }
+                (Some(_), None) => editor.change(name, &SchemaChange::Drop)?,
+                _ => {}
+            }
+        }
+        if let Some(retention) = retention {
+            let text = i64::try_from(retention.as_micros())
+                .unwrap_or(i64::MAX)
+                .to_string();
+            editor.change(LOG_ENTRIES, &annotation(RETENTION, Some(text)))?;
+        }
+        txn.commit(waiter).map(drop)
+    }
+
+    /// Deletes the entries before a position, but never the newest one.
+    pub fn purge_change_log(&self, before: u64, interrupt: &dyn Fn() -> bool) -> Result<()> {
+        self.call(Interruptible(interrupt), PurgeChanges { before })
+    }
+
+    /// The newest durable state of replication.
+    pub fn replication_state(&self, interrupt: &dyn Fn() -> bool) -> Result<ReplicationState> {
+        let waiter = Interruptible(interrupt);
+        // Every open asks this, and must not wait for pages on that account.
+        if !self.call(waiter, HasFormat8 {})? {
+            return Ok(ReplicationState::new());
+        }
+        let (view, _) = Transaction::view(self.clone(), waiter, None, None)?;
+        match view.step(waiter, |engine, txn| engine.table_in(txn, LOG_STATE))? {
+            Some(table) => view.read_state(waiter, &table),
+            None => Ok(ReplicationState::new()),
+        }
+    }
+
+    /// Changes the state of replication if it is as `expected`. Returns whether it was.
+    pub fn update_replication_state(
+        &self,
+        expected: &StateChanges,
+        changes: &StateChanges,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<bool> {
+        let waiter = Interruptible(interrupt);
+        self.allow_format_8(waiter)?;
+        let txn = self.begin_waiting(waiter)?;
+        txn.schema(waiter).ensure_table(LOG_STATE, &state_spec()?)?;
+        let is_expected = txn.update_state(expected, changes, interrupt)?;
+        if is_expected {
+            txn.commit(waiter)?;
+        }
+        Ok(is_expected)
+    }
+}
+
+impl Transaction {
+    fn read_state(
+        &self,
+        waiter: Interruptible<'_>,
+        table: &Arc<Table>,
+    ) -> Result<ReplicationState> {
+        let mut state = ReplicationState::new();
+        self.schema(waiter).visit_rows(table, &mut |row| {
+            if let Ok([Value::Text(name), Value::Text(text)]) = <[Value; 2]>::try_from(row) {
+                state.insert(name, text);
+            }
+            Ok(())
+        })?;
+        let reason = table.definition.annotation(Subject::Table, READ_ONLY);
+        state.extend(reason.map(|reason| (READ_ONLY.to_owned(), reason.to_owned())));
+        Ok(state)
+    }
+
+    /// As [`Database::update_replication_state`], as a part of this transaction. The state must exist.
+    ///
+    /// The state stays locked until the transaction ends, so two appliers cannot both commit from one position.
+    pub fn update_state(
+        &self,
+        expected: &StateChanges,
+        changes: &StateChanges,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<bool> {
+        let waiter = Interruptible(interrupt);
+        let editor = self.schema(waiter);
+        let state = self.read_state(waiter, &editor.existing(LOG_STATE)?)?;
+        if expected
+            .iter()
+            .any(|(name, text)| state.get(name) != text.as_ref())
+        {
+            return Ok(false);
+        }
+        for (name, text) in changes
+            .iter()
+            .filter(|(name, text)| state.get(name) != text.as_ref())
+        {
+            if name == READ_ONLY {
+                editor.change(LOG_STATE, &annotation(READ_ONLY, text.clone()))?;
+                continue;
+            }
+            let (table, name) = (editor.existing(LOG_STATE)?, Value::Text(name.clone()));
+            let key = table.key(std::slice::from_ref(&name))?;
+            self.step(waiter, |engine, txn| match text {
+                Some(text) => {
+                    engine.upsert(txn, &table, vec![name.clone(), Value::Text(text.clone())])
+                }
+                None => engine.delete(txn, &table, &key).map(drop),
+            })?;
+        }
+        Ok(true)
+    }
+
+    /// Lets it change the tables of a read-only cluster. Foreign keys have no actions and are not checked.
+    pub fn become_applier(&self, interrupt: &dyn Fn() -> bool) -> Result<()> {
+        self.step(Interruptible(interrupt), |_, txn| {
+            txn.become_applier();
+            Attempt::Ok(())
+        })
+    }
+}

@@ -1,0 +1,373 @@
+"""Region replicas: they end equal to their source, refuse writes, and take over."""
+
+import json
+import socket
+import subprocess
+import sys
+import threading
+
+import pyarrow as pa
+import pytest
+
+import aurora_engine as au
+from aurora_engine import exceptions as ex
+from aurora_engine.cli import main
+from tests.changes.workload import Workload, catch_up, contents, rows_of
+from tests.support import PATIENCE_S, eventually, size
+
+
+@pytest.fixture
+def source(tmp_path):
+    with au.open(tmp_path / "us", region="us") as db:
+        db.sql("create table t (id serial primary key, body text)")
+        db.sql("insert into t (body) values ('seeded')")
+        yield db
+
+
+@pytest.fixture
+def replica(source, tmp_path):
+    with source.create_region_replica(tmp_path / "eu", region="eu") as db:
+        yield db
+
+
+def is_in_state(replica, state):
+    return eventually(lambda: replica.replication().state == state, every_s=0.02)
+
+
+def test_everything_arrives_and_a_promoted_replica_continues_it(source, replica):
+    for statement in (
+        "create type mood as enum ('low', 'high')",
+        "create table moods (id bigint generated always as identity primary key, m mood, a int[], i interval)",
+        "insert into moods (m, a, i) values ('high', '{1,2}', '1 day')",
+        "create view high as select id from moods where m = 'high'",
+        "create sequence tickets start 500",
+        "select nextval('tickets')",
+        "create role ann login password 'secret'",
+        "grant select on high to ann",
+        "insert into t (body) values ('gone')",
+        "delete from t where body = 'gone'",
+    ):
+        source.sql(statement).to_dicts()
+    with source.transaction(token="paid") as tx:
+        tx.sql("update t set body = 'changed'")
+    catch_up(replica, source)
+    assert contents(replica) == contents(source)
+    status = replica.status()
+    assert (status.region, len(status.nodes), source.status().replication) == ("eu", 6, None)
+    assert (status.replication.state, status.replication.lag.total_seconds()) == ("following", 0)
+    assert status.replication.time == tx.committed.time
+    assert "following at position" in repr(status)
+    assert replica.promote() == source.change_log().position
+    assert replica.replication() is None
+    assert replica.committed("paid") is not None
+    assert rows_of(replica, "select nextval('tickets') > 500, has_table_privilege('ann', 'high', 'select')") == [
+        (True, True)
+    ]
+    assert rows_of(replica, "insert into t (body) values ('new') returning id > 2") == [(True,)]
+    assert rows_of(replica, "insert into moods (m) values ('low') returning id > 1") == [(True,)]
+
+
+def test_a_replica_refuses_every_kind_of_write(source, replica):
+    source.sql("create sequence s")
+    catch_up(replica, source)
+    before = contents(replica)
+    for write in (
+        lambda: replica.sql("insert into t values (7, 'x')"),
+        lambda: replica.sql("insert into t (body) values ('x')"),
+        lambda: replica.sql("select nextval('s')"),
+        lambda: replica.sql("select setval('s', 9)"),
+        lambda: replica.sql("create role bob"),
+        lambda: replica.sql("alter table t add column n int"),
+        lambda: replica.insert_many("t", [{"id": 7, "body": "x"}]),
+        lambda: replica.load("t", pa.table({"id": range(7, 50_000)})),
+        lambda: replica.create_index("t", "body"),
+        lambda: replica.truncate("t"),
+        lambda: replica.drop_table("t"),
+        lambda: replica.run(lambda tx: None, token="mine"),
+    ):
+        with pytest.raises(ex.ReadOnlyCluster, match="region replica; write to its source"):
+            write()
+    with pytest.raises(ex.ReadOnlyCluster) as error:
+        replica.sql("delete from t")
+    assert error.value.sqlstate == "25006"
+    replica.analyze("t")
+    replica.snapshot("allowed")
+    assert contents(replica) == before
+
+
+def test_its_region_differs_and_five_are_the_most(source, tmp_path):
+    with pytest.raises(ex.RegionMismatch, match="another region"):
+        source.create_region_replica(tmp_path / "same", region="us")
+    (tmp_path / "full").mkdir()
+    (tmp_path / "full" / "notes.txt").write_text("mine")
+    with pytest.raises(ex.NotACluster):
+        source.create_region_replica(tmp_path / "full", region="eu")
+    assert (source.region_replicas(), (tmp_path / "full" / "notes.txt").read_text()) == ({}, "mine")
+    for number in range(5):
+        source.create_region_replica(tmp_path / f"r{number}", region="eu").close()
+    with pytest.raises(ex.InvalidOption, match="5 region replicas"):
+        source.create_region_replica(tmp_path / "r5", region="ap")
+    source.forget_region_replica(tmp_path / "r0")
+    source.create_region_replica(tmp_path / "r5", region="ap").close()
+    assert source.region_replicas()[str(tmp_path / "r5")] == "ap"
+    with au.open(memory=True) as db, pytest.raises(ex.InvalidOption, match="in memory"):
+        db.create_region_replica(tmp_path / "r6", region="eu")
+
+
+def test_a_large_load_and_a_large_copy_into_a_table_with_rows(source, replica):
+    source.sql("create index on t (length(body))")
+    source.load("t", pa.table({"id": range(2, 6000, 2), "body": ["a" * 100] * 2999}))
+    source.load("t", pa.table({"id": range(1000, 6000), "body": ["b" * 2000] * 5000}), on_conflict="replace")
+    source.sql("create table copy as select * from t where id > 1500")
+    catch_up(replica, source)
+    assert contents(replica) == contents(source)
+    replica.promote()
+    assert rows_of(replica, "insert into t (body) values ('new') returning id >= 6000") == [(True,)]
+
+
+def test_it_stops_after_a_backtrack_and_continues_when_that_is_undone(source, replica):
+    source.snapshot("before")
+    source.sql("insert into t (body) values ('undone')")
+    catch_up(replica, source)
+    position = replica.replication().position
+    undone = source.backtrack("before")
+    source.sql("insert into t (body) values ('other')")
+    assert is_in_state(replica, "stopped")
+    status = replica.status().replication
+    assert (status.position, "ChangeLogRewound" in status.error) == (position, True)
+    with pytest.raises(ex.ReplicationStopped, match="backtrack"):
+        catch_up(replica, source)
+    assert rows_of(replica, "select body from t") == [("seeded",), ("undone",)]
+    source.backtrack(undone.from_lsn)
+    assert is_in_state(replica, "following")
+
+
+def test_it_stops_at_the_commit_that_it_cannot_apply(source, replica):
+    replica.promote()
+    replica.sql("insert into t values (50, 'diverged')")
+    replica.demote()
+    start = source.change_log().position
+    for key in range(40, 60):
+        source.sql("insert into t values ($1, 'x')", [key])
+    replica.follow(source.path, after=start)
+    assert is_in_state(replica, "stopped")
+    assert rows_of(replica, "select max(id) from t where body = 'x'") == [(49,)]
+    assert "(50)" in replica.replication().error
+
+
+def test_a_switchover_under_writes_loses_nothing(source, replica):
+    acknowledged, clusters = [], [source, replica]
+
+    def write(stop):
+        while not stop.is_set():
+            try:
+                acknowledged.extend(rows_of(clusters[0], "insert into t (body) values ('x') returning id"))
+            except ex.ReadOnlyCluster:
+                clusters.reverse()
+
+    stop = threading.Event()
+    writer = threading.Thread(target=write, args=(stop,))
+    writer.start()
+    try:
+        for old, new in ((source, replica), (replica, source), (source, replica)):
+            more = len(acknowledged) + 5
+            assert eventually(lambda more=more: len(acknowledged) > more)
+            old.switch_over(new, timeout=PATIENCE_S)
+    finally:
+        stop.set()
+        writer.join()
+    catch_up(source, replica)
+    assert rows_of(replica, "select id from t where body = 'x'") == sorted(acknowledged, key=repr)
+    assert contents(replica) == contents(source)
+    assert (source.region_replicas(), replica.region_replicas()) == ({}, {source.path: "us"})
+
+
+def test_a_new_table_never_gets_the_id_of_a_replicated_one(source, replica):
+    for number in range(size(quick=10, full=100)):
+        source.sql(f"create table a{number} ()")
+    catch_up(replica, source)
+    replica.promote()
+    for number in range(size(quick=10, full=100)):
+        replica.sql(f"create table b{number} ()")
+    assert rows_of(replica, "select count(*) - count(distinct oid) from pg_class") == [(0,)]
+
+
+class Relay:
+    """Passes connections on to a port, until they are cut."""
+
+    def __init__(self, port):
+        self.listener, self.sockets, self.is_cut = socket.create_server(("127.0.0.1", 0)), [], False
+        threading.Thread(target=self.accept, args=(port,), daemon=True).start()
+
+    def accept(self, port):
+        while True:
+            try:
+                near, _ = self.listener.accept()
+            except OSError:
+                return
+            if self.is_cut:
+                near.close()
+                continue
+            far = socket.create_connection(("127.0.0.1", port))
+            self.sockets += [near, far]
+            for ends in ((near, far), (far, near)):
+                threading.Thread(target=self.copy, args=ends, daemon=True).start()
+
+    def copy(self, origin, target):
+        with origin:
+            try:
+                while data := origin.recv(1 << 16):
+                    target.sendall(data)
+                target.shutdown(socket.SHUT_RDWR)
+            except OSError:
+                pass
+
+    def cut(self):
+        self.is_cut = True
+        while self.sockets:
+            try:  # noqa: SIM105
+                self.sockets.pop().shutdown(socket.SHUT_RDWR)
+            except OSError:
+                pass
+
+    def close(self):
+        self.cut()
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
+
+def test_over_a_network_link_that_breaks(source, tmp_path, monkeypatch):
+    monkeypatch.setenv("PGPASSWORD", "secret")
+    source.sql("insert into t values (0, '')")
+    relay = Relay(source.serve(port=0, password="secret").port)
+    url = f"postgresql://admin@127.0.0.1:{relay.listener.getsockname()[1]}/aurora"
+    with pytest.raises(ex.InvalidOption, match="pgpass"):
+        source.create_region_replica(tmp_path / "eu", region="eu", source=url.replace("admin", "admin:secret"))
+    with source.create_region_replica(tmp_path / "eu", region="eu", source=url) as replica:
+        for _ in range(3):
+            for number in range(20):
+                source.sql("update t set body = body || 'x' where id = 0")
+                if number == 10:
+                    relay.cut()
+            assert is_in_state(replica, "disconnected")
+            assert replica.replication().lag.total_seconds() > 0
+            relay.is_cut = False
+            catch_up(replica, source)
+        assert contents(replica) == contents(source)
+        assert is_in_state(replica, "following")
+    relay.close()
+
+
+def test_only_a_superuser_reads_the_log_through_sql(source):
+    source.enable_change_log()
+    source.sql("create role ann")
+    with pytest.raises(au.SqlError, match="no request"):
+        source.sql("select aurora_read_change_log('nonsense')")
+    with source.session() as session:
+        session.sql("set role ann")
+        with pytest.raises(au.SqlError) as error:
+            session.sql("select aurora_read_change_log($1)", [bytes([1, 0, 0, 0])])
+    assert error.value.sqlstate == "42501"
+
+
+WRITER = """
+import sys, aurora_engine as au
+db = au.open(sys.argv[1])
+while True:
+    with db.transaction() as tx:
+        tx.sql("update counter set n = n + 1")
+        n = tx.sql("insert into steps select n from counter returning n").to_dicts()[0]["n"]
+    print(n, flush=True)
+"""
+FOLLOWER = """
+import sys, time, aurora_engine as au
+db, last = au.open(sys.argv[1]), None
+while True:
+    if (position := db.replication().position) != last:
+        print(last := position, flush=True)
+    time.sleep(0.001)
+"""
+
+
+def test_each_commit_is_applied_once_when_either_side_is_killed(tmp_path):
+    paths = tmp_path / "us", tmp_path / "eu"
+    with au.open(paths[0]) as source:
+        source.sql("create table counter as select 0 as n")
+        source.sql("create table steps (n int primary key)")
+        source.create_region_replica(paths[1], region="eu").close()
+
+    def start(side):
+        program = (WRITER, FOLLOWER)[side]
+        return subprocess.Popen([sys.executable, "-c", program, paths[side]], stdout=subprocess.PIPE)
+
+    def kill(process):
+        process.kill()
+        process.communicate()
+
+    processes = [start(0), start(1)]
+    try:
+        for turn in range(size(quick=2, full=16)):
+            for _ in range(4):
+                assert processes[1].stdout.readline()
+            kill(processes[turn % 2])
+            processes[turn % 2] = start(turn % 2)
+            assert processes[turn % 2].stdout.readline()
+    finally:
+        for process in processes:
+            kill(process)
+    with au.open(paths[1]) as replica:
+        assert is_in_state(replica, "disconnected")
+        assert rows_of(replica, "select count(*) = (select n from counter), count(*) > 0 from steps") == [(True, True)]
+        with au.open(paths[0]) as source:
+            catch_up(replica, source)
+            assert contents(replica) == contents(source)
+
+
+def test_shared_clusters_and_the_commands(tmp_path, capsys):
+    us, eu = str(tmp_path / "us"), str(tmp_path / "eu")
+    with au.open(us, shared=True, name="us") as source:
+        source.sql("create table t (id int primary key)")
+        assert main(["create-region-replica", us, eu, "--region", source.status().region]) == 2
+        assert main(["create-region-replica", us, eu, "--region", "eu"]) == 0
+        with au.open(eu, shared=True, name="a") as first, au.open(eu, shared=True, name="b") as second:
+            source.sql("insert into t values (1)")
+            catch_up(second, source)
+            with pytest.raises(ex.ReadOnlyCluster):
+                second.sql("insert into t values (9)")
+            first.close()
+            source.sql("insert into t values (2)")
+            assert main(["switch-over", us, eu, "--timeout", str(PATIENCE_S)]) == 0
+            second.sql("insert into t values (3)")
+            catch_up(source, second)
+            assert rows_of(source, "select id from t") == [(1,), (2,), (3,)]
+        assert main(["promote", us]) == 0
+        source.sql("insert into t values (4)")
+        assert main(["promote", us]) == 2
+        capsys.readouterr()
+        assert main(["change-log", us, "--on", "--retention-hours", "2", "--json"]) == 0
+        assert json.loads(capsys.readouterr().out)["retention"] == 7200
+        assert main(["change-log", us, "--off"]) == 0
+        assert source.change_log() is None
+
+
+@pytest.mark.parametrize("seed", range(100, 100 + size(quick=1, full=12)))
+def test_a_random_workload_reaches_a_replica_and_its_own_replica(tmp_path, seed):
+    workload = Workload(seed)
+    with au.open(tmp_path / "us", replicas=1) as source:
+        for _ in range(15):
+            workload.step(source)
+        with (
+            source.create_region_replica(tmp_path / "eu", region="eu") as replica,
+            replica.create_region_replica(tmp_path / "ap", region="ap") as chained,
+        ):
+            for number in range(1, size(quick=100, full=300) + 1):
+                workload.step(source)
+                if number % 40 == 0:
+                    source.failover(force=number % 80 == 0)
+                    replica.faults.crash_writer()
+                if number % 50 == 0:
+                    catch_up(replica, source)
+                    assert contents(replica) == contents(source)
+            catch_up(chained, replica)
+            assert contents(chained) == contents(source)
+    assert au.verify(tmp_path / "eu").ok
