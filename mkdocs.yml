@@ -58,6 +58,7 @@ nav:
       - reference/expressions.md
       - reference/sql.md
       - reference/server.md
+      - reference/mysql.md
       - reference/s3.md
       - reference/errors.md
       - reference/status-events-metrics.md
