@@ -1,7 +1,7 @@
 """What a server of MySQL's protocol answers, in the form of the files in ``cases/``.
 
-``tests/sql/case_files.py`` describes the format. Here a type is the kind of a column, such as ``integer`` or ``text``, and
-bytes are written as ``0x...``. ``=`` has the affected rows, then the insert id if there is one. ``!`` has an error number.
+``tests/sql/case_files.py`` describes the format. Here a type is the kind of a column, such as ``integer`` or ``text``,
+and bytes are written as ``0x...``. ``=`` has the affected rows, then any insert id. ``!`` has an error number.
 
 To add a case, write the statement without an answer and run ``make record-mysql``.
 """
@@ -58,7 +58,7 @@ def ask(connection: pymysql.Connection, statement: str) -> tuple[case_files.Answ
             return case_files.format_error(error.args[0]), str(error.args[-1])
         if not cursor.description:
             return [f"= {cursor.rowcount}" + f" id {cursor.lastrowid}" * bool(cursor.lastrowid)], ""
-        fields = cursor._result.fields  # noqa: SLF001 - the description lacks the character set
+        fields = cursor._result.fields  # The description lacks the character set
         kinds = [KINDS.get(of.type_code, "binary" if of.charsetnr == BINARY_CHARSET else "text") for of in fields]
         rows = [[f"0x{value.hex()}" if isinstance(value, bytes) else value for value in row] for row in cursor]
         return case_files.format_result([field.name for field in fields], kinds, rows, f"SELECT {len(rows)}"), ""

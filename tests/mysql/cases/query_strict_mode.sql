@@ -95,3 +95,6 @@ SELECT * FROM required;
 : n integer | s text | e text
 | 1 | "" | a
 | 0 | "" | a
+SET sql_mode = '';
+INSERT INTO required (n) VALUES ('99999999999x');
+SELECT n, s, COUNT(*) FROM required WHERE n > 1;

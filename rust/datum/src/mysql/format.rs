@@ -111,7 +111,11 @@ pub(crate) fn read(text: &str, template: &str, has_date: bool) -> Option<i64> {
             _ if digits.is_empty() && rest.is_done() => break,
             (Some(0), _) if digits.len() <= 2 => fields[0] = full_year(digits.parse().ok()?),
             (Some(3), 'h' | 'I' | 'l') => {
-                fields[3] = digits.parse::<i64>().ok().filter(|hour| (1..=12).contains(hour))? % 12;
+                fields[3] = digits
+                    .parse::<i64>()
+                    .ok()
+                    .filter(|hour| (1..=12).contains(hour))?
+                    % 12;
             }
             (Some(field), _) => {
                 fields[field] = digits.parse().ok()?;

@@ -261,6 +261,7 @@ impl Binder<'_> {
                 Expr {
                     kind: crate::plan::ExprKind::Record(_, fields),
                     ty: Type::Record,
+                    ..
                 } => return Ok((names, fields.into_iter().map(Some).collect())),
                 _ => {
                     return unsupported(

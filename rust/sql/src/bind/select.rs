@@ -421,7 +421,9 @@ impl Binder<'_> {
         let keys: Vec<usize> = match distinct {
             None | Some(ast::Distinct::All) => return Ok(arrangement),
             Some(ast::Distinct::Distinct) if self.is_mysql() => {
-                mysql::check_distinct_order(outputs.split_at(visible))?;
+                if !self.allows_ungrouped() {
+                    mysql::check_distinct_order(outputs.split_at(visible))?;
+                }
                 (0..visible).collect()
             }
             Some(ast::Distinct::Distinct) if outputs.len() > visible => {

@@ -123,6 +123,8 @@ pub fn short_name(stored: &str) -> &str {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct SearchPath {
     pub dialect: Dialect,
+    /// Whether a query of MySQL may read a column that has several values in a group.
+    pub allows_ungrouped: bool,
     /// The current user. It is what `$user` stands for, and the search skips the schemas that it may not use.
     pub user: User,
     pub database: String,
@@ -135,6 +137,7 @@ impl Default for SearchPath {
     fn default() -> SearchPath {
         SearchPath {
             dialect: Dialect::Postgres,
+            allows_ungrouped: false,
             user: User::default(),
             database: DEFAULT_DATABASE.to_owned(),
             text: "\"$user\", public".to_owned(),
@@ -155,6 +158,7 @@ impl SearchPath {
         };
         Some(SearchPath {
             dialect: self.dialect,
+            allows_ungrouped: self.allows_ungrouped,
             user: self.user.clone(),
             database: self.database.clone(),
             text: text.to_owned(),

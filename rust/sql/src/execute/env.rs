@@ -36,7 +36,7 @@ pub(super) struct Run {
 
 impl Run {
     pub fn new(mut inputs: Inputs) -> Run {
-        if inputs.statement.forgives {
+        if inputs.statement.forgives || !inputs.settings.mysql.is_strict {
             let settings = inputs.settings.clone();
             let report = move |fault: Error| settings.warn(mysql_code(&fault).0, fault.to_string());
             inputs.context.warnings = Some(Warnings(Arc::new(report)));

@@ -130,6 +130,11 @@ pub fn determined_by(groups: &Groups, input: &Plan) -> SlotSet {
 }
 
 impl Binder<'_> {
+    /// Whether `ONLY_FULL_GROUP_BY` is off. A view was checked when it was created.
+    pub(in crate::bind) fn allows_ungrouped(&self) -> bool {
+        !self.views.is_empty() || self.names.is_some_and(|names| names.path.allows_ungrouped)
+    }
+
     /// The value of the first row of each group.
     fn first_in_group(&mut self, value: Expr) -> Expr {
         let (ty, function) = (value.ty, builtin("_first"));
@@ -174,7 +179,9 @@ impl Binder<'_> {
                 self.first_in_group(value[0].clone()).kind
             }
             ExprKind::Slot(slot) if input.contains(slot) => {
-                if !groups.determined.contains(slot) || groups.sets.len() > 1 {
+                if !(self.allows_ungrouped()
+                    || groups.determined.contains(slot) && groups.sets.len() == 1)
+                {
                     let (name, number) = (
                         &self.slot_names[*slot],
                         if groups.keys.is_empty() { 1140 } else { 1055 },

@@ -135,6 +135,9 @@ impl Settings {
             "sql_mode" => {
                 text = sql_mode(&text)?;
                 self.mysql.no_auto_value_on_zero = text.contains("NO_AUTO_VALUE_ON_ZERO");
+                self.mysql.is_strict = text.contains("STRICT_");
+                std::sync::Arc::make_mut(&mut self.path).allows_ungrouped =
+                    !text.contains("ONLY_FULL_GROUP_BY");
             }
             "character_set_client" => {
                 text = charset(&text)?.0.to_owned();

@@ -24,6 +24,8 @@ pub struct MySqlSettings {
     pub counts_found_rows: bool,
     /// Whether 0 is stored in an auto-increment column, and does not ask for the next value.
     pub no_auto_value_on_zero: bool,
+    /// Whether an invalid value fails a data change. Otherwise it is adjusted, with a warning.
+    pub is_strict: bool,
     pub foreign_key_checks: bool,
     pub keeps_notes: bool,
     /// Whether the client's character set, and that of the results, is `latin1`.
@@ -49,6 +51,7 @@ impl Default for MySqlSettings {
         MySqlSettings {
             counts_found_rows: false,
             no_auto_value_on_zero: false,
+            is_strict: true,
             foreign_key_checks: true,
             keeps_notes: true,
             reads_latin1: false,
@@ -70,6 +73,7 @@ impl Settings {
         Settings {
             path: Arc::new(SearchPath {
                 dialect: Dialect::MySql,
+                allows_ungrouped: false,
                 user: self.path.user.clone(),
                 database: database.to_owned(),
                 text: PUBLIC.to_owned(),
