@@ -388,6 +388,9 @@ impl Binder<'_> {
         with_ordinality: bool,
         alias: Option<&ast::TableAlias>,
     ) -> Result<Source> {
+        if let Some(rows) = self.shown(&name, &arguments)? {
+            return aliased(rows, name, alias);
+        }
         let lists = if name == "unnest" {
             arguments.into_iter().map(|array| vec![array]).collect()
         } else {

@@ -20,6 +20,7 @@ mod partial_index;
 mod query;
 mod scope;
 mod select;
+mod show;
 mod subquery;
 mod window;
 mod with;
@@ -145,6 +146,21 @@ pub fn bind_assigned((value, slots): (Expr, usize), column: &SqlColumn) -> Resul
     let mut binder = Binder::new("", None);
     binder.slot_names.resize(slots, String::new());
     Ok((binder.assign(value, column)?, binder.slot_names.len()))
+}
+
+/// Binds the value of the column at a position, assigned to another column. The slot of a column is its position.
+pub fn bind_converted(
+    names: &Namespace<'_>,
+    columns: &[SqlColumn],
+    position: usize,
+    to: &SqlColumn,
+) -> Result<(Expr, usize)> {
+    let mut binder = Binder::new("", Some(names));
+    let (visible, _) = binder.table_columns("", columns);
+    binder.level.scope = Scope::of(Relation::new(String::new(), visible));
+    let name = ast::Expr::Identifier(ast::Ident::with_quote('`', &columns[position].name));
+    let value = binder.expr_in(Clause::Plain("conversions"), &name)?;
+    Ok((binder.assign(value, to)?, binder.slot_names.len()))
 }
 
 /// Binds a check or an index expression. The slot of a column is its position.

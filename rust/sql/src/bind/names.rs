@@ -10,13 +10,14 @@ use crate::bind::function::resolve;
 use crate::bind::literal::text_constant;
 use crate::bind::scope::{Column, set_base};
 use crate::bind::{Binder, Rows};
+use crate::catalog::mysql::no_table;
 use crate::catalog::{
-    Catalog, FullName, Guarded, MAINTENANCE_DATABASE, OBJECTS_TABLE, Object, Objects, SearchPath,
-    Serial, SqlTable, Use, Used, UsedColumn, View, is_system_schema, missing, no_relation,
+    Catalog, FullName, Guarded, OBJECTS_TABLE, Object, Objects, SearchPath, Serial, SqlTable, Use,
+    Used, UsedColumn, View, is_system_schema, no_relation,
 };
 use crate::error::fail;
 use crate::plan::{Access, Expr, Plan, Scan, SetCall, Slot};
-use crate::syntax::{self, ObjectKind, Privileges, name_parts, parse_query};
+use crate::syntax::{self, Dialect, Privileges, name_parts, parse_query};
 use crate::system;
 
 /// Each view is bound again wherever it is used, so a few definitions could make a huge plan.
@@ -34,8 +35,9 @@ pub struct Namespace<'a> {
 impl<'a> Namespace<'a> {
     pub fn new(catalog: &'a dyn Catalog, path: &'a SearchPath) -> Result<Namespace<'a>> {
         let (objects, objects_table) = catalog.objects()?;
-        if objects.named(&path.name("", "")).is_none() && path.database != MAINTENANCE_DATABASE {
-            return Err(missing(ObjectKind::Database, &path.database));
+        // A session of MySQL needs a database only for a name without one.
+        if path.dialect == Dialect::Postgres {
+            objects.check_database(path)?;
         }
         Ok(Namespace {
             catalog,
@@ -124,21 +126,38 @@ impl<'a> Binder<'a> {
         Found::Table(table)
     }
 
+    fn find_named(&mut self, name: &FullName) -> Result<Option<Found>> {
+        Ok(if is_system_schema(&name.schema) {
+            system::relation(&name.schema, &name.name).map(Found::System)
+        } else if name.schema.is_empty() {
+            system::mysql::information_relation(&name.name).map(Found::System)
+        } else if let Some(table) = self.stored_table(&name.stored())? {
+            Some(self.depend_on(table))
+        } else {
+            self.assumed.push((name.stored(), None));
+            self.names()?
+                .objects
+                .named(name)
+                .cloned()
+                .map(Found::Object)
+        })
+    }
+
+    /// Whether the view that is being expanded looks its names up again.
+    fn is_in_mysql_view(&self) -> bool {
+        let view = self.views.last().and_then(|view| view.as_view());
+        view.is_some_and(|view| view.is_mysql)
+    }
+
     fn find(&mut self, parts: &[String]) -> Result<(FullName, Found)> {
         let names = self.names()?;
         let candidates = names.objects.candidates(names.path, parts)?;
         for name in &candidates {
-            let found = if is_system_schema(&name.schema) {
-                system::relation(&name.schema, &name.name).map(Found::System)
-            } else if let Some(table) = self.stored_table(&name.stored())? {
-                Some(self.depend_on(table))
-            } else {
-                self.assumed.push((name.stored(), None));
-                names.objects.named(name).cloned().map(Found::Object)
-            };
-            if let Some(found) = found {
+            if let Some(found) = self.find_named(name)? {
                 self.need_schema_of(name);
                 return Ok((name.clone(), found));
+            } else if names.path.dialect == Dialect::MySql {
+                return Err(no_table(&names.objects, name));
             }
         }
         let tables = names.catalog.tables()?;
@@ -157,6 +176,7 @@ impl<'a> Binder<'a> {
     fn find_used(&mut self, used: &Use) -> Result<Found> {
         let names = self.names()?;
         let found = match used.target {
+            _ if self.is_in_mysql_view() => self.find_named(&used.name)?,
             Used::Table(id) => {
                 let is_it = |table: &Table| table.stable_id().0 == id;
                 let mut table = self.stored_table(&used.name.stored())?;
@@ -171,10 +191,7 @@ impl<'a> Binder<'a> {
                 let object = names.objects.get(oid).cloned();
                 Some(object.map_or(Found::Serial(oid), Found::Object))
             }
-            Used::System => {
-                let parts = [used.name.schema.clone(), used.name.name.clone()];
-                Some(self.find(&parts)?.1)
-            }
+            Used::System => self.find_named(&used.name)?,
         };
         found.ok_or_else(|| no_relation(&used.name.name))
     }
@@ -243,7 +260,7 @@ impl<'a> Binder<'a> {
             Found::Serial(oid) => (self.sequence_rows(oid, alias)?, Used::Relation(oid)),
             Found::System(function) => {
                 let mut rows = self.function_rows(function, Vec::new(), alias);
-                table_oid = rows.columns.pop();
+                table_oid = rows.columns.pop_if(|last| last.name == "tableoid");
                 (rows, Used::System)
             }
         };
@@ -303,7 +320,7 @@ impl<'a> Binder<'a> {
         ids: &[u16],
     ) -> Result<Vec<Column>> {
         // The online drops of the Python API take no lock, so one can miss a view that is being created.
-        let has_ids = target == used.target && target != Used::System;
+        let has_ids = target == used.target && target != Used::System && !self.is_in_mysql_view();
         let find = |old: &UsedColumn| {
             let found = columns.iter().zip(ids).find(|(column, id)| {
                 if has_ids {
@@ -365,7 +382,7 @@ impl<'a> Binder<'a> {
         ))
     }
 
-    fn function_rows(
+    pub(super) fn function_rows(
         &mut self,
         function: &'static Function,
         arguments: Vec<Expr>,
@@ -419,10 +436,16 @@ impl<'a> Binder<'a> {
             std::mem::take(&mut self.common_tables),
         );
         self.views.push(object.clone());
-        let rows = syntax::with_large_stack(|| self.query(&*parse_query(&view.query)?));
+        let rows = syntax::with_large_stack(|| match view.is_mysql {
+            true => self.query(&*syntax::mysql::parse_query(&view.query)?),
+            false => self.query(&*parse_query(&view.query)?),
+        });
         self.views.pop();
         (self.level, self.outer, self.common_tables) = around;
-        let mut rows = rows?;
+        let mut rows = rows.map_err(|error| match error.state() {
+            SqlState::UNDEFINED_TABLE | SqlState::UNDEFINED_COLUMN => error.mysql(1356),
+            _ => error,
+        })?;
         rows.columns
             .iter_mut()
             .zip(&view.columns)

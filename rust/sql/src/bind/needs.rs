@@ -23,8 +23,15 @@ impl Binder<'_> {
         self.needs.password_reads.push(self.view());
     }
 
-    /// Naming a relation needs USAGE on its schema.
+    /// Naming a relation needs USAGE on its schema, and in another database the right to connect to that.
     pub(super) fn need_schema_of(&mut self, name: &FullName) {
+        if let Some(names) = self
+            .names
+            .filter(|names| names.path.database != name.database)
+            && let Some(database) = names.objects.named(&FullName::new(&name.database, "", ""))
+        {
+            self.need(Guarded::Object(database.clone()), Privileges::CONNECT);
+        }
         if let Some(schema) = self
             .names
             .and_then(|names| names.objects.named(&name.sibling("")))

@@ -139,6 +139,11 @@ impl<'a, W: Waiter> Authority<'a, W> {
         self.is_superuser || self.objects.has_admin_option(self.role, role)
     }
 
+    /// Whether it has one of MySQL's privileges on all of a database.
+    pub fn allows_in(&self, database: &str, privilege: &str) -> bool {
+        self.is_superuser || self.objects.allows_in(self.role, database, privilege)
+    }
+
     pub fn owns(&self, on: &Guarded) -> Result<bool> {
         Ok(self.is_superuser || {
             let owner = self.present_rights(on, &on.rights())?.owner;
@@ -179,11 +184,10 @@ impl<'a, W: Waiter> Authority<'a, W> {
 
     fn check(&self, need: &Need) -> Result<()> {
         let rights = self.present_rights(&need.on, &need.rights)?;
-        match self.objects.allows(
-            self.actor(need.view),
-            (need.on.kind(), &rights),
-            need.any_of,
-        ) {
+        let (objects, actor) = (&self.objects, self.actor(need.view));
+        match objects.allows(actor, (need.on.kind(), &rights), need.any_of)
+            || objects.allows_widely(actor, &need.on, need.any_of)
+        {
             true => Ok(()),
             false => Err(denied(&need.on, need.any_of)),
         }

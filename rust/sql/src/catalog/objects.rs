@@ -14,14 +14,16 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
+use super::mysql::{Collation, MySqlType};
 use super::names::{
-    ADMIN, DEFAULT_DATABASE, FullName, PG_CATALOG, PUBLIC, SearchPath, USER, User, is_system_schema,
+    ADMIN, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE, PG_CATALOG,
+    PUBLIC, SearchPath, USER, User, is_system_schema,
 };
 use super::rights::Rights;
 use super::role::Role;
 use super::sequence::Sequence;
 use crate::error::OrSql;
-use crate::syntax::{ObjectKind, Privileges, Securable};
+use crate::syntax::{Dialect, ObjectKind, Privileges, Securable};
 
 /// Its columns are the OID and the object as JSON. It is created with the first object.
 pub const OBJECTS_TABLE: &str = "aurora.internal.objects";
@@ -34,6 +36,9 @@ pub struct Object {
     pub body: ObjectBody,
     #[serde(default, skip_serializing_if = "Rights::is_default")]
     pub rights: Rights,
+    /// Of a database: the default for the tables that MySQL's dialect creates.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub collation: Option<Collation>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -52,6 +57,9 @@ pub struct View {
     pub query: String,
     pub columns: Vec<ViewColumn>,
     pub uses: Vec<Use>,
+    /// Its query is in MySQL's dialect, and its names are looked up again whenever it is used.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_mysql: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -60,6 +68,9 @@ pub struct ViewColumn {
     /// As a table's column declares it.
     pub ty: String,
     pub comment: Option<String>,
+    /// In a view of MySQL's dialect: its type, its collation, and whether it can be null.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mysql: Option<(MySqlType, Collation, bool)>,
 }
 
 /// What a name in a view's query stood for when the view was created. It keeps that meaning under any new name.
@@ -185,6 +196,7 @@ static INITIAL: LazyLock<Arc<Objects>> = LazyLock::new(|| {
         comment: None,
         body,
         rights: Rights::default(),
+        collation: None,
     };
     Arc::new(Objects::new(vec![
         object(5, "", ObjectBody::Database),
@@ -212,6 +224,7 @@ impl Objects {
             comment: None,
             body: ObjectBody::Role(Role::admin()),
             rights: Rights::default(),
+            collation: None,
         };
         for mut object in [admin].into_iter().chain(objects) {
             if object.is_plain_public() {
@@ -301,6 +314,18 @@ impl Objects {
         self.get(*self.by_name[1].get(name)?)
     }
 
+    /// Refuses a path whose database does not exist. Each dialect has one that is not stored.
+    pub fn check_database(&self, path: &SearchPath) -> Result<()> {
+        let is_built_in = match path.dialect {
+            Dialect::Postgres => path.database == MAINTENANCE_DATABASE,
+            Dialect::MySql => path.database.eq_ignore_ascii_case(INFORMATION_SCHEMA),
+        };
+        match is_built_in || self.named(&path.name("", "")).is_some() {
+            true => Ok(()),
+            false => Err(missing(ObjectKind::Database, &path.database)),
+        }
+    }
+
     pub fn has_schema(&self, path: &SearchPath, schema: &str) -> bool {
         is_system_schema(schema)
             || !schema.is_empty() && self.named(&path.name(schema, "")).is_some()
@@ -334,6 +359,9 @@ impl Objects {
 
     /// What a name may stand for, in the order of the search.
     pub fn candidates(&self, path: &SearchPath, parts: &[String]) -> Result<Vec<FullName>> {
+        if path.dialect == Dialect::MySql {
+            return Ok(vec![path.mysql_name(parts)?]);
+        }
         let (schema, name) = path.split(parts)?;
         let schemas = match schema {
             Some(schema) => {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::mysql::WideGrant;
 use crate::password::{MySqlVerifier, Verifier};
 use crate::syntax::RoleOptions;
 
@@ -18,6 +19,8 @@ pub struct Role {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mysql_password: Option<MySqlVerifier>,
     pub member_of: Vec<Membership>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub wide_grants: Vec<WideGrant>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -59,6 +62,7 @@ impl Role {
                 None => old.mysql_password,
             },
             member_of: old.member_of,
+            wide_grants: old.wide_grants,
         }
     }
 }

@@ -39,7 +39,7 @@ impl Alteration<'_> {
     }
 
     /// Returns false if the value is too long to be added to the stored rows as they are read.
-    fn add_in_place(&mut self, column: &SqlColumn, initial: Value) -> Result<bool> {
+    pub fn add_in_place(&mut self, column: &SqlColumn, initial: Value) -> Result<bool> {
         // Without a value for the existing rows, NOT NULL holds only if there are none.
         let nullable = column.nullable || initial.is_null();
         let added = self.alter(Alter::AddDeclaredColumn {
@@ -61,7 +61,7 @@ impl Alteration<'_> {
         Ok(true)
     }
 
-    fn forbid_null(&mut self, name: &str, remedy: &str) -> Result<()> {
+    pub fn forbid_null(&mut self, name: &str, remedy: &str) -> Result<()> {
         let column = name.to_owned();
         match self.apply(SchemaChange::AddRule(NewRule::NotNull { column })) {
             Err(error) if error.state() == SqlState::NOT_NULL_VIOLATION => {
@@ -313,7 +313,7 @@ impl Alteration<'_> {
         })
     }
 
-    fn widen(&mut self, old: &SqlColumn, new: SqlColumn) -> Result<()> {
+    pub fn widen(&mut self, old: &SqlColumn, new: SqlColumn) -> Result<()> {
         if old.stored != new.stored {
             self.alter(Alter::WidenColumn {
                 name: new.name.clone(),
@@ -384,7 +384,7 @@ fn is_column(expr: &ast::Expr, column: &SqlColumn) -> bool {
 }
 
 /// Whether the stored values of `old` are also those of `new`, which has the same stored type.
-fn holds_as_stored(old: &SqlColumn, new: &SqlColumn) -> bool {
+pub(super) fn holds_as_stored(old: &SqlColumn, new: &SqlColumn) -> bool {
     let converts = match (old.ty, new.ty) {
         (Type::Text | Type::Varchar, Type::Text | Type::Varchar) => true,
         (Type::Char, Type::Text | Type::Varchar | Type::Char) => old.is_native() == new.is_native(),
@@ -403,7 +403,7 @@ fn holds_as_stored(old: &SqlColumn, new: &SqlColumn) -> bool {
 }
 
 /// Whether an index has keys that cannot express a null in the column.
-fn is_indexed_without_null(table: &Table, position: usize) -> bool {
+pub(super) fn is_indexed_without_null(table: &Table, position: usize) -> bool {
     let id = table.schema.columns()[position].id;
     let mut parts = table.indexes.iter().flat_map(|index| &index.def.parts);
     parts.any(|part| part.is_column(id) && !part.null_mark)

@@ -71,7 +71,7 @@ impl Ddl<'_> {
     }
 
     /// Only committed rows and definitions are analyzed.
-    fn analyze_tables(&self, tables: &[Arc<Table>]) -> Result<()> {
+    pub(super) fn analyze_tables(&self, tables: &[Arc<Table>]) -> Result<()> {
         let mut committed = tables.iter().filter(|table| !table.is_draft());
         committed.try_for_each(|table| self.db().analyze(self.waiter, &table.name).or_sql())
     }

@@ -18,6 +18,7 @@ mod foreign_keys;
 mod guard;
 mod index;
 mod lock;
+mod mysql;
 mod names;
 mod objects;
 mod recompute;
@@ -34,6 +35,7 @@ use sqlparser::ast::{self, Statement};
 pub use constraints::set_constraints;
 pub use defaults::{ComputedDefault, computed_default};
 pub use faults::inject_fault;
+pub use mysql::ignoring_foreign_keys;
 pub use row_api::{claim_table, has_dependents, keyless_spec};
 
 use crate::bind::{Namespace, bind_on_row};

@@ -15,7 +15,7 @@ use crate::plan::Expr;
 use crate::syntax::parse_expr;
 
 /// Where the values of a column come from.
-enum Source {
+pub(super) enum Source {
     /// The old column at this position, as it is stored.
     Stored(usize),
     /// An expression on the old row, with the number of its slots.
@@ -25,7 +25,7 @@ enum Source {
 }
 
 impl Source {
-    fn default_of(column: &SqlColumn) -> Result<Source> {
+    pub fn default_of(column: &SqlColumn) -> Result<Source> {
         Ok(match &column.default {
             ColumnDefault::None | ColumnDefault::Auto { .. } => Source::Constant(Value::Null),
             ColumnDefault::Value(value) => Source::Constant(column.to_value(value)?),
@@ -128,68 +128,8 @@ impl Rewrite {
             start,
             ..
         } = self;
-        let mut sources: Vec<Source> = parts.into_iter().map(|part| part.source).collect();
-        sources.extend(
-            columns
-                .get(sources.len())
-                .map(Source::default_of)
-                .transpose()?,
-        );
-        let computed = || {
-            sources.iter().filter_map(|source| {
-                if let Source::Computed(bound) = source {
-                    Some(bound)
-                } else {
-                    None
-                }
-            })
-        };
-        let slots = computed()
-            .map(|(_, slots)| *slots)
-            .fold(table.columns.len(), usize::max);
-        let is_read =
-            |position: &usize| computed().any(|(expr, _)| expr.slots().contains(position));
-        let read: Vec<usize> = (0..table.columns.len()).filter(is_read).collect();
-        // A hidden row id counts from the beginning.
-        let start = start.or(spec
-            .auto
-            .filter(|auto| columns[usize::from(*auto)].hidden)
-            .map(|_| 1));
-        ddl.evaluating(slots, |evaluate| {
-            let mut data = vec![Datum::Null; table.columns.len()];
-            let mut convert = |mut old: Vec<Value>| -> Result<Vec<Value>> {
-                for position in &read {
-                    data[*position] = table.columns[*position].to_datum(old[*position].as_ref())?;
-                }
-                let values = sources.iter().zip(&columns).map(|(source, column)| {
-                    let value = match source {
-                        Source::Stored(position) => {
-                            std::mem::replace(&mut old[*position], Value::Null)
-                        }
-                        Source::Computed((expr, _)) => column.to_value(&evaluate(expr, &data)?)?,
-                        Source::Constant(value) => return Ok(value.clone()),
-                    };
-                    if value.is_null() && !column.nullable {
-                        let message = format!(
-                            "column \"{}\" of relation \"{}\" contains null values",
-                            column.name,
-                            table.name()
-                        );
-                        return fail(aurora_datum::SqlState::NOT_NULL_VIOLATION, message);
-                    }
-                    Ok(value)
-                });
-                values.collect()
-            };
-            let mut failure: Option<Error> = None;
-            let rewritten = ddl.edit().rewrite(table.name(), (spec, start), |old| {
-                convert(old).map_err(|error| {
-                    failure = Some(error);
-                    aurora_runtime::Error::Interrupted.into()
-                })
-            });
-            failure.map_or_else(|| rewritten.map(drop).or_sql(), Err)
-        })
+        let sources = parts.into_iter().map(|part| part.source).collect();
+        copy_rows(ddl, &table, (spec, &columns), sources, start)
     }
 
     /// The new table, and its columns with any hidden one.
@@ -271,4 +211,72 @@ impl Rewrite {
             (old.checks, old.annotations, self.key_name.clone());
         Ok((new, columns))
     }
+}
+
+/// Replaces a table by one with this spec and these columns. A hidden column needs no source.
+pub(super) fn copy_rows(
+    ddl: &Ddl<'_>,
+    table: &SqlTable,
+    (spec, columns): (TableSpec, &[SqlColumn]),
+    mut sources: Vec<Source>,
+    start: Option<i64>,
+) -> Result<()> {
+    sources.extend(
+        columns
+            .get(sources.len())
+            .map(Source::default_of)
+            .transpose()?,
+    );
+    let computed = || {
+        sources.iter().filter_map(|source| {
+            if let Source::Computed(bound) = source {
+                Some(bound)
+            } else {
+                None
+            }
+        })
+    };
+    let slots = computed()
+        .map(|(_, slots)| *slots)
+        .fold(table.columns.len(), usize::max);
+    let is_read = |position: &usize| computed().any(|(expr, _)| expr.slots().contains(position));
+    let read: Vec<usize> = (0..table.columns.len()).filter(is_read).collect();
+    // A hidden row id counts from the beginning.
+    let start = start.or(spec
+        .auto
+        .filter(|auto| columns[usize::from(*auto)].hidden)
+        .map(|_| 1));
+    ddl.evaluating(slots, |evaluate| {
+        let mut data = vec![Datum::Null; table.columns.len()];
+        let mut convert = |mut old: Vec<Value>| -> Result<Vec<Value>> {
+            for position in &read {
+                data[*position] = table.columns[*position].to_datum(old[*position].as_ref())?;
+            }
+            let values = sources.iter().zip(columns).map(|(source, column)| {
+                let value = match source {
+                    Source::Stored(position) => std::mem::replace(&mut old[*position], Value::Null),
+                    Source::Computed((expr, _)) => column.to_value(&evaluate(expr, &data)?)?,
+                    Source::Constant(value) => return Ok(value.clone()),
+                };
+                if value.is_null() && !column.nullable {
+                    let message = format!(
+                        "column \"{}\" of relation \"{}\" contains null values",
+                        column.name,
+                        table.name()
+                    );
+                    return fail(aurora_datum::SqlState::NOT_NULL_VIOLATION, message);
+                }
+                Ok(value)
+            });
+            values.collect()
+        };
+        let mut failure: Option<Error> = None;
+        let rewritten = ddl.edit().rewrite(table.name(), (spec, start), |old| {
+            convert(old).map_err(|error| {
+                failure = Some(error);
+                aurora_runtime::Error::Interrupted.into()
+            })
+        });
+        failure.map_or_else(|| rewritten.map(drop).or_sql(), Err)
+    })
 }

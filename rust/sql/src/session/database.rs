@@ -98,16 +98,8 @@ impl SqlDatabase {
 
     /// Refuses a path whose database does not exist.
     pub(super) fn check_database(&self, host: &dyn Host, path: &SearchPath) -> Result<()> {
-        Namespace::new(
-            &EngineCatalog {
-                db: &self.db,
-                waiter: Via(host),
-                at: None,
-                txn: None,
-            },
-            path,
-        )
-        .map(drop)
+        let catalog = EngineCatalog::seen_by(&self.db, None, Via(host))?;
+        Namespace::new(&catalog, path)?.objects.check_database(path)
     }
 
     pub(super) fn now_us(&self) -> Result<i64> {

@@ -84,6 +84,7 @@ impl SqlDatabase {
             Parsed::Sql(tree) if schema::is_schema_change(&tree) => {
                 Command::SchemaChange(SchemaChange::Tree(Tree::new(tree)))
             }
+            Parsed::MySql(statement) => Command::SchemaChange(SchemaChange::MySql(statement)),
             Parsed::Object(statement) => Command::SchemaChange(SchemaChange::Object(statement)),
             Parsed::Sql(tree) => return Ok(Command::Data(Data::Parsed(Tree::new(tree)))),
         };

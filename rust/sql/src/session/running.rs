@@ -242,12 +242,18 @@ impl SqlDatabase {
         settings: &Arc<Settings>,
         context: Context,
     ) -> Result<Outcome> {
-        let mut outcome = self.start(request, prepared, txn, settings, context)?;
-        match request.reading == Reading::Whenever || prepared.writes() {
-            true => outcome.fetch_all(request.host)?,
-            false => outcome.reads_block = true,
+        let run = || {
+            let mut outcome = self.start(request, prepared, txn, settings, context)?;
+            match request.reading == Reading::Whenever || prepared.writes() {
+                true => outcome.fetch_all(request.host)?,
+                false => outcome.reads_block = true,
+            }
+            Ok(outcome)
+        };
+        match !settings.mysql.foreign_key_checks && prepared.writes() {
+            true => schema::ignoring_foreign_keys(txn, Via(request.host), run),
+            false => run(),
         }
-        Ok(outcome)
     }
 
     fn start(

@@ -16,12 +16,14 @@ use crate::error::fail;
 use crate::execute::{Timed, Via};
 use crate::schema::{self, Ddl};
 use crate::settings::Settings;
+use crate::syntax::mysql::ddl::Statement as MySqlStatement;
 use crate::syntax::{Creation, FaultStatement, ObjectKind, ObjectStatement, with_large_stack};
 
 pub(super) enum SchemaChange {
     Fault(FaultStatement),
     Tree(Tree),
     Object(Box<ObjectStatement>),
+    MySql(Box<MySqlStatement>),
 }
 
 impl SchemaChange {
@@ -33,6 +35,7 @@ impl SchemaChange {
     pub fn runs_alone(&self) -> Option<&'static str> {
         match self {
             SchemaChange::Fault(_) => Some("ALTER SYSTEM"),
+            SchemaChange::MySql(_) => None,
             SchemaChange::Tree(tree) => tree
                 .with(
                     |tree| matches!(tree, ast::Statement::CreateIndex(index) if index.concurrently),
@@ -97,6 +100,7 @@ pub(super) fn change_schema(
         SchemaChange::Tree(tree) if tree.with(schema::only_reads) => {}
         SchemaChange::Tree(tree) => return Err(read_only(&tree.with(command_name))),
         SchemaChange::Object(statement) => return Err(read_only(&statement.tag())),
+        SchemaChange::MySql(statement) => return Err(read_only(statement.tag())),
     }
     if !is_alone && let Some(name) = tree.runs_alone() {
         let message = format!("{name} cannot run inside a transaction block");
@@ -123,7 +127,25 @@ pub(super) fn change_schema(
         SchemaChange::Fault(_) => ddl.permit_fault(),
         SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
         SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
+        SchemaChange::MySql(statement) => with_large_stack(|| ddl.run_mysql(statement)),
     };
-    tag.map(Outcome::command)
-        .map_err(|error| timed.explain(error))
+    let tag = tag.map_err(|error| timed.explain(error))?;
+    if let SchemaChange::MySql(statement) = tree
+        && let MySqlStatement::Analyze(tables) = &**statement
+    {
+        return analysis_report(tables, settings);
+    }
+    Ok(Outcome::command(tag))
+}
+
+/// The rows with which MySQL answers ANALYZE TABLE.
+fn analysis_report(tables: &[Vec<String>], settings: &Settings) -> Result<Outcome> {
+    let mut values = Vec::new();
+    for table in tables {
+        let name = settings.path.mysql_name(table)?;
+        values.push(format!("{}.{}", name.database, name.name));
+        values.extend(["analyze", "status", "OK"].map(str::to_owned));
+    }
+    let columns = ["Table", "Op", "Msg_type", "Msg_text"];
+    Ok(Outcome::text("ANALYZE", &columns, values))
 }

@@ -62,6 +62,7 @@ pub enum Parsed {
     Control(Control),
     Fault(FaultStatement),
     Object(Box<ObjectStatement>),
+    MySql(Box<mysql::ddl::Statement>),
     /// The text has only white space, comments and semicolons.
     Empty,
 }

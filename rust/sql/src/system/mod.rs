@@ -9,6 +9,7 @@
 //! | `roles` | roles, owners and privileges |
 //! | `comments`, `dependencies`, `procedures`, `types` | the rows of some relations |
 //! | `pg_catalog`, `activity`, `empty`, `information_schema` | the relations |
+//! | `mysql` | MySQL's `information_schema` and SHOW |
 
 mod activity;
 mod comments;
@@ -17,6 +18,7 @@ mod dependencies;
 mod directory;
 mod empty;
 mod information_schema;
+pub mod mysql;
 mod oids;
 mod pg_catalog;
 mod procedures;

@@ -15,6 +15,13 @@ use crate::syntax::{
 impl Directory {
     pub fn view_definition(&self, relation: &Relation) -> Option<String> {
         let view = relation.as_view()?;
+        if view.is_mysql {
+            // Its text could have another meaning here. No server has this function, so a restore fails there.
+            return Some(format!(
+                " SELECT mysql_view('{}');",
+                view.query.replace('\'', "''")
+            ));
+        }
         let text = with_large_stack(|| with_output_names(view, &relation.name.name))?;
         let used = |written: &[String], is_type: bool| {
             let mut uses = view.uses.iter();

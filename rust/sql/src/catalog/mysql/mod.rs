@@ -11,12 +11,15 @@
 //! | `column`, `default` | columns and their defaults |
 //! | `table` | keys, foreign keys and checks |
 //! | `definition` | the text of SHOW CREATE TABLE |
+//! | `names`, `privileges` | the names of tables, and the privileges on whole databases |
 
 mod collation;
 mod column;
 mod default;
 mod definition;
+mod names;
 pub(crate) mod notes;
+mod privileges;
 mod table;
 mod text;
 mod types;
@@ -25,6 +28,8 @@ pub use collation::{Charset, Collation};
 pub use column::MySqlColumn;
 pub use default::{MySqlDefault, now_expression};
 pub use definition::action_words;
+pub use names::no_table;
+pub use privileges::{GRANT_OPTION, PRIVILEGES, PrivilegeLevel, WideGrant};
 pub use table::{
     KeyKind, KeySource, MySqlCheck, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, PRIMARY,
     member_name,

@@ -76,11 +76,12 @@ fn tables(directory: &Directory) -> impl Iterator<Item = (&Relation, &Arc<Table>
         })
 }
 
+/// A view of MySQL's dialect depends on nothing: it fails when it is used.
 fn views_that(directory: &Directory, uses: impl Fn(&Use) -> bool) -> Vec<Item> {
     let views = directory.own_objects().filter(|object| {
         object
             .as_view()
-            .is_some_and(|view| view.uses.iter().any(&uses))
+            .is_some_and(|view| !view.is_mysql && view.uses.iter().any(&uses))
     });
     views.map(|view| Item::Object(view.oid)).collect()
 }

@@ -15,7 +15,7 @@ use crate::schema::Ddl;
 use crate::syntax::{GrantTarget, Granting, ObjectKind, Privileges, RoleName, Securable};
 
 impl Ddl<'_> {
-    pub(super) fn change_privileges(
+    pub(in crate::schema) fn change_privileges(
         &self,
         listed: Option<Privileges>,
         target: &GrantTarget,
@@ -140,7 +140,7 @@ impl Ddl<'_> {
         })
     }
 
-    fn store_rights(&self, on: &Guarded, rights: Rights) -> Result<()> {
+    pub(in crate::schema) fn store_rights(&self, on: &Guarded, rights: Rights) -> Result<()> {
         match on {
             Guarded::Object(object) => self.store(&Object {
                 rights,
@@ -161,7 +161,7 @@ impl Ddl<'_> {
     }
 
     /// The owner that a new database or schema gets.
-    pub(super) fn first_owner(&self, named: Option<&RoleName>) -> Result<Rights> {
+    pub(in crate::schema) fn first_owner(&self, named: Option<&RoleName>) -> Result<Rights> {
         let owner = self.user(named.unwrap_or(&RoleName::CurrentUser))?;
         self.authority()?.require_member(&owner)?;
         self.hold_role(&owner).map(Rights::owned_by)
@@ -237,6 +237,14 @@ impl Ddl<'_> {
                     false => Err(denied(&schema, Privileges::CREATE)),
                 }
             }
+        }
+    }
+
+    /// MySQL's privilege CREATE also lets a role create the database that it is for.
+    pub(in crate::schema) fn require_new_database(&self, name: &str) -> Result<()> {
+        match self.authority()?.allows_in(name, "CREATE") {
+            true => Ok(()),
+            false => self.require_createdb(),
         }
     }
 

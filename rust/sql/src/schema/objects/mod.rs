@@ -115,7 +115,11 @@ impl Ddl<'_> {
         self.drop_objects(ObjectKind::Database, names, is_optional, false)
     }
 
-    fn create_database(&self, name: &str, owner: Option<&RoleName>) -> Result<()> {
+    pub(in crate::schema) fn create_database(
+        &self,
+        name: &str,
+        owner: Option<&RoleName>,
+    ) -> Result<()> {
         let name = FullName::new(name, "", "");
         self.claim_container(&name)?;
         let rights = self.first_owner(owner)?;
@@ -157,7 +161,7 @@ impl Ddl<'_> {
     /// Refuses a name that a new database or schema cannot have.
     fn claim_container(&self, name: &FullName) -> Result<()> {
         match name.schema.is_empty() {
-            true => self.require_createdb(),
+            true => self.require_new_database(&name.database),
             false => self.require_create(&self.path().name("", "")),
         }?;
         let (objects, shown) = (self.lock_objects()?, name.last());

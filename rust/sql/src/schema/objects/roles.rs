@@ -16,7 +16,7 @@ use crate::syntax::{Granting, ObjectKind, RoleName, RoleOptions, RoleStatement};
 pub(super) const INVALID_GRANT: SqlState = SqlState("0LP01");
 
 impl Ddl<'_> {
-    pub(super) fn run_on_roles(&self, statement: &RoleStatement) -> Result<()> {
+    pub(in crate::schema) fn run_on_roles(&self, statement: &RoleStatement) -> Result<()> {
         match statement {
             RoleStatement::Create(name, options) => self.create_role(name, options),
             RoleStatement::Alter(name, options) => self.alter_role(&self.user(name)?.name, options),
@@ -45,7 +45,7 @@ impl Ddl<'_> {
         Ok(self.objects()?.named_role(name)?.0.as_user())
     }
 
-    fn require_createrole(&self) -> Result<()> {
+    pub(in crate::schema) fn require_createrole(&self) -> Result<()> {
         self.authority()?
             .require_attribute("CREATEROLE", |role| role.creates_roles)
     }
@@ -63,7 +63,7 @@ impl Ddl<'_> {
     }
 
     /// Refuses a session that may not alter or drop a role.
-    pub(super) fn require_manager(&self, role: &Object) -> Result<()> {
+    pub(in crate::schema) fn require_manager(&self, role: &Object) -> Result<()> {
         self.require_createrole()?;
         self.guard_superuser(&*self.objects()?, role)
     }
@@ -80,7 +80,7 @@ impl Ddl<'_> {
         check(object).map(|()| (object.clone(), role.clone()))
     }
 
-    fn store_role(&self, object: &Object, role: Role) -> Result<()> {
+    pub(in crate::schema) fn store_role(&self, object: &Object, role: Role) -> Result<()> {
         self.store(&Object {
             body: ObjectBody::Role(role),
             ..object.clone()
@@ -104,7 +104,7 @@ impl Ddl<'_> {
         }
     }
 
-    fn create_role(&self, name: &str, options: &RoleOptions) -> Result<()> {
+    pub(in crate::schema) fn create_role(&self, name: &str, options: &RoleOptions) -> Result<()> {
         self.require_createrole()?;
         if options.is_superuser == Some(true) {
             self.require_superuser("SUPERUSER")?;
@@ -132,7 +132,7 @@ impl Ddl<'_> {
         grant(&own, options.admins.clone().unwrap_or_default(), true)
     }
 
-    fn alter_role(&self, name: &str, options: &RoleOptions) -> Result<()> {
+    pub(in crate::schema) fn alter_role(&self, name: &str, options: &RoleOptions) -> Result<()> {
         let RoleOptions {
             is_superuser,
             creates_databases,

@@ -35,7 +35,7 @@ impl Ddl<'_> {
     }
 
     /// The newest objects, which no other transaction can change from now on.
-    pub(super) fn lock_objects(&self) -> Result<Arc<Objects>> {
+    pub(in crate::schema) fn lock_objects(&self) -> Result<Arc<Objects>> {
         self.edit().lock(OBJECTS_TABLE).or_sql()?;
         self.objects()
     }
@@ -95,7 +95,7 @@ impl Ddl<'_> {
         self.create_owned(name, self.new_rights()?, body)
     }
 
-    pub(super) fn create_owned(
+    pub(in crate::schema) fn create_owned(
         &self,
         name: FullName,
         rights: Rights,
@@ -119,10 +119,11 @@ impl Ddl<'_> {
             comment: None,
             body: body(oid)?,
             rights,
+            collation: None,
         })
     }
 
-    pub(super) fn store(&self, object: &Object) -> Result<()> {
+    pub(in crate::schema) fn store(&self, object: &Object) -> Result<()> {
         // A schema must not become open to everyone just by getting this name.
         if object.is_plain_public() {
             let mut private = object.clone();

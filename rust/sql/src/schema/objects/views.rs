@@ -140,6 +140,7 @@ impl Ddl<'_> {
                 name,
                 ty: type_declaration(result.ty, result.modifier),
                 comment: None,
+                mysql: None,
             });
         }
         let text = query.to_string();
@@ -151,6 +152,7 @@ impl Ddl<'_> {
             query: self.with_oids(&text)?,
             columns,
             uses,
+            is_mysql: false,
         })
     }
 
@@ -181,7 +183,7 @@ impl Ddl<'_> {
             object.name.database == self.path().database
                 && object
                     .as_view()
-                    .is_some_and(|view| view.query.contains(&literal))
+                    .is_some_and(|view| !view.is_mysql && view.query.contains(&literal))
         }) {
             let text = format!(
                 "TABLE {}.{}",

@@ -1,5 +1,6 @@
 //! MySQL's statements. The tokens come from a lexer of our own, and `sqlparser` reads the clauses around expressions.
 
+pub mod ddl;
 mod expr;
 mod lexer;
 mod literals;
@@ -7,6 +8,7 @@ mod operand;
 mod respell;
 mod session;
 mod session_tree;
+mod show;
 mod variables;
 mod words;
 
@@ -39,8 +41,10 @@ fn parse_statement(text: &str) -> Result<Parsed> {
     let Some(first) = tokens.first() else {
         return Ok(Parsed::Empty);
     };
-    if let Some(statement) = session::parse(text, &tokens)? {
-        return Ok(statement);
+    for parse in [ddl::parse, show::parse, session::parse] {
+        if let Some(statement) = parse(text, &tokens)? {
+            return Ok(statement);
+        }
     }
     let is_among = |words: &str| words.split(' ').any(|word| is_word(first, word));
     if is_among(REFUSED) {

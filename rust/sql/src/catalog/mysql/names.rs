@@ -1,0 +1,65 @@
+//! The names of tables in MySQL's dialect. A MySQL database is a database's schema `public`.
+
+use aurora_datum::{Error, Result, SqlState};
+
+use super::collation::Collation;
+use crate::catalog::{FullName, INFORMATION_SCHEMA, Objects, PUBLIC, SearchPath};
+use crate::error::fail;
+
+impl SearchPath {
+    /// What `table` or `database.table` stands for. A relation of `information_schema` has no schema.
+    pub fn mysql_name(&self, parts: &[String]) -> Result<FullName> {
+        let (database, name) = match parts {
+            [name] => (&self.database, name),
+            [database, name] => (database, name),
+            _ => {
+                return fail(
+                    SqlState::SYNTAX_ERROR,
+                    format!("the name {} has too many parts", parts.join(".")),
+                );
+            }
+        };
+        if database.is_empty() {
+            let message =
+                "No database selected; run USE, or put the database before the table's name";
+            return Err(Error::new(SqlState::INVALID_CATALOG_NAME, message).mysql(1046));
+        }
+        Ok(match database.eq_ignore_ascii_case(INFORMATION_SCHEMA) {
+            true => FullName::new(INFORMATION_SCHEMA, "", name),
+            false => FullName::new(database, PUBLIC, name),
+        })
+    }
+}
+
+impl Objects {
+    /// The collation of the tables that MySQL's dialect creates in a database.
+    pub fn collation_of(&self, database: &str) -> Collation {
+        let found = self.named(&FullName::new(database, "", ""));
+        found
+            .and_then(|of| of.collation)
+            .unwrap_or(Collation::DEFAULT)
+    }
+}
+
+/// The error for a table that does not exist, or whose database does not.
+pub fn no_table(objects: &Objects, name: &FullName) -> Error {
+    let FullName {
+        database,
+        schema,
+        name: table,
+    } = name;
+    if schema.is_empty() {
+        let message = format!("Unknown table '{table}' in {database}");
+        Error::new(SqlState::UNDEFINED_TABLE, message).mysql(1109)
+    } else if objects.named(&name.sibling("")).is_none() {
+        Error::new(
+            SqlState::INVALID_CATALOG_NAME,
+            format!("Unknown database '{database}'"),
+        )
+    } else {
+        Error::new(
+            SqlState::UNDEFINED_TABLE,
+            format!("Table '{database}.{table}' doesn't exist"),
+        )
+    }
+}

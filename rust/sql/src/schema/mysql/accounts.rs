@@ -1,0 +1,165 @@
+//! The statements on users and roles. A MySQL account is a role.
+
+use std::sync::Arc;
+
+use aurora_datum::{Result, SqlState};
+use aurora_engine::Table;
+
+use super::{error, fault};
+use crate::catalog::{ADMIN, Guarded, Rights};
+use crate::schema::Ddl;
+use crate::syntax::mysql::ddl::{Account, AccountStatement};
+use crate::syntax::{Granting, RoleName, RoleStatement};
+
+impl Ddl<'_> {
+    pub(super) fn account_name(&self, account: &Account) -> String {
+        let current = || self.settings.identity.current_user().to_owned();
+        account.clone().unwrap_or_else(current)
+    }
+
+    pub(super) fn run_on_accounts(&self, statement: &AccountStatement) -> Result<()> {
+        // Returns whether the statement goes on with this account.
+        let expect = |name: &str, exists: bool, is_optional: bool, verb: &str| {
+            if self.objects()?.named_role(name).is_ok() == exists {
+                return Ok(true);
+            }
+            self.require_createrole()
+                .map_err(|error| error.mysql(1227))?;
+            let state = if exists {
+                "does not exist"
+            } else {
+                "already exists"
+            };
+            let message = format!("Operation {verb} USER failed for '{name}'@'%', which {state}");
+            self.unless_optional(is_optional, 1396, message)
+                .map(|()| false)
+        };
+        let outcome = match statement {
+            AccountStatement::Create(users, is_optional) => {
+                users.iter().try_for_each(|(account, options)| {
+                    let name = self.account_name(account);
+                    match expect(&name, false, *is_optional, "CREATE")? {
+                        true => self.create_role(&name, options),
+                        false => Ok(()),
+                    }
+                })
+            }
+            AccountStatement::Alter(users, is_optional) => {
+                users.iter().try_for_each(|(account, options)| {
+                    let name = self.account_name(account);
+                    match expect(&name, true, *is_optional, "ALTER")? {
+                        true => self.alter_role(&name, options),
+                        false => Ok(()),
+                    }
+                })
+            }
+            AccountStatement::Drop(accounts, is_optional) => {
+                accounts.iter().try_for_each(|account| {
+                    let name = self.account_name(account);
+                    match expect(&name, true, *is_optional, "DROP")? {
+                        true => self.drop_account(name),
+                        false => Ok(()),
+                    }
+                })
+            }
+            AccountStatement::Rename(pairs) => pairs.iter().try_for_each(|(old, new)| {
+                let (old, new) = (self.account_name(old), self.account_name(new));
+                expect(&old, true, false, "RENAME")?;
+                expect(&new, false, false, "RENAME")?;
+                self.run_on_roles(&RoleStatement::Rename(old, new))
+            }),
+            AccountStatement::Membership(roles, to) => {
+                let named = |accounts: &[Account]| {
+                    let name = |account| self.grantee(account, 3523).map(RoleName::Named);
+                    accounts.iter().map(name).collect::<Result<Vec<_>>>()
+                };
+                let how = Granting {
+                    is_revoke: to.is_revoke,
+                    grantees: named(&to.accounts)?,
+                    is_option: to.with_option,
+                    cascade: false,
+                };
+                self.run_on_roles(&RoleStatement::Membership(named(roles)?, how))
+            }
+            AccountStatement::Privileges(privileges, level, to) => {
+                return self.grant_mysql(privileges, level, to);
+            }
+            AccountStatement::RevokeAll(accounts) => accounts.iter().try_for_each(|account| {
+                let name = self.grantee(account, 1269)?;
+                self.revoke_everything(&name, false)?;
+                self.clear_wide_grants(&name)
+            }),
+        };
+        outcome.map_err(|error| match error.state() {
+            SqlState::INSUFFICIENT_PRIVILEGE => error.mysql(1227),
+            _ => error,
+        })
+    }
+
+    /// The name of an account that must exist.
+    pub(super) fn grantee(&self, account: &Account, number: u16) -> Result<String> {
+        let name = self.account_name(account);
+        match self.objects()?.named_role(&name) {
+            Ok(_) => Ok(name),
+            Err(_) => Err(error(
+                number,
+                format!("user '{name}'@'%' does not exist; use CREATE USER first"),
+            )),
+        }
+    }
+
+    fn drop_account(&self, name: String) -> Result<()> {
+        self.revoke_everything(&name, true)?;
+        self.run_on_roles(&RoleStatement::Drop {
+            names: vec![name],
+            is_optional: false,
+        })
+    }
+
+    /// Takes a role's grants on single objects away. With `disowns`, what it owns goes to the built-in superuser.
+    fn revoke_everything(&self, name: &str, disowns: bool) -> Result<()> {
+        let role = self.objects()?.named_role(name)?.0.clone();
+        self.require_manager(&role)?;
+        let mentions = |on: &Guarded| role.oid != ADMIN && on.rights().mentions(role.oid);
+        let parts = |table: &Arc<Table>| {
+            [
+                Guarded::Table(table.clone()),
+                Guarded::Serial(table.clone()),
+            ]
+        };
+        let objects = self.lock_objects()?;
+        let tables = self.lock_all(|table| {
+            [Rights::of_table(table), Rights::of_serial(table)]
+                .iter()
+                .any(|of| of.mentions(role.oid))
+        })?;
+        let all = tables
+            .iter()
+            .flat_map(parts)
+            .chain(objects.all().cloned().map(Guarded::Object));
+        for on in all.filter(mentions) {
+            let mut rights = on.rights();
+            if rights.owner == role.oid && disowns {
+                // Its query would run with a superuser's privileges.
+                if matches!(&on, Guarded::Object(object) if object.as_view().is_some()) {
+                    return fault(
+                        4006,
+                        format!("user '{name}' is the definer of {on}; drop that first"),
+                    );
+                }
+                rights = rights.transferred(ADMIN);
+            }
+            let owner = rights.owner;
+            for grants in rights.grants.iter_mut().filter(|_| owner != role.oid) {
+                grants.retain(|grant| grant.grantee != role.oid);
+                // As in MySQL, what it has passed on stays.
+                grants
+                    .iter_mut()
+                    .filter(|of| of.grantor == role.oid)
+                    .for_each(|of| of.grantor = owner);
+            }
+            self.store_rights(&on, rights)?;
+        }
+        Ok(())
+    }
+}

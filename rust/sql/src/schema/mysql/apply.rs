@@ -1,0 +1,362 @@
+//! Makes the engine's table match a design. A change rewrites the rows only if it must.
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::{Alter, NewRule, SchemaChange, Table, TableSpec};
+use aurora_page::{KeyPart, Schema};
+
+use super::columns::Column;
+use super::design::Design;
+use super::members::Members;
+use crate::bind::bind_converted;
+use crate::catalog::mysql::member_name;
+use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, has_key};
+use crate::error::OrSql;
+use crate::schema::Ddl;
+use crate::schema::alter::Alteration;
+use crate::schema::alter_column::is_indexed_without_null;
+use crate::schema::create::spec_of_columns;
+use crate::schema::objects::{Item, has_dependents};
+use crate::schema::rewrite::{Source, copy_rows};
+use crate::syntax::refuse;
+
+fn position(table: &Table, id: u16) -> Option<usize> {
+    table
+        .schema
+        .columns()
+        .iter()
+        .position(|column| column.id == id)
+}
+
+impl Design {
+    /// The ids of the primary key's columns, and whether each descends.
+    fn key_parts(&self) -> Vec<(u16, bool)> {
+        let parts = self.primary_key().into_iter().flat_map(|key| &key.parts);
+        parts
+            .filter_map(|part| Some((part.column()?, part.descending)))
+            .collect()
+    }
+
+    /// The engine's spec, and the columns with any hidden one.
+    fn spec(&mut self, members: Members) -> Result<(TableSpec, Vec<SqlColumn>)> {
+        let (hidden_id, key) = (self.new_id()?, self.key_parts());
+        let at = |id: u16| {
+            self.columns
+                .iter()
+                .position(|of| of.id == id)
+                .unwrap_or_default()
+        };
+        let mut columns = Vec::from_iter(self.columns.iter().map(|column| column.sql.clone()));
+        let id_of = |position: usize| self.columns.get(position).map_or(hidden_id, |of| of.id);
+        let mut spec = spec_of_columns(
+            &mut columns,
+            key.iter().map(|(id, _)| at(*id)).collect(),
+            &id_of,
+        )?;
+        if key.iter().any(|(_, descending)| *descending) {
+            let parts = key.iter().map(|&(id, descending)| KeyPart {
+                column: at(id) as u16,
+                descending,
+            });
+            spec.schema = Schema::new(1, spec.schema.columns().to_vec(), parts.collect()).map_err(
+                |error| Error::new(SqlState::INVALID_TABLE_DEFINITION, error.to_string()),
+            )?;
+        }
+        let members = members.renumbered(|id| at(id) as u16);
+        (spec.indexes, spec.checks) = (members.indexes, members.checks);
+        (spec.references, spec.annotations) = (members.references, members.notes);
+        Ok((spec, columns))
+    }
+
+    /// Whether the stored rows of a table can stay.
+    fn keeps_rows_of(&self, old: &SqlTable) -> bool {
+        let table = old.table();
+        let id_at = |at: u16| table.schema.columns()[usize::from(at)].id;
+        let key = table.schema.key().iter().filter(|_| has_key(table));
+        let auto = table
+            .auto
+            .filter(|at| !old.columns[usize::from(*at)].hidden);
+        let places = self
+            .columns
+            .iter()
+            .map(|of| position(table, of.id).unwrap_or(usize::MAX));
+        let new_ids = self
+            .columns
+            .iter()
+            .filter(|of| position(table, of.id).is_none());
+        let keeps = |column: &Column| {
+            let at = position(table, column.id);
+            let mut others = old
+                .columns
+                .iter()
+                .enumerate()
+                .filter(|(other, _)| Some(*other) != at);
+            others.all(|(_, other)| other.name != column.name())
+                && at.is_none_or(|at| {
+                    let gets_null = column.sql.nullable && !old.columns[at].nullable;
+                    column.keeps_values_of(&old.columns[at])
+                        && !(gets_null && is_indexed_without_null(table, at))
+                })
+        };
+        key.map(|part| (id_at(part.column), part.descending))
+            .eq(self.key_parts())
+            && auto.map(id_at) == self.columns.iter().find(|of| of.is_auto()).map(|of| of.id)
+            && places.is_sorted()
+            && new_ids
+                .zip(table.schema.next_id()..)
+                .all(|(of, id)| u32::from(of.id) == id)
+            && self.columns.iter().all(keeps)
+    }
+}
+
+impl Ddl<'_> {
+    pub(super) fn create_from(&self, mut design: Design) -> Result<()> {
+        design.complete()?;
+        self.check_constraint_names(&design)?;
+        let mut members = self.members_for(&mut design, None)?;
+        members.notes.extend(self.owner_notes()?);
+        let (stored, (spec, _)) = (design.name.stored(), design.spec(members)?);
+        let table = self.edit().new_table(&stored, spec).or_sql()?;
+        let is_numbered = design.columns.iter().any(Column::is_auto);
+        table
+            .start_numbers(design.next_number.filter(|_| is_numbered).unwrap_or(1))
+            .or_sql()?;
+        table.finish().or_sql()?;
+        self.adopt_children(&stored)
+    }
+
+    /// Changes the table that has the design's name. The caller has checked the privileges.
+    pub(super) fn change_to(&self, mut design: Design) -> Result<()> {
+        let stored = design.name.stored();
+        design.complete()?;
+        self.check_constraint_names(&design)?;
+        self.follow_names(&mut design)?;
+        let old = self.lock(&stored)?;
+        let is_ready = old.table().indexes.iter().all(|index| index.is_ready());
+        refuse(&[(
+            !is_ready,
+            "ALTER TABLE while an index of the table is being built",
+        )])?;
+        let members = self.members_for(&mut design, Some(old.table()))?;
+        self.check_dependents(&design, &old)?;
+        let start = design
+            .next_number
+            .filter(|_| design.columns.iter().any(Column::is_auto));
+        let changed = self.change_rows(design, members, start);
+        changed.map_err(|error| match error.state() {
+            SqlState::NOT_NULL_VIOLATION => error.mysql(1138),
+            _ => error,
+        })
+    }
+
+    fn change_rows(&self, mut design: Design, members: Members, start: Option<i64>) -> Result<()> {
+        let old = self.table(&design.name.stored())?;
+        let next = self
+            .txn
+            .step(self.waiter, |engine, _| engine.peek_number(old.table()))
+            .or_sql()?;
+        // A rewrite finds the greatest number in use, below which the counter must not go.
+        let lowers = start.is_some_and(|start| start < next);
+        let mut alteration = Alteration {
+            ddl: *self,
+            table: old.clone(),
+        };
+        if lowers || !design.keeps_rows_of(&old) || !alteration.adjust(&design, &members)? {
+            return self.rebuild(&mut design, members, &alteration.table, start);
+        }
+        alteration.add_members(members)?;
+        let restart = |start| {
+            self.db()
+                .restart_numbers(self.waiter, old.table().id, start)
+        };
+        start.map_or(Ok(()), restart).or_sql()
+    }
+
+    /// Gives renamed members their new names in the engine too, where those are free.
+    fn follow_names(&self, design: &mut Design) -> Result<()> {
+        let table = self.lock(&design.name.stored())?.table().clone();
+        let is_foreign_key = |name: &str| table.references.iter().any(|of| of.def.name == name);
+        let keys = design
+            .keys
+            .iter_mut()
+            .filter(|of| !of.member.as_deref().is_some_and(is_foreign_key));
+        let all = (keys.map(|of| (&of.name, &mut of.member)))
+            .chain(
+                design
+                    .foreign_keys
+                    .iter_mut()
+                    .map(|of| (&of.name, &mut of.member)),
+            )
+            .chain(
+                design
+                    .checks
+                    .iter_mut()
+                    .map(|of| (&of.name, &mut of.member)),
+            );
+        for (name, member) in all {
+            let is_renamed = |old: &&mut String| {
+                table.definition.has_member(old) && member_name(&table, old) != *name
+            };
+            if let Some(member) = member.as_mut().filter(is_renamed) {
+                let current = self.table(&table.name)?;
+                let mut names = self.member_names(&table.name, Some(&table))?;
+                names.keep_all(current.table());
+                let old = std::mem::replace(member, names.claim(name));
+                self.change(&table.name, SchemaChange::RenameMember(old, member.clone()))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The views and sequences of PostgreSQL's clients rely on a column and its type.
+    fn check_dependents(&self, design: &Design, old: &SqlTable) -> Result<()> {
+        let ids = old.table().schema.columns().iter().map(|column| column.id);
+        let mut changed = ids.zip(&old.columns).filter(|(id, column)| {
+            !column.hidden && design.column(*id).is_none_or(|new| new.sql.ty != column.ty)
+        });
+        changed.try_for_each(|(_, column)| {
+            let directory = self.in_database(&design.name.database, |ddl| ddl.directory())?;
+            let item = Item::Column(old.name().to_owned(), column.name.clone());
+            let what = format!(
+                "this change of column '{}', on which a PostgreSQL view or sequence depends,",
+                column.name
+            );
+            refuse(&[(has_dependents(&directory, &item), &what)])
+        })
+    }
+
+    fn rebuild(
+        &self,
+        design: &mut Design,
+        members: Members,
+        old: &SqlTable,
+        start: Option<i64>,
+    ) -> Result<()> {
+        let source = |column: &Column| match position(old.table(), column.id) {
+            Some(at) if column.keeps_values_of(&old.columns[at]) => Ok(Source::Stored(at)),
+            Some(at) => self
+                .binding(|names| bind_converted(names, &old.columns, at, &column.sql))
+                .map(Source::Computed),
+            None if matches!(column.sql.default, ColumnDefault::None) => {
+                column.implicit_value().map(Source::Constant)
+            }
+            None => Source::default_of(&column.sql),
+        };
+        let sources = design.columns.iter().map(source).collect::<Result<_>>()?;
+        let (mut spec, columns) = design.spec(members)?;
+        spec.key_name = old
+            .table()
+            .definition
+            .key_name
+            .clone()
+            .filter(|_| design.primary_key().is_some());
+        let had_numbers = old
+            .columns
+            .iter()
+            .any(|of| !of.hidden && matches!(of.default, ColumnDefault::Auto { .. }));
+        let start = start.or((!had_numbers).then_some(1));
+        copy_rows(self, old, (spec, &columns), sources, start)
+    }
+}
+
+impl Alteration<'_> {
+    /// Drops the members that are not wanted, and changes the columns. Returns false if the rows must be rewritten.
+    fn adjust(&mut self, design: &Design, wanted: &Members) -> Result<bool> {
+        let old = Members::of(self.table.table());
+        let keys = old
+            .references
+            .iter()
+            .filter(|of| !wanted.references.contains(of));
+        let checks = old.checks.iter().filter(|of| !wanted.checks.contains(of));
+        for name in keys.map(|of| &of.name).chain(checks.map(|of| &of.name)) {
+            self.apply(SchemaChange::DropConstraint(name.clone()))?;
+        }
+        for index in old.indexes.iter().filter(|of| !wanted.indexes.contains(of)) {
+            self.apply(SchemaChange::DropIndex(index.name.clone()))?;
+        }
+        let before = self.table.clone();
+        for column in &design.columns {
+            let is_done = match position(before.table(), column.id) {
+                Some(at) => self.redefine(at, &column.sql).map(|()| true)?,
+                None => self.append(column)?,
+            };
+            if !is_done {
+                return Ok(false);
+            }
+        }
+        for (stored, column) in before.table().schema.columns().iter().zip(&before.columns) {
+            if !column.hidden && design.column(stored.id).is_none() {
+                self.alter(Alter::DropColumn {
+                    name: column.name.clone(),
+                })?;
+            }
+        }
+        Ok(true)
+    }
+
+    fn redefine(&mut self, at: usize, new: &SqlColumn) -> Result<()> {
+        let (old, name) = (self.table.columns[at].clone(), new.name.clone());
+        if old.name != name {
+            self.alter(Alter::RenameColumn {
+                name: old.name.clone(),
+                to: name.clone(),
+            })?;
+        }
+        self.widen(&old, new.clone())?;
+        match (old.nullable, new.nullable) {
+            (true, false) => self.forbid_null(&name, "update those rows first")?,
+            (false, true) => self.alter(Alter::Nullable { name })?,
+            _ => {}
+        }
+        let kind = |column: &SqlColumn| std::mem::discriminant(&column.default);
+        match (kind(&old), old.default_text()) == (kind(new), new.default_text()) {
+            true => Ok(()),
+            false => self.set_default(at, new.default.clone()),
+        }
+    }
+
+    fn append(&mut self, column: &Column) -> Result<bool> {
+        let has_default = !matches!(column.sql.default, ColumnDefault::None);
+        let initial = match has_default {
+            true => self.ddl.initial_value(&column.sql)?,
+            false => Some(column.implicit_value()?),
+        };
+        if !initial.map_or(Ok(false), |initial| self.add_in_place(&column.sql, initial))? {
+            return Ok(false);
+        }
+        if !has_default && !column.sql.nullable {
+            // Otherwise the initial value would serve as the default.
+            self.set_default(self.table.columns.len() - 1, ColumnDefault::None)?;
+        }
+        Ok(true)
+    }
+
+    fn add_members(&mut self, wanted: Members) -> Result<()> {
+        let table = self.table.table().clone();
+        let wanted = wanted.renumbered(|id| position(&table, id).unwrap_or_default() as u16);
+        let is_new = |name: &str| !table.definition.has_member(name);
+        for index in wanted.indexes.iter().filter(|of| is_new(&of.name)) {
+            self.ddl.edit().create_index(&table.name, index).or_sql()?;
+        }
+        let checks = wanted.checks.into_iter().filter(|of| is_new(&of.name));
+        let keys = wanted.references.into_iter().filter(|of| is_new(&of.name));
+        for rule in checks
+            .map(NewRule::Check)
+            .chain(keys.map(NewRule::Reference))
+        {
+            self.apply(SchemaChange::AddRule(rule))?;
+        }
+        self.reload()?;
+        let old = self.table.table().definition.annotations.clone();
+        for about in old
+            .keys()
+            .chain(wanted.notes.keys().filter(|about| !old.contains_key(about)))
+        {
+            let ((subject, label), text) = (about.clone(), wanted.notes.get(about));
+            if old.get(about) != text {
+                self.ddl
+                    .annotate(&table.name, subject, &label, text.cloned())?;
+            }
+        }
+        Ok(())
+    }
+}

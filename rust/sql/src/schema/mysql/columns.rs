@@ -1,0 +1,284 @@
+//! The columns of a design: their definitions, defaults and storage.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Error, Modifier, Result, SqlState, Type};
+use aurora_page::{DataType, Value};
+
+use super::types::{limit, type_of};
+use super::{error, fault, is_same_name};
+use crate::bind::{bind_default, bind_new_default};
+use crate::catalog::mysql::notes::Declared;
+use crate::catalog::mysql::{Collation, MySqlType, mysql_string, now_expression};
+use crate::catalog::{ColumnDefault, SqlColumn};
+use crate::schema::Ddl;
+use crate::schema::alter_column::holds_as_stored;
+use crate::syntax::mysql::ddl::{ColumnDefinition, DefaultClause, shown_expression};
+use crate::syntax::{self, mysql, refuse};
+
+const LABELS_MAX: usize = 1000;
+
+#[derive(Clone)]
+pub(super) struct Column {
+    pub id: u16,
+    pub sql: SqlColumn,
+    /// As SHOW CREATE TABLE has it.
+    pub ty: MySqlType,
+    pub comment: String,
+    /// Its name before the statement, if it had one.
+    pub old_name: Option<String>,
+    /// Whether its definition says NULL.
+    pub says_null: bool,
+}
+
+impl Column {
+    /// A nullable column without a default.
+    pub fn new(name: &str, ty: MySqlType, collation: Collation) -> Result<Column> {
+        let (sql_type, modifier) = ty.sql_type();
+        let mut sql = SqlColumn::new(name.to_owned(), sql_type, modifier)?;
+        if ty.is_byte() {
+            sql.stored = DataType::Int8;
+        }
+        sql.mysql = Some(Arc::new(Declared {
+            ty: ty.clone(),
+            collation: if ty.is_text() {
+                collation
+            } else {
+                Collation::BINARY
+            },
+            has_own_collation: false,
+            is_limited: false,
+            sets_on_update: false,
+            expression: None,
+        }));
+        Ok(Column {
+            id: 0,
+            sql,
+            ty,
+            comment: String::new(),
+            old_name: None,
+            says_null: false,
+        })
+    }
+
+    pub fn name(&self) -> &str {
+        &self.sql.name
+    }
+
+    pub fn declare(&mut self, change: impl FnOnce(&mut Declared)) {
+        self.sql
+            .mysql
+            .iter_mut()
+            .map(Arc::make_mut)
+            .next()
+            .map(change);
+    }
+
+    /// What its annotation is to hold.
+    pub fn declared(&self) -> Option<Declared> {
+        Some(Declared {
+            is_limited: limit(&self.sql, self.id).is_some(),
+            ..Declared::clone(self.sql.mysql.as_ref()?)
+        })
+    }
+
+    pub fn is_auto(&self) -> bool {
+        matches!(self.sql.default, ColumnDefault::Auto { .. })
+    }
+
+    /// Whether an index must have its collation keys in place of its values. The label of an enum has one spelling.
+    pub fn ignores_case(&self) -> bool {
+        self.sql.collation().ignores_case() && !matches!(self.ty, MySqlType::Enum(_))
+    }
+
+    /// Stores a `bigint unsigned` as `bigint`, as auto-increment needs.
+    pub fn narrow(&mut self) {
+        if self.ty.is_big_unsigned() {
+            (self.sql.ty, self.sql.modifier) = (Type::Int8, Modifier::None);
+            self.sql.stored = DataType::Int64;
+        }
+    }
+
+    /// Whether the stored values of `old` are also its own.
+    pub fn keeps_values_of(&self, old: &SqlColumn) -> bool {
+        let (from, to) = (old.mysql_type(), self.sql.mysql_type());
+        let is_wider = match (&from, &to, from.int_range().zip(to.int_range())) {
+            _ if from == to => true,
+            (MySqlType::Enum(old), MySqlType::Enum(new), _) => {
+                old.iter().all(|of| new.contains(of))
+            }
+            (MySqlType::Year, ..) | (_, MySqlType::Year | MySqlType::Binary(_), _) => false,
+            (.., Some((old, new))) => new.0 <= old.0 && old.1 <= new.1,
+            _ => from.length().is_some() && from.length() <= to.length(),
+        };
+        is_wider && old.stored == self.sql.stored && holds_as_stored(old, &self.sql)
+    }
+
+    /// What the existing rows get in a new column that has no default. MySQL has no such date in strict mode.
+    pub fn implicit_value(&self) -> Result<Value> {
+        self.sql.to_value(&match &self.ty {
+            _ if self.sql.nullable || self.is_auto() => Datum::Null,
+            MySqlType::Date | MySqlType::DateTime(_) | MySqlType::Timestamp(_) => Datum::Null,
+            MySqlType::Float { .. } | MySqlType::Double { .. } => Datum::Float8(0.0),
+            MySqlType::Enum(labels) => Datum::text(labels.first().map_or("", String::as_str)),
+            MySqlType::Binary(length) => Datum::Bytes(vec![0; *length as usize].into()),
+            MySqlType::Varbinary(_) | MySqlType::Blob(_) => Datum::Bytes([].into()),
+            MySqlType::Time(_) => Datum::Time(0),
+            MySqlType::Json => Datum::text("null"),
+            ty if ty.is_text() => Datum::text(""),
+            _ => Datum::Int(0),
+        })
+    }
+
+    fn has_digits_of_now(&self, digits: u64) -> bool {
+        matches!(self.ty, MySqlType::DateTime(own) | MySqlType::Timestamp(own) if u64::from(own) == digits)
+    }
+
+    fn invalid_default(&self) -> Error {
+        error(1067, format!("Invalid default value for '{}'", self.name()))
+    }
+}
+
+/// The same default in PostgreSQL's dialect, for an expression that is not a constant.
+fn stored_default(shown: &str) -> Option<String> {
+    let (name, arguments) = shown.split_once('(').unwrap_or((shown, ")"));
+    let digits = match arguments.trim().strip_suffix(')')? {
+        "" => 0,
+        digits => digits.parse().ok()?,
+    };
+    Some(match (name.trim().trim_start_matches('('), digits) {
+        ("now" | "current_timestamp" | "localtime" | "localtimestamp", ..=6) => {
+            now_expression(digits)
+        }
+        ("utc_timestamp", ..=6) => format!("({}) AT TIME ZONE 'UTC'", now_expression(digits)),
+        ("curdate" | "current_date", 0) => "current_date".to_owned(),
+        ("uuid", 0) => "gen_random_uuid()".to_owned(),
+        ("rand", 0) if arguments == ")" => "random()".to_owned(),
+        _ => return None,
+    })
+}
+
+impl Ddl<'_> {
+    /// The column that a definition describes, in a table with this collation. It has no id yet.
+    pub(super) fn mysql_column(&self, def: &ColumnDefinition, table: Collation) -> Result<Column> {
+        let (ty, own) = type_of(def, table)?;
+        let (name, collation) = (&def.name, own.unwrap_or(table));
+        if let MySqlType::Enum(labels) = &ty {
+            refuse(&[(
+                labels.len() > LABELS_MAX,
+                "an ENUM of more than 1,000 labels",
+            )])?;
+            let is_same =
+                |a: &str, b: &str| a == b || collation.ignores_case() && is_same_name(a, b);
+            let mut all = labels.iter().enumerate();
+            if let Some((_, label)) =
+                all.find(|(at, a)| labels[..*at].iter().any(|b| is_same(a, b)))
+            {
+                return fault(
+                    1291,
+                    format!("Column '{name}' has duplicated value '{label}' in ENUM"),
+                );
+            }
+        }
+        let mut column = Column::new(name, ty, collation)?;
+        column.sql.nullable = def.nullable != Some(false) && !def.is_auto;
+        (column.comment, column.says_null) = (def.comment.clone(), def.nullable == Some(true));
+        if def
+            .on_update
+            .is_some_and(|digits| !column.has_digits_of_now(digits))
+        {
+            return fault(
+                1294,
+                format!("Invalid ON UPDATE clause for '{name}' column"),
+            );
+        }
+        column.declare(|of| {
+            (of.has_own_collation, of.sets_on_update) = (own.is_some(), def.on_update.is_some());
+        });
+        if def.is_auto {
+            match column.ty {
+                MySqlType::Bool | MySqlType::Int { .. } => column.narrow(),
+                _ => {
+                    return fault(
+                        1063,
+                        format!("Incorrect column specifier for column '{name}'"),
+                    );
+                }
+            }
+            column.sql.default = ColumnDefault::Auto { always: false };
+        }
+        self.set_mysql_default(&mut column, def.default.as_ref())?;
+        Ok(column)
+    }
+
+    pub(super) fn set_mysql_default(
+        &self,
+        column: &mut Column,
+        clause: Option<&DefaultClause>,
+    ) -> Result<()> {
+        let mut shown = None;
+        column.sql.default = match clause {
+            None | Some(DefaultClause::Null) if column.is_auto() => return Ok(()),
+            _ if column.is_auto() => return Err(column.invalid_default()),
+            Some(DefaultClause::Null) if !column.sql.nullable => {
+                return Err(column.invalid_default());
+            }
+            None | Some(DefaultClause::Null) => ColumnDefault::None,
+            Some(DefaultClause::Now(digits)) if column.has_digits_of_now(*digits) => {
+                ColumnDefault::Expression(now_expression(*digits as u8))
+            }
+            Some(DefaultClause::Now(_)) => return Err(column.invalid_default()),
+            Some(DefaultClause::Literal(_))
+                if column.ty.is_lob() || column.ty == MySqlType::Json =>
+            {
+                let name = column.name();
+                let message = format!(
+                    "BLOB, TEXT or JSON column '{name}' can't have a default value; put it in parentheses"
+                );
+                return fault(1101, message);
+            }
+            Some(DefaultClause::Literal(text)) => self.constant_default(column, text, false)?,
+            Some(DefaultClause::Expression(text)) => {
+                match stored_default(shown.insert(shown_expression(text, &|_| None, mysql_string)?))
+                {
+                    Some(stored) => {
+                        bind_default(&stored, &syntax::parse_expr(&stored)?, &column.sql)
+                            .map_err(|_| column.invalid_default())?;
+                        ColumnDefault::Expression(stored)
+                    }
+                    None => self.constant_default(column, text, true)?,
+                }
+            }
+        };
+        let expression = shown.map(|shown| (shown, column.sql.default_text()));
+        column.declare(|of| of.expression = expression);
+        Ok(())
+    }
+
+    fn constant_default(
+        &self,
+        column: &Column,
+        text: &str,
+        is_expression: bool,
+    ) -> Result<ColumnDefault> {
+        let tree = mysql::parse_expr(text).map_err(Error::without_position)?;
+        let value = || {
+            let (bound, slots) =
+                self.binding(|names| bind_new_default((text, Some(names)), &tree, &column.sql))?;
+            refuse(&[(
+                is_expression && (bound.has_subquery() || !bound.is_fixed()),
+                "a default other than a constant, NOW(), UTC_TIMESTAMP(), CURDATE(), UUID() or RAND()",
+            )])?;
+            let value = self.evaluating(slots, |evaluate| evaluate(&bound, &[]))?;
+            column.sql.to_value(&value).map(|_| value)
+        };
+        match value() {
+            Ok(Datum::Null) => Ok(ColumnDefault::None),
+            Ok(value) => Ok(ColumnDefault::Value(value)),
+            Err(cause) if cause.state() == SqlState::FEATURE_NOT_SUPPORTED => {
+                Err(cause.without_position())
+            }
+            Err(_) => Err(column.invalid_default()),
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! CREATE TABLE ... SELECT, and the columns that stand for the result of a query.
+
+use aurora_datum::{Error, Modifier, Result, Type};
+
+use super::columns::Column;
+use super::design::Design;
+use super::fault;
+use crate::bind::{bind, bind_query};
+use crate::catalog::mysql::{Collation, IntSize, LobSize, MySqlType, mysql_name};
+use crate::catalog::{ColumnDefault, hashed_oid};
+use crate::optimize::{SampleCache, Statistics, optimize};
+use crate::plan::{self, FieldType, OutputColumn, Plan, Statement};
+use crate::schema::Ddl;
+use crate::syntax::mysql::ddl::Action;
+use crate::syntax::{Parsed, mysql, refuse};
+
+fn computed_type(result: &OutputColumn) -> MySqlType {
+    let field = result.mysql_field();
+    let int = |size| MySqlType::Int {
+        size,
+        unsigned: field.is_unsigned,
+    };
+    match (field.ty, result.modifier) {
+        (FieldType::Null, _) => MySqlType::Varbinary(0),
+        (FieldType::Tiny | FieldType::Short | FieldType::Int24 | FieldType::Long, _) => {
+            int(IntSize::Int)
+        }
+        (FieldType::LongLong | FieldType::Bit, _) => int(IntSize::Big),
+        (FieldType::Year, _) => MySqlType::Year,
+        // The engine has a native form for 38 digits, and keys need that.
+        (FieldType::Decimal, Modifier::None) => MySqlType::Decimal {
+            precision: 38,
+            scale: field.decimals.min(30),
+            unsigned: false,
+        },
+        (FieldType::Time, _) => MySqlType::Time(field.decimals.min(6)),
+        (FieldType::DateTime | FieldType::Timestamp, _) => {
+            MySqlType::DateTime(field.decimals.min(6))
+        }
+        _ if result.ty == Type::Bytea => MySqlType::Blob(LobSize::Long),
+        _ => MySqlType::of(result.ty, result.modifier),
+    }
+}
+
+/// The columns of a query's result. One that repeats a column of a table has its definition.
+pub(super) fn result_columns(statement: &Statement, collation: Collation) -> Result<Vec<Column>> {
+    let mut adds_nulls = false;
+    if let plan::Action::Query(query) = &statement.action {
+        let is_outer = |plan: &Plan| match plan {
+            Plan::Join(join) => join.kind != plan::JoinKind::Inner,
+            Plan::Aggregate(_) => true,
+            _ => false,
+        };
+        query.plan.walk(&mut |plan| adds_nulls |= is_outer(plan));
+    }
+    let column = |result: &OutputColumn| {
+        let base = result.base.and_then(|base| {
+            let is_it = |table: &&_| {
+                hashed_oid(crate::catalog::SqlTable::table(table), "table", "") == base.relation
+            };
+            let table = statement.tables.iter().map(|table| &**table).find(is_it)?;
+            let mut visible = table.columns.iter().filter(|column| !column.hidden);
+            visible.nth(usize::from(base.number).checked_sub(1)?)
+        });
+        let Some(base) = base else {
+            return Column::new(&result.name, computed_type(result), collation);
+        };
+        let mut column = Column::new(&result.name, base.mysql_type(), base.collation())?;
+        column.sql.nullable = base.nullable || adds_nulls;
+        if let (ColumnDefault::Value(_), true) = (&base.default, base.ty == column.sql.ty) {
+            column.sql.default = base.default.clone();
+        }
+        Ok(column)
+    };
+    statement.columns.iter().flatten().map(column).collect()
+}
+
+impl Ddl<'_> {
+    /// Binds the query of a schema change. An error's position would be in the wrong text.
+    pub(super) fn bind_mysql_query(
+        &self,
+        text: &str,
+    ) -> Result<(Statement, Vec<crate::catalog::Use>)> {
+        let bound = mysql::parse_query(text)
+            .and_then(|query| self.binding(|names| bind_query(text, &query, names)));
+        bound.map_err(Error::without_position)
+    }
+
+    /// Returns the number of rows.
+    pub(super) fn create_filled(
+        &self,
+        mut design: Design,
+        actions: &[Action],
+        query: &str,
+    ) -> Result<u64> {
+        let (statement, _) = self.bind_mysql_query(query)?;
+        refuse(&[(statement.writes, "locking rows in this statement's query")])?;
+        let mut names = Vec::new();
+        // The columns that only the definition has come first.
+        self.edit_design(&mut design, actions, |design| {
+            for mut column in result_columns(&statement, design.collation)? {
+                if column.name().is_empty() || column.name().chars().count() > 64 {
+                    return fault(
+                        1166,
+                        format!(
+                            "Incorrect column name '{}'; give it another with AS",
+                            column.name()
+                        ),
+                    );
+                }
+                let name = mysql_name(column.name());
+                let declared = design
+                    .named(column.name())
+                    .filter(|_| !names.contains(&name))
+                    .cloned();
+                match declared {
+                    Some(declared) => {
+                        design.columns.retain(|other| other.id != declared.id);
+                        column = declared;
+                    }
+                    None => column.id = design.new_id()?,
+                }
+                names.push(name);
+                design.columns.push(column);
+            }
+            Ok(())
+        })?;
+        let (database, table) = (
+            mysql_name(&design.name.database),
+            mysql_name(&design.name.name),
+        );
+        self.create_from(design)?;
+        let text = format!(
+            "INSERT INTO {database}.{table} ({}) {query}",
+            names.join(", ")
+        );
+        let Parsed::Sql(tree) = mysql::parse(&text).map_err(Error::without_position)? else {
+            return Ok(0);
+        };
+        let mut insert = self
+            .binding(|names| bind(&text, &tree, names, &[]))
+            .map_err(Error::without_position)?;
+        let statistics = Statistics {
+            db: self.txn.database(),
+            waiter: self.waiter,
+            samples: &SampleCache::new(),
+        };
+        optimize(&mut insert, statistics)?;
+        let (mut execution, _) = self.start_query(insert)?;
+        execution.fetch(self.waiter.0, usize::MAX, &mut Vec::new())?;
+        Ok(execution.changed_rows())
+    }
+}

@@ -1,0 +1,79 @@
+//! CREATE, ALTER and DROP DATABASE.
+
+use aurora_datum::Result;
+
+use super::fault;
+use super::types::collation_of;
+use crate::catalog::{DEFAULT_DATABASE, FullName, Guarded, Object};
+use crate::schema::Ddl;
+use crate::schema::objects::Item;
+use crate::syntax::mysql::ddl::Encoding;
+
+impl Ddl<'_> {
+    /// The full name of a database that may be changed. Without a name it is the session's.
+    pub(super) fn database_name(&self, name: Option<&str>) -> Result<FullName> {
+        let path = Vec::from_iter(name.into_iter().chain([""]).map(str::to_owned));
+        Ok(FullName::new(&self.full_name(&path)?.database, "", ""))
+    }
+
+    pub(super) fn create_mysql_database(
+        &self,
+        name: &str,
+        is_optional: bool,
+        encoding: &Encoding,
+    ) -> Result<()> {
+        let full = self.database_name(Some(name))?;
+        collation_of(encoding)?;
+        self.require_new_database(name)
+            .map_err(|error| error.mysql(1044))?;
+        if self.lock_objects()?.named(&full).is_some() {
+            let message = format!("Can't create database '{name}'; database exists");
+            return self.unless_optional(is_optional, 1007, message);
+        }
+        self.create_database(name, None)?;
+        self.alter_mysql_database(Some(name), encoding)
+    }
+
+    pub(super) fn alter_mysql_database(
+        &self,
+        name: Option<&str>,
+        encoding: &Encoding,
+    ) -> Result<()> {
+        let name = self.database_name(name)?;
+        self.require_mysql(&self.container(&name)?, "ALTER")?;
+        let (Some(collation), objects) = (collation_of(encoding)?, self.lock_objects()?) else {
+            return Ok(());
+        };
+        objects.named(&name).map_or(Ok(()), |database| {
+            self.store(&Object {
+                collation: Some(collation),
+                ..Object::clone(database)
+            })
+        })
+    }
+
+    pub(super) fn drop_mysql_database(&self, name: &str, is_optional: bool) -> Result<()> {
+        let full = self.database_name(Some(name))?;
+        let found = || {
+            let database = self.objects()?.named(&full).cloned();
+            let check = |of| self.require_mysql(&Guarded::Object(of), "DROP");
+            database.clone().map_or(Ok(()), check).map(|()| database)
+        };
+        found()?;
+        self.lock_objects()?;
+        let Some(database) = found()? else {
+            let message = format!("Can't drop database '{name}'; database doesn't exist");
+            return self.unless_optional(is_optional, 1008, message);
+        };
+        if name == DEFAULT_DATABASE {
+            let message = format!("database '{name}' is the default one, and must stay");
+            return fault(3552, message);
+        }
+        let tables = self.lock_all(|table| FullName::of_stored(&table.name).database == name)?;
+        self.leaving_children(&tables, || {
+            self.in_database(DEFAULT_DATABASE, |ddl| {
+                ddl.drop_items(&[Item::Object(database.oid)], false)
+            })
+        })
+    }
+}

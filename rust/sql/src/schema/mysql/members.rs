@@ -1,0 +1,487 @@
+//! The indexes, checks, foreign keys and annotations that the engine needs for a design.
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::{
+    Annotations, CheckSpec, IndexOn, IndexSpec, ReferenceSpec, Subject, Table, TableSpec,
+};
+use aurora_scan::expr::{ColumnName, Expr, Function, Literal};
+use rustc_hash::FxHashSet;
+
+use super::design::Design;
+use super::references::Link;
+use super::types::limit;
+use super::{error, fault};
+use crate::catalog::mysql::notes::{self, CheckNote, TableNote};
+use crate::catalog::mysql::{KeyKind, KeySource, MySqlForeignKey, MySqlKey, MySqlKeyPart, RowText};
+use crate::catalog::{FullName, SqlColumn, member_relations, note, short_name};
+use crate::schema::Ddl;
+use crate::syntax::{mysql, refuse};
+
+/// A column of at most so many characters fits an index whole.
+const WHOLE_CHARS_MAX: u32 = 255;
+/// It leaves room for a number in the engine's limit.
+const NAME_BYTES_MAX: usize = 90;
+
+/// Its specs have the ids of columns in place of their positions, so they can be compared across a change of columns.
+#[derive(Default)]
+pub(super) struct Members {
+    pub indexes: Vec<IndexSpec>,
+    pub checks: Vec<CheckSpec>,
+    pub references: Vec<ReferenceSpec>,
+    pub notes: Annotations,
+}
+
+impl Members {
+    pub fn of(table: &Table) -> Members {
+        let spec = TableSpec::of(table);
+        let members = Members {
+            indexes: spec.indexes,
+            checks: spec.checks,
+            references: spec.references,
+            notes: spec.annotations,
+        };
+        members.renumbered(|position| table.schema.columns()[usize::from(position)].id)
+    }
+
+    pub fn renumbered(mut self, number: impl Fn(u16) -> u16) -> Members {
+        for (on, _) in self.indexes.iter_mut().flat_map(|index| &mut index.parts) {
+            if let IndexOn::Column(column) = on {
+                *column = number(*column);
+            }
+        }
+        for column in self.references.iter_mut().flat_map(|key| &mut key.columns) {
+            *column = number(*column);
+        }
+        self
+    }
+
+    fn note(&mut self, member: &str, label: &str, text: String) {
+        self.notes
+            .insert((Subject::Member(member.to_owned()), label.to_owned()), text);
+    }
+
+    /// Whether an index is unique on the plain values of these columns.
+    fn is_target(index: &IndexSpec, ids: &[u16]) -> bool {
+        let parts = index.parts.iter().map(|(on, _)| on.clone());
+        index.unique && index.filter.is_none() && parts.eq(ids.iter().copied().map(IndexOn::Column))
+    }
+
+    fn add_target(&mut self, name: &str, ids: &[u16], design: &Design) {
+        let parts = Vec::from_iter(ids.iter().map(|id| (*id, false)));
+        self.indexes.push(IndexSpec::by(name, &parts, true));
+        let key = design.unique_key(ids).map_or("", |key| &key.name);
+        self.note(name, notes::TARGET, notes::text(&key));
+    }
+}
+
+/// Gives members their names in the engine.
+///
+/// MySQL has a namespace for each kind of member in each table. The engine has one for a table, and PostgreSQL's clients
+/// need an index to differ from all relations of its schema. So a member gets its MySQL name only if that is free.
+pub(super) struct MemberNames {
+    table: String,
+    taken: FxHashSet<String>,
+}
+
+impl MemberNames {
+    pub fn keep_all(&mut self, table: &Table) {
+        let indexes = table.indexes.iter().map(|index| index.name().to_owned());
+        self.taken
+            .extend(indexes.chain(table.checks.iter().map(|check| check.name.clone())));
+    }
+
+    pub fn claim(&mut self, wanted: &str) -> String {
+        let short = |name: &str| name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned();
+        let qualified = short(&format!("{}_{wanted}", self.table));
+        let numbered = (2..).map(|number| format!("{qualified}_{number}"));
+        let mut names = [short(wanted), qualified.clone()]
+            .into_iter()
+            .chain(numbered);
+        names
+            .find(|name| self.taken.insert(name.clone()))
+            .unwrap_or_default()
+    }
+}
+
+fn other_name(name: &str, member: &str) -> Option<String> {
+    (name != member).then(|| name.to_owned())
+}
+
+/// Whether the index that the engine keeps for a foreign key is all that a key needs.
+fn can_share(design: &Design, key: &MySqlKey, columns: &[u16]) -> bool {
+    let is_plain = |id: &u16| {
+        design
+            .column(*id)
+            .is_some_and(|column| !column.ignores_case())
+    };
+    (key.kind, key.is_adopted) == (KeyKind::Plain, false)
+        && key
+            .parts
+            .iter()
+            .cloned()
+            .eq(columns.iter().copied().map(MySqlKeyPart::whole))
+        && columns.iter().all(is_plain)
+}
+
+impl Ddl<'_> {
+    pub(super) fn member_names(
+        &self,
+        stored: &str,
+        current: Option<&Table>,
+    ) -> Result<MemberNames> {
+        let (own, mut taken) = (FullName::of_stored(stored), FxHashSet::default());
+        for table in self.tables()?.iter().filter(|table| table.name != stored) {
+            if FullName::of_stored(&table.name).sibling("") == own.sibling("") {
+                taken.extend(member_relations(table).chain([short_name(&table.name).to_owned()]));
+            }
+        }
+        let objects = self.objects()?;
+        let siblings = objects
+            .all()
+            .filter(|of| of.name.sibling("") == own.sibling(""));
+        taken.extend(siblings.map(|object| object.name.name.clone()));
+        taken.extend([format!("{}_pkey", own.name), own.name.clone()]);
+        taken.extend(current.and_then(|table| table.definition.key_name.clone()));
+        Ok(MemberNames {
+            table: own.name,
+            taken,
+        })
+    }
+
+    /// What a complete design needs. The members that `current` has keep their names.
+    pub(super) fn members_for(
+        &self,
+        design: &mut Design,
+        current: Option<&Table>,
+    ) -> Result<Members> {
+        let links = self.link(design, current)?;
+        let targets = current
+            .map(|table| self.needed_by_children(design, table))
+            .transpose()?;
+        let old = current.map(Members::of).unwrap_or_default();
+        let mut names = self.member_names(&design.name.stored(), current)?;
+        let keys = design.keys.iter().filter_map(|key| key.member.clone());
+        let keys = keys.filter(|name| old.indexes.iter().any(|index| index.name == *name));
+        let foreign_keys = design
+            .foreign_keys
+            .iter()
+            .filter_map(|key| key.member.clone());
+        let checks = design
+            .checks
+            .iter()
+            .filter_map(|check| check.member.clone());
+        let limits = design
+            .columns
+            .iter()
+            .filter_map(|of| notes::limit_of(current?, of.id));
+        let targeted = targets.iter().flatten().map(|(name, _)| name.clone());
+        let kept = keys.chain(foreign_keys).chain(checks).chain(targeted);
+        names.taken.extend(kept.chain(limits.map(str::to_owned)));
+        let mut plan = Plan {
+            ddl: self,
+            design,
+            names,
+            new: Members::default(),
+            old,
+        };
+        plan.describe();
+        let own_targets = plan.add_references(links);
+        plan.add_keys(&targets.unwrap_or_default())?;
+        plan.point_to_own_keys(own_targets);
+        plan.add_checks(current)?;
+        Ok(plan.new)
+    }
+}
+
+struct Plan<'p> {
+    ddl: &'p Ddl<'p>,
+    design: &'p Design,
+    names: MemberNames,
+    old: Members,
+    new: Members,
+}
+
+impl Plan<'_> {
+    /// Notes the table and its columns. The annotations of other interfaces stay.
+    fn describe(&mut self) {
+        let (design, all) = (self.design, &mut self.new.notes);
+        let members = (design.keys.iter().map(|of| &of.member))
+            .chain(design.foreign_keys.iter().map(|of| &of.member))
+            .chain(design.checks.iter().map(|of| &of.member));
+        *all = self.old.notes.clone();
+        all.retain(|(subject, label), _| {
+            let is_kept = match subject {
+                Subject::Member(name) => members.clone().any(|kept| kept.as_ref() == Some(name)),
+                _ => true,
+            };
+            is_kept && !label.starts_with(notes::PREFIX)
+        });
+        let mut set = |subject, label: &str, text: String| {
+            let about = (subject, label.to_owned());
+            _ = if text.is_empty() {
+                all.remove(&about)
+            } else {
+                all.insert(about, text)
+            };
+        };
+        let table = TableNote {
+            collation: design.collation,
+            row_format: design.row_format.clone(),
+        };
+        set(Subject::Table, notes::TABLE, notes::text(&table));
+        set(Subject::Table, note::COMMENT, design.comment.clone());
+        let comment = design.primary_key().map(|key| key.comment.clone());
+        set(
+            Subject::Table,
+            note::INDEX_COMMENT,
+            comment.unwrap_or_default(),
+        );
+        for column in &design.columns {
+            let declared = column.declared().map(|of| notes::text(&of));
+            set(
+                Subject::Column(column.id),
+                notes::COLUMN,
+                declared.unwrap_or_default(),
+            );
+            set(
+                Subject::Column(column.id),
+                note::COMMENT,
+                column.comment.clone(),
+            );
+        }
+    }
+
+    fn add_references(&mut self, links: Vec<Link>) -> Vec<Option<Vec<u16>>> {
+        let pairs = self.design.foreign_keys.iter().zip(links);
+        let add = |(key, mut link): (&MySqlForeignKey, Link)| {
+            link.spec.name = key
+                .member
+                .clone()
+                .unwrap_or_else(|| self.names.claim(&key.name));
+            link.note.name = other_name(&key.name, &link.spec.name);
+            self.new
+                .note(&link.spec.name, notes::REFERENCE, notes::text(&link.note));
+            self.new.references.push(link.spec);
+            link.own_target
+        };
+        pairs.map(add).collect()
+    }
+
+    /// `targets` are the unique indexes that other tables refer to. They must stay as they are.
+    fn add_keys(&mut self, targets: &[(String, Vec<u16>)]) -> Result<()> {
+        let (design, mut shared) = (self.design, Vec::new());
+        for (rank, key) in design.keys.iter().enumerate() {
+            let old = self
+                .old
+                .indexes
+                .iter()
+                .find(|of| key.member.as_ref() == Some(&of.name));
+            let mut references = self.new.references.iter();
+            let host = references
+                .find(|of| !shared.contains(&of.name) && can_share(design, key, &of.columns));
+            let member = if let Some(host) = host {
+                shared.push(host.name.clone());
+                host.name.clone()
+            } else {
+                let mut index = match old.filter(|_| key.is_adopted) {
+                    Some(old) => old.clone(),
+                    None => self.index_for(key)?,
+                };
+                let is_plain = index
+                    .parts
+                    .iter()
+                    .all(|(on, _)| matches!(on, IndexOn::Column(_)));
+                if key.kind == KeyKind::Primary && is_plain {
+                    continue;
+                }
+                let is_free = |name: &String| {
+                    targets
+                        .iter()
+                        .all(|(target, ids)| target != name || Members::is_target(&index, ids))
+                };
+                let wanted = match key.kind {
+                    KeyKind::Primary => &format!("{}_primary", design.name.name),
+                    _ => &key.name,
+                };
+                let kept = old.map(|old| old.name.clone()).filter(is_free);
+                index.name = kept.unwrap_or_else(|| self.names.claim(wanted));
+                let name = index.name.clone();
+                self.new.indexes.push(index);
+                name
+            };
+            if !key.is_adopted {
+                let name = other_name(&key.name, &member).unwrap_or_default();
+                self.new.note(
+                    &member,
+                    notes::KEY,
+                    notes::text(&MySqlKey {
+                        name,
+                        rank,
+                        ..key.clone()
+                    }),
+                );
+            }
+        }
+        for (name, ids) in targets {
+            if self.new.indexes.iter().all(|index| index.name != *name) {
+                self.new.add_target(name, ids, design);
+            }
+        }
+        Ok(())
+    }
+
+    fn point_to_own_keys(&mut self, own_targets: Vec<Option<Vec<u16>>>) {
+        for (at, ids) in own_targets.into_iter().enumerate() {
+            let Some(ids) = ids else { continue };
+            let found = self
+                .new
+                .indexes
+                .iter()
+                .find(|index| Members::is_target(index, &ids));
+            let name = found.map(|index| index.name.clone()).unwrap_or_else(|| {
+                let name = self
+                    .names
+                    .claim(&format!("{}_target", self.new.references[at].name));
+                self.new.add_target(&name, &ids, self.design);
+                name
+            });
+            self.new.references[at].parent_index = Some(name);
+        }
+    }
+
+    fn index_for(&self, key: &MySqlKey) -> Result<IndexSpec> {
+        let unique = key.kind != KeyKind::Plain;
+        let keyed = |text: Expr| Expr::Call(Function::CollationKey, [text].into());
+        let part = |part: &MySqlKeyPart| {
+            let ignores_case = |id| self.design.column(id).is_some_and(|of| of.ignores_case());
+            let id = match &part.source {
+                KeySource::Column(id) => *id,
+                KeySource::Expression(text) => {
+                    let (expr, is_text) = self.stored(text, false)?;
+                    let is_keyed = is_text && text.columns().any(ignores_case);
+                    return Ok(IndexOn::Expr(if is_keyed { keyed(expr) } else { expr }));
+                }
+            };
+            let ty = self.design.column(id).map(|column| &column.ty);
+            let is_short = ty
+                .and_then(|ty| ty.length())
+                .is_some_and(|of| of <= WHOLE_CHARS_MAX);
+            let value = Expr::Column(ColumnName::Id(id));
+            let value = match part.prefix {
+                // A query can search the whole column, but not a prefix.
+                Some(_) if !unique && is_short && key.parts.len() == 1 => value,
+                Some(length) if ty.is_some_and(|ty| ty.is_text()) => Expr::Call(
+                    Function::Slice,
+                    [value, Expr::int(0), Expr::int(length.into())].into(),
+                ),
+                // The engine cannot cut bytes, and an entry must be short.
+                Some(_) if !unique => Expr::Call(Function::Length, [value].into()),
+                Some(_) => return Err(Error::unsupported("a unique key on a prefix of bytes")),
+                None => value,
+            };
+            Ok(match value {
+                value if ignores_case(id) => IndexOn::Expr(keyed(value)),
+                Expr::Column(_) => IndexOn::Column(id),
+                value => IndexOn::Expr(value),
+            })
+        };
+        let parts = key.parts.iter().map(|of| Ok((part(of)?, of.descending)));
+        Ok(IndexSpec {
+            parts: parts.collect::<Result<_>>()?,
+            unique,
+            ..IndexSpec::default()
+        })
+    }
+
+    /// An expression in the form in which the engine evaluates it, and whether it gives text.
+    fn stored(&self, text: &RowText, is_condition: bool) -> Result<(Expr, bool)> {
+        let design = self.design;
+        let text = text.with_names(|id| design.column(id).map_or("", |column| column.name()));
+        let columns: Vec<SqlColumn> = design.columns.iter().map(|of| of.sql.clone()).collect();
+        let ddl = Ddl {
+            text: &text,
+            ..*self.ddl
+        };
+        let bound = mysql::parse_expr(&text)
+            .and_then(|tree| ddl.bind_on_row(&tree, &design.name.stored(), &columns, is_condition));
+        let (bound, slots) = bound.map_err(|cause| match cause.state() {
+            SqlState::UNDEFINED_COLUMN if is_condition => {
+                error(3820, format!("in CHECK {text}: {cause}"))
+            }
+            _ => cause.without_position(),
+        })?;
+        if bound.is_volatile() {
+            let number = if is_condition { 3814 } else { 3758 };
+            return fault(
+                number,
+                format!("{text} calls a function whose result can change"),
+            );
+        }
+        let what = format!(
+            "{text} in a check or a key, which can use comparisons, LIKE, simple text functions and exact arithmetic,"
+        );
+        let stored = ddl
+            .stored_expr(&columns, &bound, slots)
+            .ok_or_else(|| Error::unsupported(what))?;
+        let with_ids = stored.replace_columns(&mut |name| {
+            let found = design
+                .columns
+                .iter()
+                .find(|of| matches!(name, ColumnName::Name(own) if own == of.name()));
+            Ok::<_, Error>(Expr::Column(
+                found.map_or_else(|| name.clone(), |of| ColumnName::Id(of.id)),
+            ))
+        })?;
+        Ok((with_ids, bound.ty.is_string()))
+    }
+
+    fn add_checks(&mut self, current: Option<&Table>) -> Result<()> {
+        for column in &self.design.columns {
+            let Some(condition) = limit(&column.sql, column.id) else {
+                continue;
+            };
+            let kept = current.and_then(|table| notes::limit_of(table, column.id));
+            let wanted = format!("{}_{}", column.name(), column.ty.name());
+            let name = kept.map_or_else(|| self.names.claim(&wanted), str::to_owned);
+            self.new.note(&name, notes::LIMIT, column.id.to_string());
+            self.new.checks.push(CheckSpec { name, condition });
+        }
+        for check in &self.design.checks {
+            let name = check
+                .member
+                .clone()
+                .unwrap_or_else(|| self.names.claim(&check.name));
+            if let Some(old) = self
+                .old
+                .checks
+                .iter()
+                .find(|old| check.is_adopted && old.name == name)
+            {
+                self.new.checks.push(old.clone());
+                continue;
+            }
+            let is_auto = |id| {
+                self.design
+                    .column(id)
+                    .is_some_and(|column| column.is_auto())
+            };
+            refuse(&[(
+                check.condition.columns().any(is_auto),
+                "a check on an auto-increment column",
+            )])
+            .map_err(|cause| cause.mysql(3818))?;
+            let condition = match (self.stored(&check.condition, true)?.0, check.is_enforced) {
+                (condition, true) => condition,
+                (_, false) => Expr::Literal(Literal::Bool(true)),
+            };
+            let note = CheckNote {
+                name: other_name(&check.name, &name),
+                condition: check.condition.clone(),
+                is_enforced: check.is_enforced,
+            };
+            self.new.note(&name, notes::CHECK, notes::text(&note));
+            self.new.checks.push(CheckSpec { name, condition });
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,213 @@
+//! MySQL's statements that change the schema.
+//!
+//! CREATE TABLE and ALTER TABLE both edit a design of the table. The design is then checked as a whole, and the engine's
+//! table is made to match it.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `types`, `columns` | from the definition of a column to what is stored |
+//! | `design` | a table as it is to be, and the actions that edit it |
+//! | `rules` | what MySQL demands of a whole table, and the names that it generates |
+//! | `references` | the parents and children of a table |
+//! | `members` | the indexes, checks and annotations that a design needs |
+//! | `apply` | creates or changes the engine's table |
+//! | `tables`, `create_as`, `databases`, `views`, `accounts`, `grants` | the statements |
+
+mod accounts;
+mod apply;
+mod columns;
+mod create_as;
+mod databases;
+mod design;
+mod grants;
+mod members;
+mod references;
+mod rules;
+mod tables;
+mod types;
+mod views;
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::Attempt;
+use aurora_session::{Transaction, Waiter};
+
+use super::Ddl;
+use crate::catalog::mysql::no_table;
+use crate::catalog::{Catalog, FullName, Guarded, PUBLIC, SearchPath, SqlTable};
+use crate::error::OrSql;
+use crate::settings::Settings;
+use crate::syntax::mysql::ddl::Statement;
+
+/// An error with MySQL's number, and with the SQLSTATE by which the other interfaces choose its class.
+fn error(number: u16, message: impl Into<String>) -> Error {
+    let state = match number {
+        1007 => SqlState::DUPLICATE_DATABASE,
+        1008 | 1049 => SqlState::INVALID_CATALOG_NAME,
+        1044 | 1142 | 1227 => SqlState::INSUFFICIENT_PRIVILEGE,
+        1050 => SqlState::DUPLICATE_TABLE,
+        1051 | 1824 => SqlState::UNDEFINED_TABLE,
+        1054 | 1072 | 3734 | 3820 => SqlState::UNDEFINED_COLUMN,
+        1060 => SqlState::DUPLICATE_COLUMN,
+        1061 | 1826 | 3822 => SqlState::DUPLICATE_OBJECT,
+        1091 | 1141 | 1176 | 1396 | 3821 | 3940 => SqlState::UNDEFINED_OBJECT,
+        1347 => SqlState::WRONG_OBJECT_TYPE,
+        1553 | 1701 | 1828 | 1829 | 3730 | 3837 | 3959 => SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+        _ => SqlState::INVALID_TABLE_DEFINITION,
+    };
+    Error::new(state, message).mysql(number)
+}
+
+fn fault<T>(number: u16, message: impl Into<String>) -> Result<T> {
+    Err(error(number, message))
+}
+
+/// The names of columns, keys and constraints ignore case.
+fn is_same_name(one: &str, other: &str) -> bool {
+    one == other || one.to_lowercase() == other.to_lowercase()
+}
+
+/// Runs writes that neither check foreign keys nor run their actions.
+pub fn ignoring_foreign_keys<T>(
+    txn: &Transaction,
+    waiter: impl Waiter,
+    writes: impl FnOnce() -> Result<T>,
+) -> Result<T> {
+    let set = |checks: bool| {
+        let step = txn.step(waiter, |_, txn| {
+            let before = txn.checks_foreign_keys();
+            txn.set_checks_foreign_keys(checks);
+            Attempt::Ok(before)
+        });
+        step.or_sql()
+    };
+    let (before, outcome) = (set(false)?, writes());
+    let restored = set(before);
+    outcome.and_then(|outcome| restored.map(|_| outcome))
+}
+
+impl Ddl<'_> {
+    /// Runs a statement, and returns its command tag.
+    pub fn run_mysql(&self, statement: &Statement) -> Result<String> {
+        self.begin(true)?;
+        self.db().allow_format_8(self.waiter).or_sql()?;
+        match self.settings.mysql.foreign_key_checks {
+            true => self.dispatch_mysql(statement),
+            false => {
+                ignoring_foreign_keys(self.txn, self.waiter, || self.dispatch_mysql(statement))
+            }
+        }
+    }
+
+    fn dispatch_mysql(&self, statement: &Statement) -> Result<String> {
+        match statement {
+            Statement::CreateDatabase {
+                name,
+                is_optional,
+                encoding,
+            } => self.create_mysql_database(name, *is_optional, encoding),
+            Statement::AlterDatabase(name, encoding) => {
+                self.alter_mysql_database(name.as_deref(), encoding)
+            }
+            Statement::DropDatabase { name, is_optional } => {
+                self.drop_mysql_database(name, *is_optional)
+            }
+            Statement::CreateTable {
+                name,
+                is_optional,
+                actions,
+                source,
+            } => match self.create_mysql_table(name, *is_optional, actions, source.as_ref())? {
+                Some(rows) => return Ok(format!("SELECT {rows}")),
+                None => Ok(()),
+            },
+            Statement::AlterTable(name, actions) => self.alter_mysql_table(name, actions),
+            Statement::RenameTables(pairs) => pairs
+                .iter()
+                .try_for_each(|(old, new)| self.rename_relation(&self.full_name(old)?, new)),
+            Statement::Truncate(name) => self.truncate_mysql_table(name),
+            Statement::Analyze(names) => self.analyze_mysql_tables(names),
+            Statement::Drop {
+                is_view,
+                names,
+                is_optional,
+            } => self.drop_relations(*is_view, names, *is_optional),
+            Statement::View(view) => self.create_mysql_view(view),
+            Statement::Account(statement) => self.run_on_accounts(statement),
+        }?;
+        Ok(statement.tag().to_owned())
+    }
+
+    /// The full name of a table or a view that may be changed.
+    fn full_name(&self, path: &[String]) -> Result<FullName> {
+        let name = self.path().mysql_name(path)?;
+        match name.schema == PUBLIC {
+            true => Ok(name),
+            false => fault(1044, "information_schema cannot be changed"),
+        }
+    }
+
+    /// Runs the parts of a change that look names up in the session's database, as if that were another.
+    fn in_database<T>(
+        &self,
+        database: &str,
+        work: impl FnOnce(&Ddl<'_>) -> Result<T>,
+    ) -> Result<T> {
+        let settings = Arc::new(Settings {
+            path: Arc::new(SearchPath {
+                database: database.to_owned(),
+                ..self.path().clone()
+            }),
+            ..Settings::clone(self.settings)
+        });
+        work(&Ddl {
+            settings: &settings,
+            ..*self
+        })
+    }
+
+    /// Refuses a user who neither owns something nor has a privilege for its whole database.
+    fn require_mysql(&self, on: &Guarded, privilege: &str) -> Result<()> {
+        let authority = self.authority()?;
+        if authority.allows_in(&on.schema().database, privilege) || authority.owns(on)? {
+            return Ok(());
+        }
+        let user = self.settings.identity.current_user();
+        let number = if on.schema().schema.is_empty() {
+            1044
+        } else {
+            1142
+        };
+        fault(
+            number,
+            format!("{privilege} command denied to user '{user}' for {on}"),
+        )
+    }
+
+    /// Locks a table for a change that needs a privilege.
+    fn lock_for(&self, name: &FullName, privilege: &str) -> Result<Arc<SqlTable>> {
+        let stored = name.stored();
+        if self.catalog()?.table(&stored)?.is_none() {
+            return Err(match self.objects()?.named(name) {
+                Some(_) => error(
+                    1347,
+                    format!("'{}.{}' is not BASE TABLE", name.database, name.name),
+                ),
+                None => no_table(&*self.objects()?, name),
+            });
+        }
+        self.lock_checked(&stored, |table| {
+            self.require_mysql(&Guarded::Table(table.clone()), privilege)
+        })
+    }
+
+    /// With IF EXISTS or IF NOT EXISTS, the error is only a note.
+    fn unless_optional(&self, is_optional: bool, number: u16, message: String) -> Result<()> {
+        if !is_optional {
+            return fault(number, message);
+        }
+        self.settings.note(number, message);
+        Ok(())
+    }
+}

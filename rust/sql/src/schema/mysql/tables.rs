@@ -1,0 +1,279 @@
+//! The statements on whole tables.
+
+use std::sync::Arc;
+
+use aurora_datum::Result;
+use aurora_engine::{Alter, SchemaChange, Table};
+
+use super::design::Design;
+use super::rules::INFIXES;
+use super::{error, fault};
+use crate::catalog::mysql::no_table;
+use crate::catalog::{Catalog, FullName, Guarded, Object, SqlColumn, short_name};
+use crate::error::OrSql;
+use crate::schema::Ddl;
+use crate::schema::objects::{Item, has_dependents};
+use crate::syntax::mysql::ddl::{Action, Member, Path, Source};
+use crate::syntax::{Privileges, refuse};
+
+impl Ddl<'_> {
+    /// Locks the name of a new table or view. Returns whether it is free.
+    pub(super) fn claim_name(&self, name: &FullName) -> Result<bool> {
+        if self.objects()?.named(&name.sibling("")).is_none() {
+            return Err(no_table(&*self.objects()?, name));
+        }
+        self.in_database(&name.database, |ddl| {
+            ddl.new_full_name(std::slice::from_ref(&name.name))
+        })?;
+        let table = self.edit().lock(&name.stored()).or_sql()?;
+        Ok(table.is_none() && self.objects()?.named(name).is_none())
+    }
+
+    /// Returns the number of rows that a query has given.
+    pub(super) fn create_mysql_table(
+        &self,
+        path: &[String],
+        is_optional: bool,
+        actions: &[Action],
+        source: Option<&Source>,
+    ) -> Result<Option<u64>> {
+        let name = self.full_name(path)?;
+        if !self.claim_name(&name)? {
+            let message = format!("Table '{}' already exists", name.name);
+            return self
+                .unless_optional(is_optional, 1050, message)
+                .map(|()| None);
+        }
+        let collation = self.objects()?.collation_of(&name.database);
+        let mut design = Design::new(name, collation);
+        match source {
+            Some(Source::Query(query)) => {
+                return self.create_filled(design, actions, query).map(Some);
+            }
+            Some(Source::Like(model)) => {
+                design = self.design_like(&self.full_name(model)?, design.name)?
+            }
+            None => self.edit_design(&mut design, actions, |_| Ok(()))?,
+        }
+        self.create_from(design).map(|()| None)
+    }
+
+    /// The columns, keys and checks of another table, without its foreign keys.
+    fn design_like(&self, model: &FullName, name: FullName) -> Result<Design> {
+        let Some(table) = self.catalog()?.table(&model.stored())? else {
+            return Err(no_table(&*self.objects()?, model));
+        };
+        self.require_on(table.table(), Privileges::SELECT)?;
+        let shares =
+            |of: &SqlColumn| of.ty.as_enum().is_some() || of.default_text().contains("::regclass");
+        refuse(&[(
+            table.columns.iter().any(shares),
+            "LIKE of a table that uses an enum type or a sequence",
+        )])?;
+        let mut design = Design {
+            name,
+            foreign_keys: Vec::new(),
+            ..self.design_of(table.table())?
+        };
+        for key in &mut design.keys {
+            (key.member, key.is_adopted) = (None, false);
+        }
+        for check in &mut design.checks {
+            (check.name, check.member, check.is_adopted) = (String::new(), None, false);
+        }
+        Ok(design)
+    }
+
+    pub(super) fn alter_mysql_table(&self, path: &[String], actions: &[Action]) -> Result<()> {
+        let name = self.full_name(path)?;
+        let is_on_key = |action: &Action| match action {
+            Action::AddKey(key) => !key.is_primary,
+            Action::Drop(member, name) => *member == Member::Key && name != "PRIMARY",
+            _ => false,
+        };
+        let needs_less =
+            actions.iter().all(is_on_key) && self.authority()?.allows_in(&name.database, "INDEX");
+        let table = self.lock_for(&name, if needs_less { "INDEX" } else { "ALTER" })?;
+        if actions
+            .iter()
+            .any(|action| !matches!(action, Action::Rename(_)))
+        {
+            let mut design = self.design_of(table.table())?;
+            self.edit_design(&mut design, actions, |_| Ok(()))?;
+            self.change_to(design)?;
+        }
+        match actions
+            .iter()
+            .rfind(|action| matches!(action, Action::Rename(_)))
+        {
+            Some(Action::Rename(to)) if self.full_name(to)? != name => {
+                self.rename_relation(&name, to)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn rename_relation(&self, old: &FullName, to: &[String]) -> Result<()> {
+        let new = self.full_name(to)?;
+        let claim = || match self.claim_name(&new)? {
+            true => Ok(()),
+            false => fault(1050, format!("Table '{}' already exists", new.name)),
+        };
+        if let Some(view) = self.lock_view(old, "DROP")? {
+            if old.database != new.database {
+                return fault(1450, "a view cannot move to another database");
+            }
+            return claim().and_then(|()| {
+                self.store(&Object {
+                    name: new.clone(),
+                    ..Object::clone(&view)
+                })
+            });
+        }
+        let table = self.lock_for(old, "ALTER")?;
+        self.require_mysql(&Guarded::Table(table.table().clone()), "DROP")?;
+        claim()?;
+        if old.database != new.database {
+            let directory = self.in_database(&old.database, |ddl| ddl.directory())?;
+            let is_bound = has_dependents(&directory, &Item::Table(old.stored()))
+                || table.columns.iter().any(|of| {
+                    of.ty.as_enum().is_some() || of.default_text().contains("::regclass")
+                });
+            refuse(&[(
+                is_bound,
+                "moving a table away from its PostgreSQL views, sequences or types",
+            )])?;
+        }
+        self.change(
+            table.name(),
+            SchemaChange::Alter(Alter::Rename { to: new.stored() }),
+        )?;
+        let mut design = self.design_of(self.table(&new.stored())?.table())?;
+        let keys = design
+            .foreign_keys
+            .iter_mut()
+            .map(|of| (&mut of.name, INFIXES[0]));
+        let mut is_changed = false;
+        for (name, infix) in keys.chain(
+            design
+                .checks
+                .iter_mut()
+                .map(|of| (&mut of.name, INFIXES[1])),
+        ) {
+            if let Some(number) = name.strip_prefix(&format!("{}{infix}", old.name)) {
+                (*name, is_changed) = (format!("{}{infix}{number}", new.name), true);
+            }
+        }
+        if is_changed {
+            self.change_to(design)?;
+        }
+        self.adopt_children(&new.stored())
+    }
+
+    pub(super) fn truncate_mysql_table(&self, path: &[String]) -> Result<()> {
+        let name = self.full_name(path)?;
+        if self.catalog()?.table(&name.stored())?.is_none() {
+            return Err(no_table(&*self.objects()?, &name));
+        }
+        let table = self.lock_checked(&name.stored(), |table| {
+            self.require_on(table, Privileges::TRUNCATE)
+        })?;
+        let mut children = table.table().definition.referenced.iter();
+        match children.find(|child| *child != table.name()) {
+            Some(child) if self.settings.mysql.foreign_key_checks => {
+                let child = short_name(child);
+                fault(
+                    1701,
+                    format!(
+                        "Cannot truncate a table referenced in a foreign key constraint of table '{child}'"
+                    ),
+                )
+            }
+            _ => self.edit().truncate(&[(table.name(), Some(1))]).or_sql(),
+        }
+    }
+
+    pub(super) fn analyze_mysql_tables(&self, paths: &[Path]) -> Result<()> {
+        for path in paths {
+            let name = self.full_name(path)?;
+            let Some(table) = self.catalog()?.table(&name.stored())? else {
+                return Err(no_table(&*self.objects()?, &name));
+            };
+            self.require_on(table.table(), Privileges::SELECT)?;
+            self.require_on(table.table(), Privileges::INSERT)?;
+            self.analyze_tables(std::slice::from_ref(table.table()))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn drop_relations(
+        &self,
+        is_view: bool,
+        paths: &[Path],
+        is_optional: bool,
+    ) -> Result<()> {
+        let (mut items, mut tables, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
+        for path in paths {
+            let name = self.full_name(path)?;
+            let is_table = self.catalog()?.table(&name.stored())?.is_some();
+            if is_table && !is_view {
+                tables.push(self.lock_for(&name, "DROP")?.table().clone());
+                items.push((name.database.clone(), Item::Table(name.stored())));
+            } else if is_table {
+                let message = format!("'{}.{}' is not VIEW", name.database, name.name);
+                return fault(1347, message);
+            } else if is_view && let Some(view) = self.lock_view(&name, "DROP")? {
+                items.push((name.database, Item::Object(view.oid)));
+            } else {
+                unknown.push(format!("{}.{}", name.database, name.name));
+            }
+        }
+        if !is_optional && !unknown.is_empty() {
+            return Err(error(
+                1051,
+                format!("Unknown table '{}'", unknown.join(",")),
+            ));
+        }
+        for name in unknown {
+            self.settings.note(1051, format!("Unknown table '{name}'"));
+        }
+        items.sort();
+        items.dedup();
+        self.leaving_children(&tables, || {
+            items.chunk_by(|a, b| a.0 == b.0).try_for_each(|group| {
+                let own = Vec::from_iter(group.iter().map(|(_, item)| item.clone()));
+                self.in_database(&group[0].0, |ddl| ddl.drop_items(&own, false))
+            })
+        })
+    }
+
+    /// Runs `drop`, which drops these locked tables. Without `foreign_key_checks`, other tables keep their keys to them.
+    pub(super) fn leaving_children(
+        &self,
+        tables: &[Arc<Table>],
+        drop: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
+        let mut designs: Vec<Design> = Vec::new();
+        for parent in tables {
+            let children = parent.definition.referenced.iter();
+            for name in children.filter(|name| tables.iter().all(|table| table.name != **name)) {
+                if self.settings.mysql.foreign_key_checks {
+                    let (parent, child) = (short_name(&parent.name), short_name(name));
+                    let message = format!(
+                        "Cannot drop table '{parent}' referenced by a foreign key constraint on table '{child}'."
+                    );
+                    return fault(3730, message);
+                } else if designs.iter().all(|design| design.name.stored() != *name) {
+                    designs.push(self.design_of(self.lock(name)?.table())?);
+                }
+            }
+        }
+        for parent in tables {
+            self.drop_dependent_keys((parent, ""), true, |_, _| true)?;
+        }
+        drop()?;
+        designs
+            .into_iter()
+            .try_for_each(|design| self.change_to(design))
+    }
+}

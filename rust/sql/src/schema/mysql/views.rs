@@ -1,0 +1,147 @@
+//! CREATE VIEW and ALTER VIEW.
+//!
+//! As in MySQL, a view finds its tables by their names whenever it is used. So nothing that it reads is kept from changing.
+
+use std::sync::Arc;
+
+use aurora_datum::Result;
+
+use super::create_as::result_columns;
+use super::{fault, is_same_name};
+use crate::catalog::mysql::{Collation, no_table};
+use crate::catalog::{
+    FullName, Guarded, Object, ObjectBody, Rights, View, ViewColumn, internal_name,
+    type_declaration,
+};
+use crate::error::OrSql;
+use crate::schema::Ddl;
+use crate::schema::objects::{Item, has_dependents};
+use crate::syntax::mysql::ddl::ViewDefinition;
+use crate::syntax::{RoleName, refuse};
+
+impl Ddl<'_> {
+    /// Locks the view that has a name, if there is one, for a change that needs a privilege.
+    pub(super) fn lock_view(
+        &self,
+        name: &FullName,
+        privilege: &str,
+    ) -> Result<Option<Arc<Object>>> {
+        let found = || {
+            let view = self
+                .objects()?
+                .named(name)
+                .filter(|of| of.as_view().is_some())
+                .cloned();
+            let check = |of| self.require_mysql(&Guarded::Object(of), privilege);
+            view.clone().map_or(Ok(()), check).map(|()| view)
+        };
+        let Some(view) = found()? else {
+            return Ok(None);
+        };
+        self.lock_objects()?;
+        self.edit().lock(&internal_name(view.oid)).or_sql()?;
+        found()
+    }
+
+    pub(super) fn create_mysql_view(&self, def: &ViewDefinition) -> Result<()> {
+        let name = self.full_name(&def.name)?;
+        let is_free = self.claim_name(&name)?;
+        let old = def
+            .may_exist
+            .then(|| self.lock_view(&name, "DROP"))
+            .transpose()?
+            .flatten();
+        match (&old, is_free) {
+            (None, true) if def.must_exist => return Err(no_table(&*self.objects()?, &name)),
+            (None, false) if def.may_exist => {
+                return fault(
+                    1347,
+                    format!("'{}.{}' is not VIEW", name.database, name.name),
+                );
+            }
+            (None, false) => return fault(1050, format!("Table '{}' already exists", name.name)),
+            _ => {}
+        }
+        let (view, rights) = (self.mysql_view(def)?, self.definer(def)?);
+        if view.uses.iter().any(|used| used.name == name) {
+            return fault(
+                1462,
+                format!(
+                    "`{}`.`{}` contains view recursion",
+                    name.database, name.name
+                ),
+            );
+        }
+        self.lock_objects()?;
+        let Some(old) = old else {
+            return self.create_owned(name, rights, |_| Ok(ObjectBody::View(view)));
+        };
+        let directory = self.in_database(&name.database, |ddl| ddl.directory())?;
+        let is_used = has_dependents(&directory, &Item::Object(old.oid));
+        refuse(&[(is_used, "replacing a view that a PostgreSQL view reads")])?;
+        // The new query must not run with the privileges of the old one's owner.
+        self.store(&Object {
+            body: ObjectBody::View(view),
+            rights: old.rights.transferred(rights.owner),
+            ..Object::clone(&old)
+        })
+    }
+
+    /// A view's owner. A dump names the users of its source, which need not exist here.
+    fn definer(&self, def: &ViewDefinition) -> Result<Rights> {
+        let objects = self.objects()?;
+        let named = def.definer.clone().filter(|name| {
+            let exists = objects.named_role(name).is_ok();
+            if !exists {
+                let message = format!(
+                    "The definer '{name}' does not exist; the view belongs to the current user"
+                );
+                self.settings.note(1449, message);
+            }
+            exists
+        });
+        self.first_owner(named.map(RoleName::Named).as_ref())
+            .map_err(|error| error.mysql(1227))
+    }
+
+    fn mysql_view(&self, def: &ViewDefinition) -> Result<View> {
+        let (statement, uses) = self.bind_mysql_query(&def.query)?;
+        refuse(&[(statement.writes, "locking rows in a view")])?;
+        self.authority()?.check_all(&statement.needs)?;
+        let (results, mut columns) = (
+            result_columns(&statement, Collation::DEFAULT)?,
+            Vec::<ViewColumn>::new(),
+        );
+        if !def.columns.is_empty() && def.columns.len() != results.len() {
+            return fault(
+                1353,
+                "the view's SELECT list and its list of column names have different lengths",
+            );
+        }
+        let types = statement.columns.iter().flatten();
+        for (at, (column, result)) in results.into_iter().zip(types).enumerate() {
+            let name = match def.columns.get(at) {
+                Some(name) => name.clone(),
+                None if (1..=64).contains(&column.name().chars().count()) => {
+                    column.name().to_owned()
+                }
+                None => format!("Name_exp_{}", at + 1),
+            };
+            if columns.iter().any(|other| is_same_name(&other.name, &name)) {
+                return fault(1060, format!("Duplicate column name '{name}'"));
+            }
+            columns.push(ViewColumn {
+                name,
+                ty: type_declaration(result.ty, result.modifier),
+                comment: None,
+                mysql: Some((column.ty, column.sql.collation(), column.sql.nullable)),
+            });
+        }
+        Ok(View {
+            query: def.query.clone(),
+            columns,
+            uses,
+            is_mysql: true,
+        })
+    }
+}

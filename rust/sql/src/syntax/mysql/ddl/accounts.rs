@@ -1,0 +1,169 @@
+//! The statements on users and roles, and GRANT and REVOKE.
+
+use aurora_datum::{Error, Result, SqlState};
+use sqlparser::tokenizer::Token;
+
+use super::tree::{Account, AccountStatement, Grantees, Level};
+use super::words::Words;
+use crate::password::Verifier;
+use crate::syntax::tokens::is_word;
+use crate::syntax::{RoleOptions, refuse};
+
+impl Words<'_> {
+    /// Returns `None` for any other kind of statement.
+    pub(super) fn account_statement(&mut self) -> Result<Option<AccountStatement>> {
+        #[rustfmt::skip]
+        let verbs = [
+            "create user", "create role", "alter user", "drop user", "drop role", "rename user", "set password", "grant",
+            "revoke",
+        ];
+        let Some(verb) = self.take_any(&verbs) else {
+            return Ok(None);
+        };
+        Ok(Some(match verb {
+            "create user" | "create role" => {
+                let is_optional = self.take("if not exists");
+                AccountStatement::Create(self.users(Some(verb == "create user"))?, is_optional)
+            }
+            "alter user" => {
+                let is_optional = self.take("if exists");
+                AccountStatement::Alter(self.users(None)?, is_optional)
+            }
+            "drop user" | "drop role" => {
+                let is_optional = self.take("if exists");
+                AccountStatement::Drop(self.list(Words::account)?, is_optional)
+            }
+            "rename user" => AccountStatement::Rename(self.list(|words| {
+                let old = words.account()?;
+                words.expect("to")?;
+                Ok((old, words.account()?))
+            })?),
+            "set password" => {
+                let account = self.take("for").then(|| self.account()).transpose()?;
+                self.expect_token(&Token::Eq)?;
+                let options = RoleOptions {
+                    password: Some(Verifier::of_password(&self.string()?)?),
+                    ..RoleOptions::default()
+                };
+                AccountStatement::Alter(vec![(account.flatten(), options)], false)
+            }
+            _ => self.granting(verb == "revoke")?,
+        }))
+    }
+
+    /// A user's name, and the host that follows it.
+    pub(in crate::syntax::mysql) fn account_at(&mut self) -> Result<(Account, String)> {
+        let is_call =
+            self.is_next("user") && self.rest.get(1).is_some_and(|of| of.token == Token::LParen);
+        if self.take("current_user") || is_call && self.take("user") {
+            if self.take_token(&Token::LParen) {
+                self.expect_token(&Token::RParen)?;
+            }
+            return Ok((None, "%".to_owned()));
+        }
+        let name = self.word()?;
+        refuse(&[(name.is_empty(), "an anonymous user")])?;
+        let host = self.take_token(&Token::AtSign).then(|| self.word());
+        Ok((
+            Some(name),
+            host.transpose()?.unwrap_or_else(|| "%".to_owned()),
+        ))
+    }
+
+    /// A role can log in from anywhere, so to accept a host would give more than was asked for.
+    pub(in crate::syntax::mysql) fn account(&mut self) -> Result<Account> {
+        match self.account_at()? {
+            (account, host) if host == "%" => Ok(account),
+            _ => Err(Error::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "an account that is limited to a host is not supported; leave the host out, or use '%'",
+            )),
+        }
+    }
+
+    fn users(&mut self, mut can_log_in: Option<bool>) -> Result<Vec<(Account, RoleOptions)>> {
+        let mut users = self.list(|words| {
+            let (account, mut options) = (words.account()?, RoleOptions::default());
+            if words.take("identified") {
+                if words.take("with") {
+                    let method = words.word()?.to_ascii_lowercase();
+                    let known = ["caching_sha2_password", "mysql_native_password"];
+                    refuse(&[(!known.contains(&&*method), "this login method")])?;
+                }
+                words.refuse(&["by random password"])?;
+                refuse(&[(words.is_next("as"), "a hash in place of a password")])?;
+                words.expect("by")?;
+                options.password = Some(Verifier::of_password(&words.string()?)?);
+            }
+            Ok((account, options))
+        })?;
+        self.take("require none");
+        self.take("password expire never");
+        if let Some(phrase) = self.take_any(&["account lock", "account unlock"]) {
+            can_log_in = Some(phrase == "account unlock");
+        }
+        #[rustfmt::skip]
+        self.refuse(&[
+            "require", "with", "password", "default role", "replace", "retain", "discard", "failed_login_attempts",
+            "comment", "attribute",
+        ])?;
+        for (_, options) in &mut users {
+            options.can_log_in = can_log_in;
+        }
+        Ok(users)
+    }
+
+    fn granting(&mut self, is_revoke: bool) -> Result<AccountStatement> {
+        self.refuse(&["proxy", "if exists"])?;
+        let preposition = if is_revoke { "from" } else { "to" };
+        let grantees = |words: &mut Self, option: &str| {
+            words.expect(preposition)?;
+            Ok::<_, Error>(Grantees {
+                is_revoke,
+                accounts: words.list(Words::account)?,
+                with_option: !is_revoke && words.take(option),
+            })
+        };
+        let has_level = self.rest.iter().any(|token| is_word(token, "on"));
+        if !has_level && is_revoke && self.take_any(&["all privileges", "all"]).is_some() {
+            self.expect_token(&Token::Comma)?;
+            self.expect("grant option from")?;
+            return self.list(Words::account).map(AccountStatement::RevokeAll);
+        } else if !has_level {
+            let roles = self.list(Words::account)?;
+            let grantees = grantees(self, "with admin option")?;
+            return Ok(AccountStatement::Membership(roles, grantees));
+        }
+        let privileges = self.list(|words| {
+            let mut name = vec![words.word()?];
+            while matches!(words.peek(), Some(Token::Word(_))) && !words.is_next("on") {
+                name.push(words.word()?);
+            }
+            refuse(&[(words.opens(), "a privilege on columns")])?;
+            Ok(name.join(" ").to_ascii_uppercase())
+        })?;
+        self.expect("on")?;
+        self.refuse(&["function", "procedure"])?;
+        self.take("table");
+        let level = self.level()?;
+        let grantees = grantees(self, "with grant option")?;
+        Ok(AccountStatement::Privileges(privileges, level, grantees))
+    }
+
+    fn level(&mut self) -> Result<Level> {
+        if self.take_token(&Token::Mul) {
+            return match self.take_token(&Token::Period) {
+                true => self.expect_token(&Token::Mul).map(|()| Level::Cluster),
+                false => Ok(Level::Database(None)),
+            };
+        }
+        if self.rest.get(2).is_none_or(|next| next.token != Token::Mul) {
+            return self.path().map(Level::Table);
+        }
+        let name = self.identifier()?;
+        refuse(&[(name.contains('%'), "a pattern of databases")])?;
+        self.expect_token(&Token::Period)?;
+        self.skip(1);
+        Ok(Level::Database(Some(name.replace("\\_", "_"))))
+    }
+}

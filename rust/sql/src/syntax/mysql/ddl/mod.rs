@@ -1,0 +1,163 @@
+//! MySQL's statements that change the schema, the users or their privileges.
+
+mod accounts;
+mod column;
+mod table;
+mod tree;
+mod words;
+
+use aurora_datum::Result;
+use sqlparser::tokenizer::{Token, TokenWithSpan};
+
+pub use tree::{
+    Account, AccountStatement, Action, ColumnDefinition, DefaultClause, Encoding,
+    ForeignKeyDefinition, Grantees, KeyDefinition, Level, Member, Path, Place, Source, Statement,
+    ViewDefinition,
+};
+pub(super) use words::Words;
+pub use words::shown_expression;
+
+use crate::syntax::reader::Reader;
+use crate::syntax::roles::without_token;
+use crate::syntax::tokens::begins_with;
+use crate::syntax::{Parsed, refuse};
+
+#[rustfmt::skip]
+const VERBS: [&str; 9] = ["create", "alter", "drop", "rename", "truncate", "analyze", "grant", "revoke", "set password"];
+
+/// What MySQL can create, alter or drop, and this engine cannot.
+#[rustfmt::skip]
+const REFUSED: [&str; 14] = [
+    "temporary table", "trigger", "procedure", "function", "aggregate function", "event", "fulltext", "spatial",
+    "tablespace", "undo tablespace", "logfile group", "server", "resource group", "instance",
+];
+
+/// Returns `None` for any other kind of statement.
+pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Parsed>> {
+    let mut words = Words(Reader { text, rest: tokens });
+    if words.take_any(&VERBS).is_none() {
+        return Ok(None);
+    }
+    words.rest = tokens;
+    let statement = match words.account_statement() {
+        Ok(None) => words.statement()?,
+        // The token at fault may be a password.
+        account => {
+            let whole = account.and_then(|of| words.require(words.rest.is_empty()).map(|()| of));
+            whole.map_err(without_token)?.map(Statement::Account)
+        }
+    };
+    words.require(statement.is_none() || words.rest.is_empty())?;
+    Ok(statement.map(|statement| Parsed::MySql(Box::new(statement))))
+}
+
+impl Words<'_> {
+    fn statement(&mut self) -> Result<Option<Statement>> {
+        if self.is_next("drop prepare") {
+            return Ok(None);
+        }
+        let Some(verb) = self.take_any(&VERBS) else {
+            return Ok(None);
+        };
+        self.refuse(&REFUSED)?;
+        if verb == "analyze" {
+            self.take_any(&["no_write_to_binlog", "local"]);
+        }
+        #[rustfmt::skip]
+        let kinds = ["database", "schema", "table", "tables", "unique index", "index"];
+        Ok(Some(match (verb, self.take_any(&kinds)) {
+            ("create", Some("database" | "schema")) => Statement::CreateDatabase {
+                is_optional: self.take("if not exists"),
+                name: self.identifier()?,
+                encoding: self.database_options()?,
+            },
+            ("alter", Some("database" | "schema")) => {
+                let is_named = !self.is_next("charset") && self.is_name();
+                let name = is_named.then(|| self.identifier()).transpose()?;
+                Statement::AlterDatabase(name, self.database_options()?)
+            }
+            ("drop", Some("database" | "schema")) => Statement::DropDatabase {
+                is_optional: self.take("if exists"),
+                name: self.identifier()?,
+            },
+            ("create", Some("table")) => self.create_table()?,
+            ("alter", Some("table")) => self.alter_table()?,
+            ("drop", Some("table" | "tables")) => self.drop_relations(false)?,
+            ("drop", None) if self.take("view") => self.drop_relations(true)?,
+            ("create", Some(kind @ ("unique index" | "index"))) => {
+                self.create_index(kind != "index")?
+            }
+            ("drop", Some("index")) => self.drop_index()?,
+            ("rename", Some("table" | "tables")) => {
+                Statement::RenameTables(self.list(|words| {
+                    let old = words.path()?;
+                    words.expect("to")?;
+                    Ok((old, words.path()?))
+                })?)
+            }
+            ("truncate", None | Some("table")) => Statement::Truncate(self.path()?),
+            ("analyze", Some("table" | "tables")) => {
+                let names = self.list(Words::path)?;
+                self.refuse(&["update histogram", "drop histogram"])?;
+                Statement::Analyze(names)
+            }
+            ("create" | "alter", None) => Statement::View(self.view(verb == "alter")?),
+            _ => return Err(self.unexpected()),
+        }))
+    }
+
+    fn database_options(&mut self) -> Result<Encoding> {
+        let mut encoding = Encoding::default();
+        loop {
+            self.refuse(&["read only"])?;
+            let is_default = self.take("default");
+            if !self.encoding(&mut encoding)? && !self.no_encryption()? {
+                return self.require(!is_default).map(|()| encoding);
+            }
+        }
+    }
+
+    fn drop_relations(&mut self, is_view: bool) -> Result<Statement> {
+        let (is_optional, names) = (self.take("if exists"), self.list(Words::path)?);
+        // MySQL reads these, and they have no effect.
+        self.take_any(&["restrict", "cascade"]);
+        Ok(Statement::Drop {
+            is_view,
+            names,
+            is_optional,
+        })
+    }
+
+    fn view(&mut self, must_exist: bool) -> Result<ViewDefinition> {
+        let (may_exist, mut definer) = (must_exist || self.take("or replace"), None);
+        if self.take("algorithm") {
+            self.expect_token(&Token::Eq)?;
+            let is_known = self
+                .take_any(&["undefined", "merge", "temptable"])
+                .is_some();
+            self.require(is_known)?;
+        }
+        if self.take("definer") {
+            self.expect_token(&Token::Eq)?;
+            definer = self.account_at()?.0;
+        }
+        self.refuse(&REFUSED)?;
+        self.refuse(&["sql security invoker"])?;
+        self.take("sql security definer");
+        self.expect("view")?;
+        let name = self.path()?;
+        let columns = self.opens().then(|| self.enclosed(Words::identifier));
+        let columns = columns.transpose()?.unwrap_or_default();
+        self.expect("as")?;
+        let last = &self.rest[self.rest.len().saturating_sub(2)..];
+        refuse(&[(begins_with(last, "check option"), "WITH CHECK OPTION")])?;
+        Ok(ViewDefinition {
+            name,
+            may_exist,
+            must_exist,
+            definer,
+            columns,
+            query: self.text_of(usize::MAX),
+        })
+    }
+}

@@ -1,0 +1,228 @@
+//! What MySQL's schema changes are parsed into. An expression or a query stays text, so no tree here is deep.
+
+use crate::syntax::RoleOptions;
+
+/// A table or a view, with or without its database.
+pub type Path = Vec<String>;
+
+/// `is_optional` stands for IF EXISTS or IF NOT EXISTS.
+#[derive(Debug)]
+pub enum Statement {
+    CreateDatabase {
+        name: String,
+        is_optional: bool,
+        encoding: Encoding,
+    },
+    AlterDatabase(Option<String>, Encoding),
+    DropDatabase {
+        name: String,
+        is_optional: bool,
+    },
+    CreateTable {
+        name: Path,
+        is_optional: bool,
+        actions: Vec<Action>,
+        source: Option<Source>,
+    },
+    AlterTable(Path, Vec<Action>),
+    RenameTables(Vec<(Path, Path)>),
+    Truncate(Path),
+    Analyze(Vec<Path>),
+    Drop {
+        is_view: bool,
+        names: Vec<Path>,
+        is_optional: bool,
+    },
+    View(ViewDefinition),
+    Account(AccountStatement),
+}
+
+/// What a new table is made from.
+#[derive(Debug)]
+pub enum Source {
+    Like(Path),
+    Query(String),
+}
+
+#[derive(Debug)]
+pub struct ViewDefinition {
+    pub name: Path,
+    pub may_exist: bool,
+    pub must_exist: bool,
+    pub definer: Option<String>,
+    pub columns: Vec<String>,
+    pub query: String,
+}
+
+/// The names of a character set and of a collation, as far as they are given.
+#[derive(Clone, Default, PartialEq, Debug)]
+pub struct Encoding {
+    pub charset: Option<String>,
+    pub collation: Option<String>,
+}
+
+/// A part of CREATE TABLE or ALTER TABLE.
+#[derive(Debug)]
+pub enum Action {
+    AddColumn(ColumnDefinition),
+    /// With its old name.
+    ChangeColumn(String, ColumnDefinition),
+    RenameColumn(String, String),
+    SetDefault(String, Option<DefaultClause>),
+    AddKey(KeyDefinition),
+    AddForeignKey(ForeignKeyDefinition),
+    AddCheck {
+        name: Option<String>,
+        condition: String,
+        is_enforced: bool,
+    },
+    EnforceCheck(String, bool),
+    RenameKey(String, String),
+    Drop(Member, String),
+    Rename(Path),
+    SetEncoding(Encoding),
+    /// CONVERT TO, which changes the columns too.
+    Convert(Encoding),
+    SetComment(String),
+    SetRowFormat(Option<String>),
+    SetNextNumber(u64),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Member {
+    Column,
+    Key,
+    ForeignKey,
+    Check,
+    /// A unique key, a foreign key or a check.
+    Constraint,
+}
+
+#[derive(Debug, Default)]
+pub struct ColumnDefinition {
+    pub name: String,
+    /// The usual one of the type's names, in lower case.
+    pub type_name: &'static str,
+    pub arguments: Vec<u64>,
+    pub labels: Vec<String>,
+    pub unsigned: bool,
+    pub encoding: Encoding,
+    /// The attribute BINARY, which asks for the character set's binary collation.
+    pub is_binary: bool,
+    pub nullable: Option<bool>,
+    pub default: Option<DefaultClause>,
+    /// The digits of ON UPDATE CURRENT_TIMESTAMP.
+    pub on_update: Option<u64>,
+    pub is_auto: bool,
+    pub comment: String,
+    pub place: Option<Place>,
+}
+
+#[derive(Debug)]
+pub enum Place {
+    First,
+    After(String),
+}
+
+#[derive(Debug)]
+pub enum DefaultClause {
+    Null,
+    Literal(String),
+    /// CURRENT_TIMESTAMP, with its digits.
+    Now(u64),
+    Expression(String),
+}
+
+#[derive(Debug, Default)]
+pub struct KeyDefinition {
+    pub name: Option<String>,
+    pub is_primary: bool,
+    pub is_unique: bool,
+    pub parts: Vec<KeyPart>,
+    pub comment: String,
+    pub names_method: bool,
+}
+
+#[derive(Debug, Default)]
+pub struct KeyPart {
+    /// A column's name, or an expression.
+    pub text: String,
+    pub is_expression: bool,
+    pub prefix: Option<u64>,
+    pub descending: bool,
+}
+
+#[derive(Debug)]
+pub struct ForeignKeyDefinition {
+    pub name: Option<String>,
+    pub key_name: Option<String>,
+    pub columns: Vec<String>,
+    pub parent: Path,
+    pub parent_columns: Vec<String>,
+    pub on_delete: aurora_engine::ReferenceAction,
+    pub on_update: aurora_engine::ReferenceAction,
+}
+
+/// The name of a user or a role. `None` stands for the current user.
+pub type Account = Option<String>;
+
+#[derive(Debug)]
+pub enum AccountStatement {
+    Create(Vec<(Account, RoleOptions)>, bool),
+    Alter(Vec<(Account, RoleOptions)>, bool),
+    Drop(Vec<Account>, bool),
+    Rename(Vec<(Account, Account)>),
+    /// GRANT or REVOKE of roles.
+    Membership(Vec<Account>, Grantees),
+    /// The privileges have their names in upper case.
+    Privileges(Vec<String>, Level, Grantees),
+    RevokeAll(Vec<Account>),
+}
+
+#[derive(Debug)]
+pub struct Grantees {
+    pub is_revoke: bool,
+    pub accounts: Vec<Account>,
+    /// WITH GRANT OPTION or WITH ADMIN OPTION.
+    pub with_option: bool,
+}
+
+/// What a privilege is for.
+#[derive(Debug)]
+pub enum Level {
+    Cluster,
+    /// Without a name, the session's.
+    Database(Option<String>),
+    Table(Path),
+}
+
+impl Statement {
+    /// Its command tag.
+    pub fn tag(&self) -> &'static str {
+        match self {
+            Statement::CreateDatabase { .. } => "CREATE DATABASE",
+            Statement::AlterDatabase(..) => "ALTER DATABASE",
+            Statement::DropDatabase { .. } => "DROP DATABASE",
+            Statement::CreateTable { .. } => "CREATE TABLE",
+            Statement::AlterTable(..) => "ALTER TABLE",
+            Statement::RenameTables(_) => "RENAME TABLE",
+            Statement::Truncate(_) => "TRUNCATE TABLE",
+            Statement::Analyze(_) => "ANALYZE",
+            Statement::Drop { is_view: true, .. } => "DROP VIEW",
+            Statement::Drop { .. } => "DROP TABLE",
+            Statement::View(_) => "CREATE VIEW",
+            Statement::Account(statement) => match statement {
+                AccountStatement::Create(..) => "CREATE USER",
+                AccountStatement::Alter(..) => "ALTER USER",
+                AccountStatement::Drop(..) => "DROP USER",
+                AccountStatement::Rename(_) => "RENAME USER",
+                AccountStatement::Membership(_, to) | AccountStatement::Privileges(_, _, to)
+                    if !to.is_revoke =>
+                {
+                    "GRANT"
+                }
+                _ => "REVOKE",
+            },
+        }
+    }
+}

@@ -1,0 +1,268 @@
+//! The databases, tables and views that a user may see.
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use aurora_engine::Table;
+
+use super::information_schema::RELATIONS;
+use crate::catalog::mysql::{
+    Collation, MySqlColumn, MySqlDefault, MySqlTable, MySqlType, no_table,
+};
+use crate::catalog::{
+    Catalog, FullName, Guarded, INFORMATION_SCHEMA, Object, ObjectBody, Objects, PUBLIC, View,
+    declared_type,
+};
+use crate::settings::Settings;
+use crate::syntax::Privileges;
+
+/// What the rows of a relation are made from.
+pub struct Listing<'a> {
+    pub catalog: &'a dyn Catalog,
+    pub objects: Arc<Objects>,
+    pub settings: &'a Settings,
+    /// The database and the name that a SHOW gives.
+    pub database: Option<&'a str>,
+    pub name: Option<&'a str>,
+    /// Gives the next value of a table's auto-increment column.
+    pub next_number: &'a dyn Fn(&Table) -> Result<i64>,
+}
+
+/// A table or a view.
+pub(super) struct Listed {
+    pub name: FullName,
+    /// `None` for a relation of `information_schema`.
+    pub source: Option<Guarded>,
+    pub shape: MySqlTable,
+}
+
+impl Listed {
+    pub fn table(&self) -> Option<&Arc<Table>> {
+        match &self.source {
+            Some(Guarded::Table(table)) => Some(table),
+            _ => None,
+        }
+    }
+
+    pub fn view(&self) -> Option<(&Object, &View)> {
+        match &self.source {
+            Some(Guarded::Object(object)) => Some((object, object.as_view()?)),
+            _ => None,
+        }
+    }
+
+    pub fn kind(&self) -> &'static str {
+        match self.source {
+            Some(Guarded::Table(_)) => "BASE TABLE",
+            Some(_) => "VIEW",
+            None => "SYSTEM VIEW",
+        }
+    }
+}
+
+/// A relation that has nothing but columns. Each has a name, a type, a collation, and whether it takes null.
+fn plain_shape(
+    columns: impl Iterator<Item = (String, (MySqlType, Collation, bool))>,
+) -> MySqlTable {
+    let column = |(id, (name, (ty, collation, nullable)))| MySqlColumn {
+        id,
+        name,
+        ty,
+        collation,
+        has_own_collation: false,
+        nullable,
+        default: MySqlDefault::None,
+        is_auto: false,
+        sets_on_update: false,
+        hidden: false,
+        comment: String::new(),
+    };
+    MySqlTable {
+        columns: (0..=u16::MAX).zip(columns).map(column).collect(),
+        keys: Vec::new(),
+        foreign_keys: Vec::new(),
+        checks: Vec::new(),
+        collation: Collation::DEFAULT,
+        row_format: None,
+        comment: String::new(),
+    }
+}
+
+fn nearest((ty, modifier): (Type, Modifier)) -> (MySqlType, Collation, bool) {
+    let ty = MySqlType::of(ty, modifier);
+    let collation = if ty.is_text() {
+        Collation::CODE_POINTS
+    } else {
+        Collation::BINARY
+    };
+    (ty, collation, true)
+}
+
+fn listed_view(object: &Arc<Object>) -> Option<Listed> {
+    let columns = object.as_view()?.columns.iter().map(|column| {
+        let declared =
+            || nearest(declared_type(&column.ty).unwrap_or((Type::Text, Modifier::None)));
+        (
+            column.name.clone(),
+            column.mysql.clone().unwrap_or_else(declared),
+        )
+    });
+    Some(Listed {
+        name: object.name.clone(),
+        source: Some(Guarded::Object(object.clone())),
+        shape: plain_shape(columns),
+    })
+}
+
+fn listed_system(name: &str) -> Option<Listed> {
+    let function = super::information_relation(name)?;
+    let columns = function.columns.iter();
+    Some(Listed {
+        name: FullName::new(INFORMATION_SCHEMA, "", function.name),
+        source: None,
+        shape: plain_shape(
+            columns.map(|(name, ty)| ((*name).to_owned(), nearest((*ty, Modifier::None)))),
+        ),
+    })
+}
+
+impl Listing<'_> {
+    pub(super) fn role(&self) -> u32 {
+        self.settings.identity.current().oid
+    }
+
+    /// Whether the user has one of these privileges on a table or a view.
+    pub(super) fn allows(&self, on: &Guarded, any_of: Privileges) -> bool {
+        let role = self.role();
+        self.objects.allows(role, (on.kind(), &on.rights()), any_of)
+            || self.objects.allows_widely(role, on, any_of)
+    }
+
+    fn may_see(&self, on: &Guarded) -> bool {
+        let (role, database) = (self.role(), on.schema().database);
+        on.schema().schema == PUBLIC
+            && (self.allows(on, on.kind().privileges())
+                || self.objects.has_privileges_of(role, on.rights().owner)
+                || ["CREATE", "ALTER", "INDEX", "SHOW VIEW"]
+                    .iter()
+                    .any(|of| self.objects.allows_in(role, &database, of)))
+    }
+
+    /// In the order of their names.
+    pub(super) fn databases(&self) -> Result<Vec<String>> {
+        let (role, tables) = (self.role(), self.catalog.tables()?);
+        let has_part = |name: &String| {
+            let views = self
+                .objects
+                .all()
+                .filter(|of| of.as_view().is_some())
+                .cloned()
+                .map(Guarded::Object);
+            let mut parts = tables.iter().cloned().map(Guarded::Table).chain(views);
+            parts.any(|on| on.schema().database == *name && self.may_see(&on))
+        };
+        let visible = self.objects.all().filter(|object| {
+            let name = &object.name.database;
+            matches!(object.body, ObjectBody::Database)
+                && (self.objects.has_privileges_of(role, object.rights.owner)
+                    || self.objects.wide_privileges(role, name).next().is_some()
+                    || has_part(name))
+        });
+        let mut names = Vec::from_iter(visible.map(|object| object.name.database.clone()));
+        names.push(INFORMATION_SCHEMA.to_owned());
+        names.sort();
+        Ok(names)
+    }
+
+    /// The full name of what a SHOW is about. Its database must exist.
+    pub(super) fn subject(&self) -> Result<FullName> {
+        let parts = self
+            .database
+            .into_iter()
+            .chain([self.name.unwrap_or_default()]);
+        let name = self
+            .settings
+            .path
+            .mysql_name(&Vec::from_iter(parts.map(str::to_owned)))?;
+        match name.schema.is_empty() || self.objects.named(&name.sibling("")).is_some() {
+            true => Ok(name),
+            false => Err(no_table(&self.objects, &name)),
+        }
+    }
+
+    /// The tables and views of one database or of all, in the order of their names.
+    pub(super) fn relations(&self, database: Option<&str>) -> Result<Vec<Listed>> {
+        let (tables, mut all) = (self.catalog.tables()?, Vec::new());
+        let is_wanted = |on: Guarded| {
+            database.is_none_or(|name| on.schema().database == name) && self.may_see(&on)
+        };
+        for table in tables
+            .iter()
+            .filter(|table| is_wanted(Guarded::Table(Arc::clone(table))))
+        {
+            all.push(Listed {
+                name: FullName::of_stored(&table.name),
+                source: Some(Guarded::Table(table.clone())),
+                shape: MySqlTable::of(table, &|name| {
+                    tables.iter().find(|of| of.name == name).cloned()
+                })?,
+            });
+        }
+        let views = self
+            .objects
+            .all()
+            .filter(|of| of.as_view().is_some() && is_wanted(Guarded::Object(Arc::clone(of))));
+        all.extend(views.filter_map(listed_view));
+        if database.is_none_or(|name| name == INFORMATION_SCHEMA) {
+            all.extend(RELATIONS.iter().filter_map(|of| listed_system(of.name)));
+        }
+        all.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(all)
+    }
+
+    /// Those of the database that a SHOW is about.
+    pub(super) fn shown_relations(&self) -> Result<Vec<Listed>> {
+        self.relations(Some(&self.subject()?.database))
+    }
+
+    /// The one that a SHOW names.
+    pub(super) fn shown_relation(&self) -> Result<Listed> {
+        let name = self.subject()?;
+        let found = if name.schema.is_empty() {
+            listed_system(&name.name)
+        } else if let Some(table) = self.catalog.table(&name.stored())? {
+            let find = |name: &str| Some(self.catalog.table(name).ok()??.table().clone());
+            Some(Listed {
+                name: name.clone(),
+                source: Some(Guarded::Table(table.table().clone())),
+                shape: MySqlTable::of(table.table(), &find)?,
+            })
+        } else {
+            self.objects.named(&name).and_then(listed_view)
+        };
+        let found = found.ok_or_else(|| no_table(&self.objects, &name))?;
+        if found.source.as_ref().is_some_and(|on| !self.may_see(on)) {
+            let user = self.settings.identity.current_user();
+            let message = format!(
+                "SELECT command denied to user '{user}' for table '{}'",
+                name.name
+            );
+            return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        }
+        Ok(found)
+    }
+
+    /// The next value of its auto-increment column, if it has one.
+    pub(super) fn next_number_of(&self, of: &Listed) -> Result<Option<i64>> {
+        let numbered = of
+            .table()
+            .filter(|_| of.shape.columns.iter().any(|column| column.is_auto));
+        numbered.map(|table| (self.next_number)(table)).transpose()
+    }
+
+    pub(super) fn owner_name(&self, object: &Object) -> &str {
+        self.objects
+            .get(object.rights.owner)
+            .map_or("", |role| &role.name.name)
+    }
+}

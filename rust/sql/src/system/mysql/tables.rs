@@ -1,0 +1,275 @@
+//! The rows about tables, columns, indexes and views.
+
+use aurora_datum::{Datum, Error, Result, SqlState};
+
+use super::listing::{Listed, Listing};
+use crate::catalog::mysql::{
+    Collation, IntSize, KeyKind, KeySource, MySqlColumn, MySqlDefault, MySqlKey, MySqlKeyPart,
+    MySqlTable, MySqlType, mysql_name, mysql_string,
+};
+use crate::syntax::Privileges;
+use crate::system::rows::{Rows, row};
+
+pub(super) const CATALOG: &str = "def";
+
+pub(super) fn yes(holds: bool) -> &'static str {
+    if holds { "YES" } else { "NO" }
+}
+
+/// A row that begins with the catalog, the database and the name of a relation.
+pub(super) fn named(of: &Listed, rest: Vec<Datum>) -> Vec<Datum> {
+    [row![CATALOG, of.name.database, of.name.name], rest].concat()
+}
+
+/// The number of rows is that of the last ANALYZE TABLE. Sizes and times are not known.
+pub(super) fn table(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
+    let Some(table) = of.table() else {
+        let comment = of.view().map_or("", |_| "VIEW");
+        let rest = [row![of.kind()], vec![Datum::Null; 16], row![comment]];
+        return Ok(vec![named(of, rest.concat())]);
+    };
+    let rows = table
+        .definition
+        .statistics
+        .as_ref()
+        .map(|of| of.rows as i64);
+    let format = of.shape.row_format.as_deref();
+    let shown = format.map_or("Dynamic".to_owned(), |name| {
+        name[..1].to_owned() + &name[1..].to_lowercase()
+    });
+    let options = format
+        .map(|name| format!("row_format={name}"))
+        .unwrap_or_default();
+    Ok(vec![named(
+        of,
+        row![
+            of.kind(),
+            "InnoDB",
+            10,
+            shown,
+            rows,
+            (),
+            (),
+            0,
+            (),
+            0,
+            listing.next_number_of(of)?,
+            (),
+            (),
+            (),
+            of.shape.collation.name(),
+            (),
+            options,
+            of.shape.comment,
+        ],
+    )])
+}
+
+/// Without a primary key, MySQL takes the first unique key that has no null and no prefix for one.
+fn key_word(shape: &MySqlTable, id: u16) -> &'static str {
+    let is_primary = |key: &&MySqlKey| {
+        let is_whole = |part: &MySqlKeyPart| {
+            !shape.is_nullable(part) && part.prefix.is_none() && part.column().is_some()
+        };
+        key.kind == KeyKind::Primary
+            || key.kind == KeyKind::Unique && key.parts.iter().all(is_whole)
+    };
+    let primary = shape.keys.first().filter(is_primary);
+    let mut led = shape.keys.iter().filter(|key| {
+        key.parts
+            .first()
+            .is_some_and(|part| part.column() == Some(id))
+    });
+    if primary.is_some_and(|key| key.parts.iter().any(|part| part.column() == Some(id))) {
+        "PRI"
+    } else if led
+        .clone()
+        .any(|key| key.kind == KeyKind::Unique && key.parts.len() == 1)
+    {
+        "UNI"
+    } else {
+        led.next().map_or("", |_| "MUL")
+    }
+}
+
+/// The precision and the scale of a number.
+fn digits(ty: &MySqlType) -> [Option<u32>; 2] {
+    match *ty {
+        MySqlType::Bool => [Some(3), Some(0)],
+        MySqlType::Int { size, unsigned } => {
+            let precision =
+                [3, 5, 7, 10, 19][size as usize] + u32::from(unsigned && size == IntSize::Big);
+            [Some(precision), Some(0)]
+        }
+        MySqlType::Decimal {
+            precision, scale, ..
+        } => [Some(precision.into()), Some(scale.into())],
+        MySqlType::Float { .. } => [Some(12), None],
+        MySqlType::Double { .. } => [Some(22), None],
+        MySqlType::Bit(bits) => [Some(bits.into()), None],
+        _ => [None, None],
+    }
+}
+
+pub(super) fn columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
+    let privileges = ["select", "insert", "update", "references"]
+        .into_iter()
+        .filter(|name| match &of.source {
+            Some(on) => Privileges::named(name).is_some_and(|one| listing.allows(on, one)),
+            None => *name == "select",
+        });
+    let privileges = Vec::from_iter(privileges).join(",");
+    let row = |(number, column): (usize, &MySqlColumn)| {
+        let (ty, collation) = (
+            &column.ty,
+            Some(column.collation).filter(|_| column.ty.is_text()),
+        );
+        let default = match &column.default {
+            MySqlDefault::None => None,
+            MySqlDefault::Value(value) => Some(ty.shown(value)),
+            MySqlDefault::Now => Some(column.now()),
+            MySqlDefault::Expression(text) => Some(text.clone()),
+        };
+        let extras = [
+            column.is_auto.then(|| "auto_increment".to_owned()),
+            matches!(
+                column.default,
+                MySqlDefault::Now | MySqlDefault::Expression(_)
+            )
+            .then(|| "DEFAULT_GENERATED".to_owned()),
+            column
+                .sets_on_update
+                .then(|| format!("on update {}", column.now())),
+        ];
+        let length = match ty {
+            MySqlType::Enum(labels) => labels
+                .iter()
+                .map(|label| label.chars().count() as u32)
+                .max(),
+            _ => ty.length(),
+        };
+        let width = if ty.is_lob() {
+            1
+        } else {
+            column.collation.charset().char_bytes_max()
+        };
+        let [precision, scale] = digits(ty);
+        named(
+            of,
+            row![
+                column.name,
+                number,
+                default,
+                yes(column.nullable),
+                ty.name(),
+                length,
+                length.map(|of| of * width),
+                precision,
+                scale,
+                ty.fraction_digits().map(u32::from),
+                collation.map(|of| of.charset().name()),
+                collation.map(Collation::name),
+                ty.to_string(),
+                key_word(&of.shape, column.id),
+                Vec::from_iter(extras.into_iter().flatten()).join(" "),
+                privileges,
+                column.comment,
+                "",
+                (),
+            ],
+        )
+    };
+    Ok((1..).zip(&of.shape.columns).map(row).collect())
+}
+
+pub(super) fn statistics(_: &Listing<'_>, of: &Listed) -> Result<Rows> {
+    let (shape, mut rows) = (&of.shape, Vec::new());
+    for key in &shape.keys {
+        for (number, part) in (1_usize..).zip(&key.parts) {
+            let (column, expression) = match &part.source {
+                KeySource::Column(id) => (Some(shape.column_name(*id)), None),
+                KeySource::Expression(text) => (None, Some(shape.expression(text))),
+            };
+            rows.push(named(
+                of,
+                row![
+                    i32::from(key.kind == KeyKind::Plain),
+                    of.name.database,
+                    key.name,
+                    number,
+                    column,
+                    if part.descending { "D" } else { "A" },
+                    (),
+                    part.prefix,
+                    (),
+                    if shape.is_nullable(part) { "YES" } else { "" },
+                    "BTREE",
+                    "",
+                    key.comment,
+                    "YES",
+                    expression,
+                ],
+            ));
+        }
+    }
+    Ok(rows)
+}
+
+pub(super) fn view(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
+    let row = of.view().map(|(object, view)| {
+        let definer = format!("{}@%", listing.owner_name(object));
+        named(
+            of,
+            row![
+                view.query,
+                "NONE",
+                "NO",
+                definer,
+                "DEFINER",
+                "utf8mb4",
+                Collation::DEFAULT.name()
+            ],
+        )
+    });
+    Ok(Vec::from_iter(row))
+}
+
+pub(super) fn create_table(listing: &Listing<'_>) -> Result<Rows> {
+    let of = listing.shown_relation()?;
+    if of.table().is_none() {
+        return Err(Error::unsupported(
+            "SHOW CREATE TABLE of a relation of information_schema",
+        ));
+    }
+    Ok(vec![row![
+        of.name.name,
+        of.shape
+            .create_table(&of.name, listing.next_number_of(&of)?)
+    ]])
+}
+
+pub(super) fn create_view(listing: &Listing<'_>) -> Result<Rows> {
+    let of = listing.shown_relation()?;
+    let Some((object, view)) = of.view() else {
+        let message = format!("'{}.{}' is not VIEW", of.name.database, of.name.name);
+        return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message));
+    };
+    let columns = Vec::from_iter(view.columns.iter().map(|column| mysql_name(&column.name)));
+    let query = match view.is_mysql {
+        true => view.query.clone(),
+        // Its text could have another meaning in MySQL. No server has this function, so a restore fails there.
+        false => format!("SELECT postgresql_view({})", mysql_string(&view.query)),
+    };
+    let text = format!(
+        "CREATE ALGORITHM=UNDEFINED DEFINER={}@`%` SQL SECURITY DEFINER VIEW {} ({}) AS {query}",
+        mysql_name(listing.owner_name(object)),
+        mysql_name(&of.name.name),
+        columns.join(","),
+    );
+    Ok(vec![row![
+        of.name.name,
+        text,
+        "utf8mb4",
+        Collation::DEFAULT.name()
+    ]])
+}
