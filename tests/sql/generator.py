@@ -227,6 +227,9 @@ def fill_large_table(chance: Chance, table: Table) -> str:
 class Expressions:
     """Expressions without subqueries."""
 
+    forms = FORMS
+    directions = DIRECTIONS
+
     def __init__(self, chance: Chance) -> None:
         self.chance = chance
 
@@ -252,7 +255,7 @@ class Expressions:
             return chance.choice(columns).sql if columns and chance.percent(85) else self.literal(kind)
         if kind == "bool":
             return f"({self.condition(scope, depth - 1)})"
-        forms = FORMS.get(kind)
+        forms = self.forms.get(kind)
         if not forms or chance.percent(30):
             forms = ["coalesce(#, #)", "nullif(#, #)", "greatest(#, #)", "least(#, #)", "CASE WHEN {bool} THEN # END"]
             forms = [form.replace("#", f"{{{kind}}}") for form in [*forms, "CASE WHEN {bool} THEN # ELSE # END"]]
@@ -311,7 +314,7 @@ class Expressions:
         return Expression(chance.choice(forms).replace("@", clauses + window), kind)
 
     def ordering(self, items: list[str]) -> str:
-        return "ORDER BY " + ", ".join(item + self.chance.choice(DIRECTIONS) for item in items)
+        return "ORDER BY " + ", ".join(item + self.chance.choice(self.directions) for item in items)
 
     def window_function(self, scope: Scope, key: Scope) -> Expression:
         """Functions that tell peers apart are used only if there is a key to order them by."""
@@ -557,7 +560,7 @@ class Queries(Expressions):
         source = table.name + (" WHERE " + chance.choice([" AND "] * 3 + [" OR "]).join(conditions)) * bool(conditions)
         items = indexed + table.scope(table.name, table.key)
         if chance.percent(60):
-            direction = chance.choice(DIRECTIONS)
+            direction = chance.choice(self.directions)
             uniform = "ORDER BY " + ", ".join(item.sql + direction for item in items)
             source += " " + chance.choice([uniform, self.ordering([item.sql for item in items])]) + self.limit()
         return self.select(items + (chance.some(table.scope(table.name), 2) if table.key else []), source)

@@ -32,21 +32,21 @@ def engines(server) -> Iterator[dict[str, Ask]]:
         yield by_name
 
 
-def disagreements(engines: dict[str, Ask], statement: str) -> list[str]:
+def disagreements(engines: dict[str, Ask], statement: str, errors: list[case_files.Answer]) -> list[str]:
     (reference, (expected, error)), *others = [(name, ask(statement)) for name, ask in engines.items()]
-    if case_files.is_error(expected) and expected not in EXPECTED_ERRORS:
+    if case_files.is_error(expected) and expected not in errors:
         return [f"{reference} failed: {expected[0]} {error}"]
     differences = [(name, case_files.difference(statement, expected, *answer)) for name, answer in others]
     return [f"{name} differs from {reference}:\n{difference}" for name, difference in differences if difference]
 
 
-@pytest.mark.parametrize("seed", SEEDS)
-def test_generated_statements_get_the_same_answers(engines, seed):
+def compare(engines: dict[str, Ask], script: Iterator[generator.Statement], errors: list[case_files.Answer]) -> None:
+    """Fails if the engines differ on a statement, or the first gives an error that is not one of ``errors``."""
     # The schema and the changes so far, with the failures in their places: a script that reproduces them.
-    report = [f"-- seed {seed}"]
+    report = []
     failure_count = shown_length = 0
-    for statement in generator.script(seed, QUERIES_PER_SEED):
-        found = disagreements(engines, statement.sql)
+    for statement in script:
+        found = disagreements(engines, statement.sql, errors)
         if found or not statement.is_query:
             report.append(f"{statement.sql};")
         if found:
@@ -57,3 +57,8 @@ def test_generated_statements_get_the_same_answers(engines, seed):
                 break
     if failure_count:
         pytest.fail("\n".join(report[:shown_length]), pytrace=False)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_generated_statements_get_the_same_answers(engines, seed):
+    compare(engines, generator.script(seed, QUERIES_PER_SEED), EXPECTED_ERRORS)

@@ -264,7 +264,11 @@ impl Binder<'_> {
                     ty: column.ty,
                     modifier: column.modifier,
                     base: None,
-                    shape: if self.is_mysql() {
+                    shape: if self.is_mysql()
+                        || self
+                            .names
+                            .is_some_and(|names| names.path.dialect == Dialect::MySql)
+                    {
                         mysql::shape_of(column)
                     } else {
                         Shape::default()

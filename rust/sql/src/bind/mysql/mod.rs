@@ -35,7 +35,9 @@ pub(super) use compare::{comparands, compare, equality_key, ignores_case, order_
 pub(super) use group::determined_by;
 pub(super) use names::{Names, named};
 pub(super) use query::{check_derived, check_distinct_order};
-pub(super) use types::{column_type, conformed, converted_to, rounded, shape_of, unified};
+pub(super) use types::{
+    catalog_shape, column_type, conformed, converted_to, rounded, shape_of, unified,
+};
 
 /// An error with MySQL's number.
 fn fault<T>(state: SqlState, number: u16, message: impl Into<String>) -> Result<T> {

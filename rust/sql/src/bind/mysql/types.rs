@@ -116,6 +116,18 @@ pub fn shape_of(column: &SqlColumn) -> Shape {
     shape
 }
 
+/// In `information_schema`, the names of databases and tables compare exactly.
+pub fn catalog_shape(column: &str) -> Shape {
+    Shape {
+        is_exact: ["_SCHEMA", "SCHEMA_NAME", "TABLE_NAME"]
+            .iter()
+            .any(|end| column.ends_with(end)),
+        firmness: Firmness::Column,
+        scale: Some(0),
+        ..Shape::default()
+    }
+}
+
 pub(super) fn null() -> Expr {
     Expr::null(Type::Text).with_shape(Shape {
         field: Some(FieldType::Null),
