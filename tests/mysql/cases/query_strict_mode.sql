@@ -96,5 +96,9 @@ SELECT * FROM required;
 | 1 | "" | a
 | 0 | "" | a
 SET sql_mode = '';
+= 0
 INSERT INTO required (n) VALUES ('99999999999x');
+= 1
 SELECT n, s, COUNT(*) FROM required WHERE n > 1;
+: n integer | s text | COUNT(*) integer
+| 2147483647 | "" | 1
