@@ -18,6 +18,11 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         Body::Scalar(spelled_as),
         &mut functions,
     );
+    Function::declare(
+        "extreme_ignoring_case(bool, text...) text",
+        Body::Scalar(extreme),
+        &mut functions,
+    );
     functions
 });
 
@@ -30,6 +35,11 @@ pub fn key_function() -> &'static Function {
 /// case and accents.
 pub fn spelling_function() -> &'static Function {
     &FUNCTIONS[1]
+}
+
+/// Gives the greatest of some texts, or after `false` the least.
+pub fn extreme_function() -> &'static Function {
+    &FUNCTIONS[2]
 }
 
 fn text(value: &Datum) -> &str {
@@ -65,4 +75,15 @@ fn spelled_as(_: &Context, a: &[Datum]) -> Result<Datum> {
         false => spellings.get(&key(char)).copied().unwrap_or(char),
     };
     Ok(Datum::text(text.chars().map(spell).collect::<String>()))
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "it is the body of a function")]
+fn extreme(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let (texts, key) = (a[1..].iter(), |value: &&Datum| collation::key(text(value)));
+    let best = if a[0] == Datum::Bool(true) {
+        texts.max_by_key(key)
+    } else {
+        texts.min_by_key(key)
+    };
+    Ok(best.cloned().unwrap_or_default())
 }

@@ -17,9 +17,9 @@ SELECT TRIM('  a  '), LTRIM('  a '), RTRIM(' a  '), TRIM(LEADING 'xy' FROM 'xyxy
 SELECT LPAD('é', 4, 'ab'), RPAD('abc', 2, 'x'), LPAD('a', -1, 'x'), LPAD('a', 3, ''), REPEAT('ab', 2), REPEAT('a', -1), SPACE(2), REVERSE('aé'), REPLACE('aAa', 'a', 'é'), INSERT('hello', 2, 2, 'X'), INSERT('a', 5, 1, 'X');
 : LPAD('é', 4, 'ab') text | RPAD('abc', 2, 'x') text | LPAD('a', -1, 'x') text | LPAD('a', 3, '') text | REPEAT('ab', 2) text | REPEAT('a', -1) text | SPACE(2) text | REVERSE('aé') text | REPLACE('aAa', 'a', 'é') text | INSERT('hello', 2, 2, 'X') text | INSERT('a', 5, 1, 'X') text
 | abaé | ab | NULL | "" | abab | "" | "  " | éa | éAé | hXlo | a
-SELECT LOCATE('B', 'abcb'), LOCATE('b', 'abcb', 3), INSTR('éa', 'A'), POSITION('c' IN 'abc'), LOCATE('', 'a'), LOCATE(BINARY 'B', 'abc'), FIND_IN_SET('B', 'a,b'), FIELD('b', 'a', 'B'), FIELD(2, 1, 2), ELT(2, 'a', 'b'), ELT(3, 'a'), STRCMP('a', 'B'), STRCMP('a', 'A');
-: LOCATE('B', 'abcb') integer | LOCATE('b', 'abcb', 3) integer | INSTR('éa', 'A') integer | POSITION('c' IN 'abc') integer | LOCATE('', 'a') integer | LOCATE(BINARY 'B', 'abc') integer | FIND_IN_SET('B', 'a,b') integer | FIELD('b', 'a', 'B') integer | FIELD(2, 1, 2) integer | ELT(2, 'a', 'b') text | ELT(3, 'a') text | STRCMP('a', 'B') integer | STRCMP('a', 'A') integer
-| 2 | 4 | 2 | 3 | 1 | 2 | 2 | 2 | 2 | b | NULL | -1 | 0
+SELECT LOCATE('B', 'abcb'), LOCATE('b', 'abcb', 3), INSTR('éa', 'A'), POSITION('c' IN 'abc'), LOCATE('', 'a'), LOCATE('B', BINARY 'abc'), FIND_IN_SET('B', 'a,b'), FIELD('b', 'a', 'B'), FIELD(2, 1, 2), ELT(2, 'a', 'b'), ELT(3, 'a'), STRCMP('a', 'B'), STRCMP('a', 'A');
+: LOCATE('B', 'abcb') integer | LOCATE('b', 'abcb', 3) integer | INSTR('éa', 'A') integer | POSITION('c' IN 'abc') integer | LOCATE('', 'a') integer | LOCATE('B', BINARY 'abc') integer | FIND_IN_SET('B', 'a,b') integer | FIELD('b', 'a', 'B') integer | FIELD(2, 1, 2) integer | ELT(2, 'a', 'b') text | ELT(3, 'a') text | STRCMP('a', 'B') integer | STRCMP('a', 'A') integer
+| 2 | 4 | 2 | 3 | 1 | 0 | 2 | 2 | 2 | b | NULL | -1 | 0
 SELECT HEX('é'), HEX(255), HEX(-1), UNHEX('4a'), UNHEX('x'), BIN(5), OCT(8), CONV('ff', 16, 2), CONV(-1, 10, -16), CHAR(65, 256), CHAR(0xc3a9 USING utf8mb4), QUOTE('a''b'), QUOTE(NULL);
 : HEX('é') text | HEX(255) text | HEX(-1) text | UNHEX('4a') binary | UNHEX('x') binary | BIN(5) text | OCT(8) text | CONV('ff', 16, 2) text | CONV(-1, 10, -16) text | CHAR(65, 256) binary | CHAR(0xc3a9 USING utf8mb4) text | QUOTE('a''b') text | QUOTE(NULL) text
 | C3A9 | FF | FFFFFFFFFFFFFFFF | 0x4a | NULL | 101 | 10 | 11111111 | -1 | 0x410100 | é | 'a\'b' | "NULL"
@@ -29,8 +29,8 @@ SELECT MD5('a'), SHA1('a'), SHA2('a', 256), SHA2('a', 1), CRC32('abc'), TO_BASE6
 SELECT LENGTH(UUID()), UUID() = UUID(), IS_UUID(UUID()), UUID_TO_BIN('6ccd780c-baba-1026-9564-5b8c656024db', 1), BIN_TO_UUID(UUID_TO_BIN('6ccd780c-baba-1026-9564-5b8c656024db', 1), 1);
 : LENGTH(UUID()) integer | UUID() = UUID() integer | IS_UUID(UUID()) integer | UUID_TO_BIN('6ccd780c-baba-1026-9564-5b8c656024db', 1) binary | BIN_TO_UUID(UUID_TO_BIN('6ccd780c-baba-1026-9564-5b8c656024db', 1), 1) text
 | 36 | 0 | 1 | 0x1026baba6ccd780c95645b8c656024db | 6ccd780c-baba-1026-9564-5b8c656024db
-SELECT 'a' = 'A', 'é' = 'E', 'ß' = 'ss', 'a' = 'a ', 'a' < 'B', 'Z' < 'é', BINARY 'a' = 'A', 'a' = 'A' COLLATE utf8mb4_bin, 'a' COLLATE utf8mb4_0900_as_cs = 'A', 'я' = 'Я', '😀' = '😁', '_' < '0';
-: 'a' = 'A' integer | 'é' = 'E' integer | 'ß' = 'ss' integer | 'a' = 'a ' integer | 'a' < 'B' integer | 'Z' < 'é' integer | BINARY 'a' = 'A' integer | 'a' = 'A' COLLATE utf8mb4_bin integer | 'a' COLLATE utf8mb4_0900_as_cs = 'A' integer | 'я' = 'Я' integer | '?' = '?' integer | '_' < '0' integer
+SELECT 'a' = 'A', 'é' = 'E', 'ß' = 'ss', 'a' = 'a ', 'a' < 'B', 'Z' < 'é', BINARY 'a' = 'A', 'a' = 'A' COLLATE utf8mb4_bin, 'a' COLLATE utf8mb4_0900_as_cs = 'A', 'я' = 'Я', '😀' = '😁' AS faces, '_' < '0';
+: 'a' = 'A' integer | 'é' = 'E' integer | 'ß' = 'ss' integer | 'a' = 'a ' integer | 'a' < 'B' integer | 'Z' < 'é' integer | BINARY 'a' = 'A' integer | 'a' = 'A' COLLATE utf8mb4_bin integer | 'a' COLLATE utf8mb4_0900_as_cs = 'A' integer | 'я' = 'Я' integer | faces integer | '_' < '0' integer
 | 1 | 1 | 1 | 0 | 1 | 0 | 0 | 0 | 0 | 1 | 0 | 1
 SELECT 'a' COLLATE nope;
 ! 1273

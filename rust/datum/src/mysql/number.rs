@@ -120,6 +120,9 @@ pub(crate) fn to_integer(c: &Context, value: &Datum) -> Result<i128> {
     Ok(match value {
         Datum::Int(value) => (*value).into(),
         Datum::Float4(_) | Datum::Float8(_) => value.float().round_ties_even() as i128,
+        Datum::Jsonb(json) if matches!(json.node(), Node::Number(number) if number.scale() > 0) => {
+            to_float(c, value)?.round_ties_even() as i128
+        }
         _ => rounded(&to_decimal(c, value, "INTEGER")?)?,
     })
 }

@@ -205,7 +205,11 @@ impl Binder<'_> {
         let (mut conditions, mut computed) = (Vec::new(), Vec::new());
         joined.columns.clear();
         for name in names {
-            if joined.columns.iter().any(|column| column.name == *name) {
+            if joined
+                .columns
+                .iter()
+                .any(|column| dialect.same_column(&column.name, name))
+            {
                 return fail(
                     SqlState::DUPLICATE_COLUMN,
                     format!("column name \"{name}\" appears more than once in USING clause"),
@@ -231,7 +235,7 @@ impl Binder<'_> {
                 computed[computed.len() - 1].0
             });
             joined.columns.push(Column {
-                name: name.clone(),
+                name: ours.name.clone(),
                 shape,
                 slot,
                 ty,

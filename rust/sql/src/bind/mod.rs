@@ -79,6 +79,8 @@ struct Binder<'a> {
     /// The views that are being expanded, innermost last, and the number of all so far.
     views: Vec<Arc<Object>>,
     view_count: usize,
+    /// The parts of the expressions that aliases and aggregates have repeated.
+    copied_parts: usize,
     /// The relations and types that the text itself names, each with the slots of its columns.
     uses: Vec<(Use, Vec<Slot>)>,
     /// The slots that a select list passes on without an expression.
@@ -208,6 +210,7 @@ impl<'a> Binder<'a> {
             assumed: Vec::new(),
             views: Vec::new(),
             view_count: 0,
+            copied_parts: 0,
             uses: Vec::new(),
             passed: SlotSet::new(),
             records: FxHashMap::default(),

@@ -254,7 +254,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn row_locks(&mut self, clauses: &[ast::LockClause]) -> Result<Vec<RowLock>> {
-        let mut locks: Vec<RowLock> = Vec::new();
+        let (mut locks, is_mysql) = (Vec::<RowLock>::new(), self.is_mysql());
         for ast::LockClause {
             lock_type,
             of,
@@ -303,7 +303,8 @@ impl Binder<'_> {
                 });
             }
         }
-        for lock in &locks {
+        let is_free = |lock: &&RowLock| is_mysql && lock.mode == LockMode::Share;
+        for lock in locks.iter().filter(|lock| !is_free(lock)) {
             self.need(
                 Guarded::Table(lock.table.table().clone()),
                 Privileges::UPDATE,

@@ -74,6 +74,8 @@ pub struct Shape {
     pub(crate) scale: Option<u8>,
     /// Whether a decimal has other digits than those, until it is shown. A quotient has more.
     pub(crate) is_unrounded: bool,
+    /// Whether a column or a literal is a decimal that may be beyond the range of a `BIGINT`.
+    pub(crate) is_long: bool,
     /// The labels of an `ENUM`, which sorts by their positions.
     pub(crate) labels: Option<&'static EnumType>,
 }

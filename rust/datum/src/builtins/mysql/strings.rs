@@ -143,12 +143,11 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("_order(any, any) int8", |_, a| {
         Ok(Datum::Int(a[0].cmp(&a[1]) as i64))
     }),
-    // Pairs of a value and what it is compared by.
     scalar("_greatest(any...) any", |_, a| {
-        Ok(extreme(a, std::cmp::Ordering::Greater))
+        Ok(a.iter().max().cloned().unwrap_or_default())
     }),
     scalar("_least(any...) any", |_, a| {
-        Ok(extreme(a, std::cmp::Ordering::Less))
+        Ok(a.iter().min().cloned().unwrap_or_default())
     }),
     scalar("elt(int8, text...) text nulls", |_, a| {
         let position = a[0]
@@ -249,16 +248,4 @@ fn padded(c: &Context, a: &[Datum], is_left: bool) -> Result<Datum> {
             }
         }),
     }
-}
-
-fn extreme(pairs: &[Datum], wanted: std::cmp::Ordering) -> Datum {
-    let pairs = pairs.as_chunks::<2>().0.iter();
-    let best = pairs.reduce(|best, next| {
-        if next[1].cmp(&best[1]) == wanted {
-            next
-        } else {
-            best
-        }
-    });
-    best.map(|[value, _]| value.clone()).unwrap_or_default()
 }

@@ -88,6 +88,9 @@ impl Binder<'_> {
             let order = order.collect::<Result<Vec<_>>>()?;
             Ok((arguments, order))
         })?;
+        arguments
+            .iter()
+            .try_for_each(|argument| self.count_copy(argument))?;
         if over.is_none() {
             let mut read = SlotSet::new();
             arguments

@@ -185,7 +185,20 @@ pub(super) fn function(name: &str, arguments: &mut Vec<Expr>) -> Result<Option<E
         (_, Class::Wide) => wide(value),
         ("abs", _) => shared_call(name, [value])?.with_shape(shape),
         (_, Class::Int) => value.with_shape(shape),
-        (_, Class::Decimal) => scaled(shared_call(name, [value])?, Some(0)),
+        (_, Class::Decimal) => {
+            let is_long = value.contains(&|part| {
+                part.shape.is_long || part.ty == Type::Numeric && part.shape.is_unsigned
+            });
+            let whole = shared_call(name, [value])?;
+            let narrow = checked(whole.clone(), false)?;
+            let fits = matches!(narrow.kind, ExprKind::Constant(_))
+                || !matches!(whole.kind, ExprKind::Constant(_));
+            if fits && !is_long {
+                narrow
+            } else {
+                scaled(whole, Some(0))
+            }
+        }
         _ => shared_call(name, [value])?,
     }))
 }

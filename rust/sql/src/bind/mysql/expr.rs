@@ -4,7 +4,7 @@ use aurora_datum::{Context, Datum, Result, SqlState, Type};
 use sqlparser::ast::{self, BinaryOperator as Binary, Expr as Tree, UnaryOperator as Unary};
 
 use super::names::path_of;
-use super::types::{SCALE_MAX, call, integer, null, plain, scaled, wide};
+use super::types::{INTEGER_DIGITS, SCALE_MAX, call, integer, null, plain, wide};
 use super::{arithmetic, cast, fault};
 use crate::bind::compare::comparison_of;
 use crate::bind::expr::negated_if;
@@ -39,7 +39,11 @@ fn number(digits: &str) -> Result<Expr> {
         .map_or(0, |(_, fraction)| fraction.len() as u8);
     Ok(match digits.parse::<u64>() {
         Ok(_) => wide(value),
-        Err(_) => scaled(value, Some(scale).filter(|scale| *scale <= SCALE_MAX)),
+        Err(_) => value.with_shape(Shape {
+            scale: Some(scale).filter(|scale| *scale <= SCALE_MAX),
+            is_long: digits.len() - usize::from(scale) > INTEGER_DIGITS.into(),
+            ..Shape::default()
+        }),
     })
 }
 

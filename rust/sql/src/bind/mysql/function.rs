@@ -3,7 +3,7 @@
 use aurora_datum::{Datum, Result, SqlState, Type, mysql_function};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArgumentClause};
 
-use super::compare::{comparands, keys_of};
+use super::compare::{comparands, ignores_case, keys_of};
 use super::types::{
     Class, apply, call, collation_of, column_type, conformed, converted, converted_to, number,
     plain, rounded, shared_call, unified, wrong_count,
@@ -12,8 +12,9 @@ use super::{arithmetic, cast, fault, temporal};
 use crate::bind::function::Call;
 use crate::bind::literal::text_constant;
 use crate::bind::{Binder, syntax_error, unsupported};
+use crate::collation::extreme_function;
 use crate::execute::resolve_external;
-use crate::plan::{Comparison, Expr, ExprKind, Firmness, Shape};
+use crate::plan::{Comparison, Expr, ExprKind, FieldType, Firmness, Shape};
 use crate::syntax::name_parts;
 
 /// These give bytes, and count in bytes, if one of their strings is binary.
@@ -28,6 +29,13 @@ const MISSING: &str = "aes_decrypt aes_encrypt benchmark charset coercibility co
 
 fn is_among(names: &str, name: &str) -> bool {
     names.split(' ').any(|known| known == name)
+}
+
+fn tree_of(argument: &FunctionArg) -> Option<&ast::Expr> {
+    match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(tree)) => Some(tree),
+        _ => None,
+    }
 }
 
 fn is_binary(value: &Expr) -> bool {
@@ -111,6 +119,7 @@ fn extreme(name: &str, values: Vec<Expr>) -> Result<Expr> {
         .filter(|value| Class::of(value).is_temporal())
         .cloned()
         .collect();
+    let has_text = values.iter().any(|value| Class::of(value) == Class::Text);
     if !temporal.is_empty() {
         (ty, shape) = column_type(&temporal)?;
     }
@@ -119,13 +128,18 @@ fn extreme(name: &str, values: Vec<Expr>) -> Result<Expr> {
         .into_iter()
         .map(|value| conformed(value, &model))
         .collect::<Result<Vec<_>>>()?;
-    let keys = keys_of(&values)?;
-    let pairs: Vec<Expr> = values
-        .into_iter()
-        .zip(keys)
-        .flat_map(<[Expr; 2]>::from)
-        .collect();
-    Ok(call(&format!("_{name}"), pairs)?.with_shape(shape))
+    let best = match ignores_case(&model) {
+        true => {
+            let arguments = std::iter::once(Expr::boolean(name == "greatest")).chain(values);
+            apply(extreme_function(), arguments.collect(), ty)
+        }
+        false => call(&format!("_{name}"), values)?,
+    };
+    if has_text && !temporal.is_empty() {
+        converted(best.with_shape(shape), Class::Text)
+    } else {
+        Ok(best.with_shape(shape))
+    }
 }
 
 fn regexp(name: &str, arguments: Vec<Expr>) -> Result<Expr> {
@@ -156,11 +170,7 @@ impl Binder<'_> {
             return Ok(value);
         }
         let name = written.name.as_str();
-        let tree = |argument| match argument {
-            &FunctionArg::Unnamed(FunctionArgExpr::Expr(ref tree)) => Some(tree),
-            _ => None,
-        };
-        let trees: Option<Vec<&ast::Expr>> = list.args.iter().map(tree).collect();
+        let trees: Option<Vec<&ast::Expr>> = list.args.iter().map(tree_of).collect();
         let Some(trees) = trees.filter(|_| !written.distinct && function.over.is_none()) else {
             return syntax_error(format!("{name} is not an aggregate function"));
         };
@@ -280,6 +290,10 @@ fn unary(name: &str, value: Expr) -> Result<Expr> {
         ("char_length" | "character_length", _) => on_text("char_length", value),
         ("length" | "octet_length", Class::Text) => on_text("octet_length", value),
         ("hex", _) if class.is_number() => call("_hex", [number(value)?]),
+        ("year", _) => Ok(call(name, [value])?.with_shape(Shape {
+            field: Some(FieldType::Year),
+            ..Shape::default()
+        })),
         ("bit_count", _) => call(name, [arithmetic::bits(value)?]),
         _ => otherwise(name, vec![value]),
     }

@@ -149,13 +149,16 @@ impl Binder<'_> {
                         "HAVING cannot use the alias of a window function",
                     );
                 }
-                Some((_, value, None)) => return Ok(value.clone()),
+                Some((_, value, None)) => {
+                    let value = value.clone();
+                    return self.count_copy(&value).map(|()| value);
+                }
                 Some((_, _, Some(tree))) if depth == 0 => {
                     let (tree, aliases) =
                         (tree.clone(), std::mem::take(&mut self.level.mysql.aliases));
                     let value = self.expr_in(Clause::Output, &tree);
                     self.level.mysql.aliases = aliases;
-                    return value;
+                    return value.and_then(|value| self.count_copy(&value).map(|()| value));
                 }
                 Some(_) => {
                     return unsupported("a subquery's reference to the alias of another subquery");
@@ -164,6 +167,22 @@ impl Binder<'_> {
             }
         }
         unknown_column(path)
+    }
+
+    /// Counts an expression that is repeated. Copies of copies could make a huge plan of a short text.
+    pub(super) fn count_copy(&mut self, value: &Expr) -> Result<()> {
+        const COPIED_PARTS_MAX: usize = 100_000;
+        let parts = std::cell::Cell::new(self.copied_parts);
+        let is_too_large = value.contains(&|_| parts.replace(parts.get() + 1) > COPIED_PARTS_MAX);
+        self.copied_parts = parts.get();
+        match is_too_large {
+            true => fault(
+                SqlState::STATEMENT_TOO_COMPLEX,
+                1436,
+                "the statement repeats too many expressions; simplify it",
+            ),
+            false => Ok(()),
+        }
     }
 
     /// `VALUES(column)`. It is null outside of ON DUPLICATE KEY UPDATE.

@@ -17,6 +17,9 @@ use crate::plan::{Comparison, Expr, ExprKind, FieldType, Firmness, Shape};
 pub(super) const SCALE_MAX: u8 = 30;
 pub(super) const FRACTION_MAX: u8 = 6;
 
+/// A `BIGINT` holds any number with so many digits.
+pub(super) const INTEGER_DIGITS: u8 = 18;
+
 /// What decides how a value is converted. The numbers are ordered by their range.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Class {
@@ -37,7 +40,7 @@ pub(super) enum Class {
 impl Class {
     pub fn of(value: &Expr) -> Class {
         match (value.ty, value.shape.field) {
-            (_, Some(FieldType::Null)) => Class::Null,
+            (Type::Unknown, _) | (_, Some(FieldType::Null)) => Class::Null,
             (Type::Bool | Type::Int2 | Type::Int4 | Type::Int8 | Type::Oid, _) => Class::Int,
             (Type::Numeric, Some(FieldType::LongLong | FieldType::Bit)) => Class::Wide,
             (Type::Numeric, _) => Class::Decimal,
@@ -105,6 +108,7 @@ pub fn shape_of(column: &SqlColumn) -> Shape {
         is_exact: !column.collation().ignores_case(),
         firmness: Firmness::Column,
         scale: ty.fraction_digits(),
+        is_long: matches!(ty, MySqlType::Decimal { precision, scale, .. } if precision - scale > INTEGER_DIGITS),
         ..Shape::default()
     };
     match &ty {
@@ -240,10 +244,14 @@ pub(super) fn cast(value: Expr, to: Type) -> Expr {
     let shape = value.shape;
     match (value.ty, to) {
         (from, to) if from == to => value,
-        // These have one representation.
+        // These have one representation. The type of a cast decides what it does.
         (Type::Int2 | Type::Int4 | Type::Oid, Type::Int8)
         | (Type::Varchar, Type::Text)
-        | (Type::Text, Type::Varchar) => Expr { ty: to, ..value },
+        | (Type::Text, Type::Varchar)
+            if !matches!(value.kind, ExprKind::Cast(_)) =>
+        {
+            Expr { ty: to, ..value }
+        }
         _ => folded(ExprKind::Cast(Box::new(value)), to).with_shape(shape),
     }
 }
@@ -252,6 +260,7 @@ pub(super) fn cast(value: Expr, to: Type) -> Expr {
 pub(super) fn plain(value: Expr) -> Result<Expr> {
     match value.ty {
         Type::Record => wrong_width("an operand must have one column"),
+        Type::Unknown => Ok(null()),
         Type::Bool | Type::Float4 => Ok(value),
         _ => {
             let ty = Class::of(&value).ty();

@@ -308,6 +308,9 @@ impl<'p> Changer<'p> {
         };
         write.apply_with(env, self.table, false)?;
         self.count += 2;
+        if !matches!(self.change.source.plan, Plan::Values { .. }) {
+            return Ok(());
+        }
         if let Some(Datum::Int(id)) =
             id_position(self.table).map(|auto| &env.slots[self.slots[auto]])
         {
