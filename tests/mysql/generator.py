@@ -76,6 +76,11 @@ class Queries(generator.Queries):
             return "NULL"
         return self.chance.choice(ODD_VALUES[kind] if kind in ODD_VALUES and self.chance.percent(20) else VALUES[kind])
 
+    def of_kind(self, kind: str, scope: Scope, depth: int = 1) -> str:
+        """MySQL's NULLIF makes a text of a date."""
+        sql = super().of_kind(kind, scope, depth)
+        return f"CAST({sql} AS {CASTS[kind]})" if kind in ("date", "timestamp") and sql.startswith("nullif") else sql
+
     def test_of(self, subject: Expression, scope: Scope) -> str:
         test = super().test_of(subject, scope).removeprefix(subject.sql).replace("ILIKE", "LIKE")
         if test.startswith(" IS DISTINCT FROM"):
@@ -99,13 +104,16 @@ class Queries(generator.Queries):
     def window_function(self, scope: Scope, key: Scope) -> Expression:
         """MySQL's ranks are unsigned, so a difference of two could be an error."""
         function = super().window_function(scope, key)
-        return Expression(f"CAST({function.sql} AS SIGNED)", "int") if function.kind == "int" else function
+        # MySQL takes a number there for a position.
+        sql = re.sub(r"PARTITION BY \(-?\d+\) ", "", function.sql)
+        return Expression(f"CAST({sql} AS SIGNED)" if function.kind == "int" else sql, function.kind)
 
     def limit(self) -> str:
         return self.chance.choice(["", " LIMIT 1", " LIMIT 3", " LIMIT 10", " LIMIT 2, 4"])
 
     def join(self, left_scope: Scope, right: str, right_scope: Scope) -> str:
-        sql = super().join(left_scope, f"({right})" if " JOIN " in right else right, right_scope)
+        has_several_tables = len({column.sql.split(".")[0] for column in right_scope}) > 1
+        sql = super().join(left_scope, f"({right})" if has_several_tables else right, right_scope)
         return sql.replace("FULL JOIN", "LEFT JOIN").replace("IS NOT DISTINCT FROM", "<=>")
 
     def correlated(self, outer: Scope, kinds: list[str], *, is_scalar: bool = False) -> Query:
@@ -133,6 +141,11 @@ class Queries(generator.Queries):
         query = super().set_operation()
         return Query(re.sub(r"(INTERSECT|EXCEPT) ALL", r"\1", query.sql), query.kinds)
 
+    def with_cte(self) -> Query:
+        """MySQL 8.4.2 fails with error 1030 when it joins the result of an EXCEPT with itself."""
+        query = super().with_cte()
+        return Query(re.sub("INTERSECT|EXCEPT", "UNION", query.sql), query.kinds)
+
 
 class Changes(generator.Changes):
     def statement(self, table: Table) -> str:
@@ -140,7 +153,7 @@ class Changes(generator.Changes):
         forms = [self.insert, self.update, self.update, self.delete]
         return self.chance.choice([*forms, self.upsert, self.replace] if table.key else forms)(table)
 
-    def returning(self, table: Table) -> str:  # noqa: ARG002 - MySQL has no such clause
+    def returning(self, table: Table) -> str:
         return ""
 
     def value(self, column: Column, scope: Scope) -> str:

@@ -1,4 +1,4 @@
-//! SQL on top of [`aurora_session`]: PostgreSQL's dialect, from text to rows.
+//! SQL on top of [`aurora_session`]: PostgreSQL's and MySQL's dialects, from text to rows.
 //!
 //! ```text
 //! text ── syntax ──> tree ── bind ──> plan ── optimize ──> plan ── execute ──> rows
