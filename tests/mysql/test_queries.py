@@ -36,7 +36,7 @@ def test_one_text_has_the_meaning_of_its_dialect(db):
     for _ in range(2):
         assert db.sql(text).to_dicts() == db.sql(text, dialect="postgresql").to_dicts() == [{"x": 3}]
         assert db.sql(text, dialect="mysql").to_dicts() == [{"x": Decimal("3.5000")}]
-    with pytest.raises(au.InvalidOptionError, match="dialect"):
+    with pytest.raises(au.exceptions.InvalidOption, match="dialect"):
         db.sql(text, dialect="oracle")
 
 

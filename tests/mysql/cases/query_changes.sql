@@ -206,3 +206,15 @@ SELECT id, at > '2001-01-01' FROM stamped;
 | 2 | 0
 | 3 | 0
 | 4 | 1
+CREATE TABLE checked (n int CHECK (n % 2 = 0), s varchar(9) CHECK (TRIM(s) <> '' AND s <> 'no'), d date CHECK (YEAR(d) > 2000));
+= 0
+INSERT INTO checked VALUES (-2, ' a', '2001-01-01');
+= 1
+INSERT INTO checked (n) VALUES (-3);
+! 3819
+INSERT INTO checked (s) VALUES ('  ');
+! 3819
+INSERT INTO checked (s) VALUES ('NO');
+! 3819
+INSERT INTO checked (d) VALUES ('2000-12-31');
+! 3819

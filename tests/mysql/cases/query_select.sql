@@ -182,3 +182,10 @@ SELECT team_id, RANK() OVER (ORDER BY SUM(score) DESC), SUM(COUNT(*)) OVER () FR
 | 2 | 3 | 4
 SELECT id FROM players WHERE ROW_NUMBER() OVER () = 1;
 ! 3593
+CREATE VIEW Scores AS SELECT name, score / 2 AS Half, score > 5 FROM players;
+= 0
+SELECT * FROM Scores WHERE NAME <> 'ANN' ORDER BY name;
+: name text | Half decimal | score > 5 integer
+| bob | 3.75000 | 1
+| Cy | NULL | NULL
+| di | 1.50000 | 0

@@ -7,6 +7,7 @@
 mod aggregate;
 mod change;
 mod coerce;
+mod column_name;
 mod compare;
 mod expr;
 mod from;

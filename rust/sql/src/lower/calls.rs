@@ -40,16 +40,20 @@ impl Lowering<'_> {
             ("/", [left, right]) if ty.is_integer() => {
                 self.divide(Arithmetic::FloorDiv, left, right)?
             }
-            ("%" | "mod", [left, right]) if ty.is_integer() => {
+            ("%" | "mod" | "mysql__mod_integer", [left, right]) if ty.is_integer() => {
                 self.divide(Arithmetic::Mod, left, right)?
             }
-            ("~~" | "like", [text, pattern]) => self.like(text, pattern, false)?,
+            ("~~" | "like" | "mysql__like", [text, pattern]) => self.like(text, pattern, false)?,
             ("!~~", [text, pattern]) => not(self.like(text, pattern, false)?),
             ("~~*", [text, pattern]) => self.like(text, pattern, true)?,
             ("!~~*", [text, pattern]) => not(self.like(text, pattern, true)?),
             ("length" | "char_length" | "character_length", [text]) => {
                 call(Function::Length, [self.expr(text)?])
             }
+            ("mysql_year", [date]) => call(Function::Year, [self.expr(date)?]),
+            ("mysql_month", [date]) => call(Function::Month, [self.expr(date)?]),
+            ("mysql_day", [date]) => call(Function::Day, [self.expr(date)?]),
+            ("mysql_trim", [text]) => call(Function::Trim, [self.expr(text)?, Expr::text(" ")]),
             ("collation_key", [text]) => call(Function::CollationKey, [self.expr(text)?]),
             ("octet_length", [text]) if is_text => call(Function::LengthBytes, [self.expr(text)?]),
             ("lower", [text]) if is_text => call(Function::LowerChars, [self.expr(text)?]),

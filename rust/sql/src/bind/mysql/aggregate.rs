@@ -4,9 +4,11 @@ use aurora_datum::{Function, Result, SqlState, Type};
 use sqlparser::ast;
 
 use super::arithmetic::{bits, quotient};
+use super::common::collation_of;
 use super::compare::{equality_key, ignores_case, order_key};
+use super::convert::{call, converted, number, plain, rounded, signature};
 use super::fault;
-use super::types::{Class, call, collation_of, converted, number, plain, rounded, signature, wide};
+use super::types::{Class, wide};
 use crate::bind::expr::record;
 use crate::bind::function::{Call, resolve};
 use crate::bind::scope::Clause;

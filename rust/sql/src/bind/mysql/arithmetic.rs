@@ -3,10 +3,8 @@
 use aurora_datum::{Datum, Result, Type};
 use sqlparser::ast::BinaryOperator as Binary;
 
-use super::types::{
-    Class, SCALE_MAX, call, cast, converted, integer, number, scale_of, scaled, shared_call, wide,
-    wrong_count,
-};
+use super::convert::{call, cast, converted, number, shared_call, wrong_count};
+use super::types::{Class, SCALE_MAX, integer, scale_of, scaled, wide};
 use crate::bind::unsupported;
 use crate::plan::{Expr, ExprKind, Shape};
 

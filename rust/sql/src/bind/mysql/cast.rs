@@ -3,11 +3,10 @@
 use aurora_datum::{Result, SqlState, Type};
 use sqlparser::ast;
 
+use super::convert::{call, cast, converted, is_read_as_number, number};
 use super::fault;
 use super::temporal::precision;
-use super::types::{
-    Class, SCALE_MAX, call, cast, converted, integer, is_read_as_number, number, scaled, wide,
-};
+use super::types::{Class, SCALE_MAX, integer, scaled, wide};
 use crate::bind::{syntax_error, unsupported};
 use crate::catalog::mysql::{Charset, Collation};
 use crate::plan::{Expr, FieldType, Firmness, Shape};

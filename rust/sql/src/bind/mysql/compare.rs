@@ -3,8 +3,10 @@
 use aurora_datum::{Context, Datum, Result, SqlState, Type};
 use sqlparser::ast;
 
+use super::common::collation_of;
+use super::convert::{apply, call, cast, converted, is_read_as_number, plain};
 use super::fault;
-use super::types::{Class, apply, call, cast, collation_of, converted, is_read_as_number, plain};
+use super::types::Class;
 use crate::bind::Binder;
 use crate::bind::coerce::folded;
 use crate::bind::literal::array_of;

@@ -3,8 +3,9 @@
 use aurora_datum::{Context, Datum, Result, SqlState, Type};
 use sqlparser::ast::{self, BinaryOperator as Binary, Expr as Tree, UnaryOperator as Unary};
 
+use super::convert::{call, plain};
 use super::names::path_of;
-use super::types::{INTEGER_DIGITS, SCALE_MAX, call, integer, null, plain, wide};
+use super::types::{INTEGER_DIGITS, SCALE_MAX, integer, null, wide};
 use super::{arithmetic, cast, fault};
 use crate::bind::compare::comparison_of;
 use crate::bind::expr::negated_if;

@@ -3,11 +3,12 @@
 use aurora_datum::{Datum, Result, SqlState, Type, mysql_function};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArgumentClause};
 
+use super::common::{collation_of, column_type, conformed, unified};
 use super::compare::{comparands, ignores_case, keys_of};
-use super::types::{
-    Class, apply, call, collation_of, column_type, conformed, converted, converted_to, number,
-    plain, rounded, shared_call, unified, wrong_count,
+use super::convert::{
+    apply, call, converted, converted_to, number, plain, rounded, shared_call, wrong_count,
 };
+use super::types::Class;
 use super::{arithmetic, cast, fault, temporal};
 use crate::bind::function::Call;
 use crate::bind::literal::text_constant;

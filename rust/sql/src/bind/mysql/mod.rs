@@ -5,7 +5,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `types` | the classes of values, and the conversions between them |
+//! | `types`, `convert`, `common` | the classes of values, the conversions between them, and common types |
 //! | `compare` | comparisons, collations and `LIKE` |
 //! | `arithmetic` | operators and functions whose type follows that of a number |
 //! | `temporal` | the same for dates and times |
@@ -18,7 +18,9 @@ mod aggregate;
 mod arithmetic;
 mod cast;
 mod change;
+mod common;
 mod compare;
+mod convert;
 mod expr;
 mod function;
 mod group;
@@ -31,13 +33,13 @@ mod types;
 
 use aurora_datum::{Error, Result, SqlState};
 
+pub(super) use common::{column_type, conformed, unified};
 pub(super) use compare::{comparands, compare, equality_key, ignores_case, order_key};
+pub(super) use convert::{converted_to, rounded};
 pub(super) use group::determined_by;
 pub(super) use names::{Names, named};
 pub(super) use query::{check_derived, check_distinct_order};
-pub(super) use types::{
-    catalog_shape, column_type, conformed, converted_to, rounded, shape_of, unified,
-};
+pub(super) use types::{catalog_shape, shape_of};
 
 /// An error with MySQL's number.
 fn fault<T>(state: SqlState, number: u16, message: impl Into<String>) -> Result<T> {

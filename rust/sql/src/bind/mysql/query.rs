@@ -4,8 +4,9 @@ use aurora_datum::{Result, SqlState, Type};
 use sqlparser::ast;
 
 use super::compare::equality_key;
+use super::convert::{converted, number, plain};
 use super::fault;
-use super::types::{Class, converted, integer, number, plain};
+use super::types::{Class, integer};
 use crate::bind::expr::record;
 use crate::bind::scope::Column;
 use crate::bind::select::Output;

@@ -3,10 +3,8 @@
 use aurora_datum::{Datum, Result, Type};
 
 use super::compare::keys_of;
-use super::types::{
-    Class, call, cast, converted, converted_to, integer, is_read_as_number, number, rounded,
-    shape_of,
-};
+use super::convert::{call, cast, converted, converted_to, is_read_as_number, number, rounded};
+use super::types::{Class, integer, shape_of};
 use crate::bind::Binder;
 use crate::bind::coerce::folded;
 use crate::bind::literal::text_constant;

@@ -3,11 +3,9 @@
 use aurora_datum::{Datum, Result, SqlState, Type};
 use sqlparser::ast;
 
+use super::convert::{call, cast, converted, fraction_digits, rounded, wrong_count};
 use super::fault;
-use super::types::{
-    Class, FRACTION_MAX, call, cast, converted, fraction_digits, integer, rounded, scaled,
-    wrong_count,
-};
+use super::types::{Class, FRACTION_MAX, integer, scaled};
 use crate::bind::literal::text_constant;
 use crate::bind::{Binder, syntax_error, unsupported};
 use crate::plan::{Expr, ExprKind, Shape};

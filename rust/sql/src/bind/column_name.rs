@@ -1,0 +1,100 @@
+//! The name that PostgreSQL gives a result column.
+
+use aurora_datum::Type;
+use sqlparser::ast;
+
+use crate::bind::function::function_name;
+use crate::syntax::{name_of, type_of};
+
+/// The name that PostgreSQL gives a column without an alias, and whether a cast around it keeps that name.
+pub(super) fn name_for(tree: &ast::Expr) -> Option<(String, bool)> {
+    use ast::Expr as Tree;
+    let of_type = |data_type| {
+        // The name of a type that is not built in is its last part.
+        let defined = std::cell::Cell::new(None);
+        let ty = type_of(data_type, &|parts| {
+            defined.set(parts.last().cloned());
+            Ok(Some(Type::Text))
+        });
+        ty.ok().map(|(ty, _)| {
+            (
+                defined
+                    .take()
+                    .unwrap_or_else(|| ty.element().unwrap_or(ty).name().to_owned()),
+                false,
+            )
+        })
+    };
+    let name = match tree {
+        Tree::Identifier(name) => name_of(name),
+        Tree::CompoundIdentifier(path) => name_of(path.last()?),
+        Tree::CompoundFieldAccess { root, access_chain } => {
+            let field = access_chain.iter().rev().find_map(|step| match step {
+                ast::AccessExpr::Dot(field) => Some(field),
+                ast::AccessExpr::Subscript(_) => None,
+            });
+            return name_for(field.unwrap_or(root));
+        }
+        Tree::Nested(inner) | Tree::Collate { expr: inner, .. } => return name_for(inner),
+        Tree::Cast {
+            expr, data_type, ..
+        } => {
+            return name_for(expr)
+                .filter(|(_, is_strong)| *is_strong)
+                .or_else(|| of_type(data_type));
+        }
+        Tree::TypedString(typed) => return of_type(&typed.data_type),
+        Tree::Interval(_) => return Some(("interval".into(), false)),
+        Tree::Case { else_result, .. } => {
+            return else_result
+                .as_deref()
+                .and_then(name_for)
+                .filter(|(_, is_strong)| *is_strong)
+                .or(Some(("case".into(), false)));
+        }
+        Tree::Function(function) => function_name(&function.name).ok()?,
+        Tree::Trim {
+            trim_where: Some(ast::TrimWhereField::Leading),
+            ..
+        } => "ltrim".into(),
+        Tree::Trim {
+            trim_where: Some(ast::TrimWhereField::Trailing),
+            ..
+        } => "rtrim".into(),
+        Tree::Trim { .. } => "btrim".into(),
+        Tree::Substring {
+            shorthand: true, ..
+        } => "substr".into(),
+        Tree::Substring { .. } => "substring".into(),
+        Tree::Exists { negated: false, .. } => "exists".into(),
+        Tree::BinaryOp {
+            op: ast::BinaryOperator::Overlaps,
+            ..
+        } => "overlaps".into(),
+        Tree::Array(_) => "array".into(),
+        Tree::Tuple(_) => "row".into(),
+        Tree::Extract { .. } => "extract".into(),
+        Tree::Position { .. } => "position".into(),
+        Tree::Overlay { .. } => "overlay".into(),
+        Tree::AtTimeZone { .. } => "timezone".into(),
+        Tree::Ceil { .. } => "ceil".into(),
+        Tree::Floor { .. } => "floor".into(),
+        Tree::Subquery(query) => return first_name(&query.body).map(|name| (name, true)),
+        _ => return None,
+    };
+    Some((name, true))
+}
+
+fn first_name(body: &ast::SetExpr) -> Option<String> {
+    match body {
+        ast::SetExpr::Select(select) => match select.projection.first()? {
+            ast::SelectItem::ExprWithAlias { alias, .. } => Some(name_of(alias)),
+            ast::SelectItem::UnnamedExpr(tree) => name_for(tree).map(|(name, _)| name),
+            _ => None,
+        },
+        ast::SetExpr::Query(query) => first_name(&query.body),
+        ast::SetExpr::SetOperation { left, .. } => first_name(left),
+        ast::SetExpr::Values(_) => Some("column1".into()),
+        _ => None,
+    }
+}

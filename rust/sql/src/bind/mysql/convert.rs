@@ -1,0 +1,285 @@
+//! Converts a value to another class, and calls functions with converted arguments.
+
+use aurora_datum::{
+    Body, Context, Datum, Error, Function, Result, SqlState, Type, Volatility, mysql_function,
+};
+
+use super::fault;
+use super::types::{Class, FRACTION_MAX, integer, null, scale_of, scaled, wide};
+use crate::bind::coerce::folded;
+use crate::bind::function::resolve;
+use crate::bind::wrong_width;
+use crate::plan::{Comparison, Expr, ExprKind, Firmness, Shape};
+
+/// Whether a text ends in an offset from UTC. As a date and time, it then depends on the session's time zone.
+fn has_offset(value: &Datum) -> bool {
+    matches!(value, Datum::Text(text) if matches!(text.as_bytes(), [_, .., b'+' | b'-', _, _, b':', _, _]))
+}
+
+/// A call with arguments of the right types. With constants it gives a constant, unless it fails or warns.
+pub(super) fn apply(function: &'static Function, arguments: Vec<Expr>, ty: Type) -> Expr {
+    let constant = |argument: &Expr| match &argument.kind {
+        ExprKind::Constant(value) if !has_offset(value) => Some(value.clone()),
+        _ => None,
+    };
+    if let (Body::Scalar(body), Volatility::Immutable) = (function.body, function.volatility)
+        && let Some(values) = arguments.iter().map(constant).collect::<Option<Vec<_>>>()
+    {
+        if function.strict && values.iter().any(Datum::is_null) {
+            return Expr::null(ty);
+        }
+        if let Ok(value) = body(&Context::default(), &values) {
+            return Expr::constant(value, ty);
+        }
+    }
+    Expr::new(ExprKind::Call(function, arguments), ty)
+}
+
+pub(super) fn wrong_count<T>(name: &str) -> Result<T> {
+    let message = format!(
+        "wrong number of arguments for the function {}",
+        name.trim_start_matches('_')
+    );
+    fault(SqlState::UNDEFINED_FUNCTION, 1582, message)
+}
+
+/// One of MySQL's functions, its arguments converted, and the type of its result. That is the first argument's, unless it is
+/// declared.
+pub(super) fn signature(
+    name: &str,
+    arguments: Vec<Expr>,
+) -> Result<(&'static Function, Vec<Expr>, Type)> {
+    let function = mysql_function(name)
+        .ok_or_else(|| Error::unsupported(format_args!("the function {name}")))?;
+    if !function.takes(arguments.len()) {
+        return wrong_count(name);
+    }
+    let convert = |(index, argument)| match function.parameter_type(index) {
+        Some(ty) => converted_to(argument, ty),
+        None => plain(argument),
+    };
+    let arguments = arguments
+        .into_iter()
+        .enumerate()
+        .map(convert)
+        .collect::<Result<Vec<_>>>()?;
+    let ty = function
+        .fixed_result()
+        .or(arguments.first().map(|first| first.ty));
+    Ok((function, arguments, ty.unwrap_or(Type::Text)))
+}
+
+/// Calls one of MySQL's functions.
+pub(super) fn call(name: &str, arguments: impl Into<Vec<Expr>>) -> Result<Expr> {
+    let (function, arguments, ty) = signature(name, arguments.into())?;
+    Ok(apply(function, arguments, ty))
+}
+
+/// Calls a function or an operator that means the same in PostgreSQL, so that the storage nodes can evaluate it.
+pub(super) fn shared_call(name: &str, arguments: impl Into<Vec<Expr>>) -> Result<Expr> {
+    let arguments = arguments.into();
+    let resolved = resolve(name, &arguments)?;
+    Ok(apply(resolved.function, arguments, resolved.result))
+}
+
+/// PostgreSQL's cast.
+pub(super) fn cast(value: Expr, to: Type) -> Expr {
+    let shape = value.shape;
+    match (value.ty, to) {
+        (from, to) if from == to => value,
+        // These have one representation. The type of a cast decides what it does.
+        (Type::Int2 | Type::Int4 | Type::Oid, Type::Int8)
+        | (Type::Varchar, Type::Text)
+        | (Type::Text, Type::Varchar)
+            if !matches!(value.kind, ExprKind::Cast(_)) =>
+        {
+            Expr { ty: to, ..value }
+        }
+        _ => folded(ExprKind::Cast(Box::new(value)), to).with_shape(shape),
+    }
+}
+
+/// A value in the type of its class. A boolean and a `FLOAT` stay as they are.
+pub(super) fn plain(value: Expr) -> Result<Expr> {
+    match value.ty {
+        Type::Record => wrong_width("an operand must have one column"),
+        Type::Unknown => Ok(null()),
+        Type::Bool | Type::Float4 => Ok(value),
+        _ => {
+            let ty = Class::of(&value).ty();
+            Ok(cast(value, ty))
+        }
+    }
+}
+
+/// A decimal with the digits that it shows.
+pub fn rounded(value: Expr) -> Result<Expr> {
+    match value.shape {
+        _ if value.ty == Type::Record => plain(value),
+        Shape {
+            is_unrounded: true,
+            scale: Some(scale),
+            ..
+        } => {
+            let digits = Expr::constant(Datum::Int(scale.into()), Type::Int4);
+            Ok(scaled(shared_call("round", [value, digits])?, Some(scale)))
+        }
+        _ => Ok(value),
+    }
+}
+
+/// A value in the class in which arithmetic sees it.
+pub(super) fn number(value: Expr) -> Result<Expr> {
+    let (scale, value) = (scale_of(&value), plain(value)?);
+    if let Some(labels) = value.shape.labels {
+        let position = cast(cast(value, Type::Enum(labels)), Type::Int8);
+        return Ok(scaled(cast(position, Type::Float8), None));
+    }
+    Ok(match Class::of(&value) {
+        Class::Int if value.ty == Type::Bool => cast(cast(value, Type::Int4), Type::Int8),
+        Class::Double => cast(value, Type::Float8),
+        Class::Int | Class::Wide | Class::Decimal => value,
+        Class::Bytes if value.shape.is_bits => wide(call("_bits_of", [value])?),
+        Class::Date | Class::DateTime | Class::Time if scale == Some(0) => {
+            call("_integer", [value])?
+        }
+        Class::DateTime | Class::Time => call("_decimal", [value])?.with_shape(Shape {
+            scale,
+            is_unrounded: true,
+            ..Shape::default()
+        }),
+        _ => call("_double", [value])?,
+    })
+}
+
+/// Whether a value is text, or something else that is read as a number from its text.
+pub(super) fn is_read_as_number(value: &Expr) -> bool {
+    Class::of(value) >= Class::Json && value.shape.labels.is_none() && !value.shape.is_bits
+}
+
+pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
+    let value = plain(value)?;
+    let (from, scale) = (Class::of(&value), scale_of(&value));
+    Ok(match (from, to) {
+        (_, Class::Null) => value,
+        (Class::Null, _) => scaled(Expr::null(to.ty()), Some(0)),
+        (Class::Int, Class::Int) | (Class::Double, Class::Double) => number(value)?,
+        _ if from == to => value,
+        (_, Class::Int | Class::Wide | Class::Decimal | Class::Double) => {
+            let value = if is_read_as_number(&value) {
+                value
+            } else {
+                number(value)?
+            };
+            let is_unrounded = value.shape.is_unrounded;
+            let value = match (Class::of(&value), to) {
+                (Class::Int, _)
+                | (Class::Wide | Class::Decimal, Class::Wide | Class::Decimal | Class::Double) => {
+                    cast(value, to.ty())
+                }
+                (_, Class::Int) => call("_integer", [value])?,
+                (_, Class::Double) => call("_double", [value])?,
+                _ => call("_decimal", [value])?,
+            };
+            let scale = scale.filter(|_| to == Class::Decimal);
+            value.with_shape(Shape {
+                scale,
+                is_unrounded: is_unrounded && scale.is_some(),
+                ..Shape::default()
+            })
+        }
+        (Class::Date, Class::DateTime) => scaled(cast(value, Type::Timestamp), scale),
+        (Class::DateTime, Class::Date) => scaled(cast(value, Type::Date), None),
+        (Class::Time, Class::DateTime) => scaled(call("_today_at", [value])?, scale),
+        (Class::Time, Class::Date) => call("_date", [call("_today_at", [value])?])?,
+        (_, Class::Date) => call("_date", [value])?,
+        (_, Class::DateTime | Class::Time) => {
+            let digits = fraction_digits(&value);
+            scaled(
+                call(
+                    if to == Class::Time {
+                        "_time"
+                    } else {
+                        "_datetime"
+                    },
+                    [value],
+                )?,
+                Some(digits),
+            )
+        }
+        (_, Class::Json) => call("_json_scalar", [rounded(value)?])?,
+        (_, Class::Bytes) if value.shape.bit_bytes > 0 => {
+            let count = integer(value.shape.bit_bytes);
+            call("_bytes_of", [value, count])?
+        }
+        (_, Class::Bytes) => call("_bytes", [value])?,
+        (Class::Bytes, Class::Text) => call("_utf8", [value])?,
+        (_, Class::Text) => {
+            let text = call("_text", [rounded(value)?, integer(scale.unwrap_or(0))])?;
+            text.with_shape(Shape {
+                is_exact: from == Class::Json,
+                firmness: firmness_of_text(from),
+                ..Shape::default()
+            })
+        }
+    })
+}
+
+fn firmness_of_text(from: Class) -> Firmness {
+    if from == Class::Json {
+        Firmness::Column
+    } else {
+        Firmness::Literal
+    }
+}
+
+/// The digits of a second's fraction that a value has as a time.
+pub(super) fn fraction_digits(value: &Expr) -> u8 {
+    let digits = match &value.kind {
+        ExprKind::Constant(Datum::Text(text)) if text.contains(':') || !text.contains('-') => {
+            let fraction = text.rsplit_once('.').map_or("", |(_, fraction)| fraction);
+            Some(
+                fraction
+                    .bytes()
+                    .take(FRACTION_MAX.into())
+                    .take_while(u8::is_ascii_digit)
+                    .count() as u8,
+            )
+        }
+        ExprKind::Constant(Datum::Text(_)) => Some(0),
+        _ => scale_of(value),
+    };
+    digits.unwrap_or(FRACTION_MAX).min(FRACTION_MAX)
+}
+
+/// Converts a value for a parameter or a clause of a type. `json` takes any value as JSON, and `jsonb` a document.
+pub fn converted_to(value: Expr, ty: Type) -> Result<Expr> {
+    match (ty, Class::of(&value)) {
+        (Type::Bool, _) if value.ty == Type::Bool => Ok(value),
+        (Type::Bool, _) => compare_with_zero(number(value)?),
+        (Type::Json, _) => call("_json_value", [rounded(value)?]),
+        (Type::Jsonb, Class::Text) => call("_json", [value]),
+        (Type::Jsonb, Class::Null | Class::Json) => converted(value, Class::Json),
+        (Type::Jsonb, Class::Bytes) => fault(
+            SqlState::DATATYPE_MISMATCH,
+            3144,
+            "a binary string is no JSON document",
+        ),
+        (Type::Jsonb, _) => fault(
+            SqlState::DATATYPE_MISMATCH,
+            3146,
+            "a JSON document must be a string or of type JSON",
+        ),
+        (Type::TimestampTz, _) if value.ty == ty => Ok(value),
+        (Type::TimestampTz, _) => Ok(cast(converted(value, Class::DateTime)?, ty)),
+        _ => converted(value, Class::of(&Expr::null(ty))),
+    }
+}
+
+fn compare_with_zero(number: Expr) -> Result<Expr> {
+    let zero = Box::new(converted(integer(0), Class::of(&number))?);
+    Ok(folded(
+        ExprKind::Compare(Comparison::Ne, Box::new(number), zero),
+        Type::Bool,
+    ))
+}
