@@ -47,6 +47,8 @@ nav:
       - how-to/replicas-and-failover.md
       - how-to/backup-and-restore.md
       - how-to/time-travel.md
+      - how-to/change-data-capture.md
+      - how-to/disaster-recovery.md
       - how-to/operate-nodes.md
       - how-to/test-with-faults.md
   - Reference:
@@ -74,6 +76,7 @@ nav:
           - reference/api/sql.md
           - reference/api/asyncio.md
           - reference/api/backup.md
+          - reference/api/changes.md
           - reference/api/status.md
           - reference/api/faults.md
           - reference/api/exceptions.md
@@ -83,6 +86,7 @@ nav:
           - reference/formats/node.md
           - reference/formats/manifest.md
           - reference/formats/backup.md
+          - reference/formats/change-log.md
   - Design:
       - design/overview.md
       - design/invariants.md
@@ -95,6 +99,7 @@ nav:
       - design/shared-mode.md
       - design/timelines.md
       - design/backup.md
+      - design/change-log.md
       - design/query.md
       - design/sql.md
       - design/binding.md

@@ -18,6 +18,7 @@ SECTIONS = {
     "Mixed workloads": ("mixes", "sysbench"),
     "Startup, disk space and memory": ("open", "reopen", "bytes", "rss"),
     "Replicas and failover": ("replica_lag", "replica_scan", "failover", "postgres_replication"),
+    "The change log and region replicas": ("change_log",),
     "Several processes": ("shared",),
     "Lost nodes": ("az_lost", "reprotect"),
     "Backtrack, clones and backups": ("backtrack", "clone", "backup", "restore"),

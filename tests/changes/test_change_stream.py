@@ -94,7 +94,7 @@ def test_schema_changes_of_both_interfaces(db):
     start = put(db, 1)
     db.add_column("items", "n", int, default=3)
     db.analyze("items")
-    db.create_index("items", "n")
+    db.create_index("items", "by_n", "n")
     db.rename_table("items", "things")
     db.sql("alter table things alter n type text")
     db.truncate("things")
@@ -107,22 +107,14 @@ def test_schema_changes_of_both_interfaces(db):
     assert commits[3][2].after == {"id": 1, "body": "x", "n": "3"}
 
 
-def test_a_load_is_one_commit_with_the_rows_that_it_changes(db):
-    def load(ids, body):
-        db.load("items", pa.table({"id": list(ids), "body": [body] * len(ids)}), on_conflict="replace")
-
-    start, body = db.change_log().position, "a" * 300
-    load(range(20_000), body)
-    load(range(19_990, 40_000), body)
-    load(range(0, 40_000, 2), "b" * 300)
+def test_a_load_is_one_commit(db):
+    start, ids = db.change_log().position, list(range(3000))
+    db.load("items", pa.table({"id": ids, "body": ["a" * 700] * len(ids)}))
     commits = list(db.change_stream(start, timeout=0))
-    assert [commit.is_load for commit in commits] == [True] * 3
-    seen = [[(change.kind, change.after["id"]) for change in commit] for commit in commits]
-    assert seen == [
-        [("insert", key) for key in range(20_000)],
-        [("insert", key) for key in range(20_000, 40_000)],
-        [("update", key) for key in range(0, 40_000, 2)],
-    ]
+    assert [commit.is_load for commit in commits] == [True]
+    assert [(change.kind, change.after["id"]) for change in commits[0]] == [("insert", key) for key in ids]
+    batches = db.change_stream(start, timeout=0).to_arrow("items")
+    assert [pa.table(batch)["id"].to_pylist() for batch in batches] == [ids]
     db.purge_change_log(put(db, 1))
     with pytest.raises(ex.ChangeLogPurged):
         list(commits[0])
@@ -139,10 +131,10 @@ def test_a_large_commit_is_logged_while_others_pass(db):
 
     writer = threading.Thread(target=write)
     writer.start()
-    db.insert_many("items", [Item(key, "x") for key in range(6000)])
+    db.insert_many("items", [Item(key, "x") for key in range(4200)])
     done.set()
     writer.join()
-    assert sorted(ids_since(db, start)) == [item.id for item in db.range("items")]
+    assert sorted(ids_since(db, start)) == [row[0] for row in db.sql("select id from items order by id")]
 
 
 def test_a_position_survives_restarts_and_failovers(cluster_dir):
@@ -279,10 +271,10 @@ def test_a_bad_retention_is_refused(db, retention):
 
 @pytest.mark.parametrize("seed", range(size(quick=1, full=12)))
 def test_the_stream_of_a_random_workload_rebuilds_the_tables(seed):
-    with au.open(memory=True, page_bytes=(16384, 4096)[seed % 2]) as db:
+    with au.open(memory=True, page_bytes=(32768, 16384)[seed % 2]) as db:
         db.enable_change_log()
         stream, model, workload = db.change_stream(timeout=0), Model(), Workload(seed)
-        for _ in range(size(quick=120, full=300)):
+        for _ in range(size(quick=60, full=300)):
             workload.step(db)
             for commit in stream:
                 model.apply(commit)

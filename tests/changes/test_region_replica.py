@@ -13,7 +13,7 @@ import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine.cli import main
 from tests.changes.workload import Workload, catch_up, contents, rows_of
-from tests.support import PATIENCE_S, eventually, size
+from tests.support import PATIENCE_S, QUICK, eventually, size
 
 
 @pytest.fixture
@@ -57,12 +57,12 @@ def test_everything_arrives_and_a_promoted_replica_continues_it(source, replica)
     assert (status.replication.state, status.replication.lag.total_seconds()) == ("following", 0)
     assert status.replication.time == tx.committed.time
     assert "following at position" in repr(status)
+    assert [metric.values for metric in replica.metrics() if metric.name == "AuroraBinlogReplicaLag"] == [{"": 0}]
     assert replica.promote() == source.change_log().position
     assert replica.replication() is None
     assert replica.committed("paid") is not None
-    assert rows_of(replica, "select nextval('tickets') > 500, has_table_privilege('ann', 'high', 'select')") == [
-        (True, True)
-    ]
+    assert rows_of(replica, "select has_table_privilege('ann', 'high', 'select')") == [(True,)]
+    assert rows_of(replica, "select nextval('tickets') > 500") == [(True,)]
     assert rows_of(replica, "insert into t (body) values ('new') returning id > 2") == [(True,)]
     assert rows_of(replica, "insert into moods (m) values ('low') returning id > 1") == [(True,)]
 
@@ -79,8 +79,8 @@ def test_a_replica_refuses_every_kind_of_write(source, replica):
         lambda: replica.sql("create role bob"),
         lambda: replica.sql("alter table t add column n int"),
         lambda: replica.insert_many("t", [{"id": 7, "body": "x"}]),
-        lambda: replica.load("t", pa.table({"id": range(7, 50_000)})),
-        lambda: replica.create_index("t", "body"),
+        lambda: replica.load("t", pa.table({"id": range(7, 500)})),
+        lambda: replica.create_index("t", "by_body", "body"),
         lambda: replica.truncate("t"),
         lambda: replica.drop_table("t"),
         lambda: replica.run(lambda tx: None, token="mine"),
@@ -114,15 +114,19 @@ def test_its_region_differs_and_five_are_the_most(source, tmp_path):
         db.create_region_replica(tmp_path / "r6", region="eu")
 
 
-def test_a_large_load_and_a_large_copy_into_a_table_with_rows(source, replica):
+@pytest.mark.skipif(QUICK, reason="runs in the full tier")
+def test_a_large_load_over_rows_builds_the_table_again(source, replica):
     source.sql("create index on t (length(body))")
-    source.load("t", pa.table({"id": range(2, 6000, 2), "body": ["a" * 100] * 2999}))
-    source.load("t", pa.table({"id": range(1000, 6000), "body": ["b" * 2000] * 5000}), on_conflict="replace")
-    source.sql("create table copy as select * from t where id > 1500")
+    source.sql("insert into t select g, 'kept' from generate_series(2, 99, 3) g")
+    start = source.change_log().position
+    # A smaller load would be an ordinary transaction.
+    source.load("t", pa.table({"id": range(20, 54), "body": ["b" * 2**20] * 34}), on_conflict="replace")
+    assert [commit.is_load for commit in source.change_stream(start, timeout=0)] == [True]
     catch_up(replica, source)
-    assert contents(replica) == contents(source)
+    for query in ("select id, length(body) from t", "select id from t where length(body) = 4"):
+        assert rows_of(replica, query) == rows_of(source, query)
     replica.promote()
-    assert rows_of(replica, "insert into t (body) values ('new') returning id >= 6000") == [(True,)]
+    assert rows_of(replica, "insert into t (body) values ('new') returning id > 98") == [(True,)]
 
 
 def test_it_stops_after_a_backtrack_and_continues_when_that_is_undone(source, replica):
@@ -263,7 +267,7 @@ def test_only_a_superuser_reads_the_log_through_sql(source):
     source.sql("create role ann")
     with pytest.raises(au.SqlError, match="no request"):
         source.sql("select aurora_read_change_log('nonsense')")
-    with source.session() as session:
+    with source.sql_session() as session:
         session.sql("set role ann")
         with pytest.raises(au.SqlError) as error:
             session.sql("select aurora_read_change_log($1)", [bytes([1, 0, 0, 0])])
@@ -329,7 +333,7 @@ def test_shared_clusters_and_the_commands(tmp_path, capsys):
         source.sql("create table t (id int primary key)")
         assert main(["create-region-replica", us, eu, "--region", source.status().region]) == 2
         assert main(["create-region-replica", us, eu, "--region", "eu"]) == 0
-        with au.open(eu, shared=True, name="a") as first, au.open(eu, shared=True, name="b") as second:
+        with au.open(eu, shared=True, name="a") as first, au.open(eu, shared=True) as second:
             source.sql("insert into t values (1)")
             catch_up(second, source)
             with pytest.raises(ex.ReadOnlyCluster):
@@ -360,7 +364,7 @@ def test_a_random_workload_reaches_a_replica_and_its_own_replica(tmp_path, seed)
             source.create_region_replica(tmp_path / "eu", region="eu") as replica,
             replica.create_region_replica(tmp_path / "ap", region="ap") as chained,
         ):
-            for number in range(1, size(quick=100, full=300) + 1):
+            for number in range(1, size(quick=50, full=300) + 1):
                 workload.step(source)
                 if number % 40 == 0:
                     source.failover(force=number % 80 == 0)

@@ -31,7 +31,8 @@ def contents(db):
         found[schema, name] = rows_of(db, f'select * from "{schema}"."{name}"')
     for name in db.tables():
         for index in db.table(name).indexes:
-            found[name, index] = sorted(map(repr, db.range(db.table(name).index(index))))
+            with db.view() as view:
+                found[name, index.name] = [repr(row) for row in view.range(index)]
     return found
 
 
@@ -85,7 +86,7 @@ class Model:
 class Workload:
     """Every table has the columns ``id``, ``body`` and ``n``. A step that the database refuses changes nothing."""
 
-    def __init__(self, seed, *, load_rows=5000):
+    def __init__(self, seed, *, load_rows=4200):
         self.random, self.numbers, self.load_rows = random.Random(seed), itertools.count(), load_rows
 
     def step(self, db):
@@ -95,9 +96,8 @@ class Workload:
         elif self.random.random() < 0.03:
             return self.load(db, self.random.choice(tables))
         else:
-            kinds = self.random.choices(
-                (self.write, self.alter, self.create), (12, 5, 0.5), k=self.random.randint(1, 3)
-            )
+            count = self.random.randint(1, 3)
+            kinds = self.random.choices((self.write, self.alter, self.create), (12, 5, 0.5), k=count)
             table = self.random.choice(tables)
             statements = [one for kind in kinds for one in kind(tables, table)]
         token = f"token-{next(self.numbers)}" if self.random.random() < 0.1 else None
@@ -167,7 +167,7 @@ class Workload:
                 ],
                 [f"{alter} drop constraint {member}"],
                 [f"{alter} rename to {spare}"],
-                [f"{alter} rename to {spare}", f"alter table {other} rename to {table}", f"alter table {spare} rename to {other}"],
+                [f"alter table {a} rename to {b}" for a, b in ((table, spare), (other, table), (spare, other))],
                 [f"truncate {table} cascade"],
                 [f"drop table {table} cascade"],
                 [f"drop table {table} cascade", f"create table {table} (id int primary key, body text, n int)"],
@@ -181,6 +181,6 @@ class Workload:
     def load(self, db, table):
         first = self.random.choice((110, 2000, 4000))
         ids = range(first, first + self.random.choice((3, self.load_rows)))
-        rows = pa.table({"id": list(ids), "body": [f"loaded {self.name('l')}".ljust(200) for _ in ids]})
+        rows = pa.table({"id": list(ids), "body": [f"loaded {self.name('l')}" for _ in ids]})
         with contextlib.suppress(au.UsageError):
             db.load(table, rows, on_conflict=self.random.choice(("replace", "ignore")))

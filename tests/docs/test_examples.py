@@ -33,6 +33,7 @@ def test_every_example_is_run_here() -> None:
         "undo.py",
         "backup.py",
         "loading.py",
+        "lose_a_region.py",
         "migrations.py",
         "partitions.py",
         "partitions_dask.py",
@@ -57,6 +58,12 @@ def test_backup(tmp_path: Path) -> None:
     assert "accounts: 1,000 rows, matches the source: True" in out
     assert "rows: 1000" in out
     assert "rows after the mistake: 500" in out
+
+
+def test_lose_a_region(tmp_path: Path) -> None:
+    out = run("lose_a_region.py", cwd=tmp_path)
+    assert "eu-west-1 is promoted with" in out
+    assert "the next order has a new number: True" in out
 
 
 def test_migrations(tmp_path: Path) -> None:

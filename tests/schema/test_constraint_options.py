@@ -83,6 +83,14 @@ def test_a_failed_change_of_a_key_changes_nothing(db, key, to, error):
     assert [country.id for country in db.scan("countries")] == [1, 2]
 
 
+def test_a_linked_table_that_is_dropped_meanwhile_is_a_retryable_error(db):
+    db.add_foreign_key("cities", "country", parent="countries", name="in_country", timing="deferred")
+    with pytest.raises(ex.SchemaChanged), db.transaction() as tx:  # noqa: PT012
+        tx.insert("cities", (3, "Rome", None, True))
+        db.drop_constraint("cities", "in_country")
+        db.drop_table("countries")
+
+
 def test_deferred_constraints_are_checked_at_the_commit(db):
     db.add_foreign_key("cities", "country", parent="countries", timing="deferred")
     assert db.create_index("cities", "by_name", "name", unique=True, timing="deferrable").timing == "deferrable"

@@ -425,3 +425,17 @@ def test_a_replica_that_has_handed_over_names_the_new_writer(processes: Processe
         assert replica.run("db.instances[0]") == "web"
         with pytest.raises(ex.ReadOnlyInstance, match="the writer is web"):
             replica.run("put(1, 1)")
+
+
+def test_a_member_writes_a_table_that_it_has_locked_and_left_unchanged(tmp_path):
+    """The owner had not looked the table up since it opened, and refused the commit."""
+
+    class Note(au.Row, key="id"):
+        id: int
+
+    with au.open(tmp_path / "locked") as db:
+        db.create_table("notes", Note)
+    with au.open(tmp_path / "locked", shared=True) as db:
+        with db.transaction() as tx:
+            tx.insert(tx.schema.create_table("notes", Note, exist_ok=True), Note(1))
+        assert db.scan("notes").count() == 1

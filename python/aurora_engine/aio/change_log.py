@@ -48,7 +48,8 @@ class AsyncChangeStream:
             self._fetching = self._fetching or loop.run_in_executor(None, self._stream._fetch, 0)
             await asyncio.wait([self._fetching])
             fetched, self._fetching = self._fetching, None
-            if fetched.result():
+            # After a cancelled wait, another one may have taken what that fetched.
+            if fetched.result() and self._stream._commits:
                 return True
             if loop.time() >= deadline:
                 return False

@@ -28,7 +28,7 @@ def add_commands(commands: Commands) -> None:
     add_output(command, progress=True)
 
     command = add_command(
-        commands, "create-region-replica", _create, "create a read-only cluster in another region that follows this one",
+        commands, "create-region-replica", _create, "create a read-only copy in another region, which follows",
         "data/shop /mnt/eu/shop --region eu-west-1",
         "data/shop /mnt/eu/shop --region eu-west-1 --source postgresql://admin@db.example.com/aurora",
     )  # fmt: skip

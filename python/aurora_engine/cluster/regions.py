@@ -55,7 +55,10 @@ class Regions(ChangeLogging):
 
     def replication(self) -> ReplicationStatus | None:
         """Returns how this cluster follows its source, or ``None`` if it is writable. ``status()`` has it too."""
-        return state.status_of(state.read(self), is_running=self._follower is not None or self._is_member)
+        stored, follower = dict(state.read(self)), self._follower
+        if follower is not None and follower.unstored_error is not None:
+            stored[state.APPLY_ERROR] = follower.unstored_error
+        return state.status_of(stored, is_running=follower is not None or self._is_member)
 
     def region_replicas(self) -> dict[str, str]:
         """Returns the region of each region replica of this cluster, by its directory."""

@@ -13,7 +13,7 @@ import time
 import weakref
 
 from aurora_engine import _engine
-from aurora_engine.exceptions import AuroraError, ClusterClosed, CommitUnknown, ReplicationChanged, Retryable
+from aurora_engine.exceptions import AuroraError, ClusterClosed, CommitUnknown, Retryable, WriteConflict
 from aurora_engine.replication import state
 from aurora_engine.replication.links import Link, LinkError
 
@@ -30,6 +30,8 @@ class Follower:
 
     def __init__(self, cluster: _engine.Cluster, *, only_as_owner: bool) -> None:
         self._only_as_owner, self._pid = only_as_owner, os.getpid()
+        self.unstored_error: str | None = None
+        """Why it has stopped, if the cluster cannot even store that."""
         self._cluster = weakref.ref(cluster)
         self._batch = _BATCH_MAX
         self._pause_s = _RECONNECT_MIN_S
@@ -67,9 +69,10 @@ class Follower:
                 pause_s = self._attempt()
             except ClusterClosed:
                 return
-            except AuroraError:
-                # The cluster cannot even store the error now.
+            except AuroraError as error:
                 pause_s = _RETRY_S
+                if not isinstance(error, Retryable):
+                    self.unstored_error = f"{type(error).__name__}: {error}"
             self._stopping.wait(pause_s)
 
     def _attempt(self) -> float:
@@ -82,23 +85,30 @@ class Follower:
         try:
             with contextlib.closing(Link(stored[state.SOURCE])) as link:
                 self._follow(link, stored)
-        except LinkError as error:
+        except ClusterClosed:
+            raise
+        except (LinkError, AuroraError) as error:
+            return self._recover(error, stored)
+        return 0
+
+    def _recover(self, error: LinkError | AuroraError, stored: state.State) -> float:
+        """Returns the pause before the next attempt."""
+        if isinstance(error, LinkError):
             self._report(stored, {state.LINK_ERROR: str(error), state.APPLY_ERROR: None})
             self._pause_s = min(2 * self._pause_s, _RETRY_S)
             return self._pause_s
-        except ClusterClosed:
-            raise
-        except (ReplicationChanged, Retryable, CommitUnknown):
+        # Nobody else writes here, so a conflict means that the data is not the source's.
+        if isinstance(error, Retryable | CommitUnknown) and not isinstance(error, WriteConflict):
             return _RECONNECT_MIN_S
-        except AuroraError as error:
-            # Smaller batches apply every commit before the one that fails.
-            if self._batch > 1:
-                self._batch = max(1, self._batch // 16)
-                return 0
-            cause = f"{type(error).__name__}: {error}"
-            self._report(stored, {state.APPLY_ERROR: cause, state.LINK_ERROR: None})
-            return _RETRY_S
-        return 0
+        # Smaller batches apply every commit before the one that fails.
+        if self._batch > 1:
+            self._batch = max(1, self._batch // 16)
+            return 0
+        cause = f"{type(error).__name__}: {error}"
+        if isinstance(error, WriteConflict):
+            cause = f"row {error.key} of table {error.table!r} differs from the source's; create the replica again"
+        self._report(stored, {state.APPLY_ERROR: cause, state.LINK_ERROR: None})
+        return _RETRY_S
 
     def _has_turn(self) -> bool:
         """Of the processes of a shared cluster, the owner follows, and any that was told to."""
@@ -111,6 +121,7 @@ class Follower:
         while self._has_turn():
             count = applier.apply(self._batch, 0 if has_error else _IDLE_S)
             self._contact_us, self._pause_s = time.time_ns() // 1000, _RECONNECT_MIN_S
+            self.unstored_error = None
             if has_error:
                 names = (state.LINK_ERROR, state.APPLY_ERROR, *(() if count else (state.BEHIND_SINCE,)))
                 has_error = not state.update(self._db(), dict.fromkeys(names), source)

@@ -58,11 +58,17 @@ def metrics_of(cluster: Monitored) -> list[Metric]:
     states = {state: float(sum(node.state == state for node in status.nodes)) for state in _NODE_STATES}
     left = max(0, status.volume_bytes_max - status.volume_bytes)
 
+    behind = None if status.replication is None else status.replication.lag
+
     def one(name: str, text: str, value: float, *, total: bool = False) -> Metric:
         return Metric(name, text, None, {"": value}, total)
 
     found = [
         Metric("AuroraReplicaLag", "Age of the oldest durable commit that is not yet visible, ms", INSTANCE, lags),
+        *(
+            () if behind is None
+            else [one("AuroraBinlogReplicaLag", "Lag of a region replica behind its source, s", behind.total_seconds())]
+        ),
         one("AuroraReplicaLagMaximum", "The largest lag of all replicas, ms", max(lags.values(), default=0.0)),
         one("AuroraReplicaLagMinimum", "The smallest lag of all replicas, ms", min(lags.values(), default=0.0)),
         Metric(

@@ -10,6 +10,7 @@ from typing import Any, Protocol
 from aurora_engine.exceptions import Damaged, OutsideWindow
 from aurora_engine.verifier.backup import Backup, is_backup
 from aurora_engine.verifier.catalogue import Table, tables
+from aurora_engine.verifier.change_log import ENTRIES, check_entries
 from aurora_engine.verifier.checked import Checks, Told
 from aurora_engine.verifier.commits import Moment
 from aurora_engine.verifier.damage import Problem
@@ -129,6 +130,9 @@ class Verification:
             elif self._at is None and self._names is None:
                 others.append((at, then, tables_then))
         found = Rebuild(volume, catalogue, self._checks).all(self._names, recorded, self._told)
+        if ENTRIES in catalogue and self._names is None:
+            with self._checks.noting():
+                check_entries(volume, catalogue[ENTRIES])
         for at, then, tables_then in others:
             self._prove(source, at, then, tables_then)
         return found

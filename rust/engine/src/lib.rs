@@ -84,7 +84,7 @@ pub use changes::format::{
 pub use changes::purge::PurgeBefore;
 pub use changes::read::{LogBounds, LogReply, LogRequest};
 pub use changes::tables::{
-    Chunk, LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, RETENTION, chunk_schema,
+    Chunk, LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, RETENTION, STARTED, chunk_schema,
 };
 pub use constraint_build::RuleBuild;
 pub use ddl::{RowScan, SchemaChange};

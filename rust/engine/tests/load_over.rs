@@ -10,9 +10,9 @@ use aurora_engine::{EngineError, Load, Mode, OverflowReader, RangeSpec, Table, T
 use aurora_page::{Geometry, Value};
 use common::{Db, Random, check, people};
 
-type Model = BTreeMap<i64, Vec<Value>>;
+pub type Model = BTreeMap<i64, Vec<Value>>;
 
-fn row(id: i64, version: i64) -> Vec<Value> {
+pub fn row(id: i64, version: i64) -> Vec<Value> {
     let len = match id % 97 {
         0 => 3000,
         1 => 900,
@@ -60,12 +60,12 @@ fn read(db: &Db, txn: &Txn, table: &Arc<Table>) -> Model {
     rows
 }
 
-fn now(db: &Db, table: &Arc<Table>) -> Model {
+pub fn now(db: &Db, table: &Arc<Table>) -> Model {
     let txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
     read(db, &txn, table)
 }
 
-fn write(db: &Db, table: &Arc<Table>, model: &mut Model, ids: &[i64], version: i64) {
+pub fn write(db: &Db, table: &Arc<Table>, model: &mut Model, ids: &[i64], version: i64) {
     let mut txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
     for id in ids {
         if version < 0 {
@@ -84,7 +84,7 @@ fn write(db: &Db, table: &Arc<Table>, model: &mut Model, ids: &[i64], version: i
 }
 
 /// What the shell does: the rows at the base and those of the load, which win, in key order.
-fn merge(db: &Db, table: &Arc<Table>, new: &Model) -> (Load, Txn) {
+pub fn merge(db: &Db, table: &Arc<Table>, new: &Model) -> (Load, Txn) {
     let mut load = db
         .run(|engine| engine.begin_load_over(table, db.now()))
         .unwrap();
@@ -107,7 +107,7 @@ fn merge(db: &Db, table: &Arc<Table>, new: &Model) -> (Load, Txn) {
     (load, txn)
 }
 
-fn link(db: &Db, load: &mut Load) -> Result<(), EngineError> {
+pub fn link(db: &Db, load: &mut Load) -> Result<(), EngineError> {
     db.run(|engine| engine.load_finish(load, db.now()))?;
     store(db, load);
     let linked = db.run(|engine| engine.load_link(load, db.now()));

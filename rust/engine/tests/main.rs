@@ -7,6 +7,7 @@ mod ahead;
 mod alter;
 mod basics;
 mod branched_tables;
+mod changes;
 mod cold_commits;
 mod constraints;
 mod cost;

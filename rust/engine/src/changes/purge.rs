@@ -4,7 +4,7 @@ use aurora_proto::Volume;
 
 use crate::changes::format::EntryHeader;
 use crate::changes::read::entry_from;
-use crate::changes::tables::{first_from, key_of, last_id, retention_us, visit_from};
+use crate::changes::tables::{RETENTION, first_from, key_of, last_id, setting, visit_from};
 use crate::engine::Engine;
 use crate::engine::claims::Turn;
 use crate::error::Attempt;
@@ -35,7 +35,7 @@ impl<V: Volume> Engine<V> {
         };
         let (position, time_us) = match before {
             PurgeBefore::Position(position) => (position, i64::MAX),
-            PurgeBefore::RetentionAt(at) => match retention_us(&log.entries) {
+            PurgeBefore::RetentionAt(at) => match setting(&log.entries, RETENTION) {
                 Some(retention) => (u64::MAX, at.saturating_sub(retention)),
                 None => return Ok(None),
             },

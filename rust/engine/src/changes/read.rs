@@ -5,7 +5,8 @@ use aurora_proto::Volume;
 
 use crate::changes::format::{EntryHeader, Input, Malformed, put_bytes};
 use crate::changes::tables::{
-    Chunk, LOG_ATTACHMENTS, LOG_ENTRIES, first_from, last_id, retention_us, visit_from,
+    Chunk, LOG_ATTACHMENTS, LOG_ENTRIES, RETENTION, STARTED, first_from, last_id, setting,
+    visit_from,
 };
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
@@ -32,7 +33,7 @@ pub enum LogRequest {
 /// What a change log holds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LogBounds {
-    /// Tells this log from any that the cluster had before it was switched off.
+    /// The time at which it was switched on, in microseconds. It tells this log from others, and clones keep it.
     pub id: u64,
     /// How long entries are kept, in microseconds.
     pub retention_us: i64,
@@ -119,8 +120,8 @@ fn bounds(view: &View<'_>, entries: &Table) -> Attempt<LogBounds> {
     let (first, oldest) = entry_from(view, entries, 0)?;
     let (last, newest) = entry_from(view, entries, last_id(view, entries)?)?;
     Ok(LogBounds {
-        id: entries.stable_id().0,
-        retention_us: retention_us(entries).unwrap_or(i64::MAX),
+        id: setting(entries, STARTED).unwrap_or(0) as u64,
+        retention_us: setting(entries, RETENTION).unwrap_or(i64::MAX),
         first,
         earliest: if oldest.previous == 0 {
             first

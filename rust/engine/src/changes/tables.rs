@@ -20,6 +20,8 @@ pub const LOG_ENTRIES: &str = "aurora.internal.log.entries";
 pub const LOG_ATTACHMENTS: &str = "aurora.internal.log.attachments";
 /// The annotation of [`LOG_ENTRIES`] that has the retention in microseconds.
 pub const RETENTION: &str = "retention";
+/// The annotation of [`LOG_ENTRIES`] that has the time at which the log was switched on, in microseconds.
+pub const STARTED: &str = "started";
 /// The annotation of [`crate::LOG_STATE`] that makes the cluster read-only. Its text ends the error of a write.
 pub const READ_ONLY: &str = "read only";
 
@@ -43,8 +45,9 @@ pub fn chunk_schema() -> Result<Schema, SchemaError> {
     Schema::new(1, columns, vec![part(0), part(1)])
 }
 
-pub(crate) fn retention_us(entries: &Table) -> Option<i64> {
-    let text = entries.definition.annotation(Subject::Table, RETENTION)?;
+/// The value of [`RETENTION`] or of [`STARTED`].
+pub(crate) fn setting(entries: &Table, label: &str) -> Option<i64> {
+    let text = entries.definition.annotation(Subject::Table, label)?;
     text.parse().ok()
 }
 

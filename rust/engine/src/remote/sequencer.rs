@@ -20,7 +20,7 @@ use crate::locks::{
 };
 use crate::pool::read_points::{ReadPoint, ReadPoints};
 use crate::remote::follower::OldestPoints;
-use crate::remote::write_set::{CommitId, RowChange, RowWrite, WriteSet};
+use crate::remote::write_set::{CommitId, RowChange, RowWrite, TableRef, WriteSet};
 use crate::schema::table::Table;
 use crate::storage::overflow::Spill;
 use crate::sync::Mutex;
@@ -250,6 +250,10 @@ impl<V: Volume> Engine<V> {
             for table in draft.base.iter().chain(&draft.table) {
                 check_draft_name(&table.name)?;
                 wants.push(table_lock(&table.name, LockMode::Exclusive));
+            }
+            // The commit writes such a table by its committed definition, which this engine may never have looked up.
+            if let Some(base) = draft.base.as_ref().filter(|_| !draft.is_changed()) {
+                self.resolve(&TableRef::of(base))?;
             }
             txn.writes.drafts.push(draft);
         }

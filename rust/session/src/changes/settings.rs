@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use aurora_engine::{
     Attempt, Isolation, LOG_ATTACHMENTS, LOG_ENTRIES, LOG_STATE, PurgeBefore, READ_ONLY, RETENTION,
-    SchemaChange, Subject, Table, TableSpec, chunk_schema,
+    STARTED, SchemaChange, Subject, Table, TableSpec, chunk_schema,
 };
 use aurora_page::{Column, DataType, KeyPart, Schema, Value};
 
@@ -79,7 +79,9 @@ impl Database {
         for name in [LOG_ENTRIES, LOG_ATTACHMENTS] {
             match (editor.lock(name)?, retention) {
                 (None, Some(_)) => {
-                    drop(editor.create_table(name, &TableSpec::new(schema.clone()))?)
+                    editor.create_table(name, &TableSpec::new(schema.clone()))?;
+                    let now = self.cluster()?.now_us().to_string();
+                    editor.change(name, &annotation(STARTED, Some(now)))?;
                 }
                 (Some(_), None) => editor.change(name, &SchemaChange::Drop)?,
                 _ => {}

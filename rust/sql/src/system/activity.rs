@@ -9,7 +9,7 @@ use crate::client::{Activity, without_passwords};
 
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
-    relation(FIRST_VIEW + 400, "pg_stat_activity",
+    relation(FIRST_VIEW + 450, "pg_stat_activity",
         "datid:oid datname:name pid:int4 leader_pid:int4 usesysid:oid usename:name application_name:text client_addr:text \
          client_hostname:text client_port:int4 backend_start:timestamptz xact_start:timestamptz query_start:timestamptz \
          state_change:timestamptz wait_event_type:text wait_event:text state:text query_id:int8 query:text backend_type:text",

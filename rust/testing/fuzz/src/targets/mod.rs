@@ -1,5 +1,6 @@
 //! The decoders, each with valid inputs to begin from.
 
+mod changes;
 mod page;
 mod proto;
 mod redo;
@@ -73,6 +74,7 @@ pub fn all() -> Vec<Target> {
     all.extend(store::targets());
     all.extend(scan::targets());
     all.extend(shared::targets());
+    all.extend(changes::targets());
     all
 }
 

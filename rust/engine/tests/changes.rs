@@ -1,0 +1,233 @@
+//! The change log on small pages that are evicted all the time: it replays to the table, and a purge leaves nothing behind.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use aurora_engine::{
+    EngineConfig, EngineError, LOG_ATTACHMENTS, LOG_ENTRIES, LogEntry, LogEvent, LogRequest,
+    Malformed, Mode, PurgeBefore, RowImages, Table, TableSpec, chunk_schema, decode_definitions,
+    decode_row_changes,
+};
+use aurora_page::{Geometry, Value};
+
+use crate::common::{Db, Random, check, config, people};
+use crate::load_over::{Model, link, merge, now, row, write};
+
+fn open(config: EngineConfig) -> (Db, Arc<Table>) {
+    let config = EngineConfig {
+        replication: true,
+        ..config
+    };
+    let db = Db::with(Geometry::new(1024, 64), config);
+    let create = db.run(|engine| engine.create_table("t", people(), false, db.now()));
+    (db, create.unwrap().0)
+}
+
+fn switch_on(db: &Db) {
+    let mut txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
+    let spec = TableSpec::new(chunk_schema().unwrap());
+    for name in [LOG_ENTRIES, LOG_ATTACHMENTS] {
+        let mut reserved = None;
+        let scratch = db
+            .run(|engine| engine.reserve_scratch(&mut txn, &mut reserved))
+            .unwrap();
+        db.run(|engine| engine.create_scratch(&scratch, &spec, db.now()))
+            .unwrap();
+        db.run(|engine| engine.adopt_table(&mut txn, name, &scratch, &[]))
+            .unwrap();
+    }
+    db.run(|engine| engine.commit(&mut txn, db.now(), None))
+        .unwrap();
+}
+
+/// The values that a request begins to fetch, by id.
+fn fetch(
+    db: &Db,
+    request: fn(i64, i64) -> LogRequest,
+    mut from: (i64, i64),
+) -> BTreeMap<i64, Vec<u8>> {
+    let txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
+    let mut values = BTreeMap::<i64, Vec<u8>>::new();
+    loop {
+        let reply = db
+            .run(|engine| engine.read_log(&txn, request(from.0, from.1)))
+            .unwrap();
+        if reply.chunks.is_empty() {
+            return values;
+        }
+        for chunk in reply.chunks {
+            from = (chunk.id, chunk.number + 1);
+            values.entry(chunk.id).or_default().extend(chunk.bytes);
+        }
+    }
+}
+
+/// Applies the entries after a position to the rows, and returns the last position.
+fn replay(db: &Db, mut position: u64, rows: &mut Model) -> u64 {
+    let attachment = |id| {
+        fetch(db, LogRequest::Attachment, (id, 1))
+            .remove(&id)
+            .unwrap()
+    };
+    for (id, bytes) in fetch(db, LogRequest::Entries, (position as i64 + 1, 0)) {
+        let definition = |id, index: usize| {
+            Ok::<_, Malformed>(decode_definitions(&attachment(id))?[index].clone())
+        };
+        let entry = LogEntry::decode(id as u64, &bytes, definition).unwrap();
+        assert_eq!(entry.previous, position);
+        position = entry.position;
+        for event in entry.events {
+            let changes = match event {
+                LogEvent::Rows { rows, .. } => rows,
+                LogEvent::Load {
+                    table,
+                    attachment: id,
+                } => decode_row_changes(&table, &attachment(id)).unwrap().0,
+                other => panic!("{other:?}"),
+            };
+            for RowImages { before, after } in changes {
+                let Value::Int(id) = before.as_ref().or(after.as_ref()).unwrap()[0] else {
+                    panic!("a key is an int")
+                };
+                assert_eq!(rows.remove(&id), before);
+                rows.extend(after.map(|row| (id, row)));
+            }
+        }
+    }
+    position
+}
+
+fn purge(db: &Db, before: u64) {
+    let step = || db.run(|engine| engine.purge_changes(PurgeBefore::Position(before), db.now()));
+    while step().unwrap().is_some() {}
+}
+
+/// The ids of the values in one of the log's tables.
+fn stored_ids(db: &Db, name: &str) -> usize {
+    let txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
+    let table = db
+        .run(|engine| engine.table_in(&txn, name))
+        .unwrap()
+        .unwrap();
+    let mut cursor = db
+        .run(|engine| engine.range(&txn, &table, Default::default()))
+        .unwrap();
+    let mut ids = Vec::new();
+    while let Some(block) = db.run(|engine| cursor.next_block(engine)).unwrap() {
+        ids.extend(
+            block
+                .rows()
+                .unwrap()
+                .iter()
+                .map(|row| row.values().unwrap().swap_remove(0)),
+        );
+    }
+    ids.dedup();
+    ids.len()
+}
+
+#[test]
+fn commits_loads_crashes_and_purges_replay_to_the_table() {
+    let (mut db, mut table) = open(EngineConfig {
+        large_changes: 40,
+        ..config()
+    });
+    db.evict_percent = 30;
+    switch_on(&db);
+    let (mut random, mut replayed) = (Random(7), Model::new());
+    let mut position = replay(&db, 0, &mut replayed);
+    for version in 1..60 {
+        let ids: Vec<i64> = (0..=random.below(60))
+            .map(|_| random.below(400) as i64)
+            .collect();
+        match version % 10 {
+            3 => write(&db, &table, &mut Model::new(), &ids, -1),
+            5 => {
+                let (mut load, _base) = merge(
+                    &db,
+                    &table,
+                    &ids.iter().map(|id| (*id, row(*id, version))).collect(),
+                );
+                // The load carries this commit over, and must not log it again.
+                write(&db, &table, &mut Model::new(), &[1000 + version], version);
+                link(&db, &mut load).unwrap();
+            }
+            7 => {
+                write(&db, &table, &mut Model::new(), &ids, version);
+                db = db.crash();
+                let found = db.run(|engine| engine.table("t", engine.published()));
+                table = found.unwrap().unwrap();
+            }
+            9 => purge(&db, position),
+            _ => write(&db, &table, &mut Model::new(), &ids, version),
+        }
+        db.volume.advance_all();
+        position = replay(&db, position, &mut replayed);
+        assert_eq!(replayed, now(&db, &table), "after step {version}");
+    }
+    // Only the last entry stays, with the definition that it refers to.
+    db = db.crash();
+    let table = db.run(|engine| engine.table("t", engine.published()));
+    write(&db, &table.unwrap().unwrap(), &mut Model::new(), &[1], 99);
+    purge(&db, u64::MAX);
+    assert_eq!(stored_ids(&db, LOG_ENTRIES), 1);
+    assert!(
+        stored_ids(&db, LOG_ATTACHMENTS) <= 7,
+        "a copy stays for the entries that could have referred to it"
+    );
+    while db.run(|engine| engine.sweep(db.now())).unwrap() {}
+    check::everything(&db);
+}
+
+#[test]
+fn a_load_that_began_before_the_log_is_in_it_and_a_failed_one_is_purged() {
+    let (db, table) = open(config());
+    let rows: Model = (0..300).map(|id| (id, row(id, 1))).collect();
+    let (mut load, _base) = merge(&db, &table, &rows);
+    switch_on(&db);
+    link(&db, &mut load).unwrap();
+    let mut replayed = Model::new();
+    replay(&db, 0, &mut replayed);
+    assert_eq!(replayed, rows);
+
+    let (mut load, _base) = merge(&db, &table, &[(5, row(5, 2))].into());
+    write(&db, &table, &mut Model::new(), &[5], 3);
+    assert!(matches!(
+        link(&db, &mut load),
+        Err(EngineError::LoadConflict { .. })
+    ));
+    let attachments = stored_ids(&db, LOG_ATTACHMENTS);
+    purge(&db, 0);
+    assert_eq!(
+        stored_ids(&db, LOG_ATTACHMENTS),
+        attachments,
+        "the load may still be linked"
+    );
+    db.engine.load_abort(&mut load);
+    purge(&db, 0);
+    assert_eq!(stored_ids(&db, LOG_ATTACHMENTS), attachments - 1);
+}
+
+#[test]
+fn the_images_of_a_commit_are_limited() {
+    let (db, table) = open(EngineConfig {
+        tx_bytes_max: 5000,
+        ..config()
+    });
+    switch_on(&db);
+    let ids = [0, 97, 194, 291, 388, 485];
+    ids.iter()
+        .for_each(|id| write(&db, &table, &mut Model::new(), &[*id], 1));
+    let mut txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
+    for id in ids {
+        let key = table.key(&[Value::Int(id)]).unwrap();
+        db.run(|engine| engine.delete(&mut txn, &table, &key))
+            .unwrap();
+    }
+    let refused = db.run(|engine| engine.commit(&mut txn, db.now(), None));
+    assert!(matches!(
+        refused,
+        Err(EngineError::TransactionTooLarge { .. })
+    ));
+    assert_eq!(now(&db, &table).len(), ids.len());
+}
