@@ -62,6 +62,10 @@ def test_a_second_server_is_a_replica_and_libpq_follows_the_writer(cluster_dir):
         assert [port_of(wanted) for wanted in ("read-write", "read-only", "primary", "standby")] == ports * 2
         with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
             ask(second.url, "CREATE TABLE notes (id int PRIMARY KEY)")
+        with psycopg.connect(second.url) as in_block:
+            assert in_block.execute("SELECT pg_is_in_recovery()").fetchone() == (True,)
+            with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+                in_block.execute("CREATE TABLE notes (id int PRIMARY KEY)")
         with connect(first.url) as old:
             assert main(["failover", str(cluster_dir)]) == 0
             assert eventually(lambda: "now a replica" in first.log and "now the writer" in second.log)
@@ -81,6 +85,8 @@ def test_a_second_server_is_a_replica_and_libpq_follows_the_writer(cluster_dir):
         (["--replicas", "16"], "0 to 15"),
         (["--replicas", "1", "--role", "writer"], "cannot be combined"),
         (["--reader-port", "0"], "also pass --replicas"),
+        (["--mysql-reader-port", "0"], "also pass --mysql-port"),
+        (["--mysql-port", "0", "--mysql-reader-port", "0"], "also pass --replicas"),
         (["--max-connections", "0"], "--max-connections: expected 1 to"),
         (["--login-timeout", "nan"], "--login-timeout: expected"),
         (["--pg-port", "65536"], "--pg-port: expected 0 to 65535"),

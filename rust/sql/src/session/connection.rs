@@ -377,7 +377,13 @@ impl Session {
         let txn = match &block.txn {
             Some(txn) => txn,
             None => {
-                let txn = source.begin(host, &self.settings, self.settings.modes.read_only)?;
+                let txn = match source.begin(host, &self.settings, self.settings.modes.read_only) {
+                    // A replica refuses only the writes. Drivers begin a block for any statement.
+                    Err(error) if error.state() == SqlState::READ_ONLY_SQL_TRANSACTION => {
+                        source.begin(host, &self.settings, true)?
+                    }
+                    begun => begun?,
+                };
                 for mark in &mut block.marks {
                     mark.savepoint = Some(txn.savepoint(Via(host), None).or_sql()?);
                 }
