@@ -181,7 +181,7 @@ asan: ## The Rust tests under AddressSanitizer (needs a nightly toolchain)
 
 ##@ Measure it
 .PHONY: bench
-bench: setup $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
+bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY)),mariadb),mariadb) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
 	$(PY) -m benches.run $(if $(ONLY),--only $(ONLY)) $(BENCH_ARGS)
 
 .PHONY: bench-quick

@@ -15,6 +15,7 @@ SECTIONS = {
     "Queries": ("tpch", "large_tpch", "scan"),
     "SQL": ("sql_lookups", "sql_tpch"),
     "The PostgreSQL server": ("server_pgbench", "server_copy"),
+    "The MySQL server": ("mysql_sysbench",),
     "Mixed workloads": ("mixes", "sysbench"),
     "Startup, disk space and memory": ("open", "reopen", "bytes", "rss"),
     "Replicas and failover": ("replica_lag", "replica_scan", "failover", "postgres_replication"),

@@ -24,13 +24,14 @@ BUFFERS = "1GB"
 
 
 @contextlib.contextmanager
-def our_server(folder: Path) -> Iterator[tuple[str, int]]:
-    """Run `aurora-engine serve` with its defaults. Yields its URL and its process id."""
+def our_server(folder: Path, *, for_mysql: bool = False) -> Iterator[tuple[str, int]]:
+    """Run `aurora-engine serve` with its defaults. Yields its URL, for PostgreSQL or MySQL, and its process id."""
     command = [sys.executable, "-m", "aurora_engine", "serve", str(folder), "--pg-port=0", "--trust", "--json"]
+    command += ["--mysql-port=0"] * for_mysql
     with subprocess.Popen([*command, "--log-level=error"], stdout=subprocess.PIPE, text=True) as process:
         try:
             lines = list(takewhile(lambda line: line != "}\n", process.stdout or ()))
-            yield json.loads("".join([*lines, "}"]))["url"], process.pid
+            yield json.loads("".join([*lines, "}"]))["mysql_url" if for_mysql else "url"], process.pid
         finally:
             process.terminate()
 

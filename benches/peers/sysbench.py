@@ -311,6 +311,7 @@ class Mariadb(Server):
     """MariaDB with InnoDB's defaults: every commit is synced."""
 
     name = "MariaDB"
+    settings: tuple[str, ...] = ("--skip-networking", "--innodb-buffer-pool-size=256M")
 
     def find(self) -> None:
         places = ("usr/sbin", "usr/bin")
@@ -329,9 +330,8 @@ class Mariadb(Server):
 
     def start(self) -> subprocess.Popen[bytes]:
         return self.launch(
-            self._mariadbd, "--no-defaults", f"--datadir={self._folder / 'data'}", "--skip-networking",
-            f"--socket={self._folder / 'socket'}", f"--pid-file={self._folder / 'pid'}",
-            "--innodb-buffer-pool-size=256M", "--max-connections=300",
+            self._mariadbd, "--no-defaults", f"--datadir={self._folder / 'data'}", *self.settings,
+            f"--socket={self._folder / 'socket'}", f"--pid-file={self._folder / 'pid'}", "--max-connections=300",
         )  # fmt: skip
 
     def connect(self) -> Any:
