@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import os
+import random
 import shutil
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -55,3 +56,13 @@ def not_rebuilt(cluster: Path, nodes: Iterable[str]) -> Iterator[None]:
     finally:
         for place in added:
             place.rmdir()
+
+
+def damaged(data: bytes, chance: random.Random) -> bytes:
+    """A message with a few random edits."""
+    changed = bytearray(data)
+    for _ in range(chance.choice([1, 1, 2, 5])):
+        at = chance.randrange(len(changed) + 1)
+        new = chance.choice([b"", b"\0", b"\xff" * 4, b"\x7f\xff\xff\xff", b"\x80\0", chance.randbytes(2)])
+        changed[at : at + chance.choice([0, 1, len(new)])] = new
+    return bytes(changed)

@@ -87,6 +87,15 @@ def ask(connection, statement: str, parameters=None) -> list[tuple]:
         return list(cursor.fetchall()) if cursor.description else []
 
 
+def refusal(connection: pymysql.Connection, statement: str) -> int | None:
+    """Runs a statement, and returns the number of its error if it has one."""
+    try:
+        ask(connection, statement)
+    except pymysql.MySQLError as error:
+        return error.args[0]
+    return None
+
+
 @contextlib.contextmanager
 def serving(db: au.Cluster, **options) -> Iterator[Server]:
     """Serves a cluster on free ports, without passwords unless ``trust=False``."""

@@ -1,7 +1,5 @@
 """Passwords, TLS, and what a client that has logged in may not do."""
 
-import datetime as dt
-import ipaddress
 import logging
 import subprocess
 import sys
@@ -9,31 +7,18 @@ import textwrap
 
 import psycopg
 import pytest
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
 from psycopg import errors
 
 import aurora_engine as au
 from aurora_engine.exceptions import InvalidOption
+from tests.server.certificates import self_signed
 from tests.server.running import HOST, serving
 from tests.support import PATIENCE_S, eventually
 
 
 @pytest.fixture(scope="module")
 def tls(tmp_path_factory):
-    """The options for a certificate that signs itself."""
-    key, now = ec.generate_private_key(ec.SECP256R1()), dt.datetime.now(dt.UTC)
-    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "test")])
-    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now - dt.timedelta(1), now + dt.timedelta(1))
-    names = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address(HOST))])
-    certificate = builder.add_extension(names, critical=False).sign(key, hashes.SHA256())
-    directory, pem = tmp_path_factory.mktemp("tls"), serialization.Encoding.PEM
-    (directory / "cert").write_bytes(certificate.public_bytes(pem))
-    (directory / "key").write_bytes(
-        key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
-    )
-    return {"tls_cert": str(directory / "cert"), "tls_key": str(directory / "key")}
+    return self_signed(tmp_path_factory.mktemp("tls"))
 
 
 @pytest.fixture
@@ -74,7 +59,7 @@ def test_a_key_that_does_not_fit_is_refused(tls):
 def test_another_address_needs_tls(tls):
     program = f"""
         import fcntl, socket, struct
-        import psycopg
+        import psycopg, pymysql
         import aurora_engine as au
 
         # Gives the namespace's own interface an address that is not a loopback one, and brings it up.
@@ -82,7 +67,7 @@ def test_another_address_needs_tls(tls):
         with socket.socket() as control:
             fcntl.ioctl(control, 0x8916, struct.pack("16sH2x4s16x", b"lo", socket.AF_INET, socket.inet_aton(address)))
             fcntl.ioctl(control, 0x8914, struct.pack("16sH22x", b"lo", 0x49))
-        with au.open(memory=True) as db, db.serve(address, 0, password="p", **{tls!r}) as server:
+        with au.open(memory=True) as db, db.serve(address, 0, mysql_port=0, password="p", **{tls!r}) as server:
             for mode in ("require", "disable"):
                 try:
                     options = dict(user="admin", password="p", dbname="aurora", sslmode=mode)
@@ -90,6 +75,12 @@ def test_another_address_needs_tls(tls):
                     print(mode, "connects")
                 except psycopg.OperationalError as error:
                     print(mode, "needs TLS" in str(error))
+            for options in ({{"ssl_ca": {tls["tls_cert"]!r}}}, {{"ssl_disabled": True}}):
+                try:
+                    pymysql.connect(host=address, port=server.mysql_port, user="admin", password="p", **options).close()
+                    print("MySQL connects")
+                except pymysql.OperationalError as error:
+                    print(error.args[0])
     """
     unshare = ["unshare", "--map-root-user", "--net"]
     if subprocess.call([*unshare, "true"], stderr=subprocess.DEVNULL) != 0:
@@ -97,7 +88,7 @@ def test_another_address_needs_tls(tls):
     output = subprocess.check_output(
         [*unshare, sys.executable, "-c", textwrap.dedent(program)], text=True, timeout=PATIENCE_S
     )
-    assert output == "require connects\ndisable True\n"
+    assert output == "require connects\ndisable True\nMySQL connects\n3159\n"
 
 
 def test_sql_cannot_reach_the_files_of_the_server(connection, tmp_path):

@@ -11,7 +11,7 @@ import pytest
 import aurora_engine as au
 from tests.server.running import serving
 from tests.server.wire import FLUSH, SYNC, TLS_REQUEST, Wire, bind, execute, message, parse, query, startup
-from tests.support import eventually, size
+from tests.support import damaged, eventually, size
 
 HUGE_NUMBERS = struct.pack("!5I", 1, 0, 1700, 1000, 1) + struct.pack("!I5H", 10, 1, 32767, 0, 0, 1) * 1000
 
@@ -215,15 +215,6 @@ def test_clients_that_never_log_in_do_not_keep_others_out():
 def test_an_idle_transaction_times_out(wire):
     wire.ask(query("begin; set local idle_in_transaction_session_timeout = 20"))
     assert wire.ask() == ["FATAL 25P03"]
-
-
-def damaged(data: bytes, chance: random.Random) -> bytes:
-    changed = bytearray(data)
-    for _ in range(chance.choice([1, 1, 2, 5])):
-        at = chance.randrange(len(changed) + 1)
-        new = chance.choice([b"", b"\0", b"\xff" * 4, b"\x7f\xff\xff\xff", b"\x80\0", chance.randbytes(2)])
-        changed[at : at + chance.choice([0, 1, len(new)])] = new
-    return bytes(changed)
 
 
 def test_damaged_messages_never_cause_an_internal_error(served, connection):

@@ -5,6 +5,7 @@ use aurora_engine::EngineError;
 use aurora_runtime::Error as ClusterError;
 
 use super::connection::Session;
+use crate::catalog::mysql::{PRIMARY, member_name};
 use crate::catalog::{Catalog, EngineCatalog};
 use crate::error::cluster_cause;
 use crate::execute::{Host, Via};
@@ -17,7 +18,48 @@ impl Session {
             Some(ClusterError::Engine(cause)) => self.violated_constraint(cause, host),
             _ => return error,
         };
-        self.redact(error, host).with_constraint(constraint)
+        let error = self.redact(error, host);
+        let reworded = self
+            .settings
+            .is_mysql()
+            .then(|| self.duplicate_entry(&error, host));
+        reworded
+            .flatten()
+            .unwrap_or(error)
+            .with_constraint(constraint)
+    }
+
+    /// A duplicate key in MySQL's words. Applications read the name of the key from them.
+    fn duplicate_entry(&self, error: &Error, host: &dyn Host) -> Option<Error> {
+        let ClusterError::Engine(EngineError::DuplicateKey {
+            table, index, key, ..
+        }) = cluster_cause(error)?
+        else {
+            return None;
+        };
+        let catalog = EngineCatalog::seen_by(&self.database.db, None, Via(host)).ok()?;
+        let table = catalog.table(table).ok()??;
+        let name = index.as_ref().map_or_else(
+            || PRIMARY.to_owned(),
+            |index| member_name(table.table(), index),
+        );
+        let values = key
+            .trim_start_matches('(')
+            .trim_end_matches(')')
+            .split(", ");
+        let entry = match key.contains("b\"") {
+            // An index that ignores case holds sort keys, from which the text cannot be read.
+            true => "?".to_owned(),
+            false => values
+                .map(|value| value.trim_matches('"'))
+                .collect::<Vec<_>>()
+                .join("-"),
+        };
+        let message = format!(
+            "Duplicate entry '{entry}' for key '{}.{name}'",
+            table.short_name()
+        );
+        Some(Error::new(error.state(), message))
     }
 
     fn violated_constraint(&self, error: &EngineError, host: &dyn Host) -> Option<String> {

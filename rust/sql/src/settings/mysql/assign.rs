@@ -8,7 +8,7 @@ use aurora_engine::Isolation;
 use super::variables::{Access, Kind, SystemVariable};
 use crate::settings::{Modes, Settings};
 
-/// The modes that a session may have, in MySQL's order. Statements are checked as strictly as by default without them.
+/// The modes that a session may have, in MySQL's order.
 const SQL_MODES: [&str; 10] = [
     "ONLY_FULL_GROUP_BY",
     "NO_DIR_IN_CREATE",

@@ -1,0 +1,414 @@
+"""Transactions, variables and locks of a session. In the full tier, a real MySQL must give the same answers."""
+
+import contextlib
+import itertools
+import random
+from ast import literal_eval
+from concurrent.futures import ThreadPoolExecutor
+
+import pymysql
+import pytest
+
+import aurora_engine as au
+from tests.mysql.servers import ask, needs_mysql, refusal, running_mysql, serving
+from tests.support import PATIENCE_S, QUICK, eventually, size
+
+KINDS = ["ours"] if QUICK else ["ours", "follower", pytest.param("mysql", marks=needs_mysql)]
+NUMBERS = itertools.count()
+
+
+@pytest.fixture(scope="module", params=KINDS)
+def server(request, tmp_path_factory):
+    with contextlib.ExitStack() as stack:
+        if request.param == "mysql":
+            yield stack.enter_context(running_mysql())
+        elif request.param == "ours":
+            yield stack.enter_context(serving(stack.enter_context(au.open(memory=True))))
+        else:
+            path = tmp_path_factory.mktemp("followed")
+            stack.enter_context(au.open(path, shared=True, lease=PATIENCE_S))
+            yield stack.enter_context(serving(stack.enter_context(au.open(path, shared=True))))
+
+
+@pytest.fixture
+def connect(server):
+    """Connects to a new database, whose table ``t`` has the rows (1, 10, 0) and (2, 20, 0)."""
+    name = f"d{next(NUMBERS)}"
+    with contextlib.ExitStack() as stack:
+        first = stack.enter_context(server.connect())
+        for statement in (
+            f"create database {name}",
+            f"use {name}",
+            "create table t (id int primary key auto_increment, k int, v int default 0, key (k))",
+            "insert into t (k) values (10), (20)",
+        ):
+            ask(first, statement)
+        yield lambda **options: stack.enter_context(server.connect(name, **options))
+
+
+def play(connect, script: str) -> None:
+    """Runs lines of the form ``session: statement``. After ``=>`` come the rows, or the number of an error."""
+    sessions = {}
+    for line in script.strip().splitlines():
+        name, _, step = line.strip().partition(": ")
+        statement, _, expected = step.partition(" => ")
+        connection = sessions.get(name) or sessions.setdefault(name, connect())
+        try:
+            answer = ask(connection, statement)
+        except pymysql.MySQLError as error:
+            if not expected.isdigit():
+                raise AssertionError(line) from error
+            answer = error.args[0]
+        assert not expected or answer == literal_eval(expected), line
+
+
+SCRIPTS = {
+    "a failed statement undoes only itself": """
+        a: begin
+        a: insert into t (id) values (3)
+        a: insert into t (id) values (4), (1) => 1062
+        a: selec => 1064
+        a: commit
+        b: select id from t order by id => [(1,), (2,), (3,)]
+    """,
+    "without autocommit a transaction lasts until its commit": """
+        a: set autocommit = 0
+        a: select 1
+        a: set transaction isolation level read committed
+        a: delete from t where id = 1
+        b: select count(*) from t => [(2,)]
+        a: set transaction read only => 1568
+        a: set autocommit = 1
+        b: select count(*) from t => [(1,)]
+    """,
+    "schema changes and begin commit first": """
+        a: begin
+        a: delete from t where id = 1
+        a: create table t (a int) => 1050
+        a: rollback
+        a: begin
+        a: delete from t where id = 2
+        a: begin
+        a: rollback
+        b: select count(*) from t => [(0,)]
+    """,
+    "savepoints": """
+        a: savepoint s
+        a: rollback to s => 1305
+        a: begin
+        a: savepoint first
+        a: delete from t where id = 1
+        a: savepoint `Second`
+        a: delete from t
+        a: set @x = 1, time_zone = '+01:00'
+        a: rollback to savepoint second
+        a: select id, @x, @@time_zone from t => [(2, 1, '+01:00')]
+        a: release savepoint first
+        a: rollback to second => 1305
+        a: rollback
+        a: select count(*), @@time_zone from t => [(2, '+01:00')]
+    """,
+    "access modes": """
+        a: start transaction read only
+        a: delete from t => 1792
+        a: commit and chain
+        a: delete from t => 1792
+        a: commit
+        a: set transaction read only
+        a: select count(*) from t => [(2,)]
+        a: delete from t where id = 1
+        a: set session transaction read only
+        a: delete from t => 1792
+        a: start transaction read write
+        a: delete from t
+    """,
+    "the snapshot is taken by the first read of a table": """
+        a: begin
+        a: select 1
+        a: update t set v = 1 where id = 1
+        b: insert into t (k) values (30)
+        a: select count(*) from t => [(3,)]
+        c: start transaction with consistent snapshot
+        b: insert into t (k) values (40)
+        a: select count(*) from t => [(3,)]
+        c: select count(*) from t => [(3,)]
+        a: select count(*) from t for update => [(4,)]
+        a: select count(*) from t => [(3,)]
+    """,
+    "read committed sees each commit": """
+        a: set session transaction isolation level read committed
+        a: begin
+        a: select count(*), @@transaction_isolation from t => [(2, 'READ-COMMITTED')]
+        b: insert into t (k) values (30)
+        a: select count(*) from t => [(3,)]
+    """,
+    "a write acts on the newest row, and later reads see all of that row": """
+        a: begin
+        a: select count(*) from t => [(2,)]
+        b: update t set k = k + 1
+        b: insert into t (k) values (30), (40)
+        a: update t set v = k where id in (1, 3)
+        a: select * from t order by id => [(1, 11, 11), (2, 20, 0), (3, 30, 30)]
+        a: select id from t where k in (11, 30) order by id => [(1,), (3,)]
+        a: select id from t where k = 10 => []
+        a: savepoint s
+        a: update t set v = 5
+        a: select count(*) from t where v = 5 => [(4,)]
+        a: rollback to s
+        a: select * from t order by id => [(1, 11, 11), (2, 20, 0), (3, 30, 30)]
+        a: commit
+        b: select * from t order by id => [(1, 11, 11), (2, 21, 0), (3, 30, 30), (4, 40, 0)]
+    """,
+    "a table that is newer than the snapshot cannot be read": """
+        a: start transaction with consistent snapshot
+        b: create table u (a int primary key)
+        a: select * from u => 1412
+        a: select count(*) from t => [(2,)]
+    """,
+    "a lock that is not granted fails only its statement": """
+        a: begin
+        a: update t set v = 1 where id = 1
+        b: set innodb_lock_wait_timeout = 1
+        b: begin
+        b: update t set v = 2 where id = 2
+        b: select * from t where id = 1 for update nowait => 3572
+        b: update t set v = 2 where id = 1 => 1205
+        b: commit
+        c: select v from t order by id => [(0,), (2,)]
+    """,
+    "user variables": """
+        a: set @a = 1, @b := @a, @`C d` = 'x', @e = (select max(k) from t) + 1
+        a: select @A, @b, @'c d', @e, @unset, 'me@a' => [(1, None, 'x', 21, None, 'me@a')]
+        a: select k, id into @k, @id from t where id = @a
+        a: select k from t where id = @id + 1 into @a
+        a: select @k, @a => [(10, 20)]
+        a: select k into @k from t => 1172
+        a: select 1, 2 into @k => 1222
+        a: select k into @k from t where id = 9
+        a: show count(*) warnings => [(1,)]
+        a: set @a = 'now text'
+        a: select @k, @a => [(10, 'now text')]
+        b: select @k => [(None,)]
+    """,
+    "system variables": """
+        a: /*!40101 SET @OLD = @@SQL_MODE, SQL_MODE = 'no_auto_value_on_zero', unique_checks = OFF */
+        a: insert into t (id) values (0)
+        a: select @@sql_mode, min(id) from t => [('NO_AUTO_VALUE_ON_ZERO', 0)]
+        a: select @@session.unique_checks, @@global.unique_checks => [(0, 1)]
+        a: set sql_mode = @old, @@local.sql_notes = false, innodb_lock_wait_timeout = 3
+        a: set innodb_lock_wait_timeout = default
+        a: select @@sql_mode = @@global.sql_mode, @@sql_notes, @@innodb_lock_wait_timeout => [(1, 0, 50)]
+        a: set autocommit = 0, sql_mode = 'x' => 1231
+        a: show variables like 'AUTOCOMMI_' => [('autocommit', 'ON')]
+        a: set nope = 1 => 1193
+        a: select @@nope => 1193
+        a: set version = 'a' => 1238
+        a: select @@session.version => 1238
+        a: set autocommit = 5 => 1231
+        a: set wait_timeout = 'a' => 1232
+        a: set time_zone = '+15:00' => 1298
+        a: set time_zone = 'x' => 1298
+        a: set time_zone = '-1:30'
+        a: select @@time_zone, cast(from_unixtime(86400) as char) => [('-01:30', '1970-01-01 22:30:00')]
+        a: set names nope => 1115
+        a: set names utf8mb4 collate latin1_bin => 1253
+        a: set names utf8
+        a: show variables where variable_name in ('character_set_client') => [('character_set_client', 'utf8mb3')]
+    """,
+    "what a session remembers of its last statement": """
+        a: insert into t (k) values (1), (2)
+        a: select last_insert_id(), row_count() => [(3, 2)]
+        a: insert into t (id) values (9)
+        a: select id from t
+        a: select last_insert_id(), @@last_insert_id, row_count(), found_rows() => [(3, 3, -1, 5)]
+        a: do last_insert_id(7)
+        a: select last_insert_id() => [(7,)]
+        a: drop table if exists nope
+        a: select @@warning_count => [(1,)]
+        a: select * from nope => 1146
+        a: show count(*) errors => [(1,)]
+        a: show count(*) warnings => [(1,)]
+        a: select 1 from t
+        a: show warnings => []
+    """,
+    "prepared statements": """
+        a: set @text = 'select k from t where id = ?', @id = 2
+        a: prepare s from @text
+        a: execute S using @id => [(20,)]
+        a: execute s => 1210
+        a: create database elsewhere
+        a: use elsewhere
+        a: execute s using @id => [(20,)]
+        a: drop database elsewhere
+        a: select database() => [(None,)]
+        a: select * from t => 1046
+        a: prepare s from 'set @x = ? + 1'
+        a: execute s using @id
+        a: select @x = 3 => [(1,)]
+        a: deallocate prepare s
+        a: execute s => 1243
+        a: prepare s from 'selec' => 1064
+    """,
+    "named locks": """
+        a: select get_lock('n', 0), get_lock('N', 0), is_free_lock('n') => [(1, 1, 0)]
+        b: select get_lock('n', 0), get_lock('n', 0.01), release_lock('n'), release_lock('m') => [(0, 0, 0, None)]
+        a: rollback
+        a: select release_lock('n'), get_lock('m', 1), release_all_locks() => [(1, 1, 2)]
+        b: select is_free_lock('n'), get_lock('n', 0) => [(1, 1)]
+        b: select get_lock('', 0) => 3057
+        b: do release_all_locks()
+    """,
+    "a session with table locks uses only those tables": """
+        a: create table u (a int primary key)
+        a: lock tables t read local
+        a: select count(*) from t => [(2,)]
+        a: delete from t => 1099
+        a: select * from u => 1100
+        a: lock tables t write, u write
+        a: insert into u select id from t
+        a: alter table u add b int
+        a: update u set b = 1
+        a: unlock tables
+        b: select * from u order by a => [(1, 1), (2, 1)]
+        a: lock tables nope write => 1146
+        a: flush tables with read lock
+        a: delete from t => 1223
+        a: start transaction with consistent snapshot
+        a: unlock tables
+        b: delete from t
+        a: select count(*) from t => [(2,)]
+    """,
+    "only queries have a time limit": """
+        a: set max_execution_time = 20
+        a: select count(*) from t where sleep(30) = 0 => 3024
+        a: update t set v = sleep(0.03)
+    """,
+}
+
+
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_a_script(connect, name):
+    play(connect, SCRIPTS[name])
+
+
+def is_running(observer, connection) -> bool:
+    return any(row[0] == connection.thread_id() and row[7] for row in ask(observer, "show processlist"))
+
+
+@pytest.mark.parametrize("lock", ["lock tables t read", "lock tables t write", "flush tables with read lock"])
+def test_a_table_lock_stops_the_writers_until_it_is_released(connect, lock):
+    holder, writer = connect(), connect()
+    ask(holder, lock)
+    with ThreadPoolExecutor() as pool:
+        deleted = pool.submit(ask, writer, "delete from t")
+        assert eventually(lambda: is_running(holder, writer))
+        for _ in range(20):
+            assert ask(holder, "select count(*) from t") == [(2,)]
+            ask(holder, "commit")
+        assert not deleted.done()
+        ask(holder, "unlock tables")
+        deleted.result()
+    assert ask(holder, "select count(*) from t") == [(0,)]
+
+
+def test_a_deadlock_rolls_one_whole_transaction_back(connect):
+    both = [connect(autocommit=False), connect(autocommit=False)]
+    for key, connection in enumerate(both, 1):
+        ask(connection, f"update t set v = v + 1 where id = {key}")
+    with ThreadPoolExecutor() as pool:
+        numbers = list(pool.map(refusal, both, [f"update t set v = v + 1 where id = {key}" for key in (2, 1)]))
+    assert set(numbers) == {None, 1213}
+    for connection in both:
+        connection.commit()
+    assert ask(connect(), "select v from t") == [(1,), (1,)]
+
+
+def test_kill_ends_a_statement_or_a_connection(connect):
+    killer, victim = connect(), connect(autocommit=False)
+    ask(victim, "delete from t where id = 1")
+    with ThreadPoolExecutor() as pool:
+        number = pool.submit(refusal, victim, "select count(*) from t where sleep(3600) = 0")
+        assert eventually(lambda: is_running(killer, victim))
+        ask(killer, f"kill query {victim.thread_id()}")
+        assert number.result() == 1317
+    assert ask(victim, "select id, connection_id() from t") == [(2, victim.thread_id())]
+    ask(killer, f"kill {victim.thread_id()}")
+    assert ask(killer, "select count(*) from t for update") == [(2,)]
+    assert refusal(victim, "select 1") in (1053, 2006, 2013)
+
+
+def test_concurrent_transfers_need_no_retry_and_each_snapshot_is_whole(connect):
+    def transfer(connection):
+        for _ in range(size(quick=8, full=100)):
+            before = ask(connection, "select sum(v) from t")
+            ask(connection, "update t set v = v + 1 where id = 1")
+            ask(connection, "update t set v = v - 1 where id = 2")
+            assert before == ask(connection, "select sum(v) from t") == [(0,)]
+            connection.commit()
+
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(transfer, [connect(autocommit=False) for _ in range(4)]))
+    assert ask(connect(), "select v from t where id = 1") == [(4 * size(quick=8, full=100),)]
+
+
+def test_plain_reads_see_the_snapshot_under_the_rows_that_the_transaction_has_changed(connect):
+    chance, own, other = random.Random(1), connect(autocommit=False), connect()
+    ask(other, "create table r (id int primary key, k int, v int, body mediumtext, key (k))")
+    ask(other, "insert into r values " + ", ".join(f"({key}, 0, 0, '')" for key in range(100, 400)))
+    committed = {}
+    for _ in range(size(quick=8, full=60)):
+        ask(own, "start transaction with consistent snapshot")
+        snapshot, changed, locked, saved = dict(committed), {}, set(), None
+        for step in range(1, 25):
+            key, k, action = chance.randrange(6), chance.randrange(1, 4), chance.random()
+            newest = (committed | changed).get(key)
+            if action < 0.4 and key not in locked:
+                committed[key] = (k, 0, chr(65 + step) * chance.choice([1, 20_000]))
+                ask(other, "replace into r values (%s, %s, %s, %s)", (key, *committed[key]))
+            elif action < 0.7 and newest:
+                locked.add(key)
+                changed[key] = (newest[0], newest[1] + 1, newest[2])
+                ask(own, "update r set v = v + 1 where id = %s", (key,))
+            elif action < 0.75:
+                ask(own, "savepoint s")
+                saved = dict(changed)
+            elif action < 0.8 and saved is not None:
+                ask(own, "rollback to s")
+                changed = dict(saved)
+            else:
+                seen = sorted((key, *row) for key, row in (snapshot | changed).items())
+                assert ask(own, "select * from r where id < 100 order by id") == seen
+                assert sorted(ask(own, f"select * from r where k = {k}")) == [row for row in seen if row[1] == k]
+        own.commit()
+        committed |= changed
+    assert ask(other, "select * from r where id < 100 order by id") == sorted((k, *r) for k, r in committed.items())
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "set sql_mode = 'ANSI_QUOTES'",
+        "set global max_connections = 1",
+        "set @@global.autocommit = 0",
+        "set sql_log_bin = 0",
+        "set auto_increment_increment = 2",
+        "set names utf8mb4 collate utf8mb4_bin",
+        "select @a := 1",
+        "commit release",
+        "flush logs",
+        "xa start 'a'",
+    ],
+)
+def test_what_would_change_a_meaning_is_refused(served_module, statement):
+    with served_module.connect() as connection:
+        assert refusal(connection, statement) == 1235
+
+
+def test_a_session_reads_the_past(served):
+    with served.connect() as connection:
+        ask(connection, "create table t (a int primary key)")
+        ask(connection, f"set aurora_read_at = '{served.db.vdl}'")
+        served.db.sql("insert into t values (1)")
+        assert ask(connection, "select count(*) from t") == [(0,)]
+        ask(connection, "set aurora_read_at = default")
+        assert ask(connection, "select count(*) from t") == [(1,)]
