@@ -4,7 +4,6 @@ pub(crate) mod cursor;
 pub(crate) mod leaf_walk;
 pub(crate) mod locking;
 pub(crate) mod prefetch;
-mod repeatable;
 
 use std::sync::Arc;
 
@@ -126,7 +125,12 @@ impl<V: Volume> Engine<V> {
     }
 
     #[inline]
-    fn look_up_at(&self, point: &ReadPoint, table: &Table, key: &[u8]) -> Attempt<Option<RowView>> {
+    pub(crate) fn look_up_at(
+        &self,
+        point: &ReadPoint,
+        table: &Table,
+        key: &[u8],
+    ) -> Attempt<Option<RowView>> {
         let view = self.view_of(point);
         let mut newest = Lsn::NONE;
         let page = descend(&view, table, key, &mut newest)?;

@@ -8,6 +8,7 @@ pub(crate) mod for_update;
 pub(crate) mod foreign_keys;
 pub(crate) mod marks;
 pub(crate) mod publish;
+mod repeatable;
 pub(crate) mod tokens;
 
 use std::sync::Arc;

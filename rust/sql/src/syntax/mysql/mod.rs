@@ -7,6 +7,7 @@ mod literals;
 mod operand;
 mod respell;
 mod session;
+mod session_reader;
 mod session_tree;
 mod show;
 mod variables;
