@@ -1,10 +1,9 @@
-//! A table as it is to be, and the actions of CREATE TABLE and ALTER TABLE that edit it.
+//! A table as it is to be.
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Table;
 
 use super::columns::Column;
-use super::types::collation_of;
 use super::{error, fault, is_same_name};
 use crate::catalog::mysql::{
     Collation, KeyKind, KeySource, LobSize, MySqlCheck, MySqlForeignKey, MySqlKey, MySqlKeyPart,
@@ -13,7 +12,7 @@ use crate::catalog::mysql::{
 use crate::catalog::{Catalog, FullName, SqlColumn};
 use crate::schema::Ddl;
 use crate::syntax::mysql::ddl::{
-    Action, ForeignKeyDefinition, KeyDefinition, Member, Place, shown_expression,
+    ForeignKeyDefinition, KeyDefinition, Member, Place, shown_expression,
 };
 use crate::syntax::{mysql, refuse};
 
@@ -68,7 +67,7 @@ impl Design {
     }
 
     /// The position of a column, by the name that it had before the statement if there is one.
-    fn position(&self, name: &str) -> Result<usize> {
+    pub fn position(&self, name: &str) -> Result<usize> {
         let had_it = |of: &Column| {
             of.old_name
                 .as_ref()
@@ -108,7 +107,7 @@ impl Design {
     }
 
     /// Lets the foreign keys to the table itself follow a column's new name.
-    fn follow_name(&mut self, old: &str, new: &str) {
+    pub fn follow_name(&mut self, old: &str, new: &str) {
         let own = self
             .foreign_keys
             .iter_mut()
@@ -119,7 +118,7 @@ impl Design {
     }
 
     /// Gives the column at a position a new definition.
-    fn replace(&mut self, at: usize, mut new: Column, place: Option<&Place>) -> Result<()> {
+    pub fn replace(&mut self, at: usize, mut new: Column, place: Option<&Place>) -> Result<()> {
         let old = self.columns.remove(at);
         (new.id, new.old_name) = (old.id, old.old_name.clone());
         // Foreign keys may rely on how it is stored.
@@ -153,7 +152,7 @@ impl Design {
         refuse(&[(is_computed, &what)])
     }
 
-    fn drop_column(&mut self, name: &str) -> Result<()> {
+    pub fn drop_column(&mut self, name: &str) -> Result<()> {
         let at = self.position(name).map_err(|_| cannot_drop(name))?;
         let column = self.columns.remove(at);
         let id = column.id;
@@ -196,7 +195,7 @@ impl Design {
         Ok(())
     }
 
-    fn drop_member(&mut self, member: Member, name: &str) -> Result<()> {
+    pub fn drop_member(&mut self, member: Member, name: &str) -> Result<()> {
         let count = |of: &Design| of.keys.len() + of.foreign_keys.len() + of.checks.len();
         let before = count(self);
         let is_it = |kind, own: &str| {
@@ -224,7 +223,7 @@ impl Design {
     }
 
     /// The text of an expression on a row, with the ids of its columns.
-    fn row_text(&self, text: &str) -> Result<RowText> {
+    pub fn row_text(&self, text: &str) -> Result<RowText> {
         mysql::parse_expr(text).map_err(Error::without_position)?;
         let column = |name: &str| self.named(name).map(|column| RowText::column(column.id));
         shown_expression(text, &column, mysql_string).map(RowText)
@@ -235,7 +234,7 @@ impl Design {
         self.named(name).map(|column| column.id).ok_or_else(missing)
     }
 
-    fn add_key(&mut self, def: &KeyDefinition) -> Result<()> {
+    pub fn add_key(&mut self, def: &KeyDefinition) -> Result<()> {
         let (name, kind) = match (def.name.as_deref().unwrap_or_default(), def.is_unique) {
             _ if def.is_primary => (PRIMARY, KeyKind::Primary),
             (name, true) => (name, KeyKind::Unique),
@@ -257,7 +256,7 @@ impl Design {
         Ok(())
     }
 
-    fn add_foreign_key(&mut self, def: &ForeignKeyDefinition, parent: FullName) -> Result<()> {
+    pub fn add_foreign_key(&mut self, def: &ForeignKeyDefinition, parent: FullName) -> Result<()> {
         let columns = def.columns.iter().map(|name| self.key_column(name));
         let columns: Vec<u16> = columns.collect::<Result<_>>()?;
         if columns.len() != def.parent_columns.len() {
@@ -290,7 +289,7 @@ impl Design {
     }
 
     /// CONVERT TO. A kind of `text` grows, so that it holds as many characters as before.
-    fn convert(&mut self, collation: Collation) -> Result<()> {
+    pub fn convert(&mut self, collation: Collation) -> Result<()> {
         let width = u64::from(collation.charset().char_bytes_max());
         refuse(&[(
             collation == Collation::BINARY,
@@ -318,7 +317,7 @@ impl Design {
 }
 
 /// Whether a column is a part of a key, or is in one of its expressions.
-pub(super) fn reads(key: &MySqlKey, id: u16) -> bool {
+fn reads(key: &MySqlKey, id: u16) -> bool {
     key.parts.iter().any(|part| match &part.source {
         KeySource::Column(own) => *own == id,
         KeySource::Expression(text) => text.columns().any(|own| own == id),
@@ -332,21 +331,11 @@ fn cannot_drop(name: &str) -> Error {
     )
 }
 
-fn no_check(name: &str) -> Error {
+pub(super) fn no_check(name: &str) -> Error {
     error(
         3821,
         format!("Check constraint '{name}' is not found in the table."),
     )
-}
-
-/// MySQL applies all actions of a statement at once. This order has the same effect.
-fn pass(action: &Action) -> u8 {
-    match action {
-        Action::Drop(Member::Column, _) => 1,
-        Action::Drop(..) | Action::SetEncoding(_) | Action::Convert(_) => 0,
-        Action::AddKey(_) | Action::AddForeignKey(_) | Action::AddCheck { .. } => 3,
-        _ => 2,
-    }
 }
 
 impl Ddl<'_> {
@@ -381,108 +370,5 @@ impl Ddl<'_> {
             next_id: table.schema.next_id(),
             ..Design::new(FullName::of_stored(&table.name), shown.collation)
         })
-    }
-
-    /// Applies the actions on columns, and then the others. `between` may add more columns.
-    pub(super) fn edit_design(
-        &self,
-        design: &mut Design,
-        actions: &[Action],
-        between: impl FnOnce(&mut Design) -> Result<()>,
-    ) -> Result<()> {
-        let mut actions = Vec::from_iter(actions);
-        actions.sort_by_key(|action| pass(action));
-        let (first, last) = actions.split_at(actions.partition_point(|action| pass(action) < 3));
-        first
-            .iter()
-            .try_for_each(|action| self.act_on_design(design, action))?;
-        between(design)?;
-        last.iter()
-            .try_for_each(|action| self.act_on_design(design, action))
-    }
-
-    fn act_on_design(&self, design: &mut Design, action: &Action) -> Result<()> {
-        match action {
-            Action::AddColumn(def) => {
-                crate::schema::create::check_width(design.columns.len() + 1)?;
-                let mut column = self.mysql_column(def, design.collation)?;
-                column.id = design.new_id()?;
-                design.insert(column, def.place.as_ref(), design.columns.len())?;
-            }
-            Action::ChangeColumn(old, def) => {
-                let (at, new) = (
-                    design.position(old)?,
-                    self.mysql_column(def, design.collation)?,
-                );
-                design.replace(at, new, def.place.as_ref())?;
-            }
-            Action::RenameColumn(old, new) => {
-                let at = design.position(old)?;
-                let old = std::mem::replace(&mut design.columns[at].sql.name, new.clone());
-                design.follow_name(&old, new);
-            }
-            Action::SetDefault(name, clause) => {
-                let at = design.position(name)?;
-                self.set_mysql_default(&mut design.columns[at], clause.as_ref())?;
-            }
-            Action::AddKey(def) => design.add_key(def)?,
-            Action::AddForeignKey(def) => {
-                let parent =
-                    self.in_database(&design.name.database, |ddl| ddl.full_name(&def.parent))?;
-                design.add_foreign_key(def, parent)?;
-            }
-            Action::AddCheck {
-                name,
-                condition,
-                is_enforced,
-            } => {
-                let check = MySqlCheck {
-                    name: name.clone().unwrap_or_default(),
-                    condition: design.row_text(condition)?,
-                    is_enforced: *is_enforced,
-                    member: None,
-                    is_adopted: false,
-                };
-                design.checks.push(check);
-            }
-            Action::EnforceCheck(name, is_enforced) => {
-                let found = design
-                    .checks
-                    .iter_mut()
-                    .find(|of| is_same_name(&of.name, name));
-                let check = found.ok_or_else(|| no_check(name))?;
-                check.is_adopted &= *is_enforced;
-                check.is_enforced = *is_enforced;
-            }
-            Action::RenameKey(old, new) => {
-                let Some(key) = design
-                    .keys
-                    .iter_mut()
-                    .find(|of| is_same_name(&of.name, old))
-                else {
-                    return fault(
-                        1176,
-                        format!("Key '{old}' doesn't exist in table '{}'", design.name.name),
-                    );
-                };
-                (key.name, key.is_implicit) = (new.clone(), false);
-            }
-            Action::Drop(Member::Column, name) => design.drop_column(name)?,
-            Action::Drop(member, name) => design.drop_member(*member, name)?,
-            Action::SetEncoding(encoding) | Action::Convert(encoding) => {
-                design.collation = collation_of(encoding)?.unwrap_or(design.collation);
-                if matches!(action, Action::Convert(_)) {
-                    design.convert(design.collation)?;
-                }
-            }
-            Action::SetComment(comment) => design.comment.clone_from(comment),
-            Action::SetRowFormat(format) => design.row_format.clone_from(format),
-            Action::SetNextNumber(next) => {
-                design.next_number = Some(i64::try_from(*next).unwrap_or(i64::MAX));
-            }
-            // The caller renames the table after its other changes.
-            Action::Rename(_) => {}
-        }
-        Ok(())
     }
 }

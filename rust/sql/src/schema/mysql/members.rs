@@ -1,24 +1,21 @@
 //! The indexes, checks, foreign keys and annotations that the engine needs for a design.
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::Result;
 use aurora_engine::{
     Annotations, CheckSpec, IndexOn, IndexSpec, ReferenceSpec, Subject, Table, TableSpec,
 };
-use aurora_scan::expr::{ColumnName, Expr, Function, Literal};
+use aurora_scan::expr::{Expr, Literal};
 use rustc_hash::FxHashSet;
 
 use super::design::Design;
+use super::fault;
 use super::references::Link;
 use super::types::limit;
-use super::{error, fault};
 use crate::catalog::mysql::notes::{self, CheckNote, TableNote};
-use crate::catalog::mysql::{KeyKind, KeySource, MySqlForeignKey, MySqlKey, MySqlKeyPart, RowText};
-use crate::catalog::{FullName, SqlColumn, member_relations, note, short_name};
+use crate::catalog::mysql::{KeyKind, MySqlForeignKey, MySqlKey, MySqlKeyPart};
+use crate::catalog::{FullName, member_relations, note, short_name};
 use crate::schema::Ddl;
-use crate::syntax::{mysql, refuse};
 
-/// A column of at most so many characters fits an index whole.
-const WHOLE_CHARS_MAX: u32 = 255;
 /// It leaves room for a number in the engine's limit.
 const NAME_BYTES_MAX: usize = 90;
 
@@ -285,7 +282,7 @@ impl Plan<'_> {
             } else {
                 let mut index = match old.filter(|_| key.is_adopted) {
                     Some(old) => old.clone(),
-                    None => self.index_for(key)?,
+                    None => self.ddl.index_for(design, key)?,
                 };
                 let is_plain = index
                     .parts
@@ -349,92 +346,6 @@ impl Plan<'_> {
         }
     }
 
-    fn index_for(&self, key: &MySqlKey) -> Result<IndexSpec> {
-        let unique = key.kind != KeyKind::Plain;
-        let keyed = |text: Expr| Expr::Call(Function::CollationKey, [text].into());
-        let part = |part: &MySqlKeyPart| {
-            let ignores_case = |id| self.design.column(id).is_some_and(|of| of.ignores_case());
-            let id = match &part.source {
-                KeySource::Column(id) => *id,
-                KeySource::Expression(text) => {
-                    let (expr, is_text) = self.stored(text, false)?;
-                    let is_keyed = is_text && text.columns().any(ignores_case);
-                    return Ok(IndexOn::Expr(if is_keyed { keyed(expr) } else { expr }));
-                }
-            };
-            let ty = self.design.column(id).map(|column| &column.ty);
-            let is_short = ty
-                .and_then(|ty| ty.length())
-                .is_some_and(|of| of <= WHOLE_CHARS_MAX);
-            let value = Expr::Column(ColumnName::Id(id));
-            let value = match part.prefix {
-                // A query can search the whole column, but not a prefix.
-                Some(_) if !unique && is_short && key.parts.len() == 1 => value,
-                Some(length) if ty.is_some_and(|ty| ty.is_text()) => Expr::Call(
-                    Function::Slice,
-                    [value, Expr::int(0), Expr::int(length.into())].into(),
-                ),
-                // The engine cannot cut bytes, and an entry must be short.
-                Some(_) if !unique => Expr::Call(Function::Length, [value].into()),
-                Some(_) => return Err(Error::unsupported("a unique key on a prefix of bytes")),
-                None => value,
-            };
-            Ok(match value {
-                value if ignores_case(id) => IndexOn::Expr(keyed(value)),
-                Expr::Column(_) => IndexOn::Column(id),
-                value => IndexOn::Expr(value),
-            })
-        };
-        let parts = key.parts.iter().map(|of| Ok((part(of)?, of.descending)));
-        Ok(IndexSpec {
-            parts: parts.collect::<Result<_>>()?,
-            unique,
-            ..IndexSpec::default()
-        })
-    }
-
-    /// An expression in the form in which the engine evaluates it, and whether it gives text.
-    fn stored(&self, text: &RowText, is_condition: bool) -> Result<(Expr, bool)> {
-        let design = self.design;
-        let text = text.with_names(|id| design.column(id).map_or("", |column| column.name()));
-        let columns: Vec<SqlColumn> = design.columns.iter().map(|of| of.sql.clone()).collect();
-        let ddl = Ddl {
-            text: &text,
-            ..*self.ddl
-        };
-        let bound = mysql::parse_expr(&text)
-            .and_then(|tree| ddl.bind_on_row(&tree, &design.name.stored(), &columns, is_condition));
-        let (bound, slots) = bound.map_err(|cause| match cause.state() {
-            SqlState::UNDEFINED_COLUMN if is_condition => {
-                error(3820, format!("in CHECK {text}: {cause}"))
-            }
-            _ => cause.without_position(),
-        })?;
-        if bound.is_volatile() {
-            let number = if is_condition { 3814 } else { 3758 };
-            return fault(
-                number,
-                format!("{text} calls a function whose result can change"),
-            );
-        }
-        let what = format!(
-            "{text} in a check or a key, which can use comparisons, LIKE, simple text functions and exact arithmetic,"
-        );
-        let stored = ddl
-            .stored_expr(&columns, &bound, slots)
-            .ok_or_else(|| Error::unsupported(what))?;
-        let with_ids = stored.replace_columns(&mut |name| {
-            let found = design
-                .columns
-                .iter()
-                .find(|of| matches!(name, ColumnName::Name(own) if own == of.name()));
-            Ok::<_, Error>(Expr::Column(
-                found.map_or_else(|| name.clone(), |of| ColumnName::Id(of.id)),
-            ))
-        })?;
-        Ok((with_ids, bound.ty.is_string()))
-    }
-
     fn add_checks(&mut self, current: Option<&Table>) -> Result<()> {
         for column in &self.design.columns {
             let Some(condition) = limit(&column.sql, column.id) else {
@@ -465,12 +376,17 @@ impl Plan<'_> {
                     .column(id)
                     .is_some_and(|column| column.is_auto())
             };
-            refuse(&[(
-                check.condition.columns().any(is_auto),
-                "a check on an auto-increment column",
-            )])
-            .map_err(|cause| cause.mysql(3818))?;
-            let condition = match (self.stored(&check.condition, true)?.0, check.is_enforced) {
+            if check.condition.columns().any(is_auto) {
+                let message = format!(
+                    "Check constraint '{}' cannot refer to an auto-increment column.",
+                    check.name
+                );
+                return fault(3818, message);
+            }
+            let condition = match (
+                self.ddl.stored_for(self.design, &check.condition, true)?.0,
+                check.is_enforced,
+            ) {
                 (condition, true) => condition,
                 (_, false) => Expr::Literal(Literal::Bool(true)),
             };

@@ -6,19 +6,21 @@
 //! | module | contents |
 //! |---|---|
 //! | `types`, `columns` | from the definition of a column to what is stored |
-//! | `design` | a table as it is to be, and the actions that edit it |
+//! | `design`, `actions` | a table as it is to be, and the actions that edit it |
 //! | `rules` | what MySQL demands of a whole table, and the names that it generates |
 //! | `references` | the parents and children of a table |
-//! | `members` | the indexes, checks and annotations that a design needs |
+//! | `expressions`, `members` | the indexes, checks and annotations that a design needs |
 //! | `apply` | creates or changes the engine's table |
 //! | `tables`, `create_as`, `databases`, `views`, `accounts`, `grants` | the statements |
 
 mod accounts;
+mod actions;
 mod apply;
 mod columns;
 mod create_as;
 mod databases;
 mod design;
+mod expressions;
 mod grants;
 mod members;
 mod references;
@@ -48,7 +50,7 @@ fn error(number: u16, message: impl Into<String>) -> Error {
         1044 | 1142 | 1227 => SqlState::INSUFFICIENT_PRIVILEGE,
         1050 => SqlState::DUPLICATE_TABLE,
         1051 | 1824 => SqlState::UNDEFINED_TABLE,
-        1054 | 1072 | 3734 | 3820 => SqlState::UNDEFINED_COLUMN,
+        1054 | 1072 | 3734 => SqlState::UNDEFINED_COLUMN,
         1060 => SqlState::DUPLICATE_COLUMN,
         1061 | 1826 | 3822 => SqlState::DUPLICATE_OBJECT,
         1091 | 1141 | 1176 | 1396 | 3821 | 3940 => SqlState::UNDEFINED_OBJECT,

@@ -1,0 +1,103 @@
+//! The parts of keys and the conditions of checks, in the form in which the engine evaluates them.
+
+use aurora_datum::{Error, Result};
+use aurora_engine::{IndexOn, IndexSpec};
+use aurora_scan::expr::{ColumnName, Expr, Function};
+
+use super::design::Design;
+use super::fault;
+use crate::catalog::SqlColumn;
+use crate::catalog::mysql::{KeyKind, KeySource, MySqlKey, MySqlKeyPart, RowText};
+use crate::schema::Ddl;
+use crate::syntax::mysql;
+
+/// A column of at most so many characters fits an index whole.
+const WHOLE_CHARS_MAX: u32 = 255;
+
+impl Ddl<'_> {
+    /// The index for a key, without a name.
+    pub(super) fn index_for(&self, design: &Design, key: &MySqlKey) -> Result<IndexSpec> {
+        let unique = key.kind != KeyKind::Plain;
+        let keyed = |text: Expr| Expr::Call(Function::CollationKey, [text].into());
+        let part = |part: &MySqlKeyPart| {
+            let ignores_case = |id| design.column(id).is_some_and(|of| of.ignores_case());
+            let id = match &part.source {
+                KeySource::Column(id) => *id,
+                KeySource::Expression(text) => {
+                    let (expr, is_text) = self.stored_for(design, text, false)?;
+                    let is_keyed = is_text && text.columns().any(ignores_case);
+                    return Ok(IndexOn::Expr(if is_keyed { keyed(expr) } else { expr }));
+                }
+            };
+            let ty = design.column(id).map(|column| &column.ty);
+            let is_short = ty
+                .and_then(|ty| ty.length())
+                .is_some_and(|of| of <= WHOLE_CHARS_MAX);
+            let value = Expr::Column(ColumnName::Id(id));
+            let value = match part.prefix {
+                // A query can search the whole column, but not a prefix.
+                Some(_) if !unique && is_short && key.parts.len() == 1 => value,
+                Some(length) if ty.is_some_and(|ty| ty.is_text()) => Expr::Call(
+                    Function::Slice,
+                    [value, Expr::int(0), Expr::int(length.into())].into(),
+                ),
+                // The engine cannot cut bytes, and an entry must be short.
+                Some(_) if !unique => Expr::Call(Function::Length, [value].into()),
+                Some(_) => return Err(Error::unsupported("a unique key on a prefix of bytes")),
+                None => value,
+            };
+            Ok(match value {
+                value if ignores_case(id) => IndexOn::Expr(keyed(value)),
+                Expr::Column(_) => IndexOn::Column(id),
+                value => IndexOn::Expr(value),
+            })
+        };
+        let parts = key.parts.iter().map(|of| Ok((part(of)?, of.descending)));
+        Ok(IndexSpec {
+            parts: parts.collect::<Result<_>>()?,
+            unique,
+            ..IndexSpec::default()
+        })
+    }
+
+    /// An expression in the form in which the engine evaluates it, and whether it gives text.
+    pub(super) fn stored_for(
+        &self,
+        design: &Design,
+        text: &RowText,
+        is_condition: bool,
+    ) -> Result<(Expr, bool)> {
+        let text = text.with_names(|id| design.column(id).map_or("", |column| column.name()));
+        let columns: Vec<SqlColumn> = design.columns.iter().map(|of| of.sql.clone()).collect();
+        let ddl = Ddl {
+            text: &text,
+            ..*self
+        };
+        let bound = mysql::parse_expr(&text)
+            .and_then(|tree| ddl.bind_on_row(&tree, &design.name.stored(), &columns, is_condition));
+        let (bound, slots) = bound.map_err(Error::without_position)?;
+        if bound.is_volatile() {
+            let number = if is_condition { 3814 } else { 3758 };
+            return fault(
+                number,
+                format!("{text} calls a function whose result can change"),
+            );
+        }
+        let what = format!(
+            "{text} in a check or a key, which can use comparisons, LIKE, simple text functions and exact arithmetic,"
+        );
+        let stored = ddl
+            .stored_expr(&columns, &bound, slots)
+            .ok_or_else(|| Error::unsupported(what))?;
+        let with_ids = stored.replace_columns(&mut |name| {
+            let found = design
+                .columns
+                .iter()
+                .find(|of| matches!(name, ColumnName::Name(own) if own == of.name()));
+            Ok::<_, Error>(Expr::Column(
+                found.map_or_else(|| name.clone(), |of| ColumnName::Id(of.id)),
+            ))
+        })?;
+        Ok((with_ids, bound.ty.is_string()))
+    }
+}
