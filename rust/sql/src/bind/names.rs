@@ -9,14 +9,14 @@ use sqlparser::ast;
 use crate::bind::function::resolve;
 use crate::bind::literal::text_constant;
 use crate::bind::scope::{Column, set_base};
-use crate::bind::{Binder, Rows};
+use crate::bind::{Binder, Rows, mysql};
 use crate::catalog::mysql::no_table;
 use crate::catalog::{
     Catalog, FullName, Guarded, OBJECTS_TABLE, Object, Objects, SearchPath, Serial, SqlTable, Use,
     Used, UsedColumn, View, is_system_schema, no_relation,
 };
 use crate::error::fail;
-use crate::plan::{Access, Expr, Plan, Scan, SetCall, Slot};
+use crate::plan::{Access, Expr, Plan, Scan, SetCall, Shape, Slot};
 use crate::syntax::{self, Dialect, Privileges, name_parts, parse_query};
 use crate::system;
 
@@ -347,6 +347,7 @@ impl<'a> Binder<'a> {
                     ty: Type::Text,
                     modifier: Modifier::None,
                     base: None,
+                    shape: Shape::default(),
                 }),
             }
         };
@@ -394,6 +395,7 @@ impl<'a> Binder<'a> {
             ty: *ty,
             modifier: Modifier::None,
             base: None,
+            shape: mysql::catalog_shape(name),
         };
         let columns: Vec<Column> = function.columns.iter().map(column).collect();
         let call = SetCall {
@@ -436,10 +438,22 @@ impl<'a> Binder<'a> {
             std::mem::take(&mut self.common_tables),
         );
         self.views.push(object.clone());
-        let rows = syntax::with_large_stack(|| match view.is_mysql {
-            true => self.query(&*syntax::mysql::parse_query(&view.query)?),
-            false => self.query(&*parse_query(&view.query)?),
+        let own = if view.is_mysql {
+            Dialect::MySql
+        } else {
+            Dialect::Postgres
+        };
+        let dialect = std::mem::replace(&mut self.dialect, own);
+        let rows = syntax::with_large_stack(|| match own {
+            Dialect::MySql => self.query(&*syntax::mysql::parse_query(&view.query)?),
+            Dialect::Postgres => self.query(&*parse_query(&view.query)?),
         });
+        // PostgreSQL's dialect sees the types that the view has declared.
+        let rows = match own == Dialect::MySql && dialect != own {
+            true => rows.and_then(|rows| self.mysql_result(rows)),
+            false => rows,
+        };
+        self.dialect = dialect;
         self.views.pop();
         (self.level, self.outer, self.common_tables) = around;
         let mut rows = rows.map_err(|error| match error.state() {

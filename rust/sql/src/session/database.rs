@@ -117,6 +117,7 @@ impl SqlDatabase {
             zone: settings.zone.clone(),
             transaction_us,
             statement_us,
+            warnings: None,
         })
     }
 
