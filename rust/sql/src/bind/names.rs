@@ -9,6 +9,7 @@ use sqlparser::ast;
 use crate::bind::function::resolve;
 use crate::bind::literal::text_constant;
 use crate::bind::scope::{Column, set_base};
+use crate::bind::show::mark_exact_name;
 use crate::bind::{Binder, Rows, mysql};
 use crate::catalog::mysql::no_table;
 use crate::catalog::{
@@ -261,6 +262,7 @@ impl<'a> Binder<'a> {
             Found::System(function) => {
                 let mut rows = self.function_rows(function, Vec::new(), alias);
                 table_oid = rows.columns.pop_if(|last| last.name == "tableoid");
+                rows.columns.iter_mut().for_each(mark_exact_name);
                 (rows, Used::System)
             }
         };

@@ -2,11 +2,26 @@
 
 use aurora_datum::{Datum, Result};
 
+use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows};
 use crate::catalog::Object;
-use crate::plan::{Expr, ExprKind};
+use crate::plan::{Expr, ExprKind, Firmness};
 use crate::syntax::{Dialect, refuse};
 use crate::system::mysql::show_relation;
+
+/// In MySQL's catalog only the names of databases and tables keep their case in comparisons.
+pub(super) fn mark_exact_name(column: &mut Column) {
+    let name = column.name.as_str();
+    let is_exact = name.ends_with("_SCHEMA")
+        || name.ends_with("TABLE_NAME")
+        || matches!(
+            name,
+            "SCHEMA_NAME" | "Database" | "Tables_in_" | "Table" | "Name"
+        );
+    if is_exact {
+        (column.shape.is_exact, column.shape.firmness) = (true, Firmness::Column);
+    }
+}
 
 impl Binder<'_> {
     /// Returns `None` for any other function.
@@ -46,6 +61,7 @@ impl Binder<'_> {
             .map(|text| format!(" ({text})"))
             .unwrap_or_default();
         for column in &mut rows.columns {
+            mark_exact_name(column);
             column.name = match &*column.name {
                 "Tables_in_" => format!(
                     "Tables_in_{}{pattern}",
