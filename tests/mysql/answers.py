@@ -56,6 +56,8 @@ def ask(connection: pymysql.Connection, statement: str) -> tuple[case_files.Answ
             cursor.execute(statement)
         except pymysql.MySQLError as error:
             return case_files.format_error(error.args[0]), str(error.args[-1])
+        if statement.upper().startswith("ALTER TABLE"):
+            return ["= 0"], ""  # MySQL counts the rows only if InnoDB has copied them
         if not cursor.description:
             return [f"= {cursor.rowcount}" + f" id {cursor.lastrowid}" * bool(cursor.lastrowid)], ""
         fields = cursor._result.fields  # The description lacks the character set

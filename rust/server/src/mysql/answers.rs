@@ -91,6 +91,7 @@ pub(super) fn put_column(out: &mut Vec<u8>, name: &[u8], field: MySqlField, coll
         out.put_lenenc_str(part);
     }
     let mut flags = ColumnFlags::empty();
+    flags.set(ColumnFlags::NOT_NULL_FLAG, field.is_not_null);
     flags.set(ColumnFlags::UNSIGNED_FLAG, field.is_unsigned);
     flags.set(ColumnFlags::BINARY_FLAG, !field.is_text);
     flags.set(

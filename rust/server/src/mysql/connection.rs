@@ -48,6 +48,7 @@ const PARAMETER: MySqlField = MySqlField {
     decimals: 0,
     is_unsigned: false,
     is_text: true,
+    is_not_null: false,
 };
 
 /// Serves a client until it leaves.

@@ -244,6 +244,10 @@ impl<'a> Binder<'a> {
         let mut rows = self.query(query)?;
         if self.is_mysql() {
             rows = self.mysql_result(rows)?;
+            let is_plain = self.shared.is_empty() && !rows.plan.may_add_nulls();
+            for base in rows.columns.iter_mut().flat_map(|of| &mut of.base) {
+                base.is_not_null &= is_plain;
+            }
         }
         let columns = rows.columns.iter().map(Column::output).collect();
         Ok((Action::Query(rows.into_query()), Some(columns)))

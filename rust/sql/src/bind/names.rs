@@ -321,8 +321,16 @@ impl<'a> Binder<'a> {
         columns: &[Column],
         ids: &[u16],
     ) -> Result<Vec<Column>> {
+        if self.is_in_mysql_view() {
+            let named = |old: &UsedColumn| {
+                columns
+                    .iter()
+                    .find(|of| self.dialect.same_column(&of.name, &old.name))
+            };
+            return Ok(used.columns.iter().filter_map(named).cloned().collect());
+        }
         // The online drops of the Python API take no lock, so one can miss a view that is being created.
-        let has_ids = target == used.target && target != Used::System && !self.is_in_mysql_view();
+        let has_ids = target == used.target && target != Used::System;
         let find = |old: &UsedColumn| {
             let found = columns.iter().zip(ids).find(|(column, id)| {
                 if has_ids {
@@ -462,6 +470,13 @@ impl<'a> Binder<'a> {
             SqlState::UNDEFINED_TABLE | SqlState::UNDEFINED_COLUMN => error.mysql(1356),
             _ => error,
         })?;
+        if rows.columns.len() != view.columns.len() {
+            let message = format!(
+                "a column of view '{}' no longer exists; replace the view",
+                object.name.name
+            );
+            return Err(Error::new(SqlState::UNDEFINED_COLUMN, message).mysql(1356));
+        }
         rows.columns
             .iter_mut()
             .zip(&view.columns)

@@ -42,7 +42,11 @@ impl Column {
 /// Marks columns as all those of the relation with this OID.
 pub(super) fn set_base(columns: &mut [Column], relation: u32) {
     for (column, number) in columns.iter_mut().zip(1..=u16::MAX) {
-        column.base = Some(BaseColumn { relation, number });
+        column.base = Some(BaseColumn {
+            relation,
+            number,
+            is_not_null: false,
+        });
     }
 }
 
@@ -287,6 +291,10 @@ impl Binder<'_> {
     ) -> (Vec<Column>, Vec<Slot>) {
         let (mut visible, slots) = self.table_columns(alias, &table.columns);
         set_base(&mut visible, hashed_oid(table.table(), "table", ""));
+        let stored = table.columns.iter().filter(|column| !column.hidden);
+        for (base, column) in visible.iter_mut().flat_map(|of| &mut of.base).zip(stored) {
+            base.is_not_null = self.is_mysql() && !column.nullable;
+        }
         (visible, slots)
     }
 

@@ -322,6 +322,11 @@ impl Binder<'_> {
                 }
             };
             let value = self.expr(tree)?;
+            let is_unnamed = self.is_mysql() && matches!(item, ast::SelectItem::UnnamedExpr(_));
+            let name = is_unnamed
+                .then(|| self.catalog_name(&value))
+                .flatten()
+                .unwrap_or(name);
             let value = match expected.get(outputs.len()) {
                 _ if self.is_mysql() => mysql::rounded(value)?,
                 Some(ty) if value.ty == Type::Unknown => self.cast(value, *ty)?,

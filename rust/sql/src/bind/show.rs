@@ -24,6 +24,21 @@ pub(super) fn mark_exact_name(column: &mut Column) {
 }
 
 impl Binder<'_> {
+    /// The name of the column of MySQL's `information_schema` that a value repeats. A result has it in upper case.
+    pub(super) fn catalog_name(&self, value: &Expr) -> Option<String> {
+        let slot = value.as_slot()?;
+        let mut relations = self
+            .uses
+            .iter()
+            .filter(|(used, _)| used.name.schema.is_empty());
+        relations.find_map(|(used, slots)| {
+            let column = used
+                .columns
+                .get(slots.iter().position(|own| *own == slot)?)?;
+            Some(column.name.clone())
+        })
+    }
+
     /// Returns `None` for any other function.
     pub(super) fn shown(&mut self, name: &str, arguments: &[Expr]) -> Result<Option<Rows>> {
         let names = self

@@ -47,6 +47,8 @@ pub struct BaseColumn {
     pub relation: u32,
     /// Its number among the relation's columns, from 1.
     pub number: u16,
+    /// Whether it is known to have no null in this result. Only MySQL's dialect sets it.
+    pub is_not_null: bool,
 }
 
 impl OutputColumn {

@@ -444,6 +444,19 @@ impl Plan {
         }
     }
 
+    /// Whether a column of a table can come out as null although its rows have none.
+    pub fn may_add_nulls(&self) -> bool {
+        let mut found = false;
+        self.walk(&mut |plan| {
+            found |= match plan {
+                Plan::Join(join) => join.kind != JoinKind::Inner,
+                Plan::Aggregate(_) => true,
+                other => other.inputs().into_iter().nth(1).is_some(),
+            };
+        });
+        found
+    }
+
     /// Whether the test holds for any expression in the tree.
     pub fn contains(&self, test: &dyn Fn(&Expr) -> bool) -> bool {
         let mut found = false;

@@ -91,6 +91,8 @@ pub struct MySqlField {
     pub is_unsigned: bool,
     /// Whether it has a character set other than `binary`.
     pub is_text: bool,
+    /// Whether it is known to have no null.
+    pub is_not_null: bool,
 }
 
 impl Shape {
@@ -160,6 +162,7 @@ impl OutputColumn {
             },
             is_unsigned: shape.is_unsigned,
             is_text,
+            is_not_null: self.base.is_some_and(|base| base.is_not_null),
         }
     }
 }

@@ -66,12 +66,9 @@ impl Column {
     }
 
     pub fn declare(&mut self, change: impl FnOnce(&mut Declared)) {
-        self.sql
-            .mysql
-            .iter_mut()
-            .map(Arc::make_mut)
-            .next()
-            .map(change);
+        if let Some(declared) = &mut self.sql.mysql {
+            change(Arc::make_mut(declared));
+        }
     }
 
     /// What its annotation is to hold.

@@ -7,9 +7,9 @@ use super::design::Design;
 use super::fault;
 use crate::bind::{bind, bind_query};
 use crate::catalog::mysql::{Collation, IntSize, LobSize, MySqlType, mysql_name};
-use crate::catalog::{ColumnDefault, hashed_oid};
+use crate::catalog::{ColumnDefault, SqlTable, Use, hashed_oid};
 use crate::optimize::{SampleCache, Statistics, optimize};
-use crate::plan::{self, FieldType, OutputColumn, Plan, Statement};
+use crate::plan::{FieldType, OutputColumn, Statement};
 use crate::schema::Ddl;
 use crate::syntax::mysql::ddl::Action;
 use crate::syntax::{Parsed, mysql, refuse};
@@ -44,20 +44,9 @@ fn computed_type(result: &OutputColumn) -> MySqlType {
 
 /// The columns of a query's result. One that repeats a column of a table has its definition.
 pub(super) fn result_columns(statement: &Statement, collation: Collation) -> Result<Vec<Column>> {
-    let mut adds_nulls = false;
-    if let plan::Action::Query(query) = &statement.action {
-        let is_outer = |plan: &Plan| match plan {
-            Plan::Join(join) => join.kind != plan::JoinKind::Inner,
-            Plan::Aggregate(_) => true,
-            _ => false,
-        };
-        query.plan.walk(&mut |plan| adds_nulls |= is_outer(plan));
-    }
     let column = |result: &OutputColumn| {
         let base = result.base.and_then(|base| {
-            let is_it = |table: &&_| {
-                hashed_oid(crate::catalog::SqlTable::table(table), "table", "") == base.relation
-            };
+            let is_it = |table: &&SqlTable| hashed_oid(table.table(), "table", "") == base.relation;
             let table = statement.tables.iter().map(|table| &**table).find(is_it)?;
             let mut visible = table.columns.iter().filter(|column| !column.hidden);
             visible.nth(usize::from(base.number).checked_sub(1)?)
@@ -66,7 +55,7 @@ pub(super) fn result_columns(statement: &Statement, collation: Collation) -> Res
             return Column::new(&result.name, computed_type(result), collation);
         };
         let mut column = Column::new(&result.name, base.mysql_type(), base.collation())?;
-        column.sql.nullable = base.nullable || adds_nulls;
+        column.sql.nullable = !result.mysql_field().is_not_null;
         if let (ColumnDefault::Value(_), true) = (&base.default, base.ty == column.sql.ty) {
             column.sql.default = base.default.clone();
         }
@@ -77,10 +66,7 @@ pub(super) fn result_columns(statement: &Statement, collation: Collation) -> Res
 
 impl Ddl<'_> {
     /// Binds the query of a schema change. An error's position would be in the wrong text.
-    pub(super) fn bind_mysql_query(
-        &self,
-        text: &str,
-    ) -> Result<(Statement, Vec<crate::catalog::Use>)> {
+    pub(super) fn bind_mysql_query(&self, text: &str) -> Result<(Statement, Vec<Use>)> {
         let bound = mysql::parse_query(text)
             .and_then(|query| self.binding(|names| bind_query(text, &query, names)));
         bound.map_err(Error::without_position)

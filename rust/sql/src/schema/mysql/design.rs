@@ -310,6 +310,12 @@ impl Design {
             let mut new = Column::new(old.name(), ty, collation)?;
             (new.sql.nullable, new.sql.default) = (old.sql.nullable, old.sql.default.clone());
             new.comment.clone_from(&old.comment);
+            let was_own = old
+                .sql
+                .mysql
+                .as_ref()
+                .is_some_and(|of| of.has_own_collation);
+            new.declare(|of| of.has_own_collation = was_own);
             self.replace(at, new, None)?;
         }
         Ok(())

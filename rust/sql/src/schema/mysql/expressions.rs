@@ -24,8 +24,7 @@ impl Ddl<'_> {
             let id = match &part.source {
                 KeySource::Column(id) => *id,
                 KeySource::Expression(text) => {
-                    let (expr, is_text) = self.stored_for(design, text, false)?;
-                    let is_keyed = is_text && text.columns().any(ignores_case);
+                    let (expr, is_keyed) = self.stored_for(design, text, false)?;
                     return Ok(IndexOn::Expr(if is_keyed { keyed(expr) } else { expr }));
                 }
             };
@@ -60,7 +59,7 @@ impl Ddl<'_> {
         })
     }
 
-    /// An expression in the form in which the engine evaluates it, and whether it gives text.
+    /// An expression in the form in which the engine evaluates it, and whether it gives text that ignores case.
     pub(super) fn stored_for(
         &self,
         design: &Design,
@@ -98,6 +97,6 @@ impl Ddl<'_> {
                 found.map_or_else(|| name.clone(), |of| ColumnName::Id(of.id)),
             ))
         })?;
-        Ok((with_ids, bound.ty.is_string()))
+        Ok((with_ids, bound.ty.is_string() && !bound.shape.is_exact))
     }
 }

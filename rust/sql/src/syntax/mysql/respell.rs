@@ -6,6 +6,7 @@ use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 use super::lexer::source;
 use super::words::{BARE, is_reserved};
+use crate::syntax::refuse;
 use crate::syntax::tokens::{begins_with, is_word};
 
 /// MySQL cuts the name that it gives a result column after this many bytes.
@@ -122,6 +123,11 @@ fn rewritten(tokens: &[TokenWithSpan]) -> Result<Vec<TokenWithSpan>> {
             }
             (Token::Word(_), _) if is_first && is_among(Some(token), OPTIONS) => (1, &[]),
             (Token::Word(_), _) if is_word(token, "distinctrow") => (1, &["DISTINCT"]),
+            // A plan is always shown as a tree.
+            (Token::Word(_), _) if before == K::EXPLAIN && is_word(token, "format") => {
+                refuse(&[(!is_among(rest.get(2), "tree"), "this format of EXPLAIN")])?;
+                (3, &[])
+            }
             (_, K::STRAIGHT_JOIN) => (1, &["JOIN"]),
             (_, K::FROM) if is_among(rest.get(1), "dual") => (2, &[]),
             (_, K::LOCK) if begins_with(rest, "lock in share mode") => (4, &["FOR", "SHARE"]),

@@ -1,0 +1,108 @@
+"""The real ``mysqldump`` moves a database to MySQL and from it."""
+
+import datetime as dt
+import uuid
+from decimal import Decimal
+from pathlib import Path
+
+import pymysql
+import pytest
+
+from tests.mysql.servers import ask, needs_mysql, running_mysql
+
+pytestmark = needs_mysql
+
+SHOP = Path(__file__).with_name("shop.sql").read_bytes()
+TABLES = ["basket", "customer", "kinds", "part"]
+# They take the next number, and meet each kind of constraint.
+CHANGES = [
+    "INSERT INTO customer (name, seen) VALUES ('Di', NULL)",
+    "INSERT INTO customer (name) VALUES ('ANN')",
+    "INSERT INTO part (code) VALUES ('A')",
+    "INSERT INTO basket (customer, part) VALUES (3, 'a')",
+    "INSERT INTO basket (customer, part) VALUES (2, 'z')",
+    "INSERT INTO basket VALUES (2, 'b', -1)",
+    "UPDATE part SET code = 'c' WHERE code = 'b'",
+    "DELETE FROM customer WHERE id = 2",
+    "SELECT id, name, mentor FROM customer ORDER BY id",
+    "SELECT * FROM basket ORDER BY part",
+]
+
+
+@pytest.fixture(scope="module")
+def mysql():
+    with running_mysql(gtid_mode="OFF") as server:
+        yield server
+
+
+def run(server, program, *arguments, script=None) -> bytes:
+    done = server.run(program, "--default-character-set=utf8mb4", *arguments, input=script, text=False)
+    assert (done.returncode, done.stderr) == (0, b"")
+    return done.stdout
+
+
+def create(server, name, script=b"") -> None:
+    run(server, "mysql", script=f"CREATE DATABASE {name}; USE {name};\n".encode() + script)
+
+
+def contents(server, database) -> list:
+    """The definitions and the rows. MySQL names a column's character set once it has been restored."""
+    with server.connect(database) as connection:
+        tables = [ask(connection, f"SHOW CREATE TABLE {table}")[0][1] for table in TABLES]
+        rows = [sorted(ask(connection, f"TABLE {name}"), key=repr) for name in [*TABLES, "totals", "best"]]
+    return [text.replace(" CHARACTER SET utf8mb4", "") for text in tables] + rows
+
+
+def outcomes(server, database) -> list:
+    def outcome(statement):
+        try:
+            return ask(connection, statement)
+        except pymysql.MySQLError as error:
+            return error.args[0]
+
+    with server.connect(database) as connection:
+        return [outcome(statement) for statement in CHANGES]
+
+
+@pytest.mark.parametrize("direction", ["to_mysql", "from_mysql"])
+def test_a_database_arrives_with_its_rows_and_constraints(served_module, mysql, direction):
+    source, target = (served_module, mysql) if direction == "to_mysql" else (mysql, served_module)
+    create(source, direction, SHOP)
+    dump = run(source, "mysqldump", "--single-transaction", "--routines", "--events", "--databases", direction)
+    # The second restore drops tables that others refer to.
+    for _ in range(2):
+        run(target, "mysql", script=dump.replace(b"DEFINER=`admin`@`%`", b"DEFINER=CURRENT_USER"))
+    assert contents(target, direction) == contents(source, direction)
+    results = outcomes(target, direction)
+    assert (results, results[1:6]) == (outcomes(source, direction), [1062, 1062, 1452, 1452, 3819])
+
+
+def test_the_definitions_and_the_rows_can_come_apart(served_module):
+    create(served_module, "whole", SHOP)
+    definitions = run(served_module, "mysqldump", "--no-data", "whole")
+    rows = run(served_module, "mysqldump", "--no-create-info", "--hex-blob", "--complete-insert", "whole", *TABLES)
+    create(served_module, "apart", definitions + rows)
+    assert contents(served_module, "apart") == contents(served_module, "whole")
+
+
+def test_tables_of_other_interfaces_arrive_in_mysql(served, mysql):
+    served.db.sql("CREATE TYPE mood AS ENUM ('sad', 'happy')")
+    served.db.sql("CREATE TABLE tag (name text PRIMARY KEY, kept bool NOT NULL DEFAULT true, mood mood)")
+    served.db.sql(
+        "CREATE TABLE item (id serial PRIMARY KEY, tag text REFERENCES tag, code uuid UNIQUE, sizes int[], "
+        "price numeric(6, 2) CHECK (price > 0), note text, at timestamptz DEFAULT now())"
+    )
+    served.db.sql("CREATE INDEX ON item (note)")
+    served.db.sql("CREATE UNIQUE INDEX ON item (price) WHERE note IS NULL")
+    served.db.sql("INSERT INTO tag VALUES ('a', false, 'sad'), ('A', true, NULL)")
+    code = uuid.uuid4()
+    served.db.sql("INSERT INTO item VALUES (1, 'A', $1, '{1,2}', 1.5, 'n', '1960-01-01 02:00+02')", [code])
+    create(mysql, "others", run(served, "mysqldump", "aurora"))
+    with mysql.connect("others") as connection:
+        assert ask(connection, "SELECT * FROM tag ORDER BY name") == [("A", 1, None), ("a", 0, "sad")]
+        midnight = dt.datetime.fromisoformat("1960-01-01")
+        assert ask(connection, "TABLE item") == [(1, "A", str(code), "{1,2}", Decimal("1.5"), "n", midnight)]
+        ask(connection, "INSERT INTO item (price) VALUES (1.5)")
+        for values, number in [("NULL, 1.5", 1062), ("NULL, 0", 3819), ("'b', 2", 1452)]:
+            with pytest.raises(pymysql.MySQLError, match=str(number)):
+                ask(connection, f"INSERT INTO item (tag, price) VALUES ({values})")
