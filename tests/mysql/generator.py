@@ -13,7 +13,7 @@ TYPES = {"float8": "double", "text": "varchar(20)", "timestamp": "datetime(1)", 
 CASTS = {"numeric": "DECIMAL(8, 2)", "float": "DOUBLE", "date": "DATE", "timestamp": "DATETIME(1)"}
 FORMS = {
     "int": [
-        *("({int} + {int})", "({int} - {int})", "({int} * 3)", "({int} DIV 2)", "({int} % 3)", "(- {int})"),
+        *("({int} + {int})", "({int} - {int})", "({int} * 3)", "({int} DIV 2)", "({int} % 3)", "(0 - {int})"),
         *("abs({int})", "length({text})", "datediff({date}, {date})", "month({date})", "({bool} + 1)"),
         *("locate('B', {text})", "if({int}, {int}, 2)", "strcmp({text}, {char})"),
     ],
