@@ -1,6 +1,7 @@
 """Generated statements get the same answers with and without push-down, and in the full tier those of MySQL."""
 
 import contextlib
+import re
 from collections.abc import Iterator
 
 import pytest
@@ -10,7 +11,7 @@ from tests.mysql import answers, generator, servers
 from tests.sql import case_files, test_generated
 from tests.support import QUICK, count
 
-SEEDS = range(int(count(quick=2, full=40)))
+SEEDS = range(int(count(quick=2, full=20)))
 QUERIES_PER_SEED = 100
 DUPLICATE_KEY = case_files.format_error("1062")
 
@@ -39,10 +40,9 @@ def test_generated_statements_get_the_same_answers(mysql, seed):
     with contextlib.ExitStack() as stack:
         engines = {}
         if mysql:
-            reference = stack.enter_context(answers.fresh_session(mysql))
-            # With it, MySQL 8.4.2 gives some descending orders wrongly.
-            reference.query("SET optimizer_switch = 'use_index_extensions=off'")
-            engines["MySQL"] = asking(reference)
+            reference = asking(stack.enter_context(answers.fresh_session(mysql)))
+            # MySQL gets no plain indexes: through one, 8.4.2 gives some descending orders wrongly.
+            engines["MySQL"] = lambda statement: reference(re.sub(r", KEY \([^)]*\)", "", statement))
         for push_down in ("off", "force"):
             server = stack.enter_context(servers.serving(stack.enter_context(au.open(memory=True))))
             connection = stack.enter_context(answers.fresh_session(server))

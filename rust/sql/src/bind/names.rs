@@ -405,7 +405,7 @@ impl<'a> Binder<'a> {
             ty: *ty,
             modifier: Modifier::None,
             base: None,
-            shape: mysql::catalog_shape(name),
+            shape: mysql::catalog_shape(),
         };
         let columns: Vec<Column> = function.columns.iter().map(column).collect();
         let call = SetCall {

@@ -113,12 +113,9 @@ pub fn shape_of(column: &SqlColumn) -> Shape {
     shape
 }
 
-/// In `information_schema`, the names of databases and tables compare exactly.
-pub fn catalog_shape(column: &str) -> Shape {
+/// The shape of a column of the catalog. Its times have no fraction.
+pub fn catalog_shape() -> Shape {
     Shape {
-        is_exact: ["_SCHEMA", "SCHEMA_NAME", "TABLE_NAME"]
-            .iter()
-            .any(|end| column.ends_with(end)),
         firmness: Firmness::Column,
         scale: Some(0),
         ..Shape::default()
