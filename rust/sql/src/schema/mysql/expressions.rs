@@ -83,7 +83,7 @@ impl Ddl<'_> {
             );
         }
         let what = format!(
-            "{text} in a check or a key, which can use comparisons, LIKE, simple text functions and exact arithmetic,"
+            "{text} in a check or a key, which can use comparisons, simple text functions and exact arithmetic,"
         );
         let stored = ddl
             .stored_expr(&columns, &bound, slots)
