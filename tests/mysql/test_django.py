@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.mysql.servers import HOST, ask
-from tests.support import PATIENCE_S
+from tests.support import PATIENCE_S, QUICK
 
 TESTS = Path(__file__).parents[1]
 
@@ -55,6 +55,7 @@ def test_migrate_inspectdb_and_flush(manage, served_module):
         assert ask(connection, "SELECT id FROM shop_author") == [(1,)]
 
 
+@pytest.mark.skipif(QUICK, reason="it migrates a second database, and then runs every operation twice")
 def test_the_test_runner_creates_and_drops_a_database(manage, served_module):
     output = manage("test", "--no-input", "--pattern=checks.py")
     assert ("Ran 9 tests" in output, "Warning" in output) == (True, False), output
