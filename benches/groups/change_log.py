@@ -127,8 +127,6 @@ def run(context: Context) -> Iterator[Row]:
         compared = "the source's best rate", median(peer), paired_ratio(ours, peer), Budget(">=", 1.0)
         yield Row("change_log", "a region replica on a backlog, with its open", median(ours), "/s", *compared)
         lag = _lag(source, place, max(2.0, context.seconds) * context.rounds)
-        what, note = (
-            f"its lag p99, {LAG_RATE:,} commits/s",
-            f"p50 {lag.p50_us / 1e3:.1f} ms; {lag.rate:,.0f} /s reached",
-        )
+        what = f"its lag p99, {LAG_RATE:,} commits/s"
+        note = f"p50 {lag.p50_us / 1e3:.1f} ms; {lag.rate:,.0f} /s reached"
         yield Row("change_log", what, lag.p99_us / 1e3, "ms", budget=Budget("<=", 1000, "ours"), note=note)

@@ -25,7 +25,7 @@ def check_entries(volume: Volume, table: Table) -> None:
     """Raises ``Damaged`` if the log has a gap, or an entry that lacks a part."""
     last = None
     for position, group in groupby(_chunks(volume, table), key=lambda chunk: chunk[0]):
-        _, first, start = next(group)
+        (_, first, start), *rest = group
         # A purge may have deleted the beginning of the oldest entry.
         if first > 0 and last is None:
             continue
@@ -33,7 +33,7 @@ def check_entries(volume: Volume, table: Table) -> None:
             check(first == 0, "chunk 0", first)
             header = Cursor(start, "an entry")
             length, previous = header.u64(), header.u64()
-            found = len(start) + sum(len(content) for _, _, content in group)
+            found = len(start) + sum(len(content) for _, _, content in rest)
             check(found == length, f"{length} bytes", found)
             check(last in (None, previous), f"previous position {last}", previous)
         last = position

@@ -46,11 +46,11 @@ fn fetch(
     request: fn(i64, i64) -> LogRequest,
     mut from: (i64, i64),
 ) -> BTreeMap<i64, Vec<u8>> {
-    let txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
+    let mut txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
     let mut values = BTreeMap::<i64, Vec<u8>>::new();
     loop {
         let reply = db
-            .run(|engine| engine.read_log(&txn, request(from.0, from.1)))
+            .run(|engine| engine.read_log(&mut txn, request(from.0, from.1)))
             .unwrap();
         if reply.chunks.is_empty() {
             return values;

@@ -60,7 +60,13 @@ pub struct LogReply {
 
 impl<V: Volume> Engine<V> {
     /// Reads the change log at a transaction's snapshot.
-    pub fn read_log(&self, txn: &Txn, request: LogRequest) -> Attempt<LogReply> {
+    pub fn read_log(&self, txn: &mut Txn, request: LogRequest) -> Attempt<LogReply> {
+        let step = self.read_chunks(txn, request);
+        self.keep_awaited_by(txn, &step);
+        step
+    }
+
+    fn read_chunks(&self, txn: &Txn, request: LogRequest) -> Attempt<LogReply> {
         let both = (self.table_in(txn, LOG_ENTRIES)?).zip(self.table_in(txn, LOG_ATTACHMENTS)?);
         let Some((entries, attachments)) = both else {
             return Ok(LogReply::default());

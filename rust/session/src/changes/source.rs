@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{LogBounds, LogReply, LogRequest, Mode};
+use aurora_engine::{EngineError, LogBounds, LogReply, LogRequest, Mode};
+use aurora_runtime::Error::Engine;
 use aurora_runtime::Instance;
 
 use crate::database::Database;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::step::{Interruptible, Waiter};
 use crate::transaction::Transaction;
 
@@ -21,9 +22,21 @@ pub struct LocalSource(pub Database, pub Option<Arc<Instance>>);
 
 impl LocalSource {
     fn read(&self, waiter: Interruptible<'_>, request: LogRequest) -> Result<LogReply> {
-        self.0.step_at(waiter, self.1.as_ref(), |engine| {
-            engine.read_log(&engine.begin(Mode::ReadOnly { at: None })?, request)
-        })
+        let (db, instance) = (&self.0, self.1.as_ref());
+        loop {
+            let mut view = db.step_at(waiter, instance, |engine| {
+                engine.begin(Mode::ReadOnly { at: None })
+            })?;
+            match db.step_at(waiter, instance, |engine| {
+                engine.read_log(&mut view, request)
+            }) {
+                // The timeline changed during the read: ask the current one.
+                Err(Error::Cluster(Engine(EngineError::Branched { .. }))) => {
+                    waiter.check_interrupt()?
+                }
+                reply => return reply,
+            }
+        }
     }
 }
 
