@@ -96,7 +96,7 @@ from aurora_engine.exceptions import (
     UsageError,
 )
 from aurora_engine.history import Backtrack, BacktrackWindow, Change, Changes, Snapshot
-from aurora_engine.replication.state import ReplicationStatus
+from aurora_engine.replication.state import RegionReplica, ReplicationStatus
 from aurora_engine.server import Server
 from aurora_engine.status import Event, InstanceStatus, NodeStatus, Status
 
@@ -150,6 +150,7 @@ __all__ = [
     "Partition",
     "Partitions",
     "Reader",
+    "RegionReplica",
     "ReplicationStatus",
     "RestorePlan",
     "RestoreProof",

@@ -12,6 +12,7 @@ from typing import Any, Literal, Self
 from aurora_engine import _engine
 from aurora_engine._schema.sql_text import DATABASE, SCHEMA
 from aurora_engine._util.arguments import check_number, seconds_of
+from aurora_engine.exceptions import SchemaMismatch
 
 POSITION_MAX = 2**63 - 1
 _EPOCH = dt.datetime(1970, 1, 1, tzinfo=dt.UTC)
@@ -151,7 +152,9 @@ class ChangeBatch:
     """
 
     position: int
-    """Resume after it once you have stored this batch. In the middle of a load it is that of the commit before."""
+    """Resume after it once you have stored this batch."""
+    is_partial: bool
+    """Whether more rows of its load follow. Store it in one transaction with them: resuming repeats the whole load."""
     is_emptied: bool
     """Whether the table lost all its rows before these changes: it was truncated, rewritten, dropped or renamed."""
     _batches: _engine.Batches = field(repr=False)
@@ -175,8 +178,8 @@ class ChangeStream:
     ) -> None:
         if after is not None:
             check_number("after", after, 0, POSITION_MAX)
-        self._timeout_s = seconds_of("timeout", timeout)
-        self._reader = _engine.LogReader(cluster, after, instance)
+        self._cluster, self._instance, self._timeout_s = cluster, instance, seconds_of("timeout", timeout)
+        self._reader: _engine.LogReader | None = _engine.LogReader(cluster, after, instance)
         self._commits: deque[tuple[int, int, str | None, list[_Event]]] = deque()
         self._position = self._reader.position
 
@@ -195,32 +198,45 @@ class ChangeStream:
         raise StopIteration
 
     def _fetch(self, timeout_s: float) -> bool:
-        self._commits.extend(self._reader.read(timeout_s))
-        return bool(self._commits)
+        reader = self._reader = self._reader or _engine.LogReader(self._cluster, self._position, self._instance)
+        commits = self._commits
+        commits.extend(reader.read(timeout_s))
+        return bool(commits)
 
     def _take(self) -> LoggedCommit | None:
         self._position, time, token, events = self._commits.popleft()
         return LoggedCommit(self._position, time_of(time), token, events) if events else None
 
-    def to_arrow(self, table: str, *, schema: str = SCHEMA, database: str = DATABASE) -> Iterator[ChangeBatch]:
-        """Yields the changes of the table with this name in batches. The columns follow its schema changes."""
-        return self._batches(table, self._timeout_s, schema=schema, database=database)
+    def _copy(self) -> ChangeStream:
+        """A stream that reads ahead for batches, so that this one moves only when a batch is handed out."""
+        return ChangeStream(self._cluster, self._position, self._timeout_s, self._instance)
 
-    def _batches(
-        self, table: str, timeout_s: float, *, schema: str = SCHEMA, database: str = DATABASE
-    ) -> Iterator[ChangeBatch]:
+    def _move_to(self, position: int) -> None:
+        self._position, self._reader, self._commits = position, None, deque()
+
+    def to_arrow(self, table: str, *, schema: str = SCHEMA, database: str = DATABASE) -> Iterator[ChangeBatch]:
+        """Yields the changes of the table with this name in batches. The columns follow its schema changes.
+
+        Raises:
+            SchemaMismatch: Another table was renamed to this name, so its rows are not in the stream.
+        """
+        ahead = self._copy()
+        while ahead._commits or ahead._fetch(self._timeout_s):  # noqa: SLF001
+            for batch in ahead._batches(table, schema=schema, database=database):  # noqa: SLF001
+                self._move_to(batch.position)
+                yield batch
+            self._move_to(ahead.position)
+
+    def _batches(self, table: str, *, schema: str = SCHEMA, database: str = DATABASE) -> Iterator[ChangeBatch]:
+        """Yields the batches of the commits that are there, without a wait."""
         batcher = _Batcher(_engine.stored_name(database, schema, table), self._position)
-        while True:
-            # What has gathered goes out before a wait.
-            if not self._commits and not self._fetch(0):
-                yield from batcher.flush()
-                if not self._fetch(timeout_s):
-                    return
+        while self._commits or self._fetch(0):
             if (commit := self._take()) is not None:
                 yield from batcher.add(commit._events)  # noqa: SLF001
             batcher.position = self._position
             if batcher.rows >= _BATCH_ROWS:
                 yield from batcher.flush()
+        yield from batcher.flush()
 
 
 class _Batcher:
@@ -232,24 +248,40 @@ class _Batcher:
         self._parts: list[_engine.RowChanges] = []
 
     def add(self, events: list[_Event]) -> Iterator[ChangeBatch]:
-        for event in events:
+        own = [event for event in events if self._is_about_table(event)]
+        if not all(isinstance(event, _engine.RowChanges) for event in own):
+            yield from self.flush()
+        for event in own:
             if isinstance(event, tuple):
-                before, after, _, is_emptied = event
-                if before is not None and before.table == self._table:
-                    yield from self.flush()
-                    is_kept = after is not None and after.table == self._table
-                    if is_emptied or not is_kept:
-                        self._is_emptied, self._parts = True, [after if after is not None and is_kept else before]
-            elif event.table == self._table:
-                for rows in (event,) if isinstance(event, _engine.RowChanges) else event:
-                    is_long_load = rows is not event and self.rows >= _BATCH_ROWS
-                    if is_long_load or (self._parts and self._parts[0].schema != rows.schema):
-                        yield from self.flush()
-                    self._parts.append(rows)
-                    self.rows += len(rows)
+                self._redefine(event[0], event[1], is_emptied=event[3])
+                continue
+            for rows in (event,) if isinstance(event, _engine.RowChanges) else event:
+                # A dropped table's columns must not shape the rows of its successor.
+                if not self.rows:
+                    self._parts.clear()
+                if rows is not event and self.rows >= _BATCH_ROWS:
+                    yield from self.flush(is_partial=True)
+                self._parts.append(rows)
+                self.rows += len(rows)
 
-    def flush(self) -> Iterator[ChangeBatch]:
+    def _is_about_table(self, event: _Event) -> bool:
+        sides = event[:2] if isinstance(event, tuple) else (event,)
+        return any(side is not None and side.table == self._table for side in sides)
+
+    def _redefine(
+        self, before: _engine.RowChanges | None, after: _engine.RowChanges | None, *, is_emptied: bool
+    ) -> None:
+        if before is None:
+            return
+        if before.table != self._table:
+            message = f"table {before.table!r} was renamed to {self._table!r}; start from a copy of it again"
+            raise SchemaMismatch(message, table=self._table)
+        is_kept = after is not None and after.table == self._table
+        if is_emptied or not is_kept:
+            self._is_emptied, self._parts = True, [after if after is not None and is_kept else before]
+
+    def flush(self, *, is_partial: bool = False) -> Iterator[ChangeBatch]:
         if self._parts:
-            batch = ChangeBatch(self.position, self._is_emptied, self._parts[0].to_arrow(self._parts[1:]))
+            batch = ChangeBatch(self.position, is_partial, self._is_emptied, self._parts[0].to_arrow(self._parts[1:]))
             self._parts, self.rows, self._is_emptied = [], 0, False
             yield batch

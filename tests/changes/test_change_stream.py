@@ -1,6 +1,7 @@
 """The change stream: what it shows of a commit, and that a position never skips or repeats one."""
 
 import asyncio
+import contextlib
 import datetime as dt
 import decimal
 import threading
@@ -246,6 +247,35 @@ def test_arrow_batches(db):
     assert pa.table(batches[1]).select(["id", "n"]).to_pylist() == [{"id": 2, "n": 3}]
     assert [(batch.is_emptied, pa.table(batch).num_rows) for batch in batches] == [(False, 3), (False, 1), (True, 0)]
     assert (batches[0].position, batches[2].position) == (deleted, db.change_log().position)
+
+
+def test_arrow_loses_nothing_when_it_is_left_early(db):
+    stream = db.change_stream(timeout=0)
+    put(db, 1)
+    db.truncate("items")
+    assert not next(stream.to_arrow("items")).is_emptied
+    assert [batch.is_emptied for batch in stream.to_arrow("items")] == [True]
+
+    async def main():
+        stream, seen = await db.aio.change_stream(), []
+        for key in range(8):
+            put(db, key)
+            with contextlib.suppress(TimeoutError):
+                seen += pa.table(await asyncio.wait_for(anext(stream.to_arrow("items")), key / 2000))["id"].to_pylist()
+        put(db, 8)
+        return seen + pa.table(await anext(stream.to_arrow("items")))["id"].to_pylist()
+
+    assert asyncio.run(main()) == list(range(9))
+
+
+def test_arrow_refuses_a_table_that_was_renamed_into_the_place(db):
+    db.sql("create table staged as select 1 as id")
+    stream = db.change_stream(timeout=0)
+    with db.transaction() as tx:
+        tx.sql("drop table items")
+        tx.sql("alter table staged rename to items")
+    with pytest.raises(ex.SchemaMismatch, match="renamed"):
+        list(stream.to_arrow("items"))
 
 
 def test_asyncio_loses_nothing_when_a_wait_is_cancelled(db):

@@ -102,14 +102,14 @@ def test_its_region_differs_and_five_are_the_most(source, tmp_path):
     (tmp_path / "full" / "notes.txt").write_text("mine")
     with pytest.raises(ex.NotACluster):
         source.create_region_replica(tmp_path / "full", region="eu")
-    assert (source.region_replicas(), (tmp_path / "full" / "notes.txt").read_text()) == ({}, "mine")
+    assert (source.region_replicas(), (tmp_path / "full" / "notes.txt").read_text()) == ([], "mine")
     for number in range(5):
         source.create_region_replica(tmp_path / f"r{number}", region="eu").close()
     with pytest.raises(ex.InvalidOption, match="5 region replicas"):
         source.create_region_replica(tmp_path / "r5", region="ap")
-    source.forget_region_replica(tmp_path / "r0")
+    source.forget_region_replica(source.region_replicas()[0])
     source.create_region_replica(tmp_path / "r5", region="ap").close()
-    assert source.region_replicas()[str(tmp_path / "r5")] == "ap"
+    assert [one.region for one in source.region_replicas()] == ["eu"] * 4 + ["ap"]
     with au.open(memory=True) as db, pytest.raises(ex.InvalidOption, match="in memory"):
         db.create_region_replica(tmp_path / "r6", region="eu")
 
@@ -141,22 +141,75 @@ def test_it_stops_after_a_backtrack_and_continues_when_that_is_undone(source, re
     assert (status.position, "ChangeLogRewound" in status.error) == (position, True)
     with pytest.raises(ex.ReplicationStopped, match="backtrack"):
         catch_up(replica, source)
+    with pytest.raises(ex.ReplicationStopped, match="differs from its source"):
+        replica.promote(at=source.change_log().position)
     assert rows_of(replica, "select body from t") == [("seeded",), ("undone",)]
     source.backtrack(undone.from_lsn)
     assert is_in_state(replica, "following")
 
 
-def test_it_stops_at_the_commit_that_it_cannot_apply(source, replica):
+@pytest.mark.parametrize("change", ["insert into t values (50, 'diverged')", "delete from t"])
+def test_it_stops_at_the_commit_that_it_cannot_apply(source, replica, change):
     replica.promote()
-    replica.sql("insert into t values (50, 'diverged')")
+    replica.sql(change)
     replica.demote()
     start = source.change_log().position
-    for key in range(40, 60):
-        source.sql("insert into t values ($1, 'x')", [key])
+    for key in range(45, 55):
+        with source.transaction() as tx:
+            tx.sql("update t set body = 'y' where id = $1", [key - 49])
+            tx.sql("insert into t values ($1, 'x')", [key])
     replica.follow(source.path, after=start)
     assert is_in_state(replica, "stopped")
     assert rows_of(replica, "select max(id) from t where body = 'x'") == [(49,)]
-    assert "(50)" in replica.replication().error
+    assert "differs from the source's" in replica.replication().error
+
+
+def test_a_copy_or_a_backtrack_of_a_replica_does_not_repeat_an_accident(source, replica, tmp_path):
+    replica.snapshot("before")
+    source.sql("delete from t")
+    catch_up(replica, source)
+    replica.clone(tmp_path / "copy", at="before").close()
+    replica.backtrack("before")
+    with au.open(tmp_path / "copy") as copy:
+        for db in (copy, replica):
+            with pytest.raises(ex.ReplicationStopped, match="copied or backtracked"):
+                catch_up(db, source)
+            assert rows_of(db, "select body from t") == [("seeded",)]
+        copy.promote()
+    replica.follow(source.path)
+    catch_up(replica, source)
+    assert rows_of(replica, "select body from t") == []
+
+
+def test_a_switchover_is_the_sources_alone_and_can_be_resumed(source, replica, tmp_path):
+    with source.clone(tmp_path / "staging") as clone, pytest.raises(ex.InvalidOption, match="of this cluster"):
+        clone.switch_over(replica)
+    replica.enable_change_log()
+    replica.wait_for_replication(last := source.demote(), timeout=PATIENCE_S)
+    replica.promote(at=last)
+    replica.sql("insert into t (body) values ('meanwhile')")
+    source.switch_over(replica)
+    catch_up(source, replica)
+    assert contents(replica) == contents(source)
+
+
+def test_the_lag_shows_while_a_reader_holds_a_lock(source, replica):
+    with replica.transaction() as tx:
+        tx.sql("lock table t in access share mode")
+        source.sql("delete from t")
+        assert eventually(lambda: replica.replication().lag.total_seconds() > 0)
+    catch_up(replica, source)
+    assert eventually(lambda: replica.replication().lag.total_seconds() == 0)
+
+
+@pytest.mark.skipif(QUICK, reason="runs in the full tier")
+def test_whole_rows_may_exceed_the_size_of_a_transaction(source, replica):
+    source.sql("alter table t add column n int")
+    for first in (10, 80):
+        source.sql("insert into t select g, repeat('x', 1 << 20) from generate_series($1::int, $1 + 69) g", [first])
+    source.sql("update t set n = 1")
+    catch_up(replica, source)
+    assert rows_of(replica, "select count(n) from t") == [(141,)]
 
 
 def test_a_switchover_under_writes_loses_nothing(source, replica):
@@ -183,7 +236,8 @@ def test_a_switchover_under_writes_loses_nothing(source, replica):
     catch_up(source, replica)
     assert rows_of(replica, "select id from t where body = 'x'") == sorted(acknowledged, key=repr)
     assert contents(replica) == contents(source)
-    assert (source.region_replicas(), replica.region_replicas()) == ({}, {source.path: "us"})
+    assert source.region_replicas() == []
+    assert replica.region_replicas() == [au.RegionReplica(source.status().cluster, "us", source.path)]
 
 
 def test_a_new_table_never_gets_the_id_of_a_replicated_one(source, replica):

@@ -18,7 +18,7 @@ def create_sample(folder):
         _engine.set_change_log(db, 2**62)
         with db.create_region_replica(folder / "replica", region="eu") as replica:
             replica.follow("/nowhere")
-        db.forget_region_replica(folder / "replica")
+        db.forget_region_replica(db.region_replicas()[0])
         db.sql("create table t (id serial primary key, body text unique, n numeric(5, 2) check (n > 0))")
         db.load("t", [{"id": key, "body": f"row {key}", "n": 1} for key in range(1, 4)])
         with db.transaction(token="paid") as tx:

@@ -7,8 +7,11 @@ import random
 import pyarrow as pa
 
 import aurora_engine as au
-from tests.support import PATIENCE_S
+from aurora_engine import exceptions as ex
+from tests.support import PATIENCE_S, size
 
+# From 4,096 rows on, a schema change builds its table by a load.
+LOAD_ROWS = size(quick=300, full=4200)
 CATALOG = (
     "select table_schema, table_name, column_name, data_type, is_nullable, column_default"
     " from information_schema.columns where table_schema not in ('pg_catalog', 'information_schema')",
@@ -86,7 +89,7 @@ class Model:
 class Workload:
     """Every table has the columns ``id``, ``body`` and ``n``. A step that the database refuses changes nothing."""
 
-    def __init__(self, seed, *, load_rows=4200):
+    def __init__(self, seed, *, load_rows=LOAD_ROWS):
         self.random, self.numbers, self.load_rows = random.Random(seed), itertools.count(), load_rows
 
     def step(self, db):
@@ -182,5 +185,5 @@ class Workload:
         first = self.random.choice((110, 2000, 4000))
         ids = range(first, first + self.random.choice((3, self.load_rows)))
         rows = pa.table({"id": list(ids), "body": [f"loaded {self.name('l')}" for _ in ids]})
-        with contextlib.suppress(au.UsageError):
-            db.load(table, rows, on_conflict=self.random.choice(("replace", "ignore")))
+        with contextlib.suppress(ex.DuplicateKey, ex.ConstraintViolation, ex.InvalidValue):
+            db.load(table, rows, on_conflict=self.random.choice(("replace", "skip")))

@@ -14,7 +14,7 @@ FORMAT_3 = FORMAT_2.with_name("3")
 # `create_sample` of tests/sql/test_objects.py and of tests/sql/test_privileges.py.
 FORMAT_4 = FORMAT_2.with_name("4")
 # A cluster with a change log and its region replica, of format version 5: `create_sample` of
-# tests/changes/test_stored_log.py. The files `*.reply` are what that log sends to a replica; the fuzzer starts from them.
+# tests/changes/test_stored_log.py. The fuzzer starts from the files `*.reply`, which that log sends to a replica.
 FORMAT_5 = FORMAT_2.with_name("5")
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 

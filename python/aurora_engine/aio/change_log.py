@@ -65,10 +65,13 @@ class AsyncChangeStream:
 
     async def to_arrow(self, table: str, **place: str) -> AsyncIterator[ChangeBatch]:
         """Yields the batches of ``ChangeStream.to_arrow``."""
-        while self._stream._commits or await self._wait():
-            batches = self._stream._batches(table, 0, **place)
+        ahead = AsyncChangeStream(await to_thread(self._stream._copy))
+        while ahead._stream._commits or await ahead._wait():
+            batches = ahead._stream._batches(table, **place)
             while some := await _take(batches, 1):
+                self._stream._move_to(some[0].position)
                 yield some[0]
+            self._stream._move_to(ahead.position)
 
 
 async def _take(items: Iterator[T], count: int) -> list[T]:

@@ -3,22 +3,29 @@
 from __future__ import annotations
 
 import datetime as dt
-import json
 import os
 import shutil
 import time
-from collections.abc import Callable
+import uuid
+from dataclasses import replace
 from pathlib import Path
 from typing import Self
 
 from aurora_engine._util.arguments import check_flag, check_number, cluster_path, invalid_option, path_of, seconds_of
 from aurora_engine.change_log import POSITION_MAX
 from aurora_engine.cluster.change_log import ChangeLogging
-from aurora_engine.exceptions import ChangeLogOff, InvalidOption, RegionMismatch, ReplicaLag, ReplicationStopped
+from aurora_engine.exceptions import (
+    ChangeLogOff,
+    ChangeLogRewound,
+    InvalidOption,
+    RegionMismatch,
+    ReplicaLag,
+    ReplicationStopped,
+)
 from aurora_engine.replication import state
 from aurora_engine.replication.follower import Follower
 from aurora_engine.replication.links import source_of
-from aurora_engine.replication.state import ReplicationStatus
+from aurora_engine.replication.state import RegionReplica, ReplicationStatus
 
 REGION_REPLICAS_MAX = 5
 _IS_REPLICA = "it is a region replica; write to its source, or promote() it"
@@ -35,7 +42,7 @@ class Regions(ChangeLogging):
         self._stop_following()
         # A named instance is a server, whose cluster another process may turn into a replica at any time.
         stored = state.read(self)
-        if state.SOURCE in stored or (self._is_member and (is_named or stored)):
+        if state.SOURCE in stored or (self._is_member and (is_named or state.IDENTITY in stored)):
             self._follower = Follower(self, only_as_owner=only_as_owner)
 
     def _stop_following(self) -> None:
@@ -46,6 +53,10 @@ class Regions(ChangeLogging):
     @property
     def _region(self) -> str:
         return str(self._status()["region"])
+
+    @property
+    def _id(self) -> str:
+        return str(self._status()["cluster"])
 
     def _directory(self) -> str:
         if self.path is None:
@@ -60,16 +71,21 @@ class Regions(ChangeLogging):
             stored[state.APPLY_ERROR] = follower.unstored_error
         return state.status_of(stored, is_running=follower is not None or self._is_member)
 
-    def region_replicas(self) -> dict[str, str]:
-        """Returns the region of each region replica of this cluster, by its directory."""
+    def region_replicas(self) -> list[RegionReplica]:
+        """Returns the region replicas of this cluster."""
         return state.replicas_of(state.read(self))
 
-    def _register(self, change: Callable[[dict[str, str]], object]) -> None:
-        while True:
-            stored = state.read(self)
-            change(replicas := state.replicas_of(stored))
-            if state.update(self, {state.REPLICAS: json.dumps(replicas)}, {state.REPLICAS: stored.get(state.REPLICAS)}):
-                return
+    def _register(self, key: str, replica: RegionReplica | None) -> None:
+        """Replaces the entry with an id."""
+
+        def change(replicas: list[RegionReplica]) -> list[RegionReplica]:
+            others = [one for one in replicas if one.cluster != key]
+            if replica is not None and len(others) >= REGION_REPLICAS_MAX:
+                message = f"the cluster has {REGION_REPLICAS_MAX} region replicas; free one with forget_region_replica"
+                raise InvalidOption(message, option="place", expected="at most 5 region replicas", got="a sixth")
+            return others if replica is None else [*others, replica]
+
+        state.update_replicas(self, change)
 
     def create_region_replica(
         self,
@@ -104,30 +120,23 @@ class Regions(ChangeLogging):
         if region.strip().casefold() == self._region.strip().casefold():
             message = f"a region replica must be in another region than its source's, {self._region!r}"
             raise RegionMismatch(message, expected=f"a region other than {self._region}", got=region)
-        was_known, existed = str(directory) in self.region_replicas(), directory.exists()
-
-        def add(replicas: dict[str, str]) -> None:
-            if len({*replicas, str(directory)}) > REGION_REPLICAS_MAX:
-                message = f"the cluster has {REGION_REPLICAS_MAX} region replicas; free one with forget_region_replica"
-                raise InvalidOption(message, option="place", expected="at most 5 region replicas", got="a sixth")
-            replicas.setdefault(str(directory), region)
-
-        self._register(add)
+        # The entry holds a place among the five until the replica has its id.
+        entry, existed = RegionReplica(uuid.uuid4().hex, region, str(directory)), directory.exists()
+        self._register(entry.cluster, entry)
         replica = None
         try:
             self.enable_change_log()
             replica = type(self)(str(directory), private=private, region=region, clone_of=self)
             replica._become_replica(link or own)  # noqa: SLF001
+            self._register(entry.cluster, replace(entry, cluster=replica._id))  # noqa: SLF001
         except BaseException:
             if replica is not None:
                 replica.close()
                 shutil.rmtree(directory, ignore_errors=True)
                 if existed:
                     directory.mkdir(exist_ok=True)
-            if not was_known:
-                self.forget_region_replica(directory)
+            self._register(entry.cluster, None)
             raise
-        self._register(lambda replicas: replicas.update({str(directory): region}))
         return replica
 
     def _become_replica(self, source: str) -> None:
@@ -135,7 +144,7 @@ class Regions(ChangeLogging):
         log = self.change_log()
         if log is None:
             raise ChangeLogOff("the change log was switched off while the replica was created; create it again")
-        changes = dict.fromkeys((*state.FOLLOWING, state.REPLICAS)) | {
+        changes = dict.fromkeys((*state.FOLLOWING, state.REPLICAS, state.PROMOTED)) | {
             state.READ_ONLY: _IS_REPLICA,
             state.SOURCE: source,
             state.POSITION: str(log.position),
@@ -145,12 +154,12 @@ class Regions(ChangeLogging):
         self.disable_change_log()
         self._start_following()
 
-    def forget_region_replica(self, place: str | os.PathLike[str]) -> None:
-        """Frees the place of a region replica that was promoted or deleted. The replica itself is not touched."""
-        directory = source_of(place)
-        if directory not in self.region_replicas():
-            raise invalid_option("place", f"one of the region replicas {list(self.region_replicas())}", repr(directory))
-        self._register(lambda replicas: replicas.pop(directory, None))
+    def forget_region_replica(self, replica: RegionReplica | str) -> None:
+        """Frees the place of a region replica that was promoted or deleted. It takes the replica's entry or its id."""
+        key = replica.cluster if isinstance(replica, RegionReplica) else replica
+        if key not in (known := [one.cluster for one in self.region_replicas()]):
+            raise invalid_option("replica", f"one of the region replicas {known}", repr(key))
+        self._register(key, None)
 
     def wait_for_replication(self, position: int, *, timeout: dt.timedelta | float | None = None) -> None:
         """Waits until this replica has applied the commit at a position of its source's change log.
@@ -168,6 +177,9 @@ class Regions(ChangeLogging):
                 message = f"the replica has not reached position {position} in time: it is the replica {status}"
                 raise ReplicaLag(message, instance=self._region, expected=position, got=applied)
             time.sleep(_POLL_S)
+        # The positions of an abandoned timeline may be higher than the source's.
+        if applied > position and status.state == "stopped" and ChangeLogRewound.__name__ in (status.error or ""):
+            raise ReplicationStopped(f"the replica has left its source's timeline: it is {status}", position=applied)
 
     def _replica_status(self) -> ReplicationStatus:
         status = self.replication()
@@ -176,25 +188,37 @@ class Regions(ChangeLogging):
             raise InvalidOption(message, option="cluster", expected="a region replica", got="a writable cluster")
         return status
 
-    def promote(self) -> int | None:
-        """Makes a read-only cluster writable at once, and ends its replication for good.
+    def promote(self, *, at: int | None = None) -> int | None:
+        """Makes a read-only cluster writable at once, and ends its replication.
 
         It keeps the commits that it has applied, and returns the position of the last. It does not stop its source. To
         lose nothing, use ``switch_over``.
+
+        Args:
+            at: Promote it only if this is that position.
+
+        Raises:
+            ReplicationStopped: It is at another position than ``at``.
         """
         self._replica_status()
         # That rolls back a long transaction, whose lock the promotion would wait for.
         self._stop_following()
         try:
-            return self._end_replication()
+            return self._end_replication(at)
         finally:
             self._start_following(only_as_owner=True)
 
-    def _end_replication(self) -> int | None:
+    def _end_replication(self, at: int | None) -> int | None:
         while True:
-            position = state.read(self).get(state.POSITION)
-            if state.update(self, dict.fromkeys((state.READ_ONLY, *state.FOLLOWING)), {state.POSITION: position}):
-                return None if position is None else int(position)
+            position, log = state.read(self).get(state.POSITION), self.change_log()
+            applied = None if position is None else int(position)
+            if at not in (None, applied):
+                message = f"the replica has applied position {applied}, not {at}, so it differs from its source"
+                raise ReplicationStopped(message, position=applied)
+            changes: dict[str, str | None] = dict.fromkeys((state.READ_ONLY, *state.FOLLOWING))
+            changes[state.PROMOTED] = None if log is None else f"{applied} {log.position}"
+            if state.update(self, changes, {state.POSITION: position}):
+                return applied
 
     def demote(self) -> int:
         """Makes this cluster read-only, and returns the position of its last commit. ``promote`` undoes it.
@@ -202,9 +226,8 @@ class Regions(ChangeLogging):
         Transactions that are still open fail with ``ReadOnlyCluster`` when they commit.
         """
         self.enable_change_log()
-        state.update(self, {state.READ_ONLY: _IS_DEMOTED}, {state.SOURCE: None})
-        if (status := self._replica_status()).source is not None:
-            message = f"the cluster is already the replica {status}"
+        if not state.update(self, {state.READ_ONLY: _IS_DEMOTED}, {state.SOURCE: None}):
+            message = f"the cluster is already a replica: {self.replication()}"
             raise InvalidOption(message, option="cluster", expected="a writable cluster", got="a region replica")
         return self.enable_change_log().position
 
@@ -232,25 +255,25 @@ class Regions(ChangeLogging):
         """Exchanges the roles of this cluster and one of its region replicas, and loses no commit.
 
         Writes fail from when this cluster becomes read-only until the replica has caught up. If that takes longer than
-        ``timeout``, this cluster becomes writable again.
+        ``timeout``, this cluster becomes writable again. After a crash in the middle, call it again.
         """
         own, other, log = self._directory(), replica._directory(), self.change_log()
-        if log is None or other not in self.region_replicas() or replica.replication() is None:
+        if log is None or replica._id not in [one.cluster for one in self.region_replicas()]:
             raise invalid_option("replica", "a region replica of this cluster", other)
-        # Its backlog is applied while this cluster still takes writes.
-        replica.wait_for_replication(log.position, timeout=timeout)
-        replica.enable_change_log(log.retention)
-        last = self.demote()
-        try:
-            replica.wait_for_replication(last, timeout=timeout)
-            if (applied := replica._replica_status().position) != last:
-                message = f"the replica has applied position {applied}, which a backtrack has undone; create it again"
-                raise ReplicationStopped(message, position=applied)
-            start = replica.enable_change_log().position
-        except BaseException:
-            self.promote()
-            raise
-        replica.promote()
-        self.follow(other, after=start)
-        self.forget_region_replica(other)
-        replica._register(lambda replicas: replicas.update({own: self._region}))
+        if replica.replication() is not None:
+            # Its backlog is applied while this cluster still takes writes.
+            replica.wait_for_replication(log.position, timeout=timeout)
+            replica.enable_change_log(log.retention)
+            last = self.demote()
+            try:
+                replica.wait_for_replication(last, timeout=timeout)
+                replica.promote(at=last)
+            except (ReplicaLag, ReplicationStopped):
+                self.promote()
+                raise
+        source_position, _, start = state.read(replica).get(state.PROMOTED, "").partition(" ")
+        if self.replication() is None or source_position != str(self.enable_change_log().position):
+            raise invalid_option("replica", "a region replica that was not promoted on its own", other)
+        self.follow(other, after=int(start))
+        replica._register(self._id, RegionReplica(self._id, self._region, own))
+        self._register(replica._id, None)

@@ -13,7 +13,7 @@ import time
 import weakref
 
 from aurora_engine import _engine
-from aurora_engine.exceptions import AuroraError, ClusterClosed, CommitUnknown, Retryable, WriteConflict
+from aurora_engine.exceptions import AuroraError, ClusterClosed, CommitUnknown, LockTimeout, Retryable, WriteConflict
 from aurora_engine.replication import state
 from aurora_engine.replication.links import Link, LinkError
 
@@ -69,7 +69,7 @@ class Follower:
                 pause_s = self._attempt()
             except ClusterClosed:
                 return
-            except AuroraError as error:
+            except Exception as error:  # noqa: BLE001 - the status must show why it does not follow
                 pause_s = _RETRY_S
                 if not isinstance(error, Retryable):
                     self.unstored_error = f"{type(error).__name__}: {error}"
@@ -99,6 +99,8 @@ class Follower:
             return self._pause_s
         # Nobody else writes here, so a conflict means that the data is not the source's.
         if isinstance(error, Retryable | CommitUnknown) and not isinstance(error, WriteConflict):
+            if isinstance(error, LockTimeout):
+                self._report(stored, {})
             return _RECONNECT_MIN_S
         # Smaller batches apply every commit before the one that fails.
         if self._batch > 1:
@@ -117,7 +119,7 @@ class Follower:
     def _follow(self, link: Link, stored: state.State) -> None:
         source = {state.SOURCE: stored[state.SOURCE]}
         applier = _engine.Applier(self._db(), link.fetch, int(stored[state.POSITION]), list(source.items()))
-        has_error = state.LINK_ERROR in stored or state.APPLY_ERROR in stored
+        has_error = any(name in stored for name in (state.LINK_ERROR, state.APPLY_ERROR, state.BEHIND_SINCE))
         while self._has_turn():
             count = applier.apply(self._batch, 0 if has_error else _IDLE_S)
             self._contact_us, self._pause_s = time.time_ns() // 1000, _RECONNECT_MIN_S

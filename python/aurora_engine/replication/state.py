@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Literal
 
@@ -19,29 +19,74 @@ POSITION, TIME, BEHIND_SINCE = "position", "time", "behind since"
 """The last applied commit, its time, and about the time of the oldest one that waits. The applier writes these."""
 LINK_ERROR, APPLY_ERROR = "link error", "apply error"
 REPLICAS = "replicas"
-"""A JSON object with the region of each of the cluster's own region replicas, by directory."""
+"""A JSON object with the region and the place of each of the cluster's own region replicas, by its id."""
+PROMOTED = "promoted"
+"""The source's position at the last promotion, and the position of the cluster's own log then."""
+IDENTITY = "identity"
+"""The cluster's id and its timeline. It is not stored."""
+_OWNERS = {SOURCE: "source of", REPLICAS: "replicas of"}
+"""A clone, a restore and a backtrack bring old rows back. These names say for which identity two of them were meant."""
 FOLLOWING = (SOURCE, POSITION, TIME, BEHIND_SINCE, LINK_ERROR, APPLY_ERROR)
 """The names that a promotion removes, besides ``READ_ONLY``."""
 
 State = Mapping[str, str]
 
 
+def _owner(name: str, identity: str) -> str:
+    return identity if name == SOURCE else identity.partition(" ")[0]
+
+
 def read(cluster: _engine.Cluster) -> State:
-    """Returns the state. It reads no page of a cluster that never had any."""
-    return _engine.replication_state(cluster)
+    """Returns the state. It reads no page of a cluster that never had any.
+
+    A copy of a replica has no source, or it would apply again the very commits that it was made to escape.
+    """
+    state = _engine.replication_state(cluster)
+    for name, owner in _OWNERS.items():
+        if name in state and state.get(owner) != _owner(name, state[IDENTITY]):
+            state[f"former {name}"] = state.pop(name)
+    return state
 
 
 def update(
     cluster: _engine.Cluster, changes: Mapping[str, str | None], expected: Mapping[str, str | None] | None = None
 ) -> bool:
     """Stores the changes if the state is as expected, and returns whether it was. ``None`` stands for no value."""
-    return _engine.update_replication_state(cluster, list((expected or {}).items()), list(changes.items()))
+    stored = dict(changes)
+    for name, owner in _OWNERS.items():
+        if name in changes:
+            if IDENTITY not in (state := read(cluster)):
+                # The first change gives the cluster an identity.
+                _engine.update_replication_state(cluster, [], [])
+                state = read(cluster)
+            stored[owner] = None if changes[name] is None else _owner(name, state[IDENTITY])
+    return _engine.update_replication_state(cluster, list((expected or {}).items()), list(stored.items()))
 
 
-def replicas_of(state: State) -> dict[str, str]:
-    """The regions of the registered region replicas, by directory."""
-    found: dict[str, str] = json.loads(state.get(REPLICAS, "{}"))
-    return found
+@dataclass(frozen=True, slots=True)
+class RegionReplica:
+    """A region replica as its source knows it."""
+
+    cluster: str
+    """Its id, as in its own ``status()``."""
+    region: str
+    """Its region."""
+    place: str
+    """The directory in which it was created."""
+
+
+def replicas_of(state: State) -> list[RegionReplica]:
+    """The registered region replicas."""
+    return [RegionReplica(cluster, *rest) for cluster, rest in json.loads(state.get(REPLICAS, "{}")).items()]
+
+
+def update_replicas(cluster: _engine.Cluster, change: Callable[[list[RegionReplica]], list[RegionReplica]]) -> None:
+    """Replaces the registered region replicas atomically."""
+    while True:
+        state = read(cluster)
+        text = json.dumps({one.cluster: [one.region, one.place] for one in change(replicas_of(state))})
+        if update(cluster, {REPLICAS: text}, {REPLICAS: state.get(REPLICAS, state.get(f"former {REPLICAS}"))}):
+            return
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,11 +105,11 @@ class ReplicationStatus:
     lag: dt.timedelta | None
     """The age of the oldest commit that may be missing, or ``None`` while the cluster is idle."""
     error: str | None
-    """Why it is disconnected or stopped."""
+    """Why it does not follow."""
 
     def __str__(self) -> str:
         if self.source is None:
-            return "read-only, with no source"
+            return f"read-only, with no source{'' if self.error is None else f': {self.error}'}"
         lag = "" if self.lag is None else f", {self.lag.total_seconds():.3f} s behind"
         error = "" if self.error is None else f": {self.error}"
         return f"of {self.source}, {self.state} at position {self.position}{lag}{error}"
@@ -75,7 +120,9 @@ def status_of(state: State, *, is_running: bool) -> ReplicationStatus | None:
     if READ_ONLY not in state:
         return None
     kind: Literal["following", "disconnected", "stopped", "idle"] = "idle"
-    lag = None
+    lag, error = None, state.get(APPLY_ERROR) or state.get(LINK_ERROR)
+    if former := state.get(f"former {SOURCE}"):
+        error = f"it was copied or backtracked while it followed {former}; call follow() or promote()"
     if SOURCE in state and is_running:
         kind = "stopped" if APPLY_ERROR in state else "disconnected" if LINK_ERROR in state else "following"
         lag = dt.timedelta()
@@ -87,5 +134,5 @@ def status_of(state: State, *, is_running: bool) -> ReplicationStatus | None:
         int(state[POSITION]) if POSITION in state else None,
         time_of(int(state[TIME])) if TIME in state else None,
         lag,
-        state.get(APPLY_ERROR) or state.get(LINK_ERROR),
+        error,
     )

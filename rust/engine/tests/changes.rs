@@ -165,16 +165,14 @@ fn commits_loads_crashes_and_purges_replay_to_the_table() {
         position = replay(&db, position, &mut replayed);
         assert_eq!(replayed, now(&db, &table), "after step {version}");
     }
-    // Only the last entry stays, with the definition that it refers to.
+    // Only the last entry stays, with the definition that it refers to. Its position jumps past all that older ones serve.
     db = db.crash();
+    (0..10_000).for_each(|_| _ = db.now());
     let table = db.run(|engine| engine.table("t", engine.published()));
     write(&db, &table.unwrap().unwrap(), &mut Model::new(), &[1], 99);
     purge(&db, u64::MAX);
     assert_eq!(stored_ids(&db, LOG_ENTRIES), 1);
-    assert!(
-        stored_ids(&db, LOG_ATTACHMENTS) <= 7,
-        "a copy stays for the entries that could have referred to it"
-    );
+    assert_eq!(stored_ids(&db, LOG_ATTACHMENTS), 1);
     while db.run(|engine| engine.sweep(db.now())).unwrap() {}
     check::everything(&db);
 }

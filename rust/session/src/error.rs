@@ -199,8 +199,8 @@ pub enum LogFault {
     /// The log is corrupt.
     #[error(transparent)]
     Malformed(Malformed),
-    /// An applier's table has other columns than the source's.
-    #[error("table {table:?} has other columns than at the source; create the replica again")]
+    /// An applier's table has other columns or rows than the source's had.
+    #[error("table {table:?} differs from the source's; create the replica again")]
     Diverged {
         /// The table.
         table: String,
@@ -251,6 +251,11 @@ impl Error {
     pub(crate) fn unknown_index(table: &str, index: &str) -> Error {
         let (table, index) = (table.to_owned(), index.to_owned());
         Error::UnknownIndex { table, index }
+    }
+
+    pub(crate) fn diverged(table: &aurora_engine::Table) -> Error {
+        let table = table.name.clone();
+        LogFault::Diverged { table }.into()
     }
 
     pub(crate) fn internal(error: impl Display) -> Error {

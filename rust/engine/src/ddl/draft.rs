@@ -186,7 +186,7 @@ impl<V: Volume> Engine<V> {
         let initials: Vec<Value> = (0..new.len())
             .map(|position| after.schema.initial(position))
             .collect();
-        let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
+        let limits = self.limits_of(txn);
         let keys: Vec<KeyBuf> = txn
             .writes
             .of(after.id)

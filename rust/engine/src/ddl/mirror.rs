@@ -58,8 +58,8 @@ impl<V: Volume> Engine<V> {
             (Some(values), None) => (table.key_of(&values)?, Write::Delete),
             (None, None) => return Ok(()),
         };
-        // The source has accepted the transaction, whose whole rows may take more room than its changes did.
-        Ok(txn.writes.put(table, key, write, (u64::MAX, u64::MAX))?)
+        let limits = self.limits_of(txn);
+        Ok(txn.writes.put(table, key, write, limits)?)
     }
 
     /// Drops a drafted table, whatever refers to it. The source's event for those tables follows.

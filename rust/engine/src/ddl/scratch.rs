@@ -148,7 +148,7 @@ impl<V: Volume> Engine<V> {
         let index = after.indexes[after.indexes.len() - 1].clone();
         let position = self.redraft(txn, Some(&before), Some(after))?;
         txn.writes.drafts[position].fresh.push(scratch.id);
-        let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
+        let limits = self.limits_of(txn);
         for LoadEntry { key, row, .. } in more {
             let row = Row::Inline(row.clone());
             txn.writes.put(

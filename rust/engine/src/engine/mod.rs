@@ -328,6 +328,15 @@ impl<V: Volume> Engine<V> {
         Txn::new(point, isolation, writable, pins, locks, branch)
     }
 
+    /// The most bytes and changes of a transaction. An applier's whole rows may take more than the source's changes did.
+    #[inline]
+    pub(crate) fn limits_of(&self, txn: &Txn) -> (u64, u64) {
+        match txn.applied {
+            Some(_) => (u64::MAX, u64::MAX),
+            None => (self.config.tx_bytes_max, self.config.tx_records_max),
+        }
+    }
+
     /// Keeps the page that a step of a transaction was stopped for, until the step has come through: it may need more pages at
     /// one time than the pool holds.
     pub(crate) fn keep_awaited(&self, txn: &mut Txn, stop: &Stop) {

@@ -230,10 +230,7 @@ impl<V: Volume> Engine<V> {
         let mut txn = self.begin_txn(set.isolation, true, || set.snapshot);
         (txn.branch, txn.writes.since) = (branch, Some(set.validated));
         txn.applied.clone_from(&set.applied);
-        let limits = match set.applied {
-            Some(_) => (u64::MAX, u64::MAX),
-            None => (self.config.tx_bytes_max, self.config.tx_records_max),
-        };
+        let limits = self.limits_of(&txn);
         let (mut keys, mut numbers) = (Vec::new(), Vec::new());
         let mut wants: Vec<Want> = set.scratch.iter().map(|name| scratch_lock(name)).collect();
         if !set

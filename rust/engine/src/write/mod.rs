@@ -255,7 +255,7 @@ impl<V: Volume> Engine<V> {
     }
 
     fn buffer(&self, txn: &mut Txn, table: &Arc<Table>, key: KeyBuf, write: Write) -> Attempt<()> {
-        let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
+        let limits = self.limits_of(txn);
         txn.writes.since.get_or_insert_with(|| self.published());
         if !table.is_followed() {
             return Ok(txn.writes.put(table, key, write, limits)?);

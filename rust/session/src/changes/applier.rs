@@ -11,7 +11,7 @@ use crate::changes::settings::StateChanges;
 use crate::database::Database;
 use crate::ddl::mirror::Redefinition;
 use crate::error::{Error, LogFault, Result};
-use crate::step::Interruptible;
+use crate::step::{Interruptible, Tried};
 use crate::transaction::Transaction;
 
 /// The names in the state of replication that an applier writes.
@@ -21,6 +21,8 @@ const BEHIND_SINCE: &str = "behind since";
 
 /// Source commits are joined into one transaction up to this many bytes.
 const BATCH_BYTES: u64 = 2 << 20;
+/// A reader may hold a table's lock for long. The applier's caller must then get to show the lag.
+const LOCK_WAIT: Duration = Duration::from_secs(1);
 /// A load of more replies than this builds its table again, as it did at the source.
 const LOAD_REPLIES_MAX: usize = 8;
 
@@ -75,7 +77,7 @@ impl Applier {
                 .update_replication_state(&expected, &behind, interrupt)?;
         }
         let waiter = Interruptible(interrupt);
-        let txn = self.db.begin_waiting(waiter)?;
+        let txn = self.db.begin_within(waiter, Some(LOCK_WAIT))?;
         txn.become_applier(interrupt)?;
         if !txn.update_state(&expected, &Vec::new(), interrupt)? {
             return Err(LogFault::Superseded.into());
@@ -169,7 +171,7 @@ fn own_table(txn: &Transaction, source: &Table, waiter: Interruptible<'_>) -> Re
     let table = || source.name.clone();
     match own.ok_or_else(|| Error::UnknownTable { table: table() })? {
         own if own.schema.columns() == source.schema.columns() => Ok(own),
-        _ => Err(LogFault::Diverged { table: table() }.into()),
+        own => Err(Error::diverged(&own)),
     }
 }
 
@@ -179,7 +181,21 @@ fn write_rows(
     mut rows: Vec<RowImages>,
     waiter: Interruptible<'_>,
 ) -> Result<()> {
-    let own = own_table(txn, source, waiter)?;
+    let (own, mut checked) = (own_table(txn, source, waiter)?, 0);
+    // The commit refuses an insert of a row that is there, but would accept a change of one that is not.
+    txn.later_step(waiter, |engine, txn| -> Tried<()> {
+        for row in &rows[checked..] {
+            if let Some(before) = &row.before
+                && engine
+                    .get(txn, &own, &own.key_of(before).map_err(Error::from)?)?
+                    .is_none()
+            {
+                return Err(Error::diverged(&own).into());
+            }
+            checked += 1;
+        }
+        Ok(())
+    })?;
     txn.later_step(waiter, |engine, txn| {
         (rows.drain(..)).try_for_each(|row| engine.mirror_row(txn, &own, row.before, row.after))
     })

@@ -21,8 +21,10 @@ pub type ReplicationState = BTreeMap<String, String>;
 /// Names with their texts, or with `None` for a name that is absent.
 pub type StateChanges = Vec<(String, Option<String>)>;
 
+const IDENTITY: &str = "identity";
+
 owner_calls! {
-    Read HasFormat8 {} -> bool = |at| at.cluster.has_format_8();
+    Read ReplicationIdentity {} -> Option<String> = |at| at.cluster.replication_identity();
     Write PurgeChanges { before: u64 } -> () = |at| {
         let before = PurgeBefore::Position(before);
         while let commit = at.db.step(at, |engine| engine.purge_changes(before, at.cluster.now_us()))?
@@ -55,10 +57,18 @@ fn annotation(label: &str, text: Option<String>) -> SchemaChange {
 impl Database {
     /// A transaction that reads the newest state, and waits for locks until it is interrupted.
     pub(super) fn begin_waiting(&self, waiter: Interruptible<'_>) -> Result<Transaction> {
+        self.begin_within(waiter, None)
+    }
+
+    pub(super) fn begin_within(
+        &self,
+        waiter: Interruptible<'_>,
+        lock_timeout: Option<Duration>,
+    ) -> Result<Transaction> {
         let options = Options {
             isolation: Isolation::ReadCommitted,
             read_only: false,
-            lock_timeout: None,
+            lock_timeout,
         };
         let txn = Transaction::new(self.clone(), None, options, None);
         txn.begin(waiter).map(|()| txn)
@@ -101,18 +111,21 @@ impl Database {
         self.call(Interruptible(interrupt), PurgeChanges { before })
     }
 
-    /// The newest durable state of replication.
+    /// The newest durable state of replication. Its name `identity` changes with each clone, restore and backtrack.
     pub fn replication_state(&self, interrupt: &dyn Fn() -> bool) -> Result<ReplicationState> {
         let waiter = Interruptible(interrupt);
         // Every open asks this, and must not wait for pages on that account.
-        if !self.call(waiter, HasFormat8 {})? {
+        if self.call(waiter, ReplicationIdentity {})?.is_none() {
             return Ok(ReplicationState::new());
         }
         let (view, _) = Transaction::view(self.clone(), waiter, None, None)?;
-        match view.step(waiter, |engine, txn| engine.table_in(txn, LOG_STATE))? {
-            Some(table) => view.read_state(waiter, &table),
-            None => Ok(ReplicationState::new()),
-        }
+        let table = view.step(waiter, |engine, txn| engine.table_in(txn, LOG_STATE))?;
+        let state = table.map(|table| view.read_state(waiter, &table));
+        let mut state = state.transpose()?.unwrap_or_default();
+        // After the rows: rows that a backtrack has brought back must not come with the identity from before it.
+        let identity = self.call(waiter, ReplicationIdentity {})?;
+        state.extend(identity.map(|identity| (IDENTITY.to_owned(), identity)));
+        Ok(state)
     }
 
     /// Changes the state of replication if it is as `expected`. Returns whether it was.

@@ -8,7 +8,7 @@ use aurora_page::{KeyBuf, Value, encode_row};
 
 use crate::ddl::editor::SchemaEditor;
 use crate::ddl::fill::Fill;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::step::Interruptible;
 
 /// The rows that go into a load at a time.
@@ -185,8 +185,8 @@ struct Merge<'m, 't, 'i> {
     fill: Fill<'t, Interruptible<'i>>,
     table: &'m Table,
     more: &'m mut dyn FnMut() -> Result<Option<Vec<RowImages>>>,
-    /// Keys with their new rows.
-    changes: VecDeque<(KeyBuf, Option<Vec<Value>>)>,
+    /// Keys, whether they had a row, and their new rows.
+    changes: VecDeque<(KeyBuf, bool, Option<Vec<Value>>)>,
     has_ended: bool,
     rows: Vec<(KeyBuf, Vec<u8>)>,
 }
@@ -208,15 +208,19 @@ impl Merge<'_, '_, '_> {
                 self.has_ended = rows.is_none();
                 for RowImages { before, after } in rows.unwrap_or_default() {
                     let row = after.as_deref().or(before.as_deref()).unwrap_or_default();
-                    self.changes.push_back((self.table.key_of(row)?, after));
+                    self.changes
+                        .push_back((self.table.key_of(row)?, before.is_some(), after));
                 }
             }
-            let is_due = |(key, _): &(KeyBuf, _)| end.is_none_or(|end| key <= end);
+            let is_due = |(key, ..): &(KeyBuf, _, _)| end.is_none_or(|end| key <= end);
             if !self.changes.front().is_some_and(is_due) {
                 return Ok(false);
             }
-            if let Some((key, row)) = self.changes.pop_front() {
+            if let Some((key, had_row, row)) = self.changes.pop_front() {
                 let is_end = end == Some(&key);
+                if had_row != is_end {
+                    return Err(Error::diverged(self.table));
+                }
                 row.map_or(Ok(()), |row| self.push(key, &row))?;
                 if is_end {
                     return Ok(true);
