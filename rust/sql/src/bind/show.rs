@@ -2,13 +2,43 @@
 
 use aurora_datum::{Datum, Result};
 
+use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows};
 use crate::catalog::Object;
-use crate::plan::{Expr, ExprKind};
+use crate::plan::{Expr, ExprKind, Firmness};
 use crate::syntax::{Dialect, refuse};
 use crate::system::mysql::show_relation;
 
+/// In MySQL's catalog only the names of databases and tables keep their case in comparisons.
+pub(super) fn mark_exact_name(column: &mut Column) {
+    let name = column.name.as_str();
+    let is_exact = name.ends_with("_SCHEMA")
+        || name.ends_with("TABLE_NAME")
+        || matches!(
+            name,
+            "SCHEMA_NAME" | "Database" | "Tables_in_" | "Table" | "Name"
+        );
+    if is_exact {
+        (column.shape.is_exact, column.shape.firmness) = (true, Firmness::Column);
+    }
+}
+
 impl Binder<'_> {
+    /// The name of the column of MySQL's `information_schema` that a value repeats. A result has it in upper case.
+    pub(super) fn catalog_name(&self, value: &Expr) -> Option<String> {
+        let slot = value.as_slot()?;
+        let mut relations = self
+            .uses
+            .iter()
+            .filter(|(used, _)| used.name.schema.is_empty());
+        relations.find_map(|(used, slots)| {
+            let column = used
+                .columns
+                .get(slots.iter().position(|own| *own == slot)?)?;
+            Some(column.name.clone())
+        })
+    }
+
     /// Returns `None` for any other function.
     pub(super) fn shown(&mut self, name: &str, arguments: &[Expr]) -> Result<Option<Rows>> {
         let names = self
@@ -46,6 +76,7 @@ impl Binder<'_> {
             .map(|text| format!(" ({text})"))
             .unwrap_or_default();
         for column in &mut rows.columns {
+            mark_exact_name(column);
             column.name = match &*column.name {
                 "Tables_in_" => format!(
                     "Tables_in_{}{pattern}",
