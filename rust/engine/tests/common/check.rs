@@ -129,6 +129,10 @@ pub fn extents_are_neither_leaked_nor_shared(db: &Db) {
         roots.push((ObjectId(id), PageId(geometry.page_range(id - 1).start)));
     }
     let mut tables = db.run(|engine| engine.tables(at)).unwrap();
+    for name in ["entries", "attachments"] {
+        let name = format!("aurora.internal.log.{name}");
+        tables.extend(db.run(|engine| engine.table(&name, at)).unwrap());
+    }
     let trees: Vec<_> = tables
         .iter()
         .flat_map(|table| table.indexes.iter().map(|index| index.tree.clone()))
