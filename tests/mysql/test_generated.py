@@ -37,7 +37,12 @@ def asking(connection) -> test_generated.Ask:
 @pytest.mark.parametrize("seed", SEEDS)
 def test_generated_statements_get_the_same_answers(mysql, seed):
     with contextlib.ExitStack() as stack:
-        engines = {"MySQL": asking(stack.enter_context(answers.fresh_session(mysql)))} if mysql else {}
+        engines = {}
+        if mysql:
+            reference = stack.enter_context(answers.fresh_session(mysql))
+            # With it, MySQL 8.4.2 gives some descending orders wrongly.
+            reference.query("SET optimizer_switch = 'use_index_extensions=off'")
+            engines["MySQL"] = asking(reference)
         for push_down in ("off", "force"):
             server = stack.enter_context(servers.serving(stack.enter_context(au.open(memory=True))))
             connection = stack.enter_context(answers.fresh_session(server))
