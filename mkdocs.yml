@@ -1,5 +1,5 @@
 site_name: aurora-engine
-site_description: A transactional database for Python and PostgreSQL clients that implements Amazon Aurora's storage design
+site_description: A transactional database for Python, PostgreSQL and MySQL clients that implements Amazon Aurora's storage design
 docs_dir: docs
 site_dir: site
 exclude_docs: |
