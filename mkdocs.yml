@@ -36,6 +36,7 @@ nav:
       - how-to/serve.md
       - how-to/django-and-sqlalchemy.md
       - how-to/move-from-postgresql.md
+      - how-to/move-from-mysql.md
   - How-to guides:
       - how-to/schema.md
       - how-to/transactions.md

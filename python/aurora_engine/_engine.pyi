@@ -276,6 +276,21 @@ class Applier:
     def __new__(cls, db: Cluster, fetch: Callable[[bytes], bytes], after: int, expected: _StateChanges) -> Self: ...
     def apply(self, most: int, wait_s: float) -> int: ...
 
+@final
+class MySqlApplier:
+    """Applies a binary log. A source is its host, port, user, password, trusted certificates and this server's id."""
+
+    def __new__(
+        cls,
+        db: Cluster,
+        source: tuple[str, int, str, str, bytes | None, int],
+        after: str,
+        waits: bool,
+        expected: _StateChanges,
+    ) -> Self: ...
+    def apply(self, most: int) -> int | None: ...
+
+def is_binlog_position(text: str) -> bool: ...
 def change_log(db: Cluster) -> tuple[int, int, int, int] | None: ...
 def change_log_at(view: View) -> tuple[int, int, int, int] | None: ...
 def set_change_log(db: Cluster, retention_us: int | None) -> None: ...
@@ -1684,12 +1699,17 @@ class Cluster:
             AuroraError: Other errors, such as ``DuplicateKey``, keep their classes. All have a ``sqlstate``.
         """
     def sql_session(
-        self, *, autocommit: bool = True, database: str | None = None, user: str | None = None
+        self,
+        *,
+        autocommit: bool = True,
+        database: str | None = None,
+        user: str | None = None,
+        dialect: SqlDialect = None,
     ) -> SqlSession:
         """Opens a SQL session, which has its own transaction and settings. The default database is ``aurora``.
 
         It acts as the superuser ``admin``. With ``user``, it is like a connection of that role to a server, but needs
-        no password.
+        no password. With ``dialect="mysql"`` it is like a connection to MySQL.
         """
     def view(self, *, at: Commit | int | dt.datetime | None = None, after: Commit | int | None = None) -> View:
         """Opens a consistent, read-only view. By default it shows the latest durable state.

@@ -602,7 +602,8 @@ class ChangeLogRewound(ChangeLogGap):
 class ReplicationStopped(EnvironmentFault):
     """A replica cannot apply the commit after ``position``. The message says why."""
 
-    position: int
+    position: int | None
+    """``None`` if the source is a MySQL server."""
 
 
 class ReadOnlyCluster(EnvironmentFault):

@@ -1,4 +1,4 @@
-"""The commands ``change-log``, ``create-region-replica``, ``promote`` and ``switch-over``."""
+"""The commands ``change-log``, ``create-region-replica``, ``follow-mysql``, ``promote`` and ``switch-over``."""
 
 from __future__ import annotations
 
@@ -8,14 +8,24 @@ from dataclasses import asdict
 
 from aurora_engine._util.arguments import invalid_option
 from aurora_engine._util.paths import location
-from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, join_or_open, operating, show
+from aurora_engine._util.progress import time_progress
+from aurora_engine.cli.common import (
+    Commands,
+    add_command,
+    add_directory,
+    add_output,
+    join_or_open,
+    operating,
+    show,
+    shows_progress,
+)
 from aurora_engine.cluster.change_log import RETENTION_MAX
 
 _HOUR = dt.timedelta(hours=1)
 
 
 def add_commands(commands: Commands) -> None:
-    """Adds ``change-log``, ``create-region-replica``, ``promote`` and ``switch-over``."""
+    """Adds ``change-log``, ``create-region-replica``, ``follow-mysql``, ``promote`` and ``switch-over``."""
     command = add_command(
         commands, "change-log", _change_log, "show the change log, or switch it on or off",
         "data/shop", "data/shop --on --retention-hours 72", "data/shop --off",
@@ -38,8 +48,24 @@ def add_commands(commands: Commands) -> None:
     command.add_argument("--source", metavar="URL", help="the source's server, for a replica on another machine")
     add_output(command, progress=True)
 
-    command = add_command(commands, "promote", _promote, "make a region replica writable at once", "/mnt/eu/shop")
+    command = add_command(
+        commands, "follow-mysql", _follow_mysql, "make a cluster a read-only replica of a MySQL or MariaDB server",
+        "data/shop mysql://mover@db.example.com --dump shop.sql --password-file mover.txt",
+    )  # fmt: skip
+    add_directory(command, "the cluster's directory; with --dump it may be new")
+    command.add_argument("url", help="the server, as mysql://user@host:3306")
+    start = command.add_mutually_exclusive_group()
+    start.add_argument("--dump", metavar="FILE", help="restore this output of mysqldump, and continue from it")
+    start.add_argument("--after", metavar="POSITION", help="continue after a GTID set, or after FILE:OFFSET")
+    command.add_argument("--password-file", metavar="FILE", help="has the password (default: the variable MYSQL_PWD)")
+    tls = command.add_mutually_exclusive_group()
+    tls.add_argument("--tls-ca", dest="tls", metavar="FILE", help="the authority that signed the server's certificate")
+    tls.add_argument("--no-tls", dest="tls", action="store_const", const=False, help="do not encrypt the connection")
+    add_output(command, progress=True)
+
+    command = add_command(commands, "promote", _promote, "make a replica writable at once", "/mnt/eu/shop")
     add_directory(command, "the replica's directory")
+    command.add_argument("--catch-up", action="store_true", help="first apply a MySQL source's log to its end")
     add_output(command, progress=True)
 
     command = add_command(
@@ -81,9 +107,24 @@ def _create(options: argparse.Namespace) -> int:
     return 0
 
 
+def _follow_mysql(options: argparse.Namespace) -> int:
+    with (
+        time_progress("follow", shown=shows_progress(options)),
+        join_or_open(options.directory, create=options.dump is not None) as db,
+    ):
+        db.follow_mysql(
+            options.url, dump=options.dump, after=options.after, password_file=options.password_file, tls=options.tls
+        )
+        status = db._replica_status()  # noqa: SLF001
+    text = f"It follows {options.url} while it is open: aurora-engine serve {options.directory}"
+    show(options, {"source": status.source, "position": status.binlog_position}, text)
+    return 0
+
+
 def _promote(options: argparse.Namespace) -> int:
     with operating(options, "promote") as db:
-        position = db.promote()
+        end = db.catch_up_with_mysql() if options.catch_up else None
+        position = db.promote() or end
     applied = "" if position is None else f" It has its source's commits up to position {position}."
     show(options, {"position": position}, f"{options.directory} is writable.{applied}")
     return 0

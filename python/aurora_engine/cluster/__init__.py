@@ -20,8 +20,8 @@ from aurora_engine.cluster.backups import BackupControl
 from aurora_engine.cluster.ddl import Definitions
 from aurora_engine.cluster.indexes import Indexing
 from aurora_engine.cluster.instance_classes import instance
+from aurora_engine.cluster.mysql_source import MySqlFollowing
 from aurora_engine.cluster.objects import Objects
-from aurora_engine.cluster.regions import Regions
 from aurora_engine.cluster.serve import Serving
 from aurora_engine.cluster.shared import TIER_MAX
 from aurora_engine.cluster.tables import Tables
@@ -38,7 +38,7 @@ _MAKING = threading.Lock()
 """Guards attributes that are created on first use and shared by all threads."""
 
 
-class Cluster(Writing, Tables, Definitions, Objects, Indexing, TimeTravel, BackupControl, Regions, Serving):
+class Cluster(Writing, Tables, Definitions, Objects, Indexing, TimeTravel, BackupControl, MySqlFollowing, Serving):
     """An open cluster. It is a context manager, and any number of threads and event loops can share it."""
 
     _aio: Aio[Self] | None = None

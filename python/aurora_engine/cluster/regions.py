@@ -239,7 +239,7 @@ class Regions(ChangeLogging):
             after: The source's position at which its data was equal to this cluster's. A replica that only reaches
                 its source in another way keeps its position.
         """
-        changes: dict[str, str | None] = dict.fromkeys((state.LINK_ERROR, state.APPLY_ERROR))
+        changes: dict[str, str | None] = dict.fromkeys((state.LINK_ERROR, state.APPLY_ERROR, state.BINLOG_POSITION))
         changes |= {state.READ_ONLY: _IS_REPLICA, state.SOURCE: source_of(source)}
         if after is not None:
             check_number("after", after, 0, POSITION_MAX)

@@ -11,11 +11,16 @@ import os
 import threading
 import time
 import weakref
+from collections.abc import Callable, Iterator
 
 from aurora_engine import _engine
 from aurora_engine.exceptions import AuroraError, ClusterClosed, CommitUnknown, LockTimeout, Retryable, WriteConflict
 from aurora_engine.replication import state
 from aurora_engine.replication.links import Link, LinkError
+from aurora_engine.replication.mysql_source import SCHEME, MySqlApplier
+
+_Apply = Callable[[int, float], int]
+"""Applies up to so many commits, and waits up to so many seconds for the first. Returns their number."""
 
 _BATCH_MAX = 16_384
 """The most source commits in one transaction."""
@@ -83,8 +88,8 @@ class Follower:
         if state.SOURCE not in stored:
             return _RETRY_S
         try:
-            with contextlib.closing(Link(stored[state.SOURCE])) as link:
-                self._follow(link, stored)
+            with self._applier(stored) as apply:
+                self._follow(apply, stored)
         except ClusterClosed:
             raise
         except (LinkError, AuroraError) as error:
@@ -116,12 +121,22 @@ class Follower:
         """Of the processes of a shared cluster, the owner follows, and any that was told to."""
         return not self._only_as_owner or not self._db()._is_member or self._db()._own_instance()[2]  # noqa: SLF001
 
-    def _follow(self, link: Link, stored: state.State) -> None:
+    @contextlib.contextmanager
+    def _applier(self, stored: state.State) -> Iterator[_Apply]:
+        source = stored[state.SOURCE]
+        if source.startswith(SCHEME):
+            applier = MySqlApplier(self._db(), stored)
+            # The source's heartbeats end each wait.
+            yield lambda most, _: applier.apply(most) or 0
+            return
+        with contextlib.closing(Link(source)) as link:
+            yield _engine.Applier(self._db(), link.fetch, int(stored[state.POSITION]), [(state.SOURCE, source)]).apply
+
+    def _follow(self, apply: _Apply, stored: state.State) -> None:
         source = {state.SOURCE: stored[state.SOURCE]}
-        applier = _engine.Applier(self._db(), link.fetch, int(stored[state.POSITION]), list(source.items()))
         has_error = any(name in stored for name in (state.LINK_ERROR, state.APPLY_ERROR, state.BEHIND_SINCE))
         while self._has_turn():
-            count = applier.apply(self._batch, 0 if has_error else _IDLE_S)
+            count = apply(self._batch, 0 if has_error else _IDLE_S)
             self._contact_us, self._pause_s = time.time_ns() // 1000, _RECONNECT_MIN_S
             self.unstored_error = None
             if has_error:

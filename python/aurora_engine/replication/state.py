@@ -17,6 +17,8 @@ SOURCE = "source"
 """The directory or URL that the cluster follows."""
 POSITION, TIME, BEHIND_SINCE = "position", "time", "behind since"
 """The last applied commit, its time, and about the time of the oldest one that waits. The applier writes these."""
+BINLOG_POSITION = "binlog position"
+"""In place of ``POSITION`` if the source is a MySQL or MariaDB server."""
 LINK_ERROR, APPLY_ERROR = "link error", "apply error"
 REPLICAS = "replicas"
 """A JSON object with the region and the place of each of the cluster's own region replicas, by its id."""
@@ -26,7 +28,7 @@ IDENTITY = "identity"
 """The cluster's id and its timeline. It is not stored."""
 _OWNERS = {SOURCE: "source of", REPLICAS: "replicas of"}
 """A clone, a restore and a backtrack bring old rows back. These names say for which identity two of them were meant."""
-FOLLOWING = (SOURCE, POSITION, TIME, BEHIND_SINCE, LINK_ERROR, APPLY_ERROR)
+FOLLOWING = (SOURCE, POSITION, BINLOG_POSITION, TIME, BEHIND_SINCE, LINK_ERROR, APPLY_ERROR)
 """The names that a promotion removes, besides ``READ_ONLY``."""
 
 State = Mapping[str, str]
@@ -106,13 +108,16 @@ class ReplicationStatus:
     """The age of the oldest commit that may be missing, or ``None`` while the cluster is idle."""
     error: str | None
     """Why it does not follow."""
+    binlog_position: str | None = None
+    """In place of ``position`` for a MySQL or MariaDB source: the applied GTID set, or a file and an offset."""
 
     def __str__(self) -> str:
         if self.source is None:
             return f"read-only, with no source{'' if self.error is None else f': {self.error}'}"
         lag = "" if self.lag is None else f", {self.lag.total_seconds():.3f} s behind"
         error = "" if self.error is None else f": {self.error}"
-        return f"of {self.source}, {self.state} at position {self.position}{lag}{error}"
+        position = self.position if self.binlog_position is None else self.binlog_position
+        return f"of {self.source}, {self.state} at position {position}{lag}{error}"
 
 
 def status_of(state: State, *, is_running: bool) -> ReplicationStatus | None:
@@ -135,4 +140,5 @@ def status_of(state: State, *, is_running: bool) -> ReplicationStatus | None:
         time_of(int(state[TIME])) if TIME in state else None,
         lag,
         error,
+        state.get(BINLOG_POSITION),
     )

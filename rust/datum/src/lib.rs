@@ -65,7 +65,7 @@ pub use cast::rules::{Coercion, cast_is_immutable, coercion, common_type, compar
 pub use error::{Error, Result, SqlState};
 pub use function::{Accumulator, Body, Function, RowIter, Volatility};
 pub use identifier::quoted;
-pub use json::jsonb::Jsonb;
+pub use json::jsonb::{Jsonb, Node as JsonbNode};
 pub use numeric::Numeric;
 pub use resolve::{Resolved, resolve_among, resolve_function, resolve_operator};
 pub use time::interval::Interval;

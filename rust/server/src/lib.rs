@@ -7,17 +7,23 @@
 //! | module | contents |
 //! |---|---|
 //! | `config` | the options of a server, and its TLS identity |
+//! | `latin1` | MySQL's character set of that name |
+//! | `binlog` | MySQL's binary log, made from the change log |
 //! | `shared` | the connections, counters and events of a server |
 //! | `socket` | a socket, with or without TLS, whose waits can be ended |
 //! | `incoming` | the bytes that a client has sent |
 //! | `peer` | a client as a running statement sees it |
 //! | `conversation` | the life of a connection in either protocol |
 //! | `postgres`, `mysql` | the protocols |
+//! | `follow` | applies the binary log of a MySQL or MariaDB server |
 //! | `server` | accepts connections, and stops them |
 
+mod binlog;
 mod config;
 mod conversation;
+mod follow;
 mod incoming;
+mod latin1;
 mod mysql;
 mod peer;
 mod postgres;
@@ -26,5 +32,6 @@ mod shared;
 mod socket;
 
 pub use config::{Config, Tls};
+pub use follow::{MySqlApplier, MySqlSource, is_position};
 pub use server::{Protocol, Server};
 pub use shared::{Event, Level};

@@ -12,6 +12,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use ring::rand::{SecureRandom, SystemRandom};
 use rustc_hash::FxHashMap;
 
+use crate::binlog::Binlog;
 use crate::config::Config;
 
 /// Events that nobody has read. Later ones are dropped.
@@ -99,6 +100,7 @@ impl State {
 
 pub(crate) struct Shared {
     pub database: Arc<SqlDatabase>,
+    pub binlog: Arc<Binlog>,
     pub config: Config,
     pub counters: Counters,
     /// It makes the salts of users that do not exist.
@@ -124,6 +126,7 @@ pub(crate) struct Place {
 impl Shared {
     pub fn new(database: Arc<SqlDatabase>, config: Config) -> Result<Shared> {
         Ok(Shared {
+            binlog: Arc::new(Binlog::new(database.cluster().clone())),
             database,
             config,
             counters: Counters::default(),

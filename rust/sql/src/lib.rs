@@ -46,11 +46,11 @@ mod system;
 pub use catalog::mysql::{
     Charset, Collation, IntSize, KeyKind, KeySource, LobSize, MySqlCheck, MySqlColumn,
     MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,
-    mysql_name, mysql_string,
+    StoredColumn, member_name, mysql_name, mysql_string, namespace_in,
 };
 pub use catalog::{DEFAULT_DATABASE, FullName, kind_of_object};
 pub use client::{Activity, Client, Notice, Signal, is_standby};
-pub use error::mysql_code;
+pub use error::{OrSql, mysql_code};
 pub use execute::Host;
 pub use password::{MySqlVerifier, Verifier};
 pub use plan::{BaseColumn, FieldType, MySqlField, OutputColumn};

@@ -24,14 +24,20 @@ struct Tree {
 
 pub(crate) type Member = (Arc<str>, Jsonb);
 
+/// The top level of a JSON value.
 #[derive(Debug)]
-pub(crate) enum Node {
+pub enum Node {
+    /// `null`
     Null,
+    /// A string.
     String(Arc<str>),
+    /// A number.
     Number(Numeric),
+    /// `true` or `false`
     Bool(bool),
+    /// An array.
     Array(Vec<Jsonb>),
-    /// Sorted by `key_order`, without duplicates.
+    /// Sorted by the length of the key and then by the key, without duplicates.
     Object(Vec<Member>),
 }
 
@@ -85,7 +91,8 @@ impl Jsonb {
         Jsonb::container(Node::Object(members), depth, bytes)
     }
 
-    pub(crate) fn node(&self) -> &Node {
+    /// Its top level.
+    pub fn node(&self) -> &Node {
         &self.0.node
     }
 

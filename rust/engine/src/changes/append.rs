@@ -115,7 +115,8 @@ impl Edit<'_> {
     fn log_watched(&mut self, head: &LogHead) -> Attempt<Option<Appended>> {
         let effects = std::mem::take(&mut self.effects);
         self.effects.changes_policy = effects.changes_policy;
-        let (schema, marks) = (schema_events(&effects), self.mark_events(&effects)?);
+        let (mut schema, marks) = (schema_events(&effects), self.mark_events(&effects)?);
+        self.put_parents(&effects, &mut schema)?;
         let has_others = !schema.is_empty() || !marks.is_empty();
         if let Some(reason) = &effects.policy.read_only
             && !effects.is_applied
@@ -140,6 +141,31 @@ impl Edit<'_> {
         (has_others || has_loads || !effects.rows.is_empty())
             .then(|| self.append(&log, head, (&effects, &schema, &marks)))
             .transpose()
+    }
+
+    /// A consumer needs the parent of a new foreign key for the names of its columns, even if it has not changed.
+    fn put_parents(&self, effects: &Effects, out: &mut Vec<u8>) -> Attempt<()> {
+        let mut parents = std::collections::BTreeSet::new();
+        for child in &effects.added {
+            let before = (effects.removed.iter()).find(|old| old.stable_id() == child.stable_id());
+            let known = before.map_or(&[][..], |old| &old.definition.references);
+            let new = (child.definition.references.iter()).filter(|key| !known.contains(key));
+            parents.extend(new.map(|key| &key.parent));
+        }
+        for name in parents {
+            let is_changed = |new: &Table| {
+                let before =
+                    (effects.removed.iter()).find(|old| old.stable_id() == new.stable_id());
+                before.is_none_or(|old| encode_definition(old) != encode_definition(new))
+            };
+            if let Some(parent) = self.table_if_any(name)?
+                && !(effects.added.iter()).any(|new| new.name == *name && is_changed(new))
+            {
+                let definition = encode_definition(&parent);
+                put_schema_change(out, (Some(&definition), Some(&definition)), false);
+            }
+        }
+        Ok(())
     }
 
     /// The events of counters and tokens.

@@ -375,16 +375,17 @@ impl Cluster {
     }
 
     /// A SQL session, with its own transaction and settings.
-    #[pyo3(signature = (*, autocommit=true, database=None, user=None))]
+    #[pyo3(signature = (*, autocommit=true, database=None, user=None, dialect=None))]
     fn sql_session(
         &self,
         py: Python<'_>,
         autocommit: bool,
         database: Option<&str>,
         user: Option<&str>,
+        dialect: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<SqlSession> {
         self.db.cluster(py)?;
-        SqlSession::new(py, &self.db, autocommit, database, user)
+        SqlSession::new(py, &self.db, autocommit, database, user, dialect)
     }
 
     /// The commit that used a token within the last 24 hours, or None.

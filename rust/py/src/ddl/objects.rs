@@ -33,9 +33,8 @@ pub fn sql_in_database(
 ) -> PyResult<SqlResult> {
     match &scope.txn {
         Some(core) => SqlArgs(text, params).run_in_database(core, Some(database)),
-        None => {
-            SqlSession::new(text.py(), &scope.db, true, Some(database), None)?.sql(text, params)
-        }
+        None => SqlSession::new(text.py(), &scope.db, true, Some(database), None, None)?
+            .sql(text, params),
     }
 }
 

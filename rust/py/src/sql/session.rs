@@ -89,8 +89,16 @@ impl SqlSession {
         autocommit: bool,
         database: Option<&str>,
         user: Option<&str>,
+        dialect: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<SqlSession> {
         let mut session = match (database, user) {
+            (name, user) if dialect_of(dialect)? == Dialect::MySql => with_host(py, |host| {
+                let (sql, name) = (db.sql.clone(), name.unwrap_or(aurora_sql::DEFAULT_DATABASE));
+                match user {
+                    Some(user) => Session::login_mysql(sql, name, user, host),
+                    None => Session::mysql(sql, name, host),
+                }
+            })?,
             (name, Some(user)) => with_host(py, |host| {
                 Session::login(
                     db.sql.clone(),

@@ -15,8 +15,10 @@ use rustc_hash::FxHashMap;
 use super::answers::{LATIN1, UTF8MB4, put_column};
 use super::login::{Login, log_in};
 use super::packets::{Outgoing, Peer};
+use super::replica;
 use super::rows::{NULL, RowFormat, encoded};
 use super::statement::{Statement, check_ascii, malformed};
+use crate::binlog::dump;
 use crate::conversation::{self, survivable, timed, within_login_timeout};
 use crate::incoming::violation;
 use crate::shared::Place;
@@ -29,7 +31,6 @@ const STATISTICS: u8 = 9;
 const PROCESS_KILL: u8 = 12;
 const PING: u8 = 14;
 const CHANGE_USER: u8 = 17;
-const BINLOG_DUMP: u8 = 18;
 const REGISTER_REPLICA: u8 = 21;
 const STMT_PREPARE: u8 = 22;
 const STMT_EXECUTE: u8 = 23;
@@ -38,7 +39,6 @@ const STMT_CLOSE: u8 = 25;
 const STMT_RESET: u8 = 26;
 const SET_OPTION: u8 = 27;
 const STMT_FETCH: u8 = 28;
-const BINLOG_DUMP_GTID: u8 = 30;
 const RESET_CONNECTION: u8 = 31;
 
 /// A parameter takes the type of its value, so it is described as text.
@@ -131,7 +131,9 @@ impl Connection<'_> {
             STMT_EXECUTE => return self.execute(body),
             STMT_PREPARE => return self.prepare(&self.text(rest)?),
             FIELD_LIST => return self.list_fields(body),
-            REGISTER_REPLICA | BINLOG_DUMP | BINLOG_DUMP_GTID => return self.replicate(request),
+            REGISTER_REPLICA | dump::BY_OFFSET | dump::BY_GTID => {
+                return self.replicate(command, rest);
+            }
             // These two get no answer, even if they fail.
             STMT_SEND_LONG_DATA | STMT_CLOSE => {
                 self.change_statement(command, body);
@@ -173,10 +175,19 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Answers the commands of a replica. The request begins with the command's code.
-    fn replicate(&mut self, _request: &[u8]) -> Result<()> {
+    fn replicate(&mut self, command: u8, body: &[u8]) -> Result<()> {
         self.session.require_superuser("replication")?;
-        Err(Error::unsupported("replication"))
+        if command == REGISTER_REPLICA {
+            self.ok();
+            return Ok(());
+        }
+        let (binlog, request) = (
+            &self.place.server.binlog,
+            dump::Request::read(command, body)?,
+        );
+        replica::dump(binlog, request, &self.session, self.peer)?;
+        self.peer.out().end(0, self.status(), false);
+        Ok(())
     }
 
     fn text<'r>(&self, bytes: &'r [u8]) -> Result<std::borrow::Cow<'r, str>> {

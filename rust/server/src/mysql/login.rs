@@ -163,6 +163,7 @@ impl Login {
             ("max_connections", server.config.max_connections.to_string()),
             ("port", peer.socket.borrow().port().to_string()),
         ];
+        session.set_binary_log(server.binlog.clone());
         session.describe_server(server.started_us, &variables)?;
         if self.capabilities.contains(Can::CLIENT_FOUND_ROWS) {
             session.count_found_rows();

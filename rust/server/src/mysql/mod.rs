@@ -8,6 +8,7 @@
 //! | `statement` | a prepared statement, and its parameters |
 //! | `password` | checks a client's answer to the challenge |
 //! | `login` | the handshake, TLS, and the start of a session |
+//! | `replica` | sends the binary log |
 //! | `connection` | the commands |
 
 mod answers;
@@ -15,6 +16,7 @@ mod connection;
 mod login;
 pub(crate) mod packets;
 mod password;
+mod replica;
 mod rows;
 mod statement;
 

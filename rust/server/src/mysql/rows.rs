@@ -9,8 +9,6 @@ use bytes::BufMut;
 use mysql_common::io::BufMutExt;
 
 pub(super) const NULL: u8 = 0xfb;
-/// The characters of the bytes 0x80 to 0x9f. MySQL's `latin1` is Windows-1252.
-const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
 
 /// A text in UTF-8 or in `latin1`. A character that `latin1` lacks becomes a question mark, as in MySQL.
 #[inline]
@@ -18,13 +16,7 @@ pub(super) fn encoded(text: &str, is_latin1: bool) -> Cow<'_, [u8]> {
     if !is_latin1 || text.is_ascii() {
         return Cow::Borrowed(text.as_bytes());
     }
-    let byte = |c: char| match WINDOWS_1252.chars().position(|known| known == c) {
-        Some(at) => 0x80 + at as u8,
-        None => u8::try_from(c)
-            .ok()
-            .filter(|byte| !(0x80..0xa0).contains(byte))
-            .unwrap_or(b'?'),
-    };
+    let byte = |char| crate::latin1::byte_of(char).unwrap_or(b'?');
     text.chars().map(byte).collect()
 }
 

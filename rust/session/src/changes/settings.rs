@@ -56,7 +56,7 @@ fn annotation(label: &str, text: Option<String>) -> SchemaChange {
 
 impl Database {
     /// A transaction that reads the newest state, and waits for locks until it is interrupted.
-    pub(super) fn begin_waiting(&self, waiter: Interruptible<'_>) -> Result<Transaction> {
+    pub fn begin_waiting(&self, waiter: Interruptible<'_>) -> Result<Transaction> {
         self.begin_within(waiter, None)
     }
 

@@ -179,7 +179,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     }
 
     /// Visits all rows in key order, with their long values.
-    pub(crate) fn visit_rows(
+    pub fn visit_rows(
         self,
         table: &Arc<Table>,
         visit: &mut dyn FnMut(Vec<Value>) -> Result<()>,

@@ -56,6 +56,11 @@ impl SqlDatabase {
         }
     }
 
+    /// The cluster that it runs on.
+    pub fn cluster(&self) -> &Database {
+        &self.db
+    }
+
     /// The database as it was at a point in time.
     pub(super) fn at(
         &self,

@@ -11,12 +11,14 @@
 //! | `column`, `default` | columns and their defaults |
 //! | `table` | keys, foreign keys and checks |
 //! | `definition` | the text of SHOW CREATE TABLE |
+//! | `logged` | what the binary log needs to know about stored rows |
 //! | `names`, `privileges` | the names of tables, and the privileges on whole databases |
 
 mod collation;
 mod column;
 mod default;
 mod definition;
+mod logged;
 mod names;
 pub(crate) mod notes;
 mod privileges;
@@ -28,6 +30,7 @@ pub use collation::{Charset, Collation};
 pub use column::MySqlColumn;
 pub use default::{MySqlDefault, now_expression};
 pub use definition::action_words;
+pub use logged::{StoredColumn, namespace_in};
 pub use names::no_table;
 pub use privileges::{GRANT_OPTION, PRIVILEGES, PrivilegeLevel, WideGrant};
 pub use table::{

@@ -52,6 +52,11 @@ impl RowText {
         ids.filter_map(|id| id.parse().ok())
     }
 
+    /// Whether MySQL has an equivalent for each of its parts.
+    pub fn is_translated(&self) -> bool {
+        !self.0.contains("aurora_expression(")
+    }
+
     /// The text with the names of its columns.
     pub fn with_names<'n>(&self, name_of: impl Fn(u16) -> &'n str) -> String {
         let piece = |(at, piece): (usize, &str)| match piece.parse() {

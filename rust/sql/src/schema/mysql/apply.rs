@@ -164,11 +164,14 @@ impl Ddl<'_> {
             return self.rebuild(&mut design, members, &alteration.table, start);
         }
         alteration.add_members(members)?;
-        let restart = |start| {
-            self.db()
-                .restart_numbers(self.waiter, old.table().id, start)
+        let restart = |start| match self.settings.mysql.is_applier {
+            true => self.mirror_number(old.table(), start),
+            false => (self
+                .db()
+                .restart_numbers(self.waiter, old.table().id, start))
+            .or_sql(),
         };
-        start.map_or(Ok(()), restart).or_sql()
+        start.map_or(Ok(()), restart)
     }
 
     /// Gives renamed members their new names in the engine too, where those are free.

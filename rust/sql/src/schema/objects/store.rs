@@ -102,17 +102,7 @@ impl Ddl<'_> {
         body: impl FnOnce(u32) -> Result<ObjectBody>,
     ) -> Result<()> {
         check_length(name.last())?;
-        let (table, mut row) = (self.objects_table()?, [Value::Null]);
-        self.txn
-            .step(self.waiter, |engine, _| {
-                engine.number_row(&table, &mut row, self.context.statement_us)
-            })
-            .or_sql()?;
-        let oid = if let [Value::Int(oid)] = row {
-            oid as u32
-        } else {
-            0
-        };
+        let oid = self.new_oid()?;
         self.store(&Object {
             oid,
             name,
@@ -121,6 +111,42 @@ impl Ddl<'_> {
             rights,
             collation: None,
         })
+    }
+
+    fn new_oid(&self) -> Result<u32> {
+        let (table, mut row) = (self.objects_table()?, [Value::Null]);
+        if self.settings.mysql.is_applier {
+            let objects = self.catalog()?.objects()?.0;
+            let used = objects.all().map(|object| i64::from(object.oid)).max();
+            let next = self
+                .txn
+                .step(self.waiter, |engine, _| engine.peek_number(&table));
+            let oid = next.or_sql()?.max(used.unwrap_or(0) + 1);
+            return self.mirror_number(&table, oid + 1).map(|()| oid as u32);
+        }
+        self.txn
+            .step(self.waiter, |engine, _| {
+                engine.number_row(&table, &mut row, self.context.statement_us)
+            })
+            .or_sql()?;
+        Ok(if let [Value::Int(oid)] = row {
+            oid as u32
+        } else {
+            0
+        })
+    }
+
+    /// Has an applier's commit set a counter. A read-only cluster refuses to move one in any other way.
+    pub(in crate::schema) fn mirror_number(
+        &self,
+        table: &aurora_engine::Table,
+        next: i64,
+    ) -> Result<()> {
+        let noted = self.txn.step(self.waiter, |_, txn| {
+            txn.mirror_number(table.name.clone(), next);
+            aurora_engine::Attempt::Ok(())
+        });
+        noted.or_sql()
     }
 
     pub(in crate::schema) fn store(&self, object: &Object) -> Result<()> {

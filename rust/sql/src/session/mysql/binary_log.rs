@@ -1,8 +1,14 @@
-//! What a session of MySQL asks of the server's binary log.
+//! What a session of MySQL asks of the server's binary log, and how it runs a statement from another server's.
 
-use aurora_datum::{Datum, Result, Type};
+use std::sync::Arc;
+
+use aurora_datum::{Context, Datum, Error, Result, Type};
+use aurora_session::Transaction;
 
 use crate::execute::Host;
+use crate::session::planning::Command;
+use crate::session::schema_change::change_schema;
+use crate::session::{Request, Session};
 use crate::syntax::mysql::BinlogStatement;
 
 /// The result of a `SHOW` statement.
@@ -21,4 +27,25 @@ pub trait BinaryLog: Send + Sync {
 
     /// Answers a statement of a superuser.
     fn show(&self, statement: &BinlogStatement, host: &dyn Host) -> Result<TextRows>;
+}
+
+impl Session {
+    /// Runs a schema change in the caller's transaction, as if at another time. The caller rolls back if it fails.
+    pub fn change_schema_in(
+        &mut self,
+        txn: &Arc<Transaction>,
+        time_us: i64,
+        request: Request<'_>,
+    ) -> Result<()> {
+        let Command::SchemaChange(change) = self.admit(request)? else {
+            return Err(Error::unsupported("this statement in a binary log"));
+        };
+        Arc::make_mut(&mut self.settings).mysql.is_applier = true;
+        let context = Context {
+            transaction_us: time_us,
+            statement_us: time_us,
+            ..self.context()?
+        };
+        change_schema(request, &change, (txn, true), &self.settings, &context).map(drop)
+    }
 }

@@ -1,0 +1,108 @@
+"""The methods of ``Cluster`` that follow a MySQL or MariaDB server."""
+
+from __future__ import annotations
+
+import datetime as dt
+import os
+import time
+from pathlib import Path
+
+from aurora_engine import _engine
+from aurora_engine._util.arguments import invalid_option, path_of, seconds_of
+from aurora_engine.cluster.regions import Regions
+from aurora_engine.exceptions import ReplicaLag, ReplicationStopped, Retryable, UsageError
+from aurora_engine.replication import mysql_dump, state
+from aurora_engine.replication.links import LinkError
+from aurora_engine.replication.mysql_source import MySqlApplier, source_of
+
+_FOLLOWS_MYSQL = "it follows a MySQL server; write to that server, or promote() the cluster"
+_BATCH = 1024
+
+
+class MySqlFollowing(Regions):
+    """The life of ``Cluster`` as a replica of MySQL or MariaDB."""
+
+    def follow_mysql(
+        self,
+        url: str,
+        *,
+        dump: str | os.PathLike[str] | None = None,
+        after: str | None = None,
+        password_file: str | os.PathLike[str] | None = None,
+        tls: bool | str | os.PathLike[str] | None = None,
+    ) -> None:
+        """Makes this cluster a read-only replica of all databases of a MySQL or MariaDB server, until ``promote``.
+
+        It follows whenever a process has it open, and ``replication()`` shows how. With neither ``dump`` nor ``after``,
+        a cluster that already follows keeps its position.
+
+        Args:
+            url: The server, as ``mysql://user@host:3306``. The user needs the privilege ``REPLICATION SLAVE``.
+            dump: A file from ``mysqldump --single-transaction --source-data``, to restore first and to continue from.
+            after: Without a dump, the source's position at which its data was equal to this cluster's: a GTID set, or
+                a file and an offset such as ``"binlog.000003:157"``.
+            password_file: A file with the password, which is read for each connection. By default the password is the
+                environment variable ``MYSQL_PWD``. The cluster never stores it.
+            tls: A PEM file with the authority that has signed the server's certificate, ``True`` for the system's
+                authorities, or ``False`` for no encryption. By default only a loopback address has none.
+        """
+        changes: dict[str, str | None] = dict.fromkeys((state.LINK_ERROR, state.APPLY_ERROR))
+        changes |= {state.READ_ONLY: _FOLLOWS_MYSQL, state.SOURCE: source_of(url, password_file, tls=tls)}
+        stored = state.read(self)
+        if state.READ_ONLY in stored and (dump is not None or state.BINLOG_POSITION not in stored):
+            raise invalid_option("cluster", "a writable cluster", "a replica; promote() it first")
+        if dump is not None:
+            if after is not None:
+                raise invalid_option("after", "none, because the dump has a position", repr(after))
+            if not (path := Path(path_of("dump", dump))).is_file():
+                raise invalid_option("dump", "a file", repr(str(path)))
+            after = mysql_dump.position_of(path)
+        if after is not None or state.BINLOG_POSITION not in stored:
+            if not isinstance(after, str) or not _engine.is_binlog_position(after):
+                raise invalid_option(
+                    "after", "a GTID set without tags, or a position like binlog.000003:157", repr(after)
+                )
+            changes |= {state.BINLOG_POSITION: after, state.TIME: None, state.BEHIND_SINCE: None}
+        if dump is not None:
+            mysql_dump.restore(self, path)
+        if not state.update(self, changes, {state.READ_ONLY: stored.get(state.READ_ONLY)}):
+            raise invalid_option("cluster", "a cluster whose role stays the same", "one that was promoted or demoted")
+        self._start_following()
+
+    def catch_up_with_mysql(self, *, timeout: dt.timedelta | float | None = None) -> str:
+        """Applies the source's log to its end, and returns the position. Stop the source's writers first.
+
+        Raises:
+            ReplicationStopped: The source cannot be reached, or one of its transactions cannot be applied.
+            ReplicaLag: The end was not reached in time.
+        """
+        deadline = time.monotonic() + seconds_of("timeout", timeout)
+        self._mysql_state()
+        self._stop_following()
+        try:
+            while not self._apply_to_end(deadline):
+                if time.monotonic() >= deadline:
+                    message = f"the end of the log was not reached in time: this is the replica {self.replication()}"
+                    raise ReplicaLag(message, instance=self._region, expected=0, got=0)
+        finally:
+            self._start_following()
+        return self._mysql_state()[state.BINLOG_POSITION]
+
+    def _mysql_state(self) -> state.State:
+        if not {state.SOURCE, state.BINLOG_POSITION} <= (stored := state.read(self)).keys():
+            raise invalid_option("cluster", "a cluster that follows a MySQL server", "another")
+        return stored
+
+    def _apply_to_end(self, deadline: float) -> bool:
+        stored = self._mysql_state()
+        try:
+            applier = MySqlApplier(self, stored, waits=False)
+            while applier.apply(_BATCH) is not None:
+                if time.monotonic() >= deadline:
+                    return False
+        except Retryable:
+            # Another process of the cluster follows too, or its writer has changed.
+            return False
+        except (LinkError, UsageError) as error:
+            raise ReplicationStopped(f"the replica cannot reach the end of the log: {error}", position=None) from error
+        return True

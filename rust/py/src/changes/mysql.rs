@@ -1,0 +1,71 @@
+//! The applier of a MySQL or MariaDB server's binary log.
+
+use aurora_server::MySqlSource;
+use aurora_session::StateChanges;
+use parking_lot::Mutex;
+use pyo3::prelude::*;
+
+use crate::cluster::handle::Cluster;
+use crate::session::{blocking, raise_sql};
+
+/// Whether a text is a GTID set, or a file and an offset.
+#[pyfunction]
+pub fn is_binlog_position(text: &str) -> bool {
+    aurora_server::is_position(text)
+}
+
+/// Runs a call without the GIL. An interrupt raises its own exception, and not that of a canceled statement.
+fn run<T: Send>(
+    py: Python<'_>,
+    call: impl FnOnce(&dyn Fn() -> bool) -> aurora_datum::Result<T> + Send,
+) -> PyResult<T> {
+    let result = blocking(py, |interrupt| match call(interrupt) {
+        Err(error) if error.state() == aurora_datum::SqlState::QUERY_CANCELED => {
+            Err(aurora_runtime::Error::Interrupted.into())
+        }
+        result => Ok(result),
+    });
+    result?.map_err(|error| raise_sql(py, error))
+}
+
+/// Applies the source's transactions after a position, while the state of replication is as expected.
+#[pyclass(module = "aurora_engine._engine", frozen)]
+pub struct MySqlApplier(Mutex<aurora_server::MySqlApplier>);
+
+#[pymethods]
+impl MySqlApplier {
+    #[new]
+    fn new(
+        db: &Bound<'_, Cluster>,
+        source: (String, u16, String, String, Option<Vec<u8>>, u32),
+        after: String,
+        waits: bool,
+        expected: StateChanges,
+    ) -> PyResult<MySqlApplier> {
+        let (host, port, user, password, authorities, server_id) = source;
+        let source = MySqlSource {
+            host,
+            port,
+            user,
+            password,
+            authorities,
+            server_id,
+        };
+        let database = db.get().db.sql.clone();
+        let applier = run(db.py(), |interrupt| {
+            aurora_server::MySqlApplier::open(
+                database,
+                &source,
+                (after, waits),
+                expected,
+                interrupt,
+            )
+        })?;
+        Ok(MySqlApplier(Mutex::new(applier)))
+    }
+
+    /// Applies up to `most` transactions, and returns their number; None at the end of the log.
+    fn apply(&self, py: Python<'_>, most: usize) -> PyResult<Option<usize>> {
+        run(py, |interrupt| self.0.lock().apply(most, interrupt))
+    }
+}

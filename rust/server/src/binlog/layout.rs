@@ -1,0 +1,280 @@
+//! A table as row events see it: its map, and the images of its rows.
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::{RowImages, Table};
+use aurora_page::Value;
+use aurora_sql::{Charset, FullName, KeyKind, KeySource, MySqlColumn, MySqlTable, MySqlType};
+use bytes::BufMut;
+use mysql_common::io::BufMutExt;
+
+use super::input::Input;
+use super::values;
+use crate::latin1;
+
+const NAME_CHARS_MAX: usize = 64;
+/// The flags of a row event.
+pub(crate) const ENDS_STATEMENT: u16 = 1;
+pub(crate) const WITHOUT_FOREIGN_KEYS: u16 = 2;
+
+/// The optional fields of a table map.
+mod field {
+    pub const SIGNEDNESS: u8 = 1;
+    pub const CHARSETS: u8 = 3;
+    pub const NAMES: u8 = 4;
+    pub const LABELS: u8 = 6;
+    pub const KEY: u8 = 8;
+    pub const KEY_WITH_PREFIXES: u8 = 9;
+    pub const LABEL_CHARSETS: u8 = 11;
+    pub const VISIBILITY: u8 = 12;
+}
+
+/// The error for what MySQL cannot hold. It alone has this state, and every attempt gets it at the same place.
+pub(super) fn unfit(what: impl std::fmt::Display) -> Error {
+    Error::new(
+        SqlState::DATA_EXCEPTION,
+        format!("MySQL cannot hold {what}"),
+    )
+}
+
+pub(super) fn is_unfit(error: &Error) -> bool {
+    error.state() == SqlState::DATA_EXCEPTION
+}
+
+/// The MySQL database of a table or a schema. That of a schema other than `public` has both names.
+pub(super) fn database_of(name: &FullName) -> String {
+    match name.schema.as_str() {
+        "" | "public" => name.database.clone(),
+        schema => format!("{}.{schema}", name.database),
+    }
+}
+
+/// The database and the name of the table that the engine calls `stored`.
+pub(super) fn names_of(stored: &str) -> Result<(String, String)> {
+    let name = FullName::of_stored(stored);
+    let names = (database_of(&name), name.name);
+    match [&names.0, &names.1]
+        .map(|name| name.chars().count() <= NAME_CHARS_MAX && name.len() < 256)
+    {
+        [true, true] => Ok(names),
+        _ => Err(unfit(format_args!(
+            "the long name of table {}.{}",
+            names.0, names.1
+        ))),
+    }
+}
+
+/// A table as MySQL would declare it.
+pub(super) fn declared(
+    table: &Table,
+    find: &dyn Fn(&str) -> Option<Arc<Table>>,
+) -> Result<MySqlTable> {
+    let declared = MySqlTable::of(table, find);
+    declared.map_err(|error| unfit(format_args!("table {}: {error}", table.name)))
+}
+
+fn bitmap(bits: impl Iterator<Item = bool>, is_high_first: bool) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for (at, bit) in bits.enumerate() {
+        bytes.resize(at / 8 + 1, 0);
+        bytes[at / 8] |= u8::from(bit) << if is_high_first { 7 - at % 8 } else { at % 8 };
+    }
+    bytes
+}
+
+pub(crate) struct Layout {
+    pub table: Arc<Table>,
+    /// The columns that MySQL sees, each with its position in the table.
+    pub columns: Vec<(usize, MySqlColumn)>,
+    /// The positions of the columns that unique keys read.
+    unique: Vec<usize>,
+    /// The body of its table map.
+    pub map: Vec<u8>,
+}
+
+impl Layout {
+    pub fn of(table: &Arc<Table>) -> Result<Layout> {
+        let declared = declared(table, &|_| None)?;
+        let position = |id| table.schema.columns().iter().position(|of| of.id == id);
+        let unique = declared
+            .keys
+            .iter()
+            .filter(|key| key.kind != KeyKind::Plain);
+        let unique = unique
+            .flat_map(|key| &key.parts)
+            .flat_map(|part| match &part.source {
+                KeySource::Column(id) => vec![*id],
+                KeySource::Expression(text) => text.columns().collect(),
+            });
+        Ok(Layout {
+            table: table.clone(),
+            unique: unique.filter_map(position).collect(),
+            map: table_map(table, &declared)?,
+            columns: (declared.columns.into_iter())
+                .filter_map(|column| Some((position(column.id)?, column)))
+                .collect(),
+        })
+    }
+
+    /// Whether an update changes what a unique key holds.
+    pub fn moves_unique(&self, row: &RowImages) -> bool {
+        let both = row.before.as_ref().zip(row.after.as_ref());
+        both.is_some_and(|(before, after)| self.unique.iter().any(|at| before[*at] != after[*at]))
+    }
+
+    /// The start of a row event with so many images of each row.
+    pub fn rows_head(&self, images: usize) -> Vec<u8> {
+        const NO_EXTRA_DATA: u16 = 2;
+        let mut out = self.map[..6].to_vec();
+        // The entry has the rows that foreign keys have changed, and parents may come after their children.
+        out.put_u16_le(ENDS_STATEMENT | WITHOUT_FOREIGN_KEYS);
+        out.put_u16_le(NO_EXTRA_DATA);
+        out.put_lenenc_int(self.columns.len() as u64);
+        out.put_bytes(0xff, images * self.columns.len().div_ceil(8));
+        out
+    }
+
+    pub fn put_row(&self, out: &mut Vec<u8>, row: &[Value]) -> Result<()> {
+        let is_null = |at: usize| matches!(row[at], Value::Null);
+        out.extend(bitmap(
+            self.columns.iter().map(|(at, _)| is_null(*at)),
+            false,
+        ));
+        for (at, column) in self.columns.iter().filter(|(at, _)| !is_null(*at)) {
+            let stored = self.table.schema.columns()[*at].data_type;
+            if values::put(out, column, stored, &row[*at]).is_none() {
+                let key = self.table.key_of(row).map(|key| self.table.show_key(&key));
+                return Err(unfit(format_args!(
+                    "the value of column {} ({}) in the row of table {} with key {}",
+                    column.name,
+                    column.ty,
+                    self.table.name,
+                    key.unwrap_or_default()
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn table_map(table: &Table, declared: &MySqlTable) -> Result<Vec<u8>> {
+    const HAS_EXACT_BIT_LENGTHS: u16 = 1;
+    let (columns, (database, name)) = (&declared.columns, names_of(&table.name)?);
+    let (mut out, mut parameters) = (table.id.0.to_le_bytes()[..6].to_vec(), Vec::new());
+    out.put_u16_le(HAS_EXACT_BIT_LENGTHS);
+    for name in [database, name] {
+        out.extend([&[name.len() as u8], name.as_bytes(), &[0]].concat());
+    }
+    out.put_lenenc_int(columns.len() as u64);
+    out.extend(
+        columns
+            .iter()
+            .map(|column| values::describe(column, &mut parameters)),
+    );
+    out.put_lenenc_str(&parameters);
+    out.extend(bitmap(columns.iter().map(|column| column.nullable), false));
+    for (field, bytes) in optional_fields(declared) {
+        if !bytes.is_empty() {
+            out.push(field);
+            out.put_lenenc_str(&bytes);
+        }
+    }
+    Ok(out)
+}
+
+/// What `binlog_row_metadata=FULL` adds to a table map.
+fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 7] {
+    let [
+        mut charsets,
+        mut names,
+        mut labels,
+        mut label_charsets,
+        mut key,
+    ] = [(); 5].map(|()| Vec::<u8>::new());
+    let mut signs = Vec::new();
+    for column in &table.columns {
+        names.put_lenenc_str(column.name.as_bytes());
+        let collation = column.collation.id().into();
+        match &column.ty {
+            MySqlType::Enum(own) => {
+                label_charsets.put_lenenc_int(collation);
+                labels.put_lenenc_int(own.len() as u64);
+                for label in own {
+                    labels.put_lenenc_str(&match column.collation.charset() {
+                        Charset::Latin1 => label.chars().filter_map(latin1::byte_of).collect(),
+                        _ => label.clone().into_bytes(),
+                    });
+                }
+            }
+            MySqlType::Year => signs.push(true),
+            MySqlType::Bool
+            | MySqlType::Int { .. }
+            | MySqlType::Decimal { .. }
+            | MySqlType::Float { .. }
+            | MySqlType::Double { .. } => signs.push(column.ty.is_unsigned()),
+            ty if ty.length().is_some() => charsets.put_lenenc_int(collation),
+            _ => {}
+        }
+    }
+    let primary = table.keys.iter().find(|key| key.kind == KeyKind::Primary);
+    let parts = primary.map_or(&[][..], |key| &key.parts);
+    let has_prefix = parts.iter().any(|part| part.prefix.is_some());
+    for part in parts {
+        let at = (table.columns.iter()).position(|column| Some(column.id) == part.column());
+        key.put_lenenc_int(at.unwrap_or(0) as u64);
+        if has_prefix {
+            key.put_lenenc_int(part.prefix.unwrap_or(0).into());
+        }
+    }
+    [
+        (field::SIGNEDNESS, bitmap(signs.into_iter(), true)),
+        (field::CHARSETS, charsets),
+        (field::NAMES, names),
+        (field::LABEL_CHARSETS, label_charsets),
+        (field::LABELS, labels),
+        (
+            if has_prefix {
+                field::KEY_WITH_PREFIXES
+            } else {
+                field::KEY
+            },
+            key,
+        ),
+        (
+            field::VISIBILITY,
+            bitmap(table.columns.iter().map(|_| true), true),
+        ),
+    ]
+}
+
+/// The part of a table map that every source writes.
+pub(crate) struct TableMap<'b> {
+    pub id: u64,
+    pub database: &'b str,
+    pub name: &'b str,
+    /// The type of each column, and the parameters of all.
+    pub types: (&'b [u8], &'b [u8]),
+}
+
+impl<'b> TableMap<'b> {
+    pub fn read(body: &'b [u8]) -> Result<TableMap<'b>> {
+        let mut input = Input(body, "table map");
+        let (id, _) = (input.number(6)?, input.number(2)?);
+        let mut name = || {
+            let (name, _) = (input.counted(1)?, input.number(1)?);
+            input.text(name)
+        };
+        let (database, name) = (name()?, name()?);
+        let mut list = || {
+            let count = input.packed()?;
+            input.bytes(count)
+        };
+        Ok(TableMap {
+            id,
+            database,
+            name,
+            types: (list()?, list()?),
+        })
+    }
+}

@@ -1,0 +1,223 @@
+//! The events of an entry of the change log.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use aurora_datum::Result;
+use aurora_engine::{LogEntry, LogEvent, RowImages, Table};
+use aurora_page::Value;
+use aurora_session::{ChangeReader, LoadCursor};
+use aurora_sql::OrSql;
+use rustc_hash::FxHashMap;
+
+use super::event::{self, Event, kind};
+use super::gtid::Uuid;
+use super::layout::Layout;
+use super::statements::{self, Statement, is_internal};
+
+/// A row event ends with the row that exceeds this many bytes.
+const ROWS_BYTES: usize = 32 << 10;
+const LAYOUTS_MAX: usize = 1024;
+
+pub(crate) type Interrupt<'a> = &'a dyn Fn() -> bool;
+
+/// Takes the events of a file, each with the offset of its start.
+pub(super) trait Sink {
+    fn event(&mut self, offset: u64, event: &Event<'_>) -> Result<()>;
+}
+
+/// The number by which replicas know the source of a change log's events.
+pub(super) fn server_id(log: u64) -> u32 {
+    // Servers that people have numbered are far below it.
+    (1 << 30) + (log % (1 << 30)) as u32
+}
+
+/// Appends events to a file.
+pub(super) struct Writer<'a> {
+    pub log: u64,
+    pub offset: u64,
+    pub time_us: i64,
+    pub sink: &'a mut dyn Sink,
+}
+
+impl Writer<'_> {
+    pub fn put(&mut self, kind: u8, flags: u16, body: &[u8]) -> Result<()> {
+        let mut event = Event {
+            time_s: (self.time_us / 1_000_000) as u32,
+            kind,
+            server_id: server_id(self.log),
+            end: 0,
+            flags,
+            body,
+        };
+        let start = self.offset;
+        self.offset += event.length();
+        event.end = self.offset as u32;
+        self.sink.event(start, &event)
+    }
+
+    fn query(&mut self, database: &str, text: &str) -> Result<()> {
+        let (flags, body) = event::query(database, text);
+        self.put(kind::QUERY, flags, &body)
+    }
+}
+
+/// Reads a change log, and encodes its entries.
+pub(super) struct Encoder<'a> {
+    pub reader: ChangeReader,
+    pub interrupt: Interrupt<'a>,
+    /// By the address of the definition, which the layout keeps alive.
+    layouts: FxHashMap<*const Table, Rc<Layout>>,
+}
+
+impl<'a> Encoder<'a> {
+    pub fn new(reader: ChangeReader, interrupt: Interrupt<'a>) -> Encoder<'a> {
+        Encoder {
+            reader,
+            interrupt,
+            layouts: FxHashMap::default(),
+        }
+    }
+
+    pub fn put_entry(&mut self, entry: &LogEntry, out: &mut Writer<'_>) -> Result<()> {
+        let statements = statements::of(entry)?;
+        let has_rows = entry.events.iter().any(|event| {
+            matches!(event, LogEvent::Rows { table, .. } | LogEvent::Load { table, .. } if !is_internal(table))
+        });
+        // An entry with nothing for MySQL still needs its GTID.
+        let has_block = has_rows || statements.first.is_empty() && statements.last.is_empty();
+        let parts = (statements.first.iter().map(Some))
+            .chain(has_block.then_some(None))
+            .chain(statements.last.iter().map(Some));
+        let parts: Vec<Option<&Statement>> = parts.collect();
+        for (part, number) in parts.iter().zip(1..) {
+            let uuid = Uuid::of_log(out.log, number % parts.len() as u32);
+            out.put(
+                kind::GTID,
+                0,
+                &event::gtid(uuid, entry.position, entry.time_us, part.is_some()),
+            )?;
+            if let Some(statement) = part {
+                out.query(&statement.database, &statement.text)?;
+                continue;
+            }
+            out.query("", "BEGIN")?;
+            if has_rows {
+                (entry.events.iter())
+                    .try_for_each(|event| self.put_rows(entry.position, event, out))?;
+                out.put(kind::XID, 0, &entry.position.to_le_bytes())?;
+            } else {
+                out.query("", "COMMIT")?;
+            }
+        }
+        Ok(())
+    }
+
+    fn layout(&mut self, table: &Arc<Table>) -> Result<Rc<Layout>> {
+        if let Some(layout) = self.layouts.get(&Arc::as_ptr(table)) {
+            return Ok(layout.clone());
+        }
+        if self.layouts.len() >= LAYOUTS_MAX {
+            self.layouts.clear();
+        }
+        let layout = Rc::new(Layout::of(table)?);
+        self.layouts.insert(Arc::as_ptr(table), layout.clone());
+        Ok(layout)
+    }
+
+    /// A replica checks unique keys after each row. So deletes come first and inserts last, and updates that could take
+    /// each other's values become both.
+    fn put_rows(&mut self, position: u64, event: &LogEvent, out: &mut Writer<'_>) -> Result<()> {
+        match event {
+            LogEvent::Rows { table, rows } if !is_internal(table) => {
+                let layout = self.layout(table)?;
+                let splits = rows.iter().filter(|row| layout.moves_unique(row)).count() > 1;
+                let mut events = RowEvents::new(&layout, splits, out);
+                for kind in [kind::DELETE_ROWS, kind::UPDATE_ROWS, kind::WRITE_ROWS] {
+                    events.add(kind, rows)?;
+                }
+                events.flush()
+            }
+            LogEvent::Load { table, attachment } if !is_internal(table) => {
+                let layout = self.layout(table)?;
+                let mut events = RowEvents::new(&layout, true, out);
+                for kinds in [
+                    &[kind::DELETE_ROWS][..],
+                    &[kind::UPDATE_ROWS, kind::WRITE_ROWS],
+                ] {
+                    let mut cursor = LoadCursor::new(position, table.clone(), *attachment);
+                    while let Some(rows) = self
+                        .reader
+                        .read_load(&mut cursor, self.interrupt)
+                        .or_sql()?
+                    {
+                        // Row by row, so that the events do not depend on how many rows were fetched at once.
+                        for row in rows.chunks(1) {
+                            kinds.iter().try_for_each(|kind| events.add(*kind, row))?;
+                        }
+                    }
+                }
+                events.flush()
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Gathers the rows of a table into events. Each is a statement of its own, with the table's map before it.
+struct RowEvents<'a, 'w> {
+    layout: &'a Layout,
+    splits_updates: bool,
+    out: &'a mut Writer<'w>,
+    kind: u8,
+    body: Vec<u8>,
+}
+
+impl<'a, 'w> RowEvents<'a, 'w> {
+    fn new(layout: &'a Layout, splits_updates: bool, out: &'a mut Writer<'w>) -> Self {
+        RowEvents {
+            layout,
+            splits_updates,
+            out,
+            kind: 0,
+            body: Vec::new(),
+        }
+    }
+
+    /// Adds those of the rows that belong into this kind of event.
+    fn add(&mut self, kind: u8, rows: &[RowImages]) -> Result<()> {
+        for row in rows {
+            let is_update = row.before.is_some()
+                && row.after.is_some()
+                && !(self.splits_updates && self.layout.moves_unique(row));
+            match (kind, &row.before, &row.after) {
+                (kind::UPDATE_ROWS, Some(before), Some(after)) if is_update => {
+                    self.push(kind, &[before, after])?;
+                }
+                (kind::DELETE_ROWS, Some(image), _) | (kind::WRITE_ROWS, _, Some(image))
+                    if !is_update =>
+                {
+                    self.push(kind, &[image])?;
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn push(&mut self, kind: u8, images: &[&Vec<Value>]) -> Result<()> {
+        if kind != self.kind || self.body.len() >= ROWS_BYTES {
+            self.flush()?;
+            (self.kind, self.body) = (kind, self.layout.rows_head(images.len()));
+        }
+        (images.iter()).try_for_each(|image| self.layout.put_row(&mut self.body, image))
+    }
+
+    fn flush(&mut self) -> Result<()> {
+        if !self.body.is_empty() {
+            self.out.put(kind::TABLE_MAP, 0, &self.layout.map)?;
+            self.out.put(self.kind, 0, &self.body)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,49 @@
+//! Sends the binary log to a client.
+
+use std::time::Duration;
+
+use aurora_datum::Result;
+use aurora_sql::{Host, Session};
+
+use super::packets::Peer;
+use crate::binlog::Binlog;
+use crate::binlog::dump::{Replica, Request, Wishes};
+use crate::binlog::event::Event;
+
+impl Replica for &Peer {
+    fn send(&mut self, event: &Event<'_>, has_checksum: bool) -> Result<()> {
+        self.out().packet(|out| {
+            // It tells an event from an error and from the end.
+            out.push(0);
+            event.put(out, has_checksum);
+        });
+        self.flush_if_full()
+    }
+
+    fn flush(&mut self) -> Result<()> {
+        Peer::flush(self)
+    }
+}
+
+/// Answers a request for the log, all but its last packet.
+pub(super) fn dump(
+    binlog: &Binlog,
+    request: Request,
+    session: &Session,
+    peer: &Peer,
+) -> Result<()> {
+    let wish = |name: &str| {
+        let named = |role| session.user_variable(&format!("{role}_{name}"));
+        named("source").or_else(|| named("master"))
+    };
+    let heartbeat_ns = wish("heartbeat_period").and_then(|text| text.parse::<f64>().ok());
+    let wishes = Wishes {
+        first_checksum: wish("binlog_checksum")
+            .is_some_and(|name| name.eq_ignore_ascii_case("CRC32")),
+        heartbeat: (heartbeat_ns.filter(|ns| *ns > 0.0)).map(|ns| Duration::from_nanos(ns as u64)),
+    };
+    peer.begin_statement("Binlog Dump");
+    binlog.dump(request, &wishes, &mut { peer }, &|| {
+        peer.check_interrupt().is_err()
+    })
+}

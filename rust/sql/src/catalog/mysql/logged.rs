@@ -1,0 +1,58 @@
+//! What the binary log needs to know about stored rows.
+
+use aurora_datum::{Datum, Result};
+use aurora_engine::Table;
+use aurora_page::Value;
+
+use super::column::MySqlColumn;
+use super::default::MySqlDefault;
+use super::types::MySqlType;
+use crate::catalog::{FullName, OBJECTS_TABLE, Object, ObjectBody, PUBLIC, SqlColumn};
+
+/// Stores values in a column.
+pub struct StoredColumn(SqlColumn);
+
+impl StoredColumn {
+    /// The column at a position of a table.
+    pub fn of(table: &Table, position: usize) -> Result<StoredColumn> {
+        SqlColumn::of(table, position).map(StoredColumn)
+    }
+
+    /// The stored form of a value of the column's type.
+    pub fn value(&self, datum: &Datum) -> Result<Value> {
+        self.0.to_value(datum)
+    }
+}
+
+impl MySqlDefault {
+    /// The default that gives the rows from before a column was added the value that they have in it.
+    pub fn of_old_rows(table: &Table, column: &MySqlColumn) -> Result<MySqlDefault> {
+        let columns = table.schema.columns();
+        let Some(at) = columns.iter().position(|of| of.id == column.id) else {
+            return Ok(MySqlDefault::None);
+        };
+        let (ty, initial) = (&column.ty, table.schema.initial(at));
+        Ok(
+            match SqlColumn::of(table, at)?.to_datum(initial.as_ref())? {
+                Datum::Null => MySqlDefault::None,
+                value if ty.is_lob() || *ty == MySqlType::Json => {
+                    MySqlDefault::Expression(ty.literal(&value))
+                }
+                value => MySqlDefault::Value(value),
+            },
+        )
+    }
+}
+
+/// The database, or the schema other than `public`, that a row of an internal table stands for.
+pub fn namespace_in(table: &Table, row: &[Value]) -> Option<FullName> {
+    let object: Object = match row {
+        [_, Value::Text(json)] if table.name == OBJECTS_TABLE => serde_json::from_str(json).ok()?,
+        _ => return None,
+    };
+    match object.body {
+        ObjectBody::Database => Some(object.name),
+        ObjectBody::Schema if object.name.schema != PUBLIC => Some(object.name),
+        _ => None,
+    }
+}
