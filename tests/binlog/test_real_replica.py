@@ -60,7 +60,7 @@ POSTGRES_CHANGES = (
     ],
     [
         "create table wide (id bigint primary key)",
-        "create table narrow (a int references wide, b bigint)",
+        "create table narrow (a int references wide, b bigint references wide)",
     ],
     ["alter table narrow drop column a", "alter table u add check (id % 100 <> 98)"],
     ["create table keyless (a int, b text)", "insert into keyless values (1, 'x'), (1, 'x'), (2, null)"],

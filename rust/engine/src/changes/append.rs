@@ -143,14 +143,15 @@ impl Edit<'_> {
             .transpose()
     }
 
-    /// A consumer needs the parent of a new foreign key for the names of its columns, even if it has not changed.
+    /// A consumer needs the columns of the parent of a new or dropped foreign key, even if they have not changed.
     fn put_parents(&self, effects: &Effects, out: &mut Vec<u8>) -> Attempt<()> {
         let mut parents = std::collections::BTreeSet::new();
         for child in &effects.added {
             let before = (effects.removed.iter()).find(|old| old.stable_id() == child.stable_id());
             let known = before.map_or(&[][..], |old| &old.definition.references);
             let new = (child.definition.references.iter()).filter(|key| !known.contains(key));
-            parents.extend(new.map(|key| &key.parent));
+            let gone = (known.iter()).filter(|key| !child.definition.references.contains(key));
+            parents.extend(new.chain(gone).map(|key| &key.parent));
         }
         for name in parents {
             let is_changed = |new: &Table| {
