@@ -28,3 +28,9 @@ pub fn quoted(name: &str) -> String {
         format!("\"{}\"", name.replace('"', "\"\""))
     }
 }
+
+/// The longest start of a text that has at most this many bytes.
+pub fn truncated(text: &str, bytes_max: usize) -> &str {
+    let end = (0..=text.len().min(bytes_max)).rfind(|end| text.is_char_boundary(*end));
+    &text[..end.unwrap_or(0)]
+}

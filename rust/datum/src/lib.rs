@@ -64,7 +64,7 @@ pub use cast::modifier::apply_modifier;
 pub use cast::rules::{Coercion, cast_is_immutable, coercion, common_type, comparison_type};
 pub use error::{Error, Result, SqlState};
 pub use function::{Accumulator, Body, Function, RowIter, Volatility};
-pub use identifier::quoted;
+pub use identifier::{quoted, truncated};
 pub use json::jsonb::{Jsonb, Node as JsonbNode};
 pub use numeric::Numeric;
 pub use resolve::{Resolved, resolve_among, resolve_function, resolve_operator};

@@ -199,9 +199,9 @@ impl<V: Volume> Engine<V> {
         let Some(log) = &policy.log else {
             return Ok(());
         };
-        if !txn
+        if txn
             .draft_spools()
-            .is_some_and(|of| of.log.entries.id == log.entries.id)
+            .is_none_or(|of| of.log.entries.id != log.entries.id)
         {
             txn.spools = Some(Box::new(self.plan_spools(txn, log)?));
         }

@@ -102,8 +102,7 @@ impl Activity {
     /// Records that a statement begins.
     pub fn begin(&self, text: &str) {
         let (mut progress, now) = (self.progress.lock(), wall_us());
-        let end = (0..=text.len().min(QUERY_BYTES_MAX)).rfind(|end| text.is_char_boundary(*end));
-        text[..end.unwrap_or(0)].clone_into(&mut progress.query);
+        aurora_datum::truncated(text, QUERY_BYTES_MAX).clone_into(&mut progress.query);
         (progress.state, progress.changed_us, progress.query_us) = ("active", now, Some(now));
         progress.transaction_us.get_or_insert(now);
     }

@@ -71,6 +71,10 @@ pub struct Query {
 }
 
 #[derive(Clone, Debug)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "a statement has one, and most are queries"
+)]
 pub enum Action {
     Query(Query),
     Change(Box<Change>),

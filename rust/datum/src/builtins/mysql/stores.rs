@@ -237,7 +237,7 @@ fn text(c: &Context, a: &[Datum]) -> Result<Datum> {
         .char_indices()
         .nth(chars_max)
         .map_or(text.len(), |(at, _)| at);
-    let (kept, rest) = text.split_at(text.floor_char_boundary(end.min(bytes_max)));
+    let (kept, rest) = text.split_at(crate::identifier::truncated(text, end.min(bytes_max)).len());
     if rest.bytes().any(|byte| byte != b' ') {
         c.warn(too_long(a))?;
     }

@@ -47,7 +47,7 @@ pub fn named(item: &ast::Expr) -> (&ast::Expr, String) {
         ast::Expr::CompoundIdentifier(path) => &path.last().unwrap_or(text).value,
         ast::Expr::Value(value) => match &value.value {
             ast::Value::SingleQuotedString(string) => {
-                &string.trim_start()[..string.trim_start().floor_char_boundary(255)]
+                aurora_datum::truncated(string.trim_start(), 255)
             }
             ast::Value::Number(digits, _) => digits,
             ast::Value::Null => "NULL",

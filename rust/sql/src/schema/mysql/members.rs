@@ -88,7 +88,7 @@ impl MemberNames {
     }
 
     pub fn claim(&mut self, wanted: &str) -> String {
-        let short = |name: &str| name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned();
+        let short = |name: &str| aurora_datum::truncated(name, NAME_BYTES_MAX).to_owned();
         let qualified = short(&format!("{}_{wanted}", self.table));
         let numbered = (2..).map(|number| format!("{qualified}_{number}"));
         let mut names = [short(wanted), qualified.clone()]

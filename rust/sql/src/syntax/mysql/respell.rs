@@ -234,7 +234,7 @@ fn mark_item(text: &str, out: &mut Vec<TokenWithSpan>, start: Option<usize>) {
     };
     if last.token != Token::Mul {
         let written = source(text, Span::new(first.span.start, last.span.end));
-        let data = written[..written.floor_char_boundary(NAME_BYTES_MAX)].to_owned();
+        let data = aurora_datum::truncated(written, NAME_BYTES_MAX).to_owned();
         let marker = TokenWithSpan::new(
             Token::CopyData {
                 data,
