@@ -221,8 +221,11 @@ fn replicated(table: &Table, find: Find<'_>) -> Result<MySqlTable> {
     Ok(declared)
 }
 
+/// The columns of a foreign key, and its actions.
+type KeyShape = (Vec<u16>, [ReferenceAction; 2]);
+
 /// The names of a table's foreign keys, each with its columns and actions. MySQL has none between different types.
-fn foreign_keys(table: &Table, find: Find<'_>) -> Vec<(String, (Vec<u16>, [ReferenceAction; 2]))> {
+fn foreign_keys(table: &Table, find: Find<'_>) -> Vec<(String, KeyShape)> {
     let family = |table: &Table, at: u16| {
         let column = MySqlColumn::of(table, at.into()).ok()?;
         let has_length = column.ty.length().is_some();
