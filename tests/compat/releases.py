@@ -15,6 +15,7 @@ FORMAT_3 = FORMAT_2.with_name("3")
 FORMAT_4 = FORMAT_2.with_name("4")
 # A cluster with a change log and its region replica, of format version 5: `create_sample` of
 # tests/changes/test_stored_log.py. The fuzzer starts from the files `*.reply`, which that log sends to a replica.
+# "mysql" is `create_sample` of tests/mysql/test_stored_tables.py.
 FORMAT_5 = FORMAT_2.with_name("5")
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 
