@@ -57,7 +57,7 @@ CHANGES = (
     "create table more.t (id int auto_increment primary key) auto_increment = 50",
     "insert into more.t values (null)",
     "alter table more.t auto_increment = 90",
-    "truncate more.t",
+    "-- drop user sessions\n# flush them all\ntruncate more.t",
     "create view more.v as select id from more.t",
     "insert into more.t values (null)",
     "create table more.gone (id int)",

@@ -183,3 +183,20 @@ def test_mysqlbinlog_decodes_the_rows(logged):
     assert (done.returncode, done.stderr) == (0, "")
     for part in ("CREATE TABLE `t`", "# Primary Key(id)", "### INSERT INTO `aurora`.`t`", "@1=-7", "@2='seven'"):
         assert part in done.stdout
+
+
+def test_a_gtid_set_that_skips_a_commit_is_refused(logged):
+    fill(logged.db, [1, 2, 3])
+    server, last = log_end(logged)[2][:36], logged.db.change_log().position
+    with pytest.raises(pymysql.MySQLError, match=f"1236.*lacks position {last - 1} and has later ones"):
+        read_events(logged, auto_position=f"{server}:1-{last - 2}:{last}")
+
+
+def test_a_dump_ends_when_its_user_is_dropped(logged):
+    run(logged, "create user feed", "grant super on *.* to feed", "create table t (s text)")
+    with logged.connect(user="feed") as connection:
+        events = raw_events(connection, *request_at(*log_end(logged)[:2], waits=True))
+        next(events)
+        run(logged, "drop user feed", "insert into t values ('secret')")
+        with pytest.raises(pymysql.MySQLError, match="1227"):
+            next(event for event in events if b"secret" in event)

@@ -261,6 +261,15 @@ impl Binlog {
         let after = own()
             .find(|(uuid, _)| *uuid == Uuid::of_log(bounds.id, 0))
             .map(|(_, number)| number);
+        // A jump of the positions leaves a gap too, but one without entries.
+        for (from, to) in known.gaps(Uuid::of_log(bounds.id, 0)) {
+            if let Some(file) = self.files(from, to, interrupt)?.first() {
+                return Err(fatal(format_args!(
+                    "the replica lacks position {} and has later ones; copy the data again",
+                    file.first.position
+                )));
+            }
+        }
         let mut cursor = match after {
             None if known.greatest().any(|(uuid, _)| uuid.log().is_some()) => {
                 return Err(fatal(

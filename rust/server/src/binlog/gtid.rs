@@ -89,6 +89,12 @@ impl GtidSet {
         (self.0.iter()).filter_map(|(uuid, ranges)| Some((*uuid, ranges.last()?.end - 1)))
     }
 
+    /// The first and last number of each gap between the ranges of a server.
+    pub fn gaps(&self, uuid: Uuid) -> impl Iterator<Item = (u64, u64)> {
+        let ranges = self.0.get(&uuid).map_or(&[][..], Vec::as_slice);
+        ranges.windows(2).map(|two| (two[0].end, two[1].start - 1))
+    }
+
     /// Reads the text of `@@gtid_executed`.
     pub fn parse(text: &str) -> Option<GtidSet> {
         let mut set = GtidSet::default();

@@ -50,12 +50,14 @@ fn text_of<'b>(query: &Query<'b>) -> Result<Cow<'b, str>> {
 
 /// The first words of a statement in lower case, after its leading comments.
 fn first_words(mut text: &str) -> [String; 3] {
-    while let Some(comment) = text
-        .trim_start()
-        .strip_prefix("/*")
-        .filter(|rest| !rest.starts_with('!'))
-        && let Some((_, rest)) = comment.split_once("*/")
-    {
+    loop {
+        text = text.trim_start();
+        let comment = match text.strip_prefix("/*") {
+            Some(rest) if !rest.starts_with('!') => rest.split_once("*/"),
+            None if text.starts_with("--") || text.starts_with('#') => text.split_once('\n'),
+            _ => None,
+        };
+        let Some((_, rest)) = comment else { break };
         text = rest;
     }
     let mut words = text

@@ -8,20 +8,29 @@ use aurora_sql::{Host, Session};
 use super::packets::Peer;
 use crate::binlog::Binlog;
 use crate::binlog::dump::{Replica, Request, Wishes};
-use crate::binlog::event::Event;
+use crate::binlog::event::{Event, kind};
 
-impl Replica for &Peer {
+struct Client<'a> {
+    peer: &'a Peer,
+    session: &'a Session,
+}
+
+impl Replica for Client<'_> {
     fn send(&mut self, event: &Event<'_>, has_checksum: bool) -> Result<()> {
-        self.out().packet(|out| {
+        // A dump has no end, so the user may lose the privilege while it runs.
+        if event.kind == kind::GTID {
+            self.session.require_superuser("replication")?;
+        }
+        self.peer.out().packet(|out| {
             // It tells an event from an error and from the end.
             out.push(0);
             event.put(out, has_checksum);
         });
-        self.flush_if_full()
+        self.peer.flush_if_full()
     }
 
     fn flush(&mut self) -> Result<()> {
-        Peer::flush(self)
+        Peer::flush(self.peer)
     }
 }
 
@@ -43,7 +52,7 @@ pub(super) fn dump(
         heartbeat: (heartbeat_ns.filter(|ns| *ns > 0.0)).map(|ns| Duration::from_nanos(ns as u64)),
     };
     peer.begin_statement("Binlog Dump");
-    binlog.dump(request, &wishes, &mut { peer }, &|| {
+    binlog.dump(request, &wishes, &mut Client { peer, session }, &|| {
         peer.check_interrupt().is_err()
     })
 }
