@@ -278,6 +278,11 @@ SCRIPTS = {
         b: delete from t
         a: select count(*) from t => [(2,)]
     """,
+    "an update moves the auto-increment counter": """
+        a: update t set id = 3 where id = 1
+        a: replace into t (k) values (40)
+        a: select id, k from t order by id => [(2, 20), (3, 10), (4, 40)]
+    """,
     "only queries have a time limit": """
         a: set max_execution_time = 20
         a: select count(*) from t where sleep(30) = 0 => 3024
@@ -309,6 +314,34 @@ def test_a_table_lock_stops_the_writers_until_it_is_released(connect, lock):
         ask(holder, "unlock tables")
         deleted.result()
     assert ask(holder, "select count(*) from t") == [(0,)]
+
+
+BOTH = "select v, n from t left join s using (id) where id = 1"
+ADD = "update s set n = 110"
+
+
+@pytest.mark.parametrize(
+    ("held", "waiting", "query", "rows"),
+    [
+        ([ADD], "update t join s using (id) set v = v + n, n = 0", BOTH, [(110, 0)]),
+        ([ADD], "update t join s using (id) set v = 1, n = 0 where n = 10", BOTH, [(0, 110)]),
+        ([ADD], "delete t, s from t join s using (id) where n = 10", BOTH, [(0, 110)]),
+        ([ADD], "update t left join s on s.id = t.id and n < 50 set n = n + 1", BOTH, [(0, 110)]),
+        ([ADD], "update s set n = (select m from (select max(n) m from s for update) d) + 1", BOTH, [(0, 111)]),
+        (["replace into s values (2, 'a', 7)"], "select n from s where name = 'a' for update", None, [(7,)]),
+        ([ADD, "insert into s values (2, 'b', 0)"], "select max(id) from s for update", None, [(2,)]),
+    ],
+)
+def test_a_statement_that_has_waited_for_a_lock_acts_on_the_newest_rows(connect, held, waiting, query, rows):
+    holder, waiter = connect(), connect()
+    create = "create table s (id int primary key, name varchar(9) unique, n int)"
+    for statement in (create, "insert into s values (1, 'a', 10)", "begin", *held):
+        ask(holder, statement)
+    with ThreadPoolExecutor() as pool:
+        answer = pool.submit(ask, waiter, waiting)
+        assert eventually(lambda: is_running(holder, waiter))
+        ask(holder, "commit")
+    assert (answer.result() or ask(waiter, query)) == rows
 
 
 def test_a_deadlock_rolls_one_whole_transaction_back(connect):

@@ -12,6 +12,10 @@ use crate::catalog::SqlTable;
 use crate::error::OrSql;
 use crate::plan::{Expr, Plan, RowLock, Slot};
 
+/// How often a statement of MySQL's dialect reads again because a new lock has moved its snapshot. Locks that it holds
+/// do not move it, so only rows that keep arriving reach this limit. They would otherwise keep the statement from ending.
+pub(super) const MAX_REREADS: usize = 4;
+
 /// The primary key of the row whose columns are in `slots`; `None` for the null row of an outer join.
 pub(super) fn key_in_slots(
     env: &Env<'_, '_>,
@@ -67,6 +71,7 @@ pub(super) fn still_passes<'p>(
 
 /// Taking a lock may move the snapshot, so it reads all rows first. It locks each only when it is asked for.
 pub(super) struct LockRows<'p> {
+    plan: &'p Plan,
     input: Node<'p>,
     locks: &'p [RowLock],
     recheck: &'p [Expr],
@@ -74,6 +79,8 @@ pub(super) struct LockRows<'p> {
     rows: Rows<'p>,
     read_at: Lsn,
     next: usize,
+    /// MySQL reads the newest rows, so a move of the snapshot before the first row starts the read again.
+    rereads_left: usize,
 }
 
 impl<'p> LockRows<'p> {
@@ -88,6 +95,7 @@ impl<'p> LockRows<'p> {
             Rows::new(&run.memory, 0),
         );
         LockRows {
+            plan: input,
             input: Node::new(run, input),
             locks,
             recheck,
@@ -95,7 +103,14 @@ impl<'p> LockRows<'p> {
             rows,
             read_at: Lsn::NONE,
             next: 0,
+            rereads_left: 0,
         }
+    }
+
+    fn read(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        (self.read_at, self.next) = (env.snapshot()?, 0);
+        self.rows = self.input.read_all(env, &self.slots)?;
+        Ok(())
     }
 
     fn lock(&self, env: &mut Env<'_, 'p>, row: &[Datum]) -> Result<bool> {
@@ -123,16 +138,22 @@ impl<'p> LockRows<'p> {
 
 impl<'p> Operator<'p> for LockRows<'p> {
     fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        (self.read_at, self.next) = (env.snapshot()?, 0);
-        self.rows = self.input.read_all(env, &self.slots)?;
-        Ok(())
+        let waits = self.locks.iter().all(|of| of.waiting == LockWaiting::Wait);
+        self.rereads_left = MAX_REREADS * usize::from(waits && env.run.settings.is_mysql());
+        self.read(env)
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
         while self.next < self.rows.len() {
             env.tick()?;
             self.next += 1;
-            if self.lock(env, self.rows.row(self.next - 1))? {
+            let passes = self.lock(env, self.rows.row(self.next - 1))?;
+            if self.rereads_left > 0 && env.snapshot()? != self.read_at {
+                self.input = Node::new(env.run, self.plan);
+                self.rereads_left -= 1;
+                self.read(env)?;
+            } else if passes {
+                self.rereads_left = 0;
                 return Ok(true);
             }
         }

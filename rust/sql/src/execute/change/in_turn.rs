@@ -6,7 +6,7 @@ use aurora_page::{KeyBuf, Value};
 use super::{Changer, FOR_UPDATE, append};
 use crate::catalog::SqlTable;
 use crate::execute::env::Env;
-use crate::execute::lock::lock_row;
+use crate::execute::lock::{MAX_REREADS, lock_row};
 use crate::execute::operator::Node;
 use crate::execute::rows::{is_identical, restore};
 use crate::execute::write::{Write, apply_all, number_row, stored_value};
@@ -14,15 +14,17 @@ use crate::plan::{Change, ChangeKind, ConflictAction, Expr, InTurn, OnConflict, 
 
 /// Returns the affected rows, as MySQL counts them.
 pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn) -> Result<u64> {
+    let mut attempts = 0;
     let count = match &change.kind {
         ChangeKind::Insert {
             values,
             on_conflict,
         } => insert(env, change, rules, values, on_conflict.as_ref())?,
         _ => loop {
-            if let Some(count) = attempt(env, change, rules)? {
+            if let Some(count) = attempt(env, change, rules, attempts < MAX_REREADS)? {
                 break count;
             }
+            attempts += 1;
             env.caches.release();
         },
     };
@@ -53,7 +55,12 @@ fn took_effect(env: &Env<'_, '_>, rules: &InTurn, written: Result<bool>) -> Resu
 }
 
 /// Updates or deletes. Gives `None`, with nothing written, if it must read a newer snapshot.
-fn attempt<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn) -> Result<Option<u64>> {
+fn attempt<'p>(
+    env: &mut Env<'_, 'p>,
+    change: &'p Change,
+    rules: &InTurn,
+    may_reread: bool,
+) -> Result<Option<u64>> {
     let (run, source) = (env.run, &change.source);
     let read_at = env.snapshot()?;
     let rows = Node::new(run, &source.plan).read_all(env, &source.slots)?;
@@ -87,7 +94,16 @@ fn attempt<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn) -> Res
             }
         }
     }
-    if changers.iter().any(|(_, changer, _)| changer.missed_a_row) {
+    // Locking a row reads only that row again, so what a join or a subquery gave may be stale.
+    let is_stale = may_reread && env.snapshot()? != read_at && {
+        let mut reads_more = changers.iter().any(|(early, ..)| early.is_some());
+        source.plan.walk(&mut |plan| {
+            reads_more |=
+                matches!(plan, Plan::Join(_)) || plan.exprs().into_iter().any(Expr::has_subquery);
+        });
+        reads_more
+    };
+    if is_stale || changers.iter().any(|(_, changer, _)| changer.missed_a_row) {
         return Ok(None);
     }
     for (_, changer, _) in changers {
@@ -222,6 +238,15 @@ impl<'p> Changer<'p> {
         }
         if changes.is_empty() {
             return Ok(None);
+        }
+        // A later insert must not get this number, or an upsert would overwrite the row.
+        if let Some(auto) = id_position(table)
+            && let Some((_, id @ Value::Int(_))) =
+                changes.iter().find(|(at, _)| usize::from(*at) == auto)
+        {
+            let mut row = vec![Value::Null; table.columns.len()];
+            row[auto] = id.clone();
+            number_row(env, table, &mut row)?;
         }
         for (position, column) in table.columns.iter().enumerate() {
             if column.sets_on_update() && !assigns(0, position) {
