@@ -93,6 +93,28 @@ def test_a_user_has_only_its_own_rights(guarded):
         assert refusal(ann, "select * from secrets") == 1142
 
 
+def test_a_grant_on_a_database_gives_nothing_beyond_it(served):
+    with served.connect() as admin:
+        for statement in ("create user bo", "grant create, alter on own.* to bo"):
+            ask(admin, statement)
+        with served.connect(user="bo") as bo:
+            for statement in ("create database own collate utf8mb4_bin", "set foreign_key_checks = 0"):
+                ask(bo, statement)
+            assert refusal(bo, "create table own.c (p int, foreign key (p) references aurora.later (id))") == 1142
+            ask(admin, "create table own.t as select 'secret' as s")
+            with pytest.raises(pymysql.MySQLError, match=r"1366.*a stored value cannot be converted"):
+                ask(bo, "alter table own.t modify s int")
+            ask(admin, "revoke all privileges, grant option from bo")
+            assert [refusal(bo, "drop database own"), refusal(bo, "create table own.u (a int)")] == [1044, 1142]
+
+
+def test_a_verifier_with_too_many_iterations_is_not_computed(guarded):
+    [(verifier,)] = guarded.db.sql("select rolpassword from pg_authid where rolname = 'admin'").to_list()
+    guarded.db.sql(f"create user slow password '{verifier.replace('$4096:', '$4294967295:')}'")
+    with pytest.raises(mysql.connector.Error, match="1045"):
+        log_in(guarded, user="slow")
+
+
 def test_passwords_stay_out_of_the_log(guarded, caplog):
     caplog.set_level(logging.DEBUG, "aurora_engine.server")
     with guarded.connect() as connection:

@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 
 const PREFIX: &str = "SCRAM-SHA-256$";
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).unwrap();
+/// A user can store any verifier, and nothing interrupts the server while it derives a key.
+const MAX_CHECKED_ITERATIONS: u32 = 1_000_000;
 const SALT_BYTES: usize = 16;
 const KEY_BYTES: usize = digest::SHA256_OUTPUT_LEN;
 
@@ -95,7 +97,9 @@ impl Verifier {
     /// Whether this is the password.
     pub fn accepts(&self, password: &str) -> bool {
         NonZeroU32::new(self.iterations).is_some_and(|iterations| {
-            Verifier::derive(password, self.salt.clone(), iterations).stored_key == self.stored_key
+            iterations.get() <= MAX_CHECKED_ITERATIONS
+                && Verifier::derive(password, self.salt.clone(), iterations).stored_key
+                    == self.stored_key
         })
     }
 

@@ -31,7 +31,7 @@ impl Ddl<'_> {
             return self.unless_optional(is_optional, 1007, message);
         }
         self.create_database(name, None)?;
-        self.alter_mysql_database(Some(name), encoding)
+        self.store_collation(&full, encoding)
     }
 
     pub(super) fn alter_mysql_database(
@@ -41,10 +41,14 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let name = self.database_name(name)?;
         self.require_mysql(&self.container(&name)?, "ALTER")?;
+        self.store_collation(&name, encoding)
+    }
+
+    fn store_collation(&self, name: &FullName, encoding: &Encoding) -> Result<()> {
         let (Some(collation), objects) = (collation_of(encoding)?, self.lock_objects()?) else {
             return Ok(());
         };
-        objects.named(&name).map_or(Ok(()), |database| {
+        objects.named(name).map_or(Ok(()), |database| {
             self.store(&Object {
                 collation: Some(collation),
                 ..Object::clone(database)

@@ -15,7 +15,7 @@ use super::design::Design;
 use super::{error, fault, ignoring_foreign_keys};
 use crate::catalog::mysql::notes::{self, ReferenceNote};
 use crate::catalog::mysql::{KeyKind, MySqlForeignKey, MySqlKey, MySqlType};
-use crate::catalog::{Catalog, ColumnDefault, SqlColumn};
+use crate::catalog::{Catalog, ColumnDefault, FullName, Guarded, SqlColumn};
 use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::create::spec_of_columns;
@@ -134,6 +134,9 @@ impl Ddl<'_> {
                     );
                 }
                 None => {
+                    if key.member.is_none() {
+                        self.require_future_parent(&key.parent)?;
+                    }
                     link.note.missing = Some((link.spec.parent, key.parent_columns.clone()));
                     link.spec.parent = self.empty_parent(own().collect())?;
                     return Ok(link);
@@ -178,6 +181,24 @@ impl Ddl<'_> {
             found => found,
         };
         Ok(table.map(|table| table.table().clone()))
+    }
+
+    /// Nobody is asked when a missing parent is created, so the privilege must cover its whole database.
+    fn require_future_parent(&self, parent: &FullName) -> Result<()> {
+        let database = FullName::new(&parent.database, "", "");
+        let database = self.objects()?.named(&database).cloned();
+        let authority = self.authority()?;
+        if authority.is_superuser
+            || authority.allows_in(&parent.database, "REFERENCES")
+            || database.map_or(Ok(false), |of| authority.owns(&Guarded::Object(of)))?
+        {
+            return Ok(());
+        }
+        let name = &parent.name;
+        fault(
+            1142,
+            format!("REFERENCES command denied for table '{name}'"),
+        )
     }
 
     /// The name of a unique index on the plain values of columns, which is built if there is none.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::Result;
+use aurora_datum::{Error, Result};
 use aurora_engine::{Alter, SchemaChange, Table};
 
 use super::design::Design;
@@ -10,7 +10,7 @@ use super::rules::INFIXES;
 use super::{error, fault};
 use crate::catalog::mysql::no_table;
 use crate::catalog::{Catalog, FullName, Guarded, Object, SqlColumn, short_name};
-use crate::error::OrSql;
+use crate::error::{OrSql, mysql_code};
 use crate::schema::Ddl;
 use crate::schema::objects::{Item, has_dependents};
 use crate::syntax::mysql::ddl::{Action, Member, Path, Source};
@@ -100,7 +100,15 @@ impl Ddl<'_> {
         {
             let mut design = self.design_of(table.table())?;
             self.edit_design(&mut design, actions, |_| Ok(()))?;
-            self.change_to(design)?;
+            let may_read = self.require_on(table.table(), Privileges::SELECT).is_ok();
+            self.change_to(design).map_err(|error| {
+                // The message of a data exception shows a stored value.
+                match !may_read && error.state().0.starts_with("22") {
+                    true => Error::new(error.state(), "a stored value cannot be converted")
+                        .mysql(mysql_code(&error).0),
+                    false => error,
+                }
+            })?;
         }
         match actions
             .iter()

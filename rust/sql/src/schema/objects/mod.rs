@@ -24,7 +24,7 @@ pub(super) use dependents::{Item, has_dependents};
 pub(super) use sequences::is_owned_by;
 
 use super::Ddl;
-use crate::catalog::Guarded;
+use crate::catalog::{ADMIN, Guarded, Rights};
 use crate::catalog::{FullName, Object, ObjectBody, PUBLIC, PUBLIC_COMMENT, is_system_schema};
 use crate::client::Signal;
 use crate::error::{OrSql, fail};
@@ -122,7 +122,11 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let name = FullName::new(name, "", "");
         self.claim_container(&name)?;
-        let rights = self.first_owner(owner)?;
+        // One of MySQL's grants allowed it otherwise. Ownership would outlast a REVOKE of that grant.
+        let rights = match self.require_createdb() {
+            Err(_) if owner.is_none() => Rights::owned_by(ADMIN),
+            _ => self.first_owner(owner)?,
+        };
         let shared = rights.clone().shared(Securable::Schema, Privileges::USAGE);
         let public = FullName::new(&name.database, PUBLIC, "");
         self.create_owned(public.clone(), shared, |_| Ok(ObjectBody::Schema))?;
