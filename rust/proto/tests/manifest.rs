@@ -94,20 +94,20 @@ fn bytes_that_are_no_manifest() {
         ManifestError::Crc { part: "body", .. }
     ));
     let newer = decode(&|b| {
-        b[8] = 8;
+        b[8] = 9;
         let crc = crc32c(&b[..20]).to_le_bytes();
         b[20..24].copy_from_slice(&crc);
     });
     assert_eq!(
         newer,
         ManifestError::NewerFormat {
-            expected: 7,
-            got: 8
+            expected: 8,
+            got: 9
         }
     );
     assert_eq!(
         newer.to_string(),
-        "the manifest has format 8, but this release reads formats up to 7; upgrade aurora-engine"
+        "the manifest has format 9, but this release reads formats up to 8; upgrade aurora-engine"
     );
 }
 

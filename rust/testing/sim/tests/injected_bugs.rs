@@ -527,13 +527,13 @@ const KNOWN: [Known; 113] = [
         InjectedBug::In(Bug::SweepTakesLoads),
         Kind::Database(Workload::Load),
         14,
-        "the engine of i# reads: corrupt page",
+        "the engine of i# reads: page # is corrupt",
     ),
     known(
         InjectedBug::In(Bug::LoadsForgotten),
         Kind::Database(Workload::Followed),
-        14,
-        "the engine of i# reads: page #",
+        50,
+        "structure at #: page # of extent # is reached from",
     ),
     known(
         InjectedBug::In(Bug::CarryForgotten),
