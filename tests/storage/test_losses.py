@@ -29,11 +29,13 @@ from aurora_engine.exceptions import CommitUnknown, QuorumLost, ReadOnlyCluster
 from tests.support import PATIENCE_S, eventually, not_rebuilt, remove, size
 
 NODES = ["az1/node1", "az1/node2", "az2/node3", "az2/node4", "az3/node5", "az3/node6"]
-SINGLES = [(node,) for node in NODES]
-PAIRS = list(itertools.combinations(NODES, 2))
+# The quick tier takes every third set of nodes. That still includes each zone with one more node, and a zone alone.
+STEP = size(quick=3, full=1)
+SINGLES = [(node,) for node in NODES][::STEP]
+PAIRS = list(itertools.combinations(NODES, 2))[::STEP]
 ZONES_AND_ONE = [
     (*zone, other) for zone in zip(NODES[::2], NODES[1::2], strict=True) for other in NODES if other not in zone
-]
+][::STEP]
 
 OPTIONS: dict[str, Any] = {"page_bytes": 16 << 10, "segment_bytes": 4 << 20, "cache_bytes": 4 << 20}
 """The cache is smaller than the data: reads come from the copies."""
