@@ -15,6 +15,8 @@ from aurora_engine.cli import main
 from tests.changes.workload import Workload, catch_up, contents, rows_of
 from tests.support import PATIENCE_S, QUICK, eventually, size
 
+STATE = "select current_setting('transaction_read_only'), pg_is_in_recovery()"
+
 
 @pytest.fixture
 def source(tmp_path):
@@ -65,6 +67,17 @@ def test_everything_arrives_and_a_promoted_replica_continues_it(source, replica)
     assert rows_of(replica, "select nextval('tickets') > 500") == [(True,)]
     assert rows_of(replica, "insert into t (body) values ('new') returning id > 2") == [(True,)]
     assert rows_of(replica, "insert into moods (m) values ('low') returning id > 1") == [(True,)]
+
+
+def test_a_session_learns_whether_its_cluster_follows_another(source, replica):
+    with source.sql_session() as first, replica.sql_session() as second:
+
+        def states():
+            return [tuple(session.sql(STATE).to_dicts()[0].values()) for session in (first, second)]
+
+        assert states() == [("off", False), ("on", True)]
+        replica.promote()
+        assert states() == [("off", False), ("off", False)]
 
 
 def test_a_replica_refuses_every_kind_of_write(source, replica):

@@ -37,6 +37,12 @@ pub(crate) fn refusal(reason: &str) -> EngineError {
 }
 
 impl<V: Volume> Engine<V> {
+    /// Whether the cluster takes changes only from the one that it follows, or from nobody.
+    pub fn is_read_only_cluster(&self) -> Attempt<bool> {
+        let state = self.table(LOG_STATE, self.published())?;
+        Ok(state.as_deref().and_then(read_only_reason).is_some())
+    }
+
     /// Refuses a change on a read-only cluster early. The commit would refuse it anyway.
     pub(crate) fn check_takes_changes(&self, txn: &Txn, table: &str) -> Attempt<()> {
         if !self.config.replication || txn.applied.is_some() || !is_replicated(table) {

@@ -38,7 +38,7 @@ impl Session {
         for (name, value) in settings {
             self.assign(host, &name.to_ascii_lowercase(), Some(value.clone()), false)?;
         }
-        self.refresh_role()?;
+        self.refresh_role(host)?;
         self.initial = Some(self.settings.clone());
         {
             let mut progress = activity.progress.lock();

@@ -9,8 +9,9 @@ use std::sync::Arc;
 
 use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_engine::{Isolation, Savepoint};
+use aurora_page::Lsn;
 use aurora_runtime::Connection;
-use aurora_session::Transaction;
+use aurora_session::{Engine, Transaction};
 
 use super::database::{SqlDatabase, commit};
 use super::mysql::MySqlParts;
@@ -79,6 +80,8 @@ pub struct Session {
     /// The state that `aurora_read_at` named when it was last used, with the setting's text.
     pub(super) past: Option<(String, Arc<SqlDatabase>)>,
     pub(super) mysql: MySqlParts,
+    /// Whether the cluster was read-only, and at which LSN.
+    follows: (Lsn, bool),
 }
 
 impl Session {
@@ -102,6 +105,7 @@ impl Session {
             block: None,
             past: None,
             mysql: MySqlParts::default(),
+            follows: (Lsn::NONE, false),
         }
     }
 
@@ -269,10 +273,23 @@ impl Session {
         Err(Error::new(SqlState::IN_FAILED_SQL_TRANSACTION, message))
     }
 
-    /// Notices a promotion or a demotion of this instance.
+    /// Notices a promotion or a demotion of this instance, or of the whole cluster.
     #[inline]
-    pub(super) fn refresh_role(&mut self) -> Result<()> {
-        let is_standby = is_standby(self.database.db.cluster().or_sql()?);
+    pub(super) fn refresh_role(&mut self, host: &dyn Host) -> Result<()> {
+        let db = &self.database.db;
+        let cluster = db.cluster().or_sql()?;
+        let is_standby = is_standby(cluster) || {
+            let engine = cluster.engine();
+            let at = engine.published();
+            // The statement itself reports a failure to read, and a rollback must work in spite of one.
+            if self.follows.0 != at
+                && let Ok(follows) = (engine.is_read_only_cluster())
+                    .or_else(|_| db.step(Via(host), Engine::is_read_only_cluster))
+            {
+                self.follows = (at, follows);
+            }
+            self.follows.1
+        };
         if self.settings.is_standby != is_standby {
             Arc::make_mut(&mut self.settings).is_standby = is_standby;
         }
@@ -297,7 +314,7 @@ impl Session {
 
     /// Finds out what a text asks for, and refuses it if the session's state forbids it.
     pub(super) fn admit(&mut self, request: Request<'_>) -> Result<Command> {
-        self.refresh_role()?;
+        self.refresh_role(request.host)?;
         let command = self.source().command(request, &self.settings.path)?;
         let (begins, is_exit) = match &command {
             Command::Empty

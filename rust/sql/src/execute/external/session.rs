@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Datum, Result, SqlState};
 use aurora_engine::LockMode::{self, Exclusive, Share};
 use aurora_engine::LockWaiting::{self, NoWait, Wait};
-use aurora_session::Waiter;
+use aurora_session::{Engine, Waiter};
 
 use super::call::{Scalar, flag, integer, text};
 use crate::client::{Assignment, SessionState, Signal, is_standby, lock_name};
@@ -20,7 +20,7 @@ const WARNING: SqlState = SqlState("01000");
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("set_config(text, text, bool) text volatile nulls", set_config),
-    ("pg_is_in_recovery() bool volatile", |env, _| Ok(Datum::Bool(is_standby(env.catalog()?.db.cluster().or_sql()?)))),
+    ("pg_is_in_recovery() bool volatile", is_in_recovery),
     ("pg_backend_pid() int4 stable", connection_id),
     ("pg_cancel_backend(int4) bool volatile", |env, a| signal(env, &a[0], Signal::Cancel)),
     ("pg_terminate_backend(int4) bool volatile", |env, a| signal(env, &a[0], Signal::Terminate)),
@@ -68,6 +68,14 @@ pub(super) fn session<'p>(env: &Env<'_, 'p>, what: &str) -> Result<&'p Arc<Sessi
             format!("{what} needs a session; run the statement on db.sql_session()"),
         ),
     }
+}
+
+fn is_in_recovery(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
+    let db = env.catalog()?.db;
+    let follows = || db.step(env.waiter, Engine::is_read_only_cluster);
+    Ok(Datum::Bool(
+        is_standby(db.cluster().or_sql()?) || env.waiter.finish(follows())?,
+    ))
 }
 
 fn set_config(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {

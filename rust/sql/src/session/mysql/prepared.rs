@@ -90,7 +90,7 @@ impl Session {
         let request = streamed(&statement.text, values, host);
         match (&statement.control, &statement.path) {
             (Some(control), _) => {
-                self.refresh_role()?;
+                self.refresh_role(host)?;
                 self.confirm_advisory_locks(host)?;
                 self.control_mysql(request, control)
             }
