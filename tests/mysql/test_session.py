@@ -63,6 +63,22 @@ def play(connect, script: str) -> None:
 
 
 SCRIPTS = {
+    "a subquery that skips locked rows does not wait for them": """
+        a: create table taken (id int primary key)
+        a: begin
+        a: update t set v = 1 where id = 1
+        b: insert into taken select id from t order by id limit 1 for update skip locked
+        b: select id from taken => [(2,)]
+    """,
+    "a table is copied into itself": """
+        a: create table big (id int primary key auto_increment, body text)
+        a: insert into big (body) select repeat('x', 9000) from t, t u, t v, t w, t x
+        a: begin
+        a: insert into big (body) select body from big
+        a: insert into big (body) select body from big
+        a: commit
+        b: select count(*) from big => [(128,)]
+    """,
     "a failed statement undoes only itself": """
         a: begin
         a: insert into t (id) values (3)
@@ -317,6 +333,7 @@ def test_a_table_lock_stops_the_writers_until_it_is_released(connect, lock):
 
 
 BOTH = "select v, n from t left join s using (id) where id = 1"
+FIFTH = "select v from t where id = 5"
 ADD = "update s set n = 110"
 
 
@@ -328,6 +345,13 @@ ADD = "update s set n = 110"
         ([ADD], "delete t, s from t join s using (id) where n = 10", BOTH, [(0, 110)]),
         ([ADD], "update t left join s on s.id = t.id and n < 50 set n = n + 1", BOTH, [(0, 110)]),
         ([ADD], "update s set n = (select m from (select max(n) m from s for update) d) + 1", BOTH, [(0, 111)]),
+        ([ADD], "insert into t (id, v) select 5, n from s", FIFTH, [(110,)]),
+        ([ADD], "insert into t (id, v) values (5, (select n from s where id = 1))", FIFTH, [(110,)]),
+        ([ADD], "replace into t (id, v) select 5, sum(n) from s", FIFTH, [(110,)]),
+        ([ADD], "update t join s using (id) set v = n", BOTH, [(110, 110)]),
+        ([ADD], "update t set v = (select n from s where s.id = t.id) where id = 1", BOTH, [(110, 110)]),
+        ([ADD], "delete from t where id in (select id from s where n = 10)", BOTH, [(0, 110)]),
+        (["insert into t (id, v) select 5, n from s", "delete from s"], ADD, "select count(*) from s", [(0,)]),
         (["replace into s values (2, 'a', 7)"], "select n from s where name = 'a' for update", None, [(7,)]),
         ([ADD, "insert into s values (2, 'b', 0)"], "select max(id) from s for update", None, [(2,)]),
     ],
@@ -342,6 +366,57 @@ def test_a_statement_that_has_waited_for_a_lock_acts_on_the_newest_rows(connect,
         assert eventually(lambda: is_running(holder, waiter))
         ask(holder, "commit")
     assert (answer.result() or ask(waiter, query)) == rows
+
+
+@pytest.mark.parametrize("rows", ["", "where id > 10", "where id > 10 and id < 20"])
+@pytest.mark.parametrize("level", ["repeatable read", "read committed"])
+def test_a_copy_locks_its_source_at_repeatable_read(connect, level, rows):
+    mover, writer = connect(), connect()
+    ask(mover, "create table s (id int primary key, body varchar(200))")
+    ask(mover, "create table moved like s")
+    ask(mover, "insert into s values " + ", ".join(f"({key}, '{key:0150}')" for key in range(3000)))
+    for statement in (f"set transaction isolation level {level}", "begin", f"insert into moved select * from s {rows}"):
+        ask(mover, statement)
+    ask(writer, "set innodb_lock_wait_timeout = 1")
+    if rows:
+        assert refusal(writer, "delete from s where id = 5") is None
+    assert refusal(writer, "delete from s where id = 15") == (1205 if level == "repeatable read" else None)
+    assert ask(mover, "select count(*) from moved") == [({"": 3000, "where id > 10": 2989}.get(rows, 9),)]
+
+
+CHILD, ORPHAN = "insert into c values (1, 1)", "delete from t where id = 1"
+
+
+@pytest.mark.parametrize(
+    ("action", "held", "waiting", "number", "children"),
+    [
+        ("restrict", CHILD, ORPHAN, 1451, 1),
+        ("restrict", CHILD, "update t set id = 7 where id = 1", 1451, 1),
+        ("cascade", CHILD, ORPHAN, None, 0),
+        ("restrict", ORPHAN, CHILD, 1452, 0),
+        ("cascade", ORPHAN, "insert into c select 1, 1", 1452, 0),
+    ],
+)
+def test_a_child_and_the_removal_of_its_parent_wait_for_each_other(connect, action, held, waiting, number, children):
+    holder, waiter = connect(autocommit=False), connect(autocommit=False)
+    ask(holder, f"create table c (id int primary key, t int, foreign key (t) references t (id) on delete {action})")
+    ask(holder, held)
+    with ThreadPoolExecutor() as pool:
+        answer = pool.submit(refusal, waiter, waiting)
+        assert eventually(lambda: is_running(holder, waiter))
+        holder.commit()
+    assert answer.result() == number
+    waiter.commit()
+    assert ask(holder, "select count(*) from c") == [(children,)]
+
+
+def test_a_duplicate_in_a_key_that_ignores_case_is_shown(connect):
+    own = connect()
+    ask(own, "create table u (id int primary key, org int, mail varchar(50), unique key by_mail (org, mail))")
+    ask(own, "insert into u values (1, 7, 'ann@example.com'), (2, 7, 'bob@example.com')")
+    for statement in ("insert into u values (3, 7, '{}')", "update u set mail = '{}' where id = 2"):
+        with pytest.raises(pymysql.IntegrityError, match=r"Duplicate entry '7-Ann@example.com' for key 'u.by_mail'"):
+            ask(own, statement.format("Ann@example.com"))
 
 
 def test_a_deadlock_rolls_one_whole_transaction_back(connect):

@@ -93,8 +93,10 @@ impl<V: Volume> Engine<V> {
                     match &mut contested {
                         Some(contested) => contested.push((index.clone(), coming.clone())),
                         None => {
-                            let seen = txn.newest_read();
-                            return Err(index.duplicate(table, coming, seen).into());
+                            let value =
+                                |column| Some(after.as_ref()?.value(column).ok()?.to_owned());
+                            let shown = index.readable(coming, value);
+                            return Err(index.duplicate(table, &shown, txn.newest_read()).into());
                         }
                     }
                 }

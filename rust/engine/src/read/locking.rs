@@ -142,7 +142,7 @@ impl<V: Volume> Engine<V> {
 
     /// A follower changes its branch when it loses its locks.
     #[inline]
-    fn check_keeps_locks(&self, txn: &Txn) -> Result<(), EngineError> {
+    pub(crate) fn check_keeps_locks(&self, txn: &Txn) -> Result<(), EngineError> {
         match self.locks.remote.is_some() && txn.branch != self.branch() {
             true => Err(EngineError::Branched { at: txn.snapshot() }),
             false => Ok(()),

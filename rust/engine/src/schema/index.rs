@@ -16,7 +16,7 @@ use aurora_page::{
     Column, KEY_BYTES_MAX, KeyBuf, KeyError, KeyPart, Lsn, ObjectId, Schema, Value,
     encode_key_values, row_heap_max,
 };
-use aurora_scan::expr::{BoundExpr, Expr};
+use aurora_scan::expr::{BoundExpr, Expr, Function};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Attempt, EngineError};
@@ -386,6 +386,21 @@ impl Index {
             key: self.show_values(&entry.values),
             seen,
         }
+    }
+
+    /// The entry of a row for a message: it has the row's texts in place of their collation keys, which nobody can read.
+    pub(crate) fn readable(&self, entry: &Entry, value: impl Fn(usize) -> Option<Value>) -> Entry {
+        let mut shown = entry.clone();
+        for (source, part) in self.sources.iter().zip(&mut shown.values) {
+            if let IndexSource::Expr(expr) = source
+                && let (Expr::Call(Function::CollationKey, _), [column]) =
+                    (expr.expr(), expr.columns())
+                && let Some(text @ Value::Text(_)) = value(*column)
+            {
+                *part = text;
+            }
+        }
+        shown
     }
 
     /// The stored form of what is asked for.

@@ -10,7 +10,7 @@ use crate::schema::definition::Timing;
 use crate::schema::index::Entry;
 use crate::schema::table::Table;
 use crate::sync::Mutex;
-use crate::txn::Txn;
+use crate::txn::{Isolation, Txn};
 
 /// A violation. It is checked again against the rows as they are then, so a rollback need not remove it.
 #[derive(Clone)]
@@ -75,6 +75,8 @@ pub(crate) struct Deferred {
     pub ignores_foreign_keys: bool,
     /// They did so at some time, so the commit cannot check foreign keys either.
     pub has_ignored_foreign_keys: bool,
+    /// See [`Txn::lock_parents`].
+    pub locks_parents: bool,
 }
 
 impl Deferred {
@@ -121,6 +123,12 @@ impl Txn {
     /// See [`Txn::set_checks_foreign_keys`].
     pub fn checks_foreign_keys(&self) -> bool {
         !self.deferred.ignores_foreign_keys
+    }
+
+    /// From now on, at READ COMMITTED, a write of a single row locks the parent's values that it refers to or removes. A
+    /// race between two such transactions is then a wait, where it would be a conflict at the later commit.
+    pub fn lock_parents(&mut self) {
+        self.deferred.locks_parents = self.isolation == Isolation::ReadCommitted;
     }
 
     /// Whether violations remain to be checked before the commit.

@@ -11,7 +11,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::Attempt;
 use crate::index::maintain::long_value;
-use crate::locks::LockWaiting;
+use crate::locks::{LockMode, LockWaiting};
 use crate::schema::definition::ReferenceAction;
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
@@ -102,6 +102,10 @@ impl<V: Volume> Engine<V> {
                     .extend(losses.drain(..).map(|loss| (loss, savepoints)));
             }
             while let Some(loss) = losses.pop_front() {
+                if txn.deferred.locks_parents {
+                    let lost = (&loss.parent, &loss.old[..]);
+                    self.lock_referred(txn, loss.link.reference(), lost, LockMode::Exclusive)?;
+                }
                 let keys = self.affected(txn, &loss)?;
                 // This also ends updates that cascade in a circle.
                 rows += keys.len() as u64;

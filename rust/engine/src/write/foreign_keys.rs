@@ -7,11 +7,14 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
+use crate::lock_wait::LockName;
+use crate::locks::{LockMode, LockWaiting, Want};
 use crate::schema::constraints::Reference;
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
+use crate::txn::conflicts::key_hash;
 use crate::txn::deferred::{Cause, Link, Pending, Violation};
-use crate::txn::{Isolation, Txn};
+use crate::txn::{Isolation, Txn, Write};
 
 impl Link {
     pub fn reference(&self) -> &Reference {
@@ -70,14 +73,9 @@ impl<V: Volume> Engine<V> {
             return Ok(());
         }
         for (position, reference) in table.references.iter().enumerate() {
-            let Some(values) = self.referred_by(txn, table, reference, after)? else {
+            let Some(values) = self.newly_referred(txn, table, reference, before, after)? else {
                 continue;
             };
-            if let Some(before) = before
-                && self.referred_by(txn, table, reference, before)?.as_ref() == Some(&values)
-            {
-                continue;
-            }
             let parent = self.linked_head(txn, table, &reference.def.parent)?;
             let is_itself = parent.id == table.id
                 && match &reference.def.parent_index {
@@ -92,6 +90,74 @@ impl<V: Volume> Engine<V> {
             }
         }
         Ok(())
+    }
+
+    /// Locks the values to which a write makes its row refer.
+    pub(crate) fn lock_parents(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        key: &[u8],
+        write: &Write,
+    ) -> Attempt<()> {
+        if !txn.deferred.locks_parents || table.references.is_empty() || !txn.checks_foreign_keys()
+        {
+            return Ok(());
+        }
+        let before = self.current(txn, table, key)?;
+        let Some(after) = self.written(txn, table, key, write)? else {
+            return Ok(());
+        };
+        for reference in &table.references {
+            if let Some(values) =
+                self.newly_referred(txn, table, reference, before.as_ref(), &after)?
+            {
+                let parent = self.linked_head(txn, table, &reference.def.parent)?;
+                self.lock_referred(txn, reference, (&parent, &values), LockMode::Share)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Locks values of a parent. This is not the lock of their row, so a child does not delay changes of its other columns.
+    pub(crate) fn lock_referred(
+        &self,
+        txn: &mut Txn,
+        reference: &Reference,
+        (parent, values): (&Arc<Table>, &[Value]),
+        mode: LockMode,
+    ) -> Attempt<()> {
+        let tree = reference.target(parent)?;
+        let Ok(key) = tree.key(values) else {
+            return Ok(());
+        };
+        let place = !key_hash(tree.id, &key);
+        let name = || LockName {
+            table: parent.name.clone(),
+            key: reference.show(parent, values),
+        };
+        self.check_keeps_locks(txn)?;
+        txn.locks
+            .take(Want { place, mode }, LockWaiting::Wait, name)?;
+        // It may have come while the step waited, and the row's own lock was asked for in between.
+        self.renew(txn);
+        Ok(())
+    }
+
+    /// The values that a new or changed row refers to, unless it did so before.
+    fn newly_referred(
+        &self,
+        txn: &Txn,
+        table: &Table,
+        reference: &Reference,
+        before: Option<&RowView>,
+        after: &RowView,
+    ) -> Attempt<Option<Vec<Value>>> {
+        let values = self.referred_by(txn, table, reference, after)?;
+        Ok(match before.filter(|_| values.is_some()) {
+            Some(row) if self.referred_by(txn, table, reference, row)? == values => None,
+            _ => values,
+        })
     }
 
     /// The values that a row refers to, unless one of them is null.

@@ -262,6 +262,7 @@ impl<V: Volume> Engine<V> {
             return Ok(txn.writes.put(table, key, write, limits)?);
         }
         self.lock_uniques(txn, table, &key, &write)?;
+        self.lock_parents(txn, table, &key, &write)?;
         let entries = self.follow(txn, table, &key, &write)?;
         txn.writes
             .check_room(table, &key, &write, &entries, limits)?;

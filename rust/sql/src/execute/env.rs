@@ -13,11 +13,12 @@ use rustc_hash::FxHashMap;
 use super::Inputs;
 use super::host::Timed;
 use super::operator::{Counts, Spool, Usage};
+use super::read_locks::ReadLocks;
 use super::rows::{KeySet, Memory, Rows};
 use super::subquery::SubqueryState;
 use crate::catalog::{Objects, Sequence, SqlColumn, SqlTable};
 use crate::error::{OrSql, mysql_code};
-use crate::plan::Slot;
+use crate::plan::{Scan, Slot};
 use crate::recurse;
 use crate::syntax::Privileges;
 use crate::system::{self, Directory};
@@ -32,6 +33,7 @@ pub(super) struct Run {
     inputs: Inputs,
     pub memory: Memory,
     pub usage: Usage,
+    pub read_locks: Option<ReadLocks>,
 }
 
 impl Run {
@@ -44,8 +46,15 @@ impl Run {
         Run {
             memory: Memory::new(inputs.settings.memory_bytes),
             usage: Usage::default(),
+            read_locks: ReadLocks::of(&inputs),
             inputs,
         }
+    }
+
+    /// Where a scan notes its rows, if they are to be locked.
+    #[inline]
+    pub fn read_locks_of(&self, scan: &Scan) -> Option<&ReadLocks> {
+        self.read_locks.as_ref().filter(|locks| locks.covers(scan))
     }
 
     pub fn transaction(&self) -> Result<&Arc<Transaction>> {

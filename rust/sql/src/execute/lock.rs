@@ -90,6 +90,9 @@ impl<'p> LockRows<'p> {
         locks: &'p [RowLock],
         recheck: &'p [Expr],
     ) -> LockRows<'p> {
+        if let Some(implied) = &run.read_locks {
+            locks.iter().for_each(|lock| implied.exempt(&lock.slots));
+        }
         let (slots, rows) = (
             input.slots().into_iter().collect(),
             Rows::new(&run.memory, 0),

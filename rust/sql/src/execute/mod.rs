@@ -13,7 +13,7 @@
 //! | `key_ranges`, `scan_method`, `scan` | reads of tables |
 //! | `push_down`, `push_groups`, `key_filter`, `batches`, `pushed` | reads through parallel query |
 //! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `frame`, `set`, `lock` | the other operators |
-//! | `change`, `write` | INSERT, UPDATE and DELETE |
+//! | `change`, `write`, `read_locks` | INSERT, UPDATE and DELETE |
 //! | `display`, `explain` | expressions and plans as text |
 
 mod aggregate;
@@ -36,6 +36,7 @@ mod operator;
 mod push_down;
 mod push_groups;
 mod pushed;
+mod read_locks;
 mod rows;
 mod scan;
 mod scan_method;

@@ -10,7 +10,7 @@ use aurora_scan::expr::Expr as Lowered;
 
 use super::env::Env;
 use super::push_down::{Lowering, column_of};
-use super::scan_method::obstacle;
+use super::scan_method::starts_pushed;
 use crate::catalog::{ColumnDefault, SqlColumn};
 use crate::plan::{Aggregate, AggregateCall, Expr, ExprKind, Plan, Scan, Slot};
 
@@ -40,7 +40,7 @@ pub(super) fn grouped_table<'p>(
     let is_plain = matches!(&plan.sets[..], [set] if set.len() == plan.keys.len())
         && plan.groupings.is_empty();
     match &plan.input {
-        Plan::Scan(scan) if is_plain && obstacle(env, scan)?.is_none() => Ok(Some(scan)),
+        Plan::Scan(scan) if is_plain && starts_pushed(env, scan)? => Ok(Some(scan)),
         _ => Ok(None),
     }
 }

@@ -11,7 +11,7 @@ use super::key_filter::KeyFilter;
 use super::key_ranges::{Lookup, Lookups, lookups};
 use super::operator::Operator;
 use super::pushed::PushedRows;
-use super::scan_method::obstacle;
+use super::scan_method::starts_pushed;
 use crate::plan::Scan;
 
 pub(super) struct TableScan<'p> {
@@ -56,7 +56,7 @@ impl<'p> Operator<'p> for TableScan<'p> {
     fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
         let is_pushed = match self.is_pushed {
             Some(is_pushed) => is_pushed,
-            None => *self.is_pushed.insert(obstacle(env, self.scan)?.is_none()),
+            None => *self.is_pushed.insert(starts_pushed(env, self.scan)?),
         };
         self.pushed = None;
         if is_pushed && let Some(rows) = PushedRows::start(env, self.scan, filters)? {
@@ -76,6 +76,9 @@ impl<'p> Operator<'p> for TableScan<'p> {
         while let Some(row) = reader.next(env, scan)? {
             env.decode(&scan.table, (&row, reader.at), scan.columns.iter().copied())?;
             if env.passes(&scan.conditions)? {
+                if let Some(locks) = env.run.read_locks_of(scan) {
+                    env.step(|_, _| locks.note_row(scan.table.table(), &row))?;
+                }
                 return Ok(true);
             }
         }

@@ -15,6 +15,16 @@ const SMALL_TABLE_LEAVES: usize = 4;
 const SHORT_RANGE_LEAVES: usize = 32;
 const USES_KEY: &str = "the scan uses a key or an index";
 
+/// Decides whether a scan that is about to start runs as a parallel query. That gives no keys, so a change that locks
+/// what it reads locks the whole table.
+pub(super) fn starts_pushed<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<bool> {
+    let is_pushed = obstacle(env, scan)?.is_none();
+    if is_pushed && let Some(locks) = env.run.read_locks_of(scan) {
+        locks.note_table(scan.table.table());
+    }
+    Ok(is_pushed)
+}
+
 /// Why a scan does not run as a parallel query, if it does not.
 pub(super) fn obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Option<&'static str>> {
     let access = &scan.access;
@@ -28,6 +38,9 @@ pub(super) fn obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Opti
     }
     if scan.reads_few {
         return Ok(Some("few rows are read"));
+    }
+    if access.is_restricted() && env.run.read_locks_of(scan).is_some() {
+        return Ok(Some("the rows of the range are locked"));
     }
     let txn = env.run.transaction()?;
     let mode = env

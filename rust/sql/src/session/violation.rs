@@ -48,7 +48,7 @@ impl Session {
             .trim_end_matches(')')
             .split(", ");
         let entry = match key.contains("b\"") {
-            // An index that ignores case holds sort keys, from which the text cannot be read.
+            // A load or an index build has only the collation key, from which the text cannot be read.
             true => "?".to_owned(),
             false => values
                 .map(|value| value.trim_matches('"'))

@@ -8,9 +8,13 @@ use crate::catalog::SqlTable;
 use crate::execute::env::Env;
 use crate::execute::lock::{MAX_REREADS, lock_row};
 use crate::execute::operator::Node;
-use crate::execute::rows::{is_identical, restore};
+use crate::execute::read_locks::lock_reads;
+use crate::execute::rows::{Rows, is_identical, restore};
 use crate::execute::write::{Write, apply_all, number_row, stored_value};
-use crate::plan::{Change, ChangeKind, ConflictAction, Expr, InTurn, OnConflict, Plan};
+use crate::plan::{Change, ChangeKind, ConflictAction, Expr, InTurn, OnConflict, Plan, Query};
+
+/// Up to this size, `INSERT ... SELECT` keeps its rows while it locks their sources. A larger one reads them again.
+const KEPT_BYTES_MAX: usize = 256 << 10;
 
 /// Returns the affected rows, as MySQL counts them.
 pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn) -> Result<u64> {
@@ -28,6 +32,7 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn)
             env.caches.release();
         },
     };
+    lock_reads(env)?;
     for (target, _) in change.targets() {
         apply_all(env, &target.table, Vec::new())?;
     }
@@ -94,6 +99,7 @@ fn attempt<'p>(
             }
         }
     }
+    lock_reads(env)?;
     // Locking a row reads only that row again, so what a join or a subquery gave may be stale.
     let is_stale = may_reread && env.snapshot()? != read_at && {
         let mut reads_more = changers.iter().any(|(early, ..)| early.is_some());
@@ -127,17 +133,16 @@ fn insert<'p>(
     on_conflict: Option<&'p OnConflict>,
 ) -> Result<u64> {
     let (source, table) = (&change.source, &*change.target.table);
-    if on_conflict.is_none()
+    let may_stream = on_conflict.is_none()
         && !rules.skips_violations
-        && !matches!(source.plan, Plan::Values { .. })
-    {
+        && !matches!(source.plan, Plan::Values { .. });
+    let Some(rows) = locked_source(env, source, may_stream)? else {
         return append(env, change, &|env| {
             let (row, is_generated) = new_row(env, table, values)?;
             note_id(env, table, &row, is_generated);
             Ok(row)
         });
-    }
-    let rows = Node::new(env.run, &source.plan).read_all(env, &source.slots)?;
+    };
     let mut changer = Changer::new(env.run, change, &change.target);
     for row in rows.iter() {
         env.tick()?;
@@ -147,6 +152,41 @@ fn insert<'p>(
         took_effect(env, rules, written.map(|()| true))?;
     }
     Ok(changer.count)
+}
+
+/// Locks what the source of an insert reads, and returns its rows. Gives `None` if they are to be streamed.
+fn locked_source<'p>(
+    env: &mut Env<'_, 'p>,
+    source: &'p Query,
+    may_stream: bool,
+) -> Result<Option<Rows<'p>>> {
+    let run = env.run;
+    let Some(locks) = &run.read_locks else {
+        let read = || Node::new(run, &source.plan).read_all(env, &source.slots);
+        return (!may_stream).then(read).transpose();
+    };
+    let mut rereads_left = MAX_REREADS;
+    loop {
+        let (read_at, mut input) = (env.snapshot()?, Node::new(run, &source.plan));
+        let mut rows = Some(Rows::new(&run.memory, source.slots.len()));
+        input.open(env)?;
+        while (rows.is_some() || locks.has_rows()) && input.next(env)? {
+            if let Some(kept) = &mut rows {
+                kept.push_slots(env.slots, &source.slots)?;
+            }
+            rows.take_if(|kept| may_stream && kept.bytes() > KEPT_BYTES_MAX);
+        }
+        drop(input);
+        let is_stale = lock_reads(env)? && env.snapshot()? != read_at && rereads_left > 0;
+        if rows.is_some() && !is_stale {
+            return Ok(rows);
+        }
+        env.caches.release();
+        if rows.is_none() {
+            return Ok(None);
+        }
+        rereads_left -= 1;
+    }
 }
 
 /// The row to insert, and whether its number was generated.
