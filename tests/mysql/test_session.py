@@ -348,6 +348,7 @@ ADD = "update s set n = 110"
         ([ADD], "insert into t (id, v) select 5, n from s", FIFTH, [(110,)]),
         ([ADD], "insert into t (id, v) values (5, (select n from s where id = 1))", FIFTH, [(110,)]),
         ([ADD], "replace into t (id, v) select 5, sum(n) from s", FIFTH, [(110,)]),
+        ([ADD], "insert into t (id) values (1) on duplicate key update v = (select n from s)", BOTH, [(110, 110)]),
         ([ADD], "update t join s using (id) set v = n", BOTH, [(110, 110)]),
         ([ADD], "update t set v = (select n from s where s.id = t.id) where id = 1", BOTH, [(110, 110)]),
         ([ADD], "delete from t where id in (select id from s where n = 10)", BOTH, [(0, 110)]),
@@ -372,9 +373,7 @@ def test_a_statement_that_has_waited_for_a_lock_acts_on_the_newest_rows(connect,
 @pytest.mark.parametrize("level", ["repeatable read", "read committed"])
 def test_a_copy_locks_its_source_at_repeatable_read(connect, level, rows):
     mover, writer = connect(), connect()
-    ask(mover, "create table s (id int primary key, body varchar(200))")
-    ask(mover, "create table moved like s")
-    ask(mover, "insert into s values " + ", ".join(f"({key}, '{key:0150}')" for key in range(3000)))
+    fill_source(mover)
     for statement in (f"set transaction isolation level {level}", "begin", f"insert into moved select * from s {rows}"):
         ask(mover, statement)
     ask(writer, "set innodb_lock_wait_timeout = 1")
@@ -394,13 +393,16 @@ CHILD, ORPHAN = "insert into c values (1, 1)", "delete from t where id = 1"
         ("restrict", CHILD, "update t set id = 7 where id = 1", 1451, 1),
         ("cascade", CHILD, ORPHAN, None, 0),
         ("restrict", ORPHAN, CHILD, 1452, 0),
+        ("restrict", "insert into t (id) values (3)", "insert into c values (1, 3)", None, 1),
+        ("restrict", f"{CHILD}; commit; delete from c", ORPHAN, None, 0),
         ("cascade", ORPHAN, "insert into c select 1, 1", 1452, 0),
     ],
 )
 def test_a_child_and_the_removal_of_its_parent_wait_for_each_other(connect, action, held, waiting, number, children):
     holder, waiter = connect(autocommit=False), connect(autocommit=False)
     ask(holder, f"create table c (id int primary key, t int, foreign key (t) references t (id) on delete {action})")
-    ask(holder, held)
+    for statement in held.split("; "):
+        ask(holder, statement)
     with ThreadPoolExecutor() as pool:
         answer = pool.submit(refusal, waiter, waiting)
         assert eventually(lambda: is_running(holder, waiter))
@@ -410,13 +412,84 @@ def test_a_child_and_the_removal_of_its_parent_wait_for_each_other(connect, acti
     assert ask(holder, "select count(*) from c") == [(children,)]
 
 
-def test_a_duplicate_in_a_key_that_ignores_case_is_shown(connect):
+@pytest.mark.parametrize(
+    ("held", "waiting", "then", "number"),
+    [
+        (CHILD, ORPHAN, "update t set v = v + 1 where id = 1", 1451),
+        (
+            "update t set v = 1 where id = 2",
+            "update t join c on t = t.id set c.t = v where t.id = 2",
+            "delete from c",
+            None,
+        ),
+    ],
+)
+def test_a_waiting_statement_holds_no_lock_that_comes_later_in_the_order(connect, held, waiting, then, number):
+    holder, waiter = connect(autocommit=False), connect()
+    ask(waiter, "create table c (id int primary key, t int, foreign key (t) references t (id))")
+    ask(waiter, "insert into c values (2, 2)")
+    ask(holder, held)
+    with ThreadPoolExecutor() as pool:
+        answer = pool.submit(refusal, waiter, waiting)
+        assert eventually(lambda: is_running(holder, waiter))
+        assert refusal(holder, then) is None
+        holder.commit()
+    assert answer.result() == number
+
+
+def fill_source(connection) -> None:
+    """Makes a table that is too large to read by rows, and an empty one like it."""
+    ask(connection, "create table s (id int primary key, n int, body varchar(200))")
+    ask(connection, "create table moved like s")
+    ask(connection, "insert into s values " + ", ".join(f"({key}, 1, '{key:0150}')" for key in range(3000)))
+
+
+def test_a_large_copy_locks_the_rows_that_come_to_match_while_it_waits(connect):
+    holder, mover, adder = connect(autocommit=False), connect(autocommit=False), connect()
+    fill_source(adder)
+    ask(adder, "update s set n = 0 where id = 2")
+    ask(holder, "update s set n = 1 where id in (1, 2)")
+    ask(holder, "update s set body = '' where id = 1")
+    with ThreadPoolExecutor() as pool:
+        copied = pool.submit(ask, mover, "insert into moved select * from s where id > 0 and n > 0")
+        assert eventually(lambda: is_running(holder, mover))
+        added = pool.submit(ask, adder, "update s set n = n + 100 where id = 2")
+        assert eventually(lambda: is_running(holder, adder))
+        holder.commit()
+        copied.result()
+        assert ask(mover, "select n from moved where id = 2") == ask(mover, "select n from s where id = 2 for share")
+        mover.commit()
+    added.result()
+
+
+def test_changes_that_only_read_a_table_do_not_wait_for_each_other(connect):
+    both = [connect(autocommit=False), connect(autocommit=False)]
+    fill_source(both[0])
+    both[0].commit()
+    for source in ("sum(n) from s", "n from s where id = 1", "sum(n) from s"):
+        for connection in both:
+            ask(connection, f"insert into t (v) select {source}")
+    assert ask(both[0], "select sum(v) from t") == [(6001,)]
+
+
+def test_a_source_that_is_read_again_has_its_effects_once(connect):
     own = connect()
-    ask(own, "create table u (id int primary key, org int, mail varchar(50), unique key by_mail (org, mail))")
-    ask(own, "insert into u values (1, 7, 'ann@example.com'), (2, 7, 'bob@example.com')")
-    for statement in ("insert into u values (3, 7, '{}')", "update u set mail = '{}' where id = 2"):
-        with pytest.raises(pymysql.IntegrityError, match=r"Duplicate entry '7-Ann@example.com' for key 'u.by_mail'"):
-            ask(own, statement.format("Ann@example.com"))
+    fill_source(own)
+    ask(own, "select last_insert_id(0)")
+    ask(own, "insert ignore into moved select id, last_insert_id(last_insert_id() + 1), '' from s where id = 7")
+    ask(own, "insert into moved select id, last_insert_id(last_insert_id() + 1), body from s where id > 7")
+    assert ask(own, "select min(n), max(n) from moved") == [(1, 2993)]
+
+
+@pytest.mark.parametrize("name", ["Bob", "Smith, John", 'a"c'])
+def test_a_duplicate_in_a_key_that_ignores_case_is_shown_as_typed(connect, name):
+    own = connect()
+    ask(own, "create table u (id int primary key, org decimal(3, 1), name varchar(50), unique key named (org, name))")
+    ask(own, "insert into u values (1, 7.5, %s), (2, 7.5, '')", (name.lower(),))
+    for statement in ("insert into u values (3, 7.5, %s)", "update u set name = %s where id = 2"):
+        with pytest.raises(pymysql.IntegrityError) as error:
+            ask(own, statement, (name,))
+        assert error.value.args == (1062, f"Duplicate entry '7.5-{name}' for key 'u.named'")
 
 
 def test_a_deadlock_rolls_one_whole_transaction_back(connect):
@@ -497,6 +570,7 @@ def test_plain_reads_see_the_snapshot_under_the_rows_that_the_transaction_has_ch
     [
         "set sql_mode = 'ANSI_QUOTES'",
         "set global max_connections = 1",
+        "set global transaction read only",
         "set @@global.autocommit = 0",
         "set sql_log_bin = 0",
         "set auto_increment_increment = 2",
@@ -510,6 +584,15 @@ def test_plain_reads_see_the_snapshot_under_the_rows_that_the_transaction_has_ch
 def test_what_would_change_a_meaning_is_refused(served_module, statement):
     with served_module.connect() as connection:
         assert refusal(connection, statement) == 1235
+
+
+def test_an_open_connection_learns_at_once_that_its_region_replica_was_promoted(tmp_path):
+    with au.open(tmp_path / "us", region="us") as source:
+        replica = source.create_region_replica(tmp_path / "eu", region="eu")
+        with replica, serving(replica) as served, served.connect() as connection:
+            assert ask(connection, "select @@read_only") == [(1,)]
+            replica.promote()
+            assert ask(connection, "select @@read_only") == [(0,)]
 
 
 def test_a_session_reads_the_past(served):

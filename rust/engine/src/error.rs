@@ -208,6 +208,8 @@ pub enum EngineError {
         index: Option<String>,
         /// The row's key.
         key: String,
+        /// Its values without quotes. Bytes are `?`.
+        parts: Box<[String]>,
         /// The state that holds the row: the error is true for certain once the VDL has reached it [15].
         seen: Lsn,
     },

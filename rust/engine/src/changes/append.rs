@@ -39,8 +39,12 @@ pub(crate) fn refusal(reason: &str) -> EngineError {
 impl<V: Volume> Engine<V> {
     /// Whether the cluster takes changes only from the one that it follows, or from nobody.
     pub fn is_read_only_cluster(&self) -> Attempt<bool> {
+        Ok(self.read_only_refusal()?.is_some())
+    }
+
+    fn read_only_refusal(&self) -> Attempt<Option<EngineError>> {
         let state = self.table(LOG_STATE, self.published())?;
-        Ok(state.as_deref().and_then(read_only_reason).is_some())
+        Ok(state.as_deref().and_then(read_only_reason).map(refusal))
     }
 
     /// Refuses a change on a read-only cluster early. The commit would refuse it anyway.
@@ -48,11 +52,8 @@ impl<V: Volume> Engine<V> {
         if !self.config.replication || txn.applied.is_some() || !is_replicated(table) {
             return Ok(());
         }
-        let state = self.table(LOG_STATE, self.published())?;
-        match state.as_deref().and_then(read_only_reason) {
-            Some(reason) => Err(refusal(reason).into()),
-            None => Ok(()),
-        }
+        self.read_only_refusal()?
+            .map_or(Ok(()), |error| Err(error.into()))
     }
 
     /// Called under the commit lock, once the MTR has its LSN.

@@ -170,14 +170,15 @@ impl Load {
     /// The error of two rows that have the same values in a unique index.
     pub fn duplicate_entry(&self, index: usize, key: &[u8]) -> EngineError {
         let index = &self.indexes()[index];
-        let shown = index.tree.key_values(key).map_or_else(
-            |_| index.tree.show_key(key),
-            |values| index.show_values(&values),
+        let (shown, parts) = index.tree.key_values(key).map_or_else(
+            |_| (index.tree.show_key(key), Box::default()),
+            |values| (index.show_values(&values), index.plain_parts(&values)),
         );
         EngineError::DuplicateKey {
             table: self.table().name.clone(),
             index: Some(index.name().to_owned()),
             key: shown,
+            parts,
             seen: aurora_page::Lsn::NONE,
         }
     }

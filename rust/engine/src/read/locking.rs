@@ -16,6 +16,21 @@ use crate::storage::row::RowView;
 use crate::txn::conflicts::{Verdict, key_hash};
 use crate::txn::{Isolation, Txn, Write};
 
+/// The lock of a row, and its name for messages.
+#[inline]
+fn row_lock<'a>(
+    table: &'a Table,
+    key: &'a [u8],
+    mode: LockMode,
+) -> (Want, impl Fn() -> LockName + 'a) {
+    let place = key_hash(table.id, key);
+    let name = || LockName {
+        table: table.name.clone(),
+        key: table.show_key(key),
+    };
+    (Want { place, mode }, name)
+}
+
 impl<V: Volume> Engine<V> {
     /// Begins an operation: at READ COMMITTED it reads what is newest now. To be called once an operation, and not once a
     /// try of it.
@@ -51,6 +66,19 @@ impl<V: Volume> Engine<V> {
             return Ok(None);
         }
         self.current(txn, table, key)
+    }
+
+    /// Keeps others from changing a row. It takes no lock on the table, so it never waits for a shared one.
+    /// Returns whether the lock is new.
+    pub fn share_row(&self, txn: &mut Txn, table: &Table, key: &[u8]) -> Attempt<bool> {
+        self.check_keeps_locks(txn)?;
+        if txn.has_drafted(table) {
+            return Ok(false);
+        }
+        let (want, name) = row_lock(table, key, LockMode::Share);
+        let taken = txn.locks.take(want, LockWaiting::Wait, name)?;
+        self.renew_after(txn, taken);
+        Ok(taken == Taken::Now)
     }
 
     /// Locks a table's name until the transaction ends, whether or not there is such a table.
@@ -115,14 +143,7 @@ impl<V: Volume> Engine<V> {
         if txn.has_drafted(table) {
             return Ok(Taken::Before);
         }
-        let name = || LockName {
-            table: table.name.clone(),
-            key: table.show_key(key),
-        };
-        let row = Want {
-            place: key_hash(table.id, key),
-            mode,
-        };
+        let (row, name) = row_lock(table, key, mode);
         // An entry of an index is locked after its row.
         let has_table =
             txn.locks.has_table((table.id, table.since)) || txn.borrowed.contains(&table.name);
@@ -142,7 +163,7 @@ impl<V: Volume> Engine<V> {
 
     /// A follower changes its branch when it loses its locks.
     #[inline]
-    pub(crate) fn check_keeps_locks(&self, txn: &Txn) -> Result<(), EngineError> {
+    fn check_keeps_locks(&self, txn: &Txn) -> Result<(), EngineError> {
         match self.locks.remote.is_some() && txn.branch != self.branch() {
             true => Err(EngineError::Branched { at: txn.snapshot() }),
             false => Ok(()),

@@ -379,11 +379,16 @@ impl Index {
         crate::schema::table::show_values(&values[..self.def.parts.len()])
     }
 
+    pub(crate) fn plain_parts(&self, values: &[Value]) -> Box<[String]> {
+        crate::schema::table::plain_parts(&self.tree, &values[..self.def.parts.len()])
+    }
+
     pub(crate) fn duplicate(&self, table: &Table, entry: &Entry, seen: Lsn) -> EngineError {
         EngineError::DuplicateKey {
             table: table.name.clone(),
             index: Some(self.def.name.clone()),
             key: self.show_values(&entry.values),
+            parts: self.plain_parts(&entry.values),
             seen,
         }
     }

@@ -373,6 +373,17 @@ pub(crate) fn show_value(value: &Value, data_type: DataType) -> String {
     }
 }
 
+/// The first values of a tree's key, each as a user has typed it.
+pub(crate) fn plain_parts(tree: &Table, values: &[Value]) -> Box<[String]> {
+    const CHARS_MAX: usize = 64;
+    let plain = |(value, part): (&Value, &KeyPart)| match value {
+        Value::Text(text) => text.chars().take(CHARS_MAX).collect(),
+        Value::Bytes(_) => "?".to_owned(),
+        value => show_value(value, tree.schema.key_column(*part).data_type),
+    };
+    values.iter().zip(tree.schema.key()).map(plain).collect()
+}
+
 /// Values for a message.
 pub(crate) fn show_values(values: &[Value]) -> String {
     let shown: Vec<String> = values.iter().map(show).collect();

@@ -75,8 +75,8 @@ pub(crate) struct Deferred {
     pub ignores_foreign_keys: bool,
     /// They did so at some time, so the commit cannot check foreign keys either.
     pub has_ignored_foreign_keys: bool,
-    /// See [`Txn::lock_parents`].
-    pub locks_parents: bool,
+    /// See [`Txn::wait_for_foreign_keys`].
+    pub waits_for_foreign_keys: bool,
 }
 
 impl Deferred {
@@ -125,10 +125,10 @@ impl Txn {
         !self.deferred.ignores_foreign_keys
     }
 
-    /// From now on, at READ COMMITTED, a write of a single row locks the parent's values that it refers to or removes. A
-    /// race between two such transactions is then a wait, where it would be a conflict at the later commit.
-    pub fn lock_parents(&mut self) {
-        self.deferred.locks_parents = self.isolation == Isolation::ReadCommitted;
+    /// From now on, at READ COMMITTED, a write of a single row takes shared locks on the rows that decide its foreign keys.
+    /// A race with a change of those rows is then a wait, where it would be a conflict at the later commit.
+    pub fn wait_for_foreign_keys(&mut self) {
+        self.deferred.waits_for_foreign_keys = self.isolation == Isolation::ReadCommitted;
     }
 
     /// Whether violations remain to be checked before the commit.

@@ -142,6 +142,16 @@ pub(crate) struct Writes {
     edits: u64,
 }
 
+/// A state that a transaction has read. It stays readable while this exists.
+pub struct Snapshot(pub(crate) Arc<ReadPoint>);
+
+impl Snapshot {
+    /// Its LSN.
+    pub fn at(&self) -> Lsn {
+        self.0.at
+    }
+}
+
 /// A transaction. Dropping it rolls it back. It may be sent to another thread, and read from several.
 pub struct Txn {
     pub(crate) point: Arc<ReadPoint>,
@@ -222,6 +232,11 @@ impl Txn {
     /// What it is kept apart from.
     pub fn isolation(&self) -> Isolation {
         self.isolation
+    }
+
+    /// Its present snapshot, to compare a later one with.
+    pub fn hold_snapshot(&self) -> Snapshot {
+        Snapshot(self.point.clone())
     }
 
     /// Lets it write to tables that another transaction has locked for it, and keeps locked until this one has ended.

@@ -11,7 +11,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::Attempt;
 use crate::index::maintain::long_value;
-use crate::locks::{LockMode, LockWaiting};
+use crate::locks::LockWaiting;
 use crate::schema::definition::ReferenceAction;
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
@@ -102,9 +102,10 @@ impl<V: Volume> Engine<V> {
                     .extend(losses.drain(..).map(|loss| (loss, savepoints)));
             }
             while let Some(loss) = losses.pop_front() {
-                if txn.deferred.locks_parents {
-                    let lost = (&loss.parent, &loss.old[..]);
-                    self.lock_referred(txn, loss.link.reference(), lost, LockMode::Exclusive)?;
+                if txn.deferred.waits_for_foreign_keys && loss.only_checks() {
+                    let first =
+                        |txn: &Txn| Ok(self.referring(txn, &loss.link, &loss.old, 1)?.pop());
+                    self.share_found(txn, &loss.link.child, first)?;
                 }
                 let keys = self.affected(txn, &loss)?;
                 // This also ends updates that cascade in a circle.
@@ -127,7 +128,7 @@ impl<V: Volume> Engine<V> {
             parent, link, old, ..
         } = loss;
         let (action, cause) = loss.action();
-        let only_checks = matches!(action, Restrict | NoAction);
+        let only_checks = loss.only_checks();
         let keys = self.referring(txn, link, old, if only_checks { 1 } else { usize::MAX })?;
         match action {
             _ if keys.is_empty() => {}
@@ -261,6 +262,13 @@ impl<V: Volume> Engine<V> {
 }
 
 impl Loss {
+    fn only_checks(&self) -> bool {
+        matches!(
+            self.action().0,
+            ReferenceAction::Restrict | ReferenceAction::NoAction
+        )
+    }
+
     fn action(&self) -> (ReferenceAction, Cause) {
         let def = &self.link.reference().def;
         match self.new {

@@ -7,12 +7,9 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
-use crate::lock_wait::LockName;
-use crate::locks::{LockMode, LockWaiting, Want};
 use crate::schema::constraints::Reference;
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
-use crate::txn::conflicts::key_hash;
 use crate::txn::deferred::{Cause, Link, Pending, Violation};
 use crate::txn::{Isolation, Txn, Write};
 
@@ -92,7 +89,7 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
-    /// Locks the values to which a write makes its row refer.
+    /// Locks the rows to which a write makes its row refer.
     pub(crate) fn lock_parents(
         &self,
         txn: &mut Txn,
@@ -100,7 +97,9 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         write: &Write,
     ) -> Attempt<()> {
-        if !txn.deferred.locks_parents || table.references.is_empty() || !txn.checks_foreign_keys()
+        if !txn.deferred.waits_for_foreign_keys
+            || table.references.is_empty()
+            || !txn.checks_foreign_keys()
         {
             return Ok(());
         }
@@ -113,35 +112,53 @@ impl<V: Volume> Engine<V> {
                 self.newly_referred(txn, table, reference, before.as_ref(), &after)?
             {
                 let parent = self.linked_head(txn, table, &reference.def.parent)?;
-                self.lock_referred(txn, reference, (&parent, &values), LockMode::Share)?;
+                self.share_found(txn, &parent, |txn| {
+                    self.parent_key(txn, reference, &parent, &values)
+                })?;
             }
         }
         Ok(())
     }
 
-    /// Locks values of a parent. This is not the lock of their row, so a child does not delay changes of its other columns.
-    pub(crate) fn lock_referred(
+    /// Locks the row that `find` gives, and looks again until that row is one whose lock the transaction has.
+    pub(crate) fn share_found(
         &self,
         txn: &mut Txn,
-        reference: &Reference,
-        (parent, values): (&Arc<Table>, &[Value]),
-        mode: LockMode,
+        table: &Table,
+        find: impl Fn(&Txn) -> Attempt<Option<KeyBuf>>,
     ) -> Attempt<()> {
-        let tree = reference.target(parent)?;
-        let Ok(key) = tree.key(values) else {
-            return Ok(());
-        };
-        let place = !key_hash(tree.id, &key);
-        let name = || LockName {
-            table: parent.name.clone(),
-            key: reference.show(parent, values),
-        };
-        self.check_keeps_locks(txn)?;
-        txn.locks
-            .take(Want { place, mode }, LockWaiting::Wait, name)?;
-        // It may have come while the step waited, and the row's own lock was asked for in between.
+        while let Some(key) = find(txn)?
+            && self.share_row(txn, table, &key)?
+        {}
+        // A step that has waited asks for its own row first, and that may have used up the news of this lock.
         self.renew(txn);
         Ok(())
+    }
+
+    /// The key that the parent with these values has, or would have.
+    fn parent_key(
+        &self,
+        txn: &Txn,
+        reference: &Reference,
+        parent: &Arc<Table>,
+        values: &[Value],
+    ) -> Attempt<Option<KeyBuf>> {
+        let tree = reference.target(parent)?;
+        let index = reference
+            .def
+            .parent_index
+            .as_ref()
+            .and_then(|name| parent.index(name));
+        match (tree.key(values).ok(), index) {
+            (Some(prefix), Some(index)) => {
+                self.check_readable(txn, parent, index)?;
+                let entry = self.first_keys(txn, tree, prefix, 1)?.pop();
+                entry
+                    .map(|entry| index.row_key(parent, &tree.key_values(&entry)?))
+                    .transpose()
+            }
+            (key, _) => Ok(key),
+        }
     }
 
     /// The values that a new or changed row refers to, unless it did so before.

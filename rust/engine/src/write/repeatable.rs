@@ -16,7 +16,7 @@ use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::storage::btree::descend;
 use crate::storage::row::RowView;
-use crate::txn::{Row, Txn, Write};
+use crate::txn::{Row, Snapshot, Txn, Write};
 use crate::write::buffered_row;
 
 impl<V: Volume> Engine<V> {
@@ -66,21 +66,10 @@ impl<V: Volume> Engine<V> {
         if !is_relative || table.index_of.is_some() || table.since > kept.at {
             return Ok(());
         }
-        let values_at = |point| {
-            self.look_up_at(point, table, key)?
-                .as_ref()
-                .map(RowView::values)
-                .transpose()
-        };
-        let (old, newest) = (values_at(kept)?, values_at(&txn.point)?);
-        // An overflow page may have been used again for another value.
-        let has_long = newest
-            .iter()
-            .flatten()
-            .any(|value| matches!(value, Value::Overflow(_)));
-        let is_same =
-            old == newest && !(has_long && self.leaf_has_changed(txn, table, key, kept.at)?);
-        let Some(row) = self.current(txn, table, key)?.filter(|_| !is_same) else {
+        if !self.differs_at(txn, table, key, kept)? {
+            return Ok(());
+        }
+        let Some(row) = self.current(txn, table, key)? else {
             return Ok(());
         };
         let mut entries = Vec::new();
@@ -105,6 +94,43 @@ impl<V: Volume> Engine<V> {
         txn.writes
             .put(table, key.clone(), Write::Put { row, new: false }, limits)?;
         self.put_entries(txn, entries)
+    }
+
+    /// Whether others may have changed a row between an earlier snapshot of the transaction and its present one.
+    pub fn may_have_changed(
+        &self,
+        txn: &Txn,
+        table: &Table,
+        key: &[u8],
+        since: &Snapshot,
+    ) -> Attempt<bool> {
+        if since.at() == txn.snapshot() || txn.has_drafted(table) {
+            return Ok(false);
+        }
+        self.locked_at(txn, table)?;
+        self.differs_at(txn, table, key, &since.0)
+    }
+
+    fn differs_at(
+        &self,
+        txn: &Txn,
+        table: &Table,
+        key: &[u8],
+        earlier: &ReadPoint,
+    ) -> Attempt<bool> {
+        let values_at = |point| {
+            self.look_up_at(point, table, key)?
+                .as_ref()
+                .map(RowView::values)
+                .transpose()
+        };
+        let (old, newest) = (values_at(earlier)?, values_at(&txn.point)?);
+        // An overflow page may have been used again for another value.
+        let has_long = newest
+            .iter()
+            .flatten()
+            .any(|value| matches!(value, Value::Overflow(_)));
+        Ok(old != newest || has_long && self.leaf_has_changed(txn, table, key, earlier.at)?)
     }
 
     fn leaf_has_changed(&self, txn: &Txn, table: &Table, key: &[u8], since: Lsn) -> Attempt<bool> {

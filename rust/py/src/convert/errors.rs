@@ -159,7 +159,7 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             E::TableReferenced { table, by } => TableReferenced { table, by },
 
             // Rows.
-            E::DuplicateKey { table, index, key, seen } =>
+            E::DuplicateKey { table, index, key, seen, .. } =>
                 DuplicateKey { table, index: index.as_deref(), key, seen: seen.0 },
             E::KeyColumn { table, column } => KeyUpdate { table, column },
             E::AutoIncrementEnd { table, column, last } =>

@@ -22,7 +22,7 @@ use rustc_hash::FxHashMap;
 pub use activity::{Activities, Activity, Signal, without_passwords};
 pub use advisory::{AdvisoryLocks, lock_name};
 pub use claims::Claims;
-pub use mysql::MySqlState;
+pub use mysql::{Checkpoint, MySqlState};
 
 use crate::plan::OutputColumn;
 

@@ -60,3 +60,24 @@ pub struct MySqlState {
     /// By their names in lower case.
     pub user_variables: FxHashMap<String, (Datum, Type)>,
 }
+
+/// What a read can change in a [`MySqlState`], so that a repeated read does so only once.
+#[derive(Clone, Copy)]
+pub struct Checkpoint {
+    warning_count: u64,
+    last_insert_id: u64,
+}
+
+impl MySqlState {
+    pub fn checkpoint(&self) -> Checkpoint {
+        Checkpoint {
+            warning_count: self.current.warning_count,
+            last_insert_id: self.last_insert_id,
+        }
+    }
+
+    pub fn restore(&mut self, to: Checkpoint) {
+        self.current.warnings.truncate(to.warning_count as usize);
+        (self.current.warning_count, self.last_insert_id) = (to.warning_count, to.last_insert_id);
+    }
+}

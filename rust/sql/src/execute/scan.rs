@@ -77,7 +77,7 @@ impl<'p> Operator<'p> for TableScan<'p> {
             env.decode(&scan.table, (&row, reader.at), scan.columns.iter().copied())?;
             if env.passes(&scan.conditions)? {
                 if let Some(locks) = env.run.read_locks_of(scan) {
-                    env.step(|_, _| locks.note_row(scan.table.table(), &row))?;
+                    env.step(|_, _| locks.note_row(scan, &row))?;
                 }
                 return Ok(true);
             }

@@ -20,7 +20,7 @@ const USES_KEY: &str = "the scan uses a key or an index";
 pub(super) fn starts_pushed<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<bool> {
     let is_pushed = obstacle(env, scan)?.is_none();
     if is_pushed && let Some(locks) = env.run.read_locks_of(scan) {
-        locks.note_table(scan.table.table());
+        locks.note_table(scan);
     }
     Ok(is_pushed)
 }

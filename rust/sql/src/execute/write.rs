@@ -52,13 +52,12 @@ impl Write {
         self.apply_with(env, table, true).map(drop)
     }
 
-    /// Unless it `postpones` them, all constraints are checked at once, under locks as in InnoDB. Returns whether the row was there.
+    /// Unless it `postpones` them, all constraints are checked at once. Returns whether the row was there.
     pub fn apply_with(&self, env: &Env<'_, '_>, table: &SqlTable, postpones: bool) -> Result<bool> {
         let stored = table.table();
         env.step(|engine, txn| {
-            match postpones {
-                true => txn.defer_until_statement_ends(),
-                false => txn.lock_parents(),
+            if postpones {
+                txn.defer_until_statement_ends();
             }
             match self {
                 Write::Insert(row) => engine.insert(txn, stored, row.clone()).map(|()| true),

@@ -77,8 +77,12 @@ fn hide_values(error: &mut EngineError, is_secret: &dyn Fn(&str) -> bool) {
         } if is_secret(table) => {
             (*key, *got) = (HIDDEN.into(), HIDDEN.into());
         }
-        E::DuplicateKey { table, key, .. }
-        | E::LoadDuplicate { table, key, .. }
+        E::DuplicateKey {
+            table, key, parts, ..
+        } if is_secret(table) => {
+            (*key, *parts) = (HIDDEN.into(), [HIDDEN.into()].into());
+        }
+        E::LoadDuplicate { table, key, .. }
         | E::ParentMissing { table, key, .. }
         | E::ParentReferenced {
             parent: table, key, ..

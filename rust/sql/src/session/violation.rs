@@ -32,7 +32,10 @@ impl Session {
     /// A duplicate key in MySQL's words. Applications read the name of the key from them.
     fn duplicate_entry(&self, error: &Error, host: &dyn Host) -> Option<Error> {
         let ClusterError::Engine(EngineError::DuplicateKey {
-            table, index, key, ..
+            table,
+            index,
+            parts,
+            ..
         }) = cluster_cause(error)?
         else {
             return None;
@@ -43,18 +46,7 @@ impl Session {
             || PRIMARY.to_owned(),
             |index| member_name(table.table(), index),
         );
-        let values = key
-            .trim_start_matches('(')
-            .trim_end_matches(')')
-            .split(", ");
-        let entry = match key.contains("b\"") {
-            // A load or an index build has only the collation key, from which the text cannot be read.
-            true => "?".to_owned(),
-            false => values
-                .map(|value| value.trim_matches('"'))
-                .collect::<Vec<_>>()
-                .join("-"),
-        };
+        let entry = parts.join("-");
         let message = format!(
             "Duplicate entry '{entry}' for key '{}.{name}'",
             table.short_name()

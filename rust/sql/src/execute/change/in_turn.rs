@@ -8,7 +8,7 @@ use crate::catalog::SqlTable;
 use crate::execute::env::Env;
 use crate::execute::lock::{MAX_REREADS, lock_row};
 use crate::execute::operator::Node;
-use crate::execute::read_locks::lock_reads;
+use crate::execute::read_locks::{Pass, ReadLocks};
 use crate::execute::rows::{Rows, is_identical, restore};
 use crate::execute::write::{Write, apply_all, number_row, stored_value};
 use crate::plan::{Change, ChangeKind, ConflictAction, Expr, InTurn, OnConflict, Plan, Query};
@@ -18,21 +18,23 @@ const KEPT_BYTES_MAX: usize = 256 << 10;
 
 /// Returns the affected rows, as MySQL counts them.
 pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn) -> Result<u64> {
-    let mut attempts = 0;
+    env.step(|_, txn| {
+        txn.wait_for_foreign_keys();
+        Ok(())
+    })?;
+    let mut pass = Pass::begin(env)?;
     let count = match &change.kind {
         ChangeKind::Insert {
             values,
             on_conflict,
-        } => insert(env, change, rules, values, on_conflict.as_ref())?,
+        } => insert(env, (change, rules), values, on_conflict.as_ref(), pass)?,
         _ => loop {
-            if let Some(count) = attempt(env, change, rules, attempts < MAX_REREADS)? {
+            if let Some(count) = attempt(env, change, rules, &pass)? {
                 break count;
             }
-            attempts += 1;
-            env.caches.release();
+            pass.repeat(env)?;
         },
     };
-    lock_reads(env)?;
     for (target, _) in change.targets() {
         apply_all(env, &target.table, Vec::new())?;
     }
@@ -64,15 +66,24 @@ fn attempt<'p>(
     env: &mut Env<'_, 'p>,
     change: &'p Change,
     rules: &InTurn,
-    may_reread: bool,
+    pass: &Pass,
 ) -> Result<Option<u64>> {
     let (run, source) = (env.run, &change.source);
-    let read_at = env.snapshot()?;
+    let read_at = pass.snapshot.at();
     let rows = Node::new(run, &source.plan).read_all(env, &source.slots)?;
     let mut changers = Vec::new();
     for (target, kind) in change.targets() {
         let changer = Changer::new(run, change, target);
         changers.push((changer.assign_early(env, kind, &rows)?, changer, kind));
+    }
+    // An application that names its tables in the order in which it locks them must get no deadlock.
+    if run
+        .read_locks
+        .as_ref()
+        .is_some_and(ReadLocks::precedes_targets)
+        && pass.lock_reads(env)?
+    {
+        return Ok(None);
     }
     let mut count = 0;
     for (number, row) in rows.iter().enumerate() {
@@ -99,9 +110,9 @@ fn attempt<'p>(
             }
         }
     }
-    lock_reads(env)?;
+    let has_changed = pass.lock_reads(env)?;
     // Locking a row reads only that row again, so what a join or a subquery gave may be stale.
-    let is_stale = may_reread && env.snapshot()? != read_at && {
+    let is_stale = pass.rereads < MAX_REREADS && pass.has_moved(env)? && {
         let mut reads_more = changers.iter().any(|(early, ..)| early.is_some());
         source.plan.walk(&mut |plan| {
             reads_more |=
@@ -109,7 +120,7 @@ fn attempt<'p>(
         });
         reads_more
     };
-    if is_stale || changers.iter().any(|(_, changer, _)| changer.missed_a_row) {
+    if has_changed || is_stale || changers.iter().any(|(_, changer, _)| changer.missed_a_row) {
         return Ok(None);
     }
     for (_, changer, _) in changers {
@@ -127,16 +138,16 @@ fn attempt<'p>(
 
 fn insert<'p>(
     env: &mut Env<'_, 'p>,
-    change: &'p Change,
-    rules: &InTurn,
+    (change, rules): (&'p Change, &InTurn),
     values: &'p [Option<Expr>],
     on_conflict: Option<&'p OnConflict>,
+    pass: Pass,
 ) -> Result<u64> {
     let (source, table) = (&change.source, &*change.target.table);
     let may_stream = on_conflict.is_none()
         && !rules.skips_violations
         && !matches!(source.plan, Plan::Values { .. });
-    let Some(rows) = locked_source(env, source, may_stream)? else {
+    let Some(rows) = locked_source(env, source, may_stream, pass)? else {
         return append(env, change, &|env| {
             let (row, is_generated) = new_row(env, table, values)?;
             note_id(env, table, &row, is_generated);
@@ -159,15 +170,15 @@ fn locked_source<'p>(
     env: &mut Env<'_, 'p>,
     source: &'p Query,
     may_stream: bool,
+    mut pass: Pass,
 ) -> Result<Option<Rows<'p>>> {
     let run = env.run;
     let Some(locks) = &run.read_locks else {
         let read = || Node::new(run, &source.plan).read_all(env, &source.slots);
         return (!may_stream).then(read).transpose();
     };
-    let mut rereads_left = MAX_REREADS;
     loop {
-        let (read_at, mut input) = (env.snapshot()?, Node::new(run, &source.plan));
+        let mut input = Node::new(run, &source.plan);
         let mut rows = Some(Rows::new(&run.memory, source.slots.len()));
         input.open(env)?;
         while (rows.is_some() || locks.has_rows()) && input.next(env)? {
@@ -177,15 +188,15 @@ fn locked_source<'p>(
             rows.take_if(|kept| may_stream && kept.bytes() > KEPT_BYTES_MAX);
         }
         drop(input);
-        let is_stale = lock_reads(env)? && env.snapshot()? != read_at && rereads_left > 0;
-        if rows.is_some() && !is_stale {
+        // A stream reads again, and would find rows without a lock in any newer snapshot.
+        let needs_same_snapshot = rows.is_none() && locks.has_rows();
+        let is_stale = pass.lock_reads(env)? || needs_same_snapshot && pass.has_moved(env)?;
+        if is_stale || rows.is_none() {
+            pass.repeat(env)?;
+        }
+        if !is_stale {
             return Ok(rows);
         }
-        env.caches.release();
-        if rows.is_none() {
-            return Ok(None);
-        }
-        rereads_left -= 1;
     }
 }
 
@@ -366,7 +377,14 @@ impl<'p> Changer<'p> {
         key: KeyBuf,
         assignments: &'p [(usize, Expr)],
     ) -> Result<()> {
-        let values = self.values_in_turn(env, assignments)?;
+        let mut pass = Pass::begin(env)?;
+        let values = loop {
+            let values = self.values_in_turn(env, assignments)?;
+            if !pass.lock_reads(env)? {
+                break values;
+            }
+            pass.repeat(env)?;
+        };
         let Some(write) = self.update_of(env, key, assignments, values)? else {
             self.count += u64::from(env.run.settings.mysql.counts_found_rows);
             return Ok(());

@@ -139,6 +139,8 @@ impl Session {
     }
 
     pub(super) fn dispatch_mysql(&mut self, request: Request<'_>) -> Result<Outcome> {
+        // `@@read_only` must not be one statement late.
+        self.refresh_role(request.host)?;
         let with_variables = self.with_variables(request)?;
         let request = Request {
             parameters: with_variables.as_deref().unwrap_or(request.parameters),
