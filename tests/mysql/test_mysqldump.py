@@ -8,7 +8,8 @@ from pathlib import Path
 import pymysql
 import pytest
 
-from tests.mysql.servers import ask, needs_mysql, running_mysql
+import aurora_engine as au
+from tests.mysql.servers import ask, needs_mysql, running_mysql, serving
 
 pytestmark = needs_mysql
 
@@ -75,6 +76,14 @@ def test_a_database_arrives_with_its_rows_and_constraints(served_module, mysql, 
     assert contents(target, direction) == contents(source, direction)
     results = outcomes(target, direction)
     assert (results, results[1:6]) == (outcomes(source, direction), [1062, 1062, 1452, 1452, 3819])
+
+
+def test_a_dump_of_all_databases_has_every_table(served):
+    create(served, "shop", SHOP)
+    dump = run(served, "mysqldump", "--all-databases", "--single-transaction", "--routines", "--events")
+    with au.open(memory=True) as db, serving(db) as target:
+        run(target, "mysql", script=dump)
+        assert contents(target, "shop") == contents(served, "shop")
 
 
 def test_the_definitions_and_the_rows_can_come_apart(served_module):

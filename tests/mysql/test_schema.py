@@ -159,7 +159,7 @@ def test_names_reach_across_databases(served, admin):
         assert ask(connection, "TABLE v") == [(1,)]
     assert number_of(admin, "DROP DATABASE other") == 3730
     run(admin, "RENAME TABLE c TO other.c", "USE other", "DROP DATABASE other")
-    assert ask(admin, "SHOW DATABASES") == [("aurora",), ("information_schema",)]
+    assert ask(admin, "SHOW DATABASES") == [("aurora",), ("information_schema",), ("mysql",)]
     assert number_of(admin, "DROP DATABASE aurora") == 3552
 
 

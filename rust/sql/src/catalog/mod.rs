@@ -31,8 +31,8 @@ pub use members::{
     member_relations, note, visible_indexes,
 };
 pub use names::{
-    ADMIN, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE, PG_CATALOG,
-    PUBLIC, SearchPath, USER, User, generated_name, is_system_schema, short_name,
+    ADMIN, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE, MYSQL_DATABASE,
+    PG_CATALOG, PUBLIC, SearchPath, USER, User, generated_name, is_system_schema, short_name,
 };
 pub use objects::{
     OBJECTS_TABLE, Object, ObjectBody, Objects, PUBLIC_COMMENT, Use, Used, UsedColumn, View,

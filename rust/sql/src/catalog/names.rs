@@ -13,6 +13,8 @@ use crate::syntax::{Dialect, split_names};
 pub const DEFAULT_DATABASE: &str = "aurora";
 /// Clients connect to it to create and drop the others. Unless it has been created, it has no schema and takes none.
 pub const MAINTENANCE_DATABASE: &str = "postgres";
+/// MySQL's own database. It is empty here, but `mysqldump --all-databases` silently dumps nothing unless it is listed.
+pub const MYSQL_DATABASE: &str = "mysql";
 pub const PUBLIC: &str = "public";
 pub const PG_CATALOG: &str = "pg_catalog";
 pub const INFORMATION_SCHEMA: &str = "information_schema";

@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 
 use super::mysql::{Collation, MySqlType};
 use super::names::{
-    ADMIN, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE, PG_CATALOG,
-    PUBLIC, SearchPath, USER, User, is_system_schema,
+    ADMIN, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE, MYSQL_DATABASE,
+    PG_CATALOG, PUBLIC, SearchPath, USER, User, is_system_schema,
 };
 use super::rights::Rights;
 use super::role::Role;
@@ -314,11 +314,14 @@ impl Objects {
         self.get(*self.by_name[1].get(name)?)
     }
 
-    /// Refuses a path whose database does not exist. Each dialect has one that is not stored.
+    /// Refuses a path whose database does not exist. Each dialect has some that are not stored.
     pub fn check_database(&self, path: &SearchPath) -> Result<()> {
         let is_built_in = match path.dialect {
             Dialect::Postgres => path.database == MAINTENANCE_DATABASE,
-            Dialect::MySql => path.database.eq_ignore_ascii_case(INFORMATION_SCHEMA),
+            Dialect::MySql => {
+                path.database == MYSQL_DATABASE
+                    || path.database.eq_ignore_ascii_case(INFORMATION_SCHEMA)
+            }
         };
         match is_built_in || self.named(&path.name("", "")).is_some() {
             true => Ok(()),

@@ -4,7 +4,7 @@ use aurora_datum::Result;
 
 use super::fault;
 use super::types::collation_of;
-use crate::catalog::{DEFAULT_DATABASE, FullName, Guarded, Object};
+use crate::catalog::{DEFAULT_DATABASE, FullName, Guarded, MYSQL_DATABASE, Object};
 use crate::schema::Ddl;
 use crate::schema::objects::Item;
 use crate::syntax::mysql::ddl::Encoding;
@@ -26,7 +26,7 @@ impl Ddl<'_> {
         collation_of(encoding)?;
         self.require_new_database(name)
             .map_err(|error| error.mysql(1044))?;
-        if self.lock_objects()?.named(&full).is_some() {
+        if name == MYSQL_DATABASE || self.lock_objects()?.named(&full).is_some() {
             let message = format!("Can't create database '{name}'; database exists");
             return self.unless_optional(is_optional, 1007, message);
         }

@@ -129,10 +129,11 @@ impl Session {
                 of_user.push((name, value.unwrap_or_default()));
                 continue;
             }
-            let variable = SystemVariable::named(name)?;
-            if *scope == Scope::Global {
+            // A dump of all databases sets this one, which has no effect in any scope.
+            if *scope == Scope::Global && name != "innodb_stats_auto_recalc" {
                 return Err(Error::unsupported(format!("SET GLOBAL {name}")));
             }
+            let variable = SystemVariable::named(name)?;
             let text = variable.checked(value.as_ref())?;
             match variable.name {
                 "autocommit" => autocommit = text == "ON",

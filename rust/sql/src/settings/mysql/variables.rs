@@ -98,6 +98,7 @@ static ALL: &[SystemVariable] = {
         of("init_connect", Text, Global, ""),
         of("innodb_lock_wait_timeout", Number(1, 1 << 30), Free, "50"),
         of("innodb_read_only", Flag, Global, "OFF"),
+        of("innodb_stats_auto_recalc", Flag, WithoutEffect, "ON"),
         of("innodb_strict_mode", Flag, Fixed, "ON"),
         of("interactive_timeout", SECONDS, WithoutEffect, "31536000"),
         of("last_insert_id", ANY, Free, "0"),

@@ -157,7 +157,7 @@ fn set(r: &mut Reader<'_>) -> Result<SessionStatement> {
     r.refuse(&[
         "role",
         "resource group",
-        "global",
+        "global transaction",
         "persist",
         "persist_only",
     ])

@@ -10,8 +10,8 @@ use crate::catalog::mysql::{
     Collation, MySqlColumn, MySqlDefault, MySqlTable, MySqlType, no_table,
 };
 use crate::catalog::{
-    Catalog, FullName, Guarded, INFORMATION_SCHEMA, Object, ObjectBody, Objects, PUBLIC, View,
-    declared_type,
+    Catalog, FullName, Guarded, INFORMATION_SCHEMA, MYSQL_DATABASE, Object, ObjectBody, Objects,
+    PUBLIC, View, declared_type,
 };
 use crate::settings::Settings;
 use crate::syntax::Privileges;
@@ -170,7 +170,11 @@ impl Listing<'_> {
         });
         let mut names = Vec::from_iter(visible.map(|object| object.name.database.clone()));
         names.push(INFORMATION_SCHEMA.to_owned());
+        if self.objects.allows_in(role, MYSQL_DATABASE, "SELECT") {
+            names.push(MYSQL_DATABASE.to_owned());
+        }
         names.sort();
+        names.dedup();
         Ok(names)
     }
 
@@ -184,7 +188,8 @@ impl Listing<'_> {
             .settings
             .path
             .mysql_name(&Vec::from_iter(parts.map(str::to_owned)))?;
-        match name.schema.is_empty() || self.objects.named(&name.sibling("")).is_some() {
+        let is_built_in = name.schema.is_empty() || name.database == MYSQL_DATABASE;
+        match is_built_in || self.objects.named(&name.sibling("")).is_some() {
             true => Ok(name),
             false => Err(no_table(&self.objects, &name)),
         }
