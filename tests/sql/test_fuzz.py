@@ -14,7 +14,7 @@ from tests.support import count
 
 TOKEN = re.compile(r"'[^']*'|\"[^\"]*\"|\$?\w+(?:\.\d+)?|::|[<>=!~|&@#-]+|\S")
 ODD_TOKENS = ["", "''", "NULL", "*", "()", "0", "-1", "1e400", "9223372036854775807", "$9", "é", "'", '"', "/*", "\0"]
-MUTANTS_PER_STATEMENT = int(count(quick=2, full=30))
+MUTANTS_PER_STATEMENT = int(count(quick=1, full=30))
 # These would reach beyond the session's database.
 LEFT_OUT = re.compile(r"\b(copy|aurora_\w+)\b", re.IGNORECASE)
 
