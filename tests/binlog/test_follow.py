@@ -1,11 +1,13 @@
 """A cluster follows a real MySQL or MariaDB."""
 
 import os
+import re
 import shutil
 import signal
 import subprocess
 import sys
 import threading
+from dataclasses import replace
 
 import pytest
 
@@ -211,6 +213,36 @@ def test_each_transaction_is_applied_once_across_kills_and_broken_links(source, 
         assert contents(ours) == contents(source)
     files = (path for path in (tmp_path / "db").rglob("*") if path.is_file())
     assert not any(source.password.encode() in path.read_bytes() for path in files)
+
+
+def test_a_move_that_cannot_work_restores_nothing(source, tmp_path, monkeypatch):
+    options = ("--single-transaction", "--source-data=2")
+    good = dump_of(source, tmp_path / "good")
+    run(source, "create trigger shop.t before insert on shop.child for each row set new.parent = 1")
+    bad = {"without triggers": ("--databases", "shop"), "with --databases": ("--skip-triggers", "shop")}
+    bad["without the databases mysql"] = ("--skip-triggers", "--no-data", "--all-databases")
+    with au.open(memory=True) as db:
+        for fault, arguments in bad.items():
+            (tmp_path / "bad").write_text(source.run("mysqldump", *options, *arguments).stdout)
+            with pytest.raises(ex.InvalidOption, match=fault):
+                db.follow_mysql(url_of(source), dump=tmp_path / "bad")
+        with monkeypatch.context() as patch:
+            patch.setenv("MYSQL_PWD", "wrong")
+            with pytest.raises(ex.ReplicationStopped, match="Access denied"):
+                db.follow_mysql(url_of(source), dump=good)
+        for statement in ("create database shop", "create table shop.parent as select 7 as id"):
+            db.sql(statement, dialect="mysql")
+        with pytest.raises(ex.InvalidOption, match="'shop' has tables already"):
+            db.follow_mysql(url_of(source), dump=good)
+        assert (db.sql("table shop.parent", dialect="mysql").to_list(), db.replication()) == ([(7,)], None)
+
+
+def test_a_cluster_that_follows_is_served_with_the_password_from_the_move(source, tmp_path, capsys):
+    dump = dump_of(source, tmp_path / "dump")
+    assert main(["follow-mysql", str(tmp_path / "db"), url_of(source), "--dump", str(dump)]) == 0
+    password = re.search(r"The password of admin is (\w+)", capsys.readouterr().err)[1]
+    with au.open(tmp_path / "db") as db, serving(db, trust=False) as ours:
+        assert run(replace(ours, password=password), "select count(*) from shop.child") == [(3,)]
 
 
 def test_a_wrong_password_and_a_purged_log_are_shown(source, monkeypatch):

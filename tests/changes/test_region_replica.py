@@ -6,6 +6,7 @@ import subprocess
 import sys
 import threading
 
+import psycopg
 import pyarrow as pa
 import pytest
 
@@ -78,6 +79,16 @@ def test_a_session_learns_whether_its_cluster_follows_another(source, replica):
         assert states() == [("off", False), ("on", True)]
         replica.promote()
         assert states() == [("off", False), ("off", False)]
+
+
+@pytest.mark.parametrize("variable", ["", "other"])
+def test_a_replica_is_served_with_the_password_of_its_source(source, replica, monkeypatch, variable):
+    monkeypatch.setenv("AURORA_PASSWORD", variable)
+    with replica.serve("127.0.0.1", 0) as server:
+        source.sql("alter role admin password 'secret'")
+        catch_up(replica, source)
+        with psycopg.connect(server.url, password="secret") as connection:
+            assert connection.execute("select body from t").fetchall() == [("seeded",)]
 
 
 def test_a_replica_refuses_every_kind_of_write(source, replica):
@@ -408,6 +419,9 @@ def test_shared_clusters_and_the_commands(tmp_path, capsys):
             first.close()
             source.sql("insert into t values (2)")
             assert main(["switch-over", us, eu, "--timeout", str(PATIENCE_S)]) == 0
+            capsys.readouterr()
+            assert main(["switch-over", us, eu]) == 2
+            assert "the roles are exchanged already" in capsys.readouterr().err
             second.sql("insert into t values (3)")
             catch_up(source, second)
             assert rows_of(source, "select id from t") == [(1,), (2,), (3,)]
@@ -415,6 +429,10 @@ def test_shared_clusters_and_the_commands(tmp_path, capsys):
         source.sql("insert into t values (4)")
         assert main(["promote", us]) == 2
         capsys.readouterr()
+        assert main(["region-replicas", eu, "--json"]) == 0
+        (entry,) = json.loads(capsys.readouterr().out)
+        assert main(["region-replicas", eu, "--forget", entry["cluster"]]) == 0
+        assert (entry["place"], capsys.readouterr().out) == (us, "The cluster has no region replicas.\n")
         assert main(["change-log", us, "--on", "--retention-hours", "2", "--json"]) == 0
         assert json.loads(capsys.readouterr().out)["retention"] == 7200
         assert main(["change-log", us, "--off"]) == 0

@@ -1,9 +1,10 @@
-"""The commands ``change-log``, ``create-region-replica``, ``follow-mysql``, ``promote`` and ``switch-over``."""
+"""The commands for the change log, for region replicas, and for following MySQL."""
 
 from __future__ import annotations
 
 import argparse
 import datetime as dt
+import sys
 from dataclasses import asdict
 
 from aurora_engine._util.arguments import invalid_option
@@ -20,12 +21,13 @@ from aurora_engine.cli.common import (
     shows_progress,
 )
 from aurora_engine.cluster.change_log import RETENTION_MAX
+from aurora_engine.server.password import announcement, has_password, provide_password
 
 _HOUR = dt.timedelta(hours=1)
 
 
 def add_commands(commands: Commands) -> None:
-    """Adds ``change-log``, ``create-region-replica``, ``follow-mysql``, ``promote`` and ``switch-over``."""
+    """Adds the commands of this module."""
     command = add_command(
         commands, "change-log", _change_log, "show the change log, or switch it on or off",
         "data/shop", "data/shop --on --retention-hours 72", "data/shop --off",
@@ -46,6 +48,14 @@ def add_commands(commands: Commands) -> None:
     command.add_argument("place", type=location, help="a new or empty directory")
     command.add_argument("--region", required=True, help="the replica's region")
     command.add_argument("--source", metavar="URL", help="the source's server, for a replica on another machine")
+    add_output(command, progress=True)
+
+    command = add_command(
+        commands, "region-replicas", _list, "list a cluster's region replicas, or free the place of one",
+        "data/shop", "data/shop --forget ID",
+    )  # fmt: skip
+    add_directory(command, "the source's directory")
+    command.add_argument("--forget", metavar="ID", help="free the place of a replica that was promoted or deleted")
     add_output(command, progress=True)
 
     command = add_command(
@@ -107,11 +117,24 @@ def _create(options: argparse.Namespace) -> int:
     return 0
 
 
+def _list(options: argparse.Namespace) -> int:
+    with operating(options, "region replicas") as db:
+        if options.forget is not None:
+            db.forget_region_replica(options.forget)
+        replicas = db.region_replicas()
+    text = "\n".join(f"{one.cluster}  {one.region}  {one.place}" for one in replicas)
+    show(options, list(map(asdict, replicas)), text or "The cluster has no region replicas.")
+    return 0
+
+
 def _follow_mysql(options: argparse.Namespace) -> int:
     with (
         time_progress("follow", shown=shows_progress(options)),
         join_or_open(options.directory, create=options.dump is not None) as db,
     ):
+        # No password can be set once the cluster is read-only.
+        if db.replication() is None and not has_password(db) and (password := provide_password(db, None, trust=False)):
+            print(announcement(password), file=sys.stderr)
         db.follow_mysql(
             options.url, dump=options.dump, after=options.after, password_file=options.password_file, tls=options.tls
         )

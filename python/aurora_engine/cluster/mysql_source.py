@@ -10,10 +10,10 @@ from pathlib import Path
 from aurora_engine import _engine
 from aurora_engine._util.arguments import invalid_option, path_of, seconds_of
 from aurora_engine.cluster.regions import Regions
-from aurora_engine.exceptions import ReplicaLag, ReplicationStopped, Retryable, UsageError
+from aurora_engine.exceptions import InvalidOption, ReplicaLag, ReplicationStopped, Retryable, UsageError
 from aurora_engine.replication import mysql_dump, state
 from aurora_engine.replication.links import LinkError
-from aurora_engine.replication.mysql_source import MySqlApplier, source_of
+from aurora_engine.replication.mysql_source import MySqlApplier, check_login, source_of
 
 _FOLLOWS_MYSQL = "it follows a MySQL server; write to that server, or promote() the cluster"
 _BATCH = 1024
@@ -34,7 +34,7 @@ class MySqlFollowing(Regions):
         """Makes this cluster a read-only replica of all databases of a MySQL or MariaDB server, until ``promote``.
 
         It follows whenever a process has it open, and ``replication()`` shows how. With neither ``dump`` nor ``after``,
-        a cluster that already follows keeps its position.
+        a cluster that already follows keeps its position. Users and passwords cannot change until ``promote``.
 
         Args:
             url: The server, as ``mysql://user@host:3306``. The user needs the privilege ``REPLICATION SLAVE``.
@@ -45,26 +45,35 @@ class MySqlFollowing(Regions):
                 environment variable ``MYSQL_PWD``. The cluster never stores it.
             tls: A PEM file with the authority that has signed the server's certificate, ``True`` for the system's
                 authorities, or ``False`` for no encryption. By default only a loopback address has none.
+
+        Raises:
+            InvalidOption: The dump cannot be followed from, or one of its databases has tables here.
+            ReplicationStopped: With a dump, the login to the server has failed. Nothing was restored.
         """
         changes: dict[str, str | None] = dict.fromkeys((state.LINK_ERROR, state.APPLY_ERROR))
-        changes |= {state.READ_ONLY: _FOLLOWS_MYSQL, state.SOURCE: source_of(url, password_file, tls=tls)}
-        stored = state.read(self)
-        if state.READ_ONLY in stored and (dump is not None or state.BINLOG_POSITION not in stored):
+        source, stored, found = source_of(url, password_file, tls=tls), state.read(self), None
+        changes |= {state.READ_ONLY: _FOLLOWS_MYSQL, state.SOURCE: source}
+        if state.BINLOG_POSITION in stored and dump is not None:
+            message = "the cluster follows already; leave the dump out to change the login, or use a new cluster"
+            raise InvalidOption(message, option="cluster", expected="a writable cluster", got="a replica")
+        if state.READ_ONLY in stored and state.BINLOG_POSITION not in stored:
             raise invalid_option("cluster", "a writable cluster", "a replica; promote() it first")
         if dump is not None:
             if after is not None:
                 raise invalid_option("after", "none, because the dump has a position", repr(after))
             if not (path := Path(path_of("dump", dump))).is_file():
                 raise invalid_option("dump", "a file", repr(str(path)))
-            after = mysql_dump.position_of(path)
+            found = mysql_dump.read(path)
+            after = found.position
         if after is not None or state.BINLOG_POSITION not in stored:
             if not isinstance(after, str) or not _engine.is_binlog_position(after):
                 raise invalid_option(
                     "after", "a GTID set without tags, or a position like binlog.000003:157", repr(after)
                 )
             changes |= {state.BINLOG_POSITION: after, state.TIME: None, state.BEHIND_SINCE: None}
-        if dump is not None:
-            mysql_dump.restore(self, path)
+        if found is not None:
+            check_login(self, source, found.position)
+            mysql_dump.restore(self, found)
         if not state.update(self, changes, {state.READ_ONLY: stored.get(state.READ_ONLY)}):
             raise invalid_option("cluster", "a cluster whose role stays the same", "one that was promoted or demoted")
         self._start_following()

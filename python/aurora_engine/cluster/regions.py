@@ -258,8 +258,12 @@ class Regions(ChangeLogging):
         ``timeout``, this cluster becomes writable again. After a crash in the middle, call it again.
         """
         own, other, log = self._directory(), replica._directory(), self.change_log()
-        if log is None or replica._id not in [one.cluster for one in self.region_replicas()]:
-            raise invalid_option("replica", "a region replica of this cluster", other)
+        if replica._id not in [one.cluster for one in self.region_replicas()]:
+            is_reversed = self._id in [one.cluster for one in replica.region_replicas()]
+            got = f"its source {other}; the roles are exchanged already" if is_reversed else other
+            raise invalid_option("replica", "a region replica of this cluster", got)
+        if log is None:
+            raise ChangeLogOff("the change log was switched off, so the replica cannot catch up; create it again")
         if replica.replication() is not None:
             # Its backlog is applied while this cluster still takes writes.
             replica.wait_for_replication(log.position, timeout=timeout)

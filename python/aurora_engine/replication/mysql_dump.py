@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 from aurora_engine import _engine
 from aurora_engine._util.arguments import invalid_option
-from aurora_engine.exceptions import AuroraError
+from aurora_engine.exceptions import AuroraError, InvalidOption
 
 _OFFSET = re.compile(rb"(?:-- )?CHANGE (?:MASTER|REPLICATION SOURCE) TO \w+_FILE='([^']+)', \w+_POS=(\d+);")
 _GTIDS = re.compile(rb"(?:/\* )?SET @@GLOBAL\.GTID_PURGED=(?:/\*!80000 '\+'\*/ )?'([^']*)'")
 _FOR_REPLICA = re.compile(rb"SET (?:@@SESSION\.SQL_LOG_BIN|@MYSQLDUMP_TEMP_LOG_BIN|GLOBAL gtid_slave_pos)\b")
+_USE = re.compile(rb"USE `((?:[^`]|``)+)`;")
 _LAST_LINE = b"-- Dump completed"
+_SYSTEM_DATABASES = {"mysql", "sys"}
 _SHOWN_CHARS = 200
 
 
@@ -31,21 +34,40 @@ def _statements(path: Path) -> Iterator[bytes]:
         yield b"".join(lines)
 
 
-def position_of(path: Path) -> str:
-    """The dump's GTID set, or else its file and offset. It refuses a dump that was cut short."""
+@dataclass(frozen=True, slots=True)
+class Dump:
+    """A file that can be restored and followed from."""
+
+    path: Path
+    position: str
+    """Its GTID set, or else its file and offset."""
+    databases: frozenset[str]
+
+
+def read(path: Path) -> Dump:
+    """Looks through a dump, and refuses one whose restore would fail or mislead."""
     with path.open("rb") as file:
         file.seek(max(0, path.stat().st_size - 200))
         if _LAST_LINE not in file.read():
             raise invalid_option("dump", "a whole dump, which ends with '-- Dump completed'", repr(str(path)))
-    offset = None
+    gtids, offset, databases = "", "", set()
     for statement in _statements(path):
-        if (found := _GTIDS.match(statement)) and found[1]:
-            return "".join(found[1].decode(errors="replace").split())
-        if found := _OFFSET.match(statement):
+        if found := _GTIDS.match(statement):
+            gtids = "".join(found[1].decode(errors="replace").split())
+        elif found := _OFFSET.match(statement):
             offset = b":".join(found.groups()).decode(errors="replace")
-    if offset is None:
+        elif found := _USE.match(statement):
+            databases.add(_text(found[1]).replace("``", "`"))
+        elif statement.startswith(b"DELIMITER"):
+            expected = "a dump without triggers, routines and events, which are not supported"
+            raise invalid_option("dump", expected, "one with some; remove them, or dump with --skip-triggers")
+        elif statement.startswith(b"CREATE TABLE") and not databases:
+            raise invalid_option("dump", "a dump made with --databases", "one that does not name its database")
+    if not (gtids or offset):
         raise invalid_option("dump", "a dump made with --source-data or --master-data", "one without a position")
-    return offset
+    if databases & _SYSTEM_DATABASES:
+        raise invalid_option("dump", "a dump without the databases mysql and sys", "one with them; use --databases")
+    return Dump(path, gtids or offset, frozenset(databases))
 
 
 def _text(statement: bytes) -> str:
@@ -55,14 +77,19 @@ def _text(statement: bytes) -> str:
         raise invalid_option("dump", "a dump made with --hex-blob, in UTF-8", "other bytes") from error
 
 
-def restore(cluster: _engine.Cluster, path: Path) -> None:
-    """Runs the dump's statements, apart from those that set a MySQL replica up."""
+def restore(cluster: _engine.Cluster, dump: Dump) -> None:
+    """Runs the dump's statements, apart from those that set a MySQL replica up. It replaces no table."""
     with cluster.sql_session(dialect="mysql") as session:
-        for statement in _statements(path):
+        in_use = session.sql("SELECT DISTINCT table_schema FROM information_schema.tables").to_list()
+        if taken := sorted(dump.databases.intersection(name for (name,) in in_use)):
+            message = f"the database {taken[0]!r} has tables already; drop it, or restore the dump into a new cluster"
+            raise InvalidOption(message, option="dump", expected="databases without tables", got=taken[0])
+        for statement in _statements(dump.path):
             if not any(pattern.match(statement) for pattern in (_OFFSET, _GTIDS, _FOR_REPLICA)):
                 text = _text(statement)
                 try:
                     session.sql(text)
                 except AuroraError as error:
                     error.add_note(f"in the dump's statement: {text[:_SHOWN_CHARS]}")
+                    error.add_note("the statements before it were restored; start again in a new cluster")
                     raise

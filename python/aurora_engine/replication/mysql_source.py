@@ -13,7 +13,7 @@ from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
 
 from aurora_engine import _engine
 from aurora_engine._util.arguments import invalid_option, path_of
-from aurora_engine.exceptions import InvalidOption, SqlError
+from aurora_engine.exceptions import InvalidOption, ReplicationStopped, SqlError
 from aurora_engine.replication import state
 from aurora_engine.replication.links import LinkError
 
@@ -90,6 +90,14 @@ def _as_link_error() -> Iterator[None]:
         if error.sqlstate == _CONNECTION_FAILURE:
             raise LinkError(str(error)) from error
         raise
+
+
+def check_login(cluster: _engine.Cluster, source: str, position: str) -> None:
+    """Connects to a source once, and applies nothing."""
+    try:
+        MySqlApplier(cluster, {state.SOURCE: source, state.BINLOG_POSITION: position}, waits=False)
+    except LinkError as error:
+        raise ReplicationStopped(f"the source cannot be reached: {error}", position=None) from error
 
 
 class MySqlApplier:

@@ -17,19 +17,25 @@ _log = logging.getLogger("aurora_engine.server")
 def provide_password(cluster: _engine.Cluster, password: str | None, *, trust: bool) -> str | None:
     """Sets the password to the given one, or to that of the environment. Otherwise it generates one if none is set.
 
-    Returns the generated password, which the caller must show. An instance that only reads leaves this to the writer.
+    Returns the generated password, which the caller must show. An instance that only reads leaves this to the writer,
+    and a cluster that follows another keeps the password that it has.
     """
     if password is not None:
         _set(cluster, password)
         return None
-    _, is_writable, _ = cluster._own_instance()  # noqa: SLF001 - made for the server
-    if is_writable and os.environ.get(VARIABLE):
+    _, is_writer, _ = cluster._own_instance()  # noqa: SLF001 - made for the server
+    follows = is_writer and cluster.sql("SELECT pg_is_in_recovery()").to_list() == [(True,)]
+    if is_writer and not follows and os.environ.get(VARIABLE):
         _set(cluster, os.environ[VARIABLE])
         return None
+    if follows and os.environ.get(VARIABLE):
+        _log.warning("%s has no effect while the cluster is read-only", VARIABLE)
     if trust or has_password(cluster):
         return None
-    if not is_writable:
-        _log.warning("admin has no password and cannot log in; set one on the writer with ALTER ROLE")
+    if follows or not is_writer:
+        _log.warning(
+            "admin has no password and cannot log in; set one on the cluster's source or writer with ALTER ROLE"
+        )
         return None
     # Hexadecimal digits need no quoting in a URL or a shell.
     generated = secrets.token_hex(16)
