@@ -113,7 +113,7 @@ def test_writes_of_every_interface_arrive_across_a_restart(mysql, tmp_path):
 @pytest.mark.parametrize("start", ["gtid", "offset"])
 def test_a_replica_continues_from_a_dump(mysql, logged, start):
     run(logged, "create table t (id int primary key)", "insert into t values (1)")
-    dump = logged.run("mysqldump", "--single-transaction", "--source-data=2", "--databases", "aurora")
+    dump = logged.run("mysqldump", "--single-transaction", "--source-data=2", "--all-databases")
     file, offset, _ = log_end(logged)
     assert f"SOURCE_LOG_FILE='{file}', SOURCE_LOG_POS={offset};" in dump.stdout, dump.stderr
     run(logged, "insert into t values (2)")
