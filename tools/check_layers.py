@@ -29,18 +29,21 @@ if TYPE_CHECKING:
 
 # What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- session <- sql <-
 # server <- py.
-_BELOW_SHELL = {"page", "redo", "proto", "control", "store", "scan", "engine"}
+_BELOW_SHELL = {"page", "redo", "proto", "control", "store", "scan", "engine", "node", "coordinator"}
 ALLOWED: dict[str, set[str]] = {
     "page": set(),
     "redo": {"page"},
     "proto": {"page", "redo"},
     "control": {"page", "redo", "proto"},
     "store": {"page", "redo", "proto", "control"},
+    "node": {"page", "redo", "proto", "store"},
+    "coordinator": {"page", "redo", "proto", "node"},
+    "net": {"page", "redo", "proto", "store", "node"},
     "scan": {"page"},
     "files": {"page", "scan"},
     "engine": {"page", "redo", "proto", "control", "scan"},
     "backup": {"page", "redo", "proto", "control", "store"},
-    "runtime": _BELOW_SHELL | {"backup"},
+    "runtime": _BELOW_SHELL | {"backup", "net"},
     "sim": _BELOW_SHELL,
     "fuzz": _BELOW_SHELL | {"sim"},
     "shuttle": _BELOW_SHELL | {"runtime"},
@@ -50,10 +53,10 @@ ALLOWED: dict[str, set[str]] = {
     "server": _BELOW_SHELL | {"runtime", "session", "datum", "sql"},
     "py": _BELOW_SHELL | {"files", "runtime", "session", "datum", "sql", "server"},
 }
-SHELLS = {"backup", "files", "runtime", "session", "datum", "sql", "server", "shuttle", "py"}
+SHELLS = {"backup", "files", "net", "runtime", "session", "datum", "sql", "server", "shuttle", "py"}
 TESTING = {"sim", "fuzz", "shuttle"}
 # Crates that must list their modules in order.
-LAYERED = {"store", "scan", "files", "engine", "backup", "runtime", "session", "datum", "sql", "server", "py"}
+LAYERED = set("store node coordinator net scan files engine backup runtime session datum sql server py".split())
 
 # Crates that bring randomness, a clock, threads or an executor of their own.
 BANNED_CRATES = set(

@@ -165,11 +165,29 @@ pub enum Bug {
     BranchBelowFloor,
     /// Backup: an object is deleted as soon as the newest manifest does not name it.
     DeletedAtOnce,
+    /// Node: a rebuilt node answers the fence for the one that was lost.
+    LostCopyNotNoticed,
+    /// Node: the WAL is trimmed before the layers have its records.
+    TrimBeforeFlush,
+    /// Node: a copy takes a reference from the writer without having its blob.
+    ReferenceWithoutBlob,
+    /// Node: gossip and recovery bring references without their blobs.
+    GossipWithoutBlob,
+    /// Node: layers get images of what is not durable yet.
+    ImageAboveVdl,
+    /// Node: a log-only copy acts as if it had dropped nothing.
+    TailPassesForFull,
+    /// Node: a copy serves a read for which it is not complete.
+    IncompleteCopyServes,
+    /// Coordinator: a late acknowledgement of a lost node counts for its successor.
+    LateAckOfLostNode,
+    /// Coordinator: a late acknowledgement of a copy that moved away counts for the next copy on that node.
+    LateAckOfMovedCopy,
 }
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 54] = [
+    pub const ALL: [Bug; 63] = [
         Bug::ReadOnlyAtNumbered,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -224,6 +242,15 @@ impl Bug {
         Bug::LogGoesOnOverCollected,
         Bug::BranchBelowFloor,
         Bug::DeletedAtOnce,
+        Bug::LostCopyNotNoticed,
+        Bug::TrimBeforeFlush,
+        Bug::ReferenceWithoutBlob,
+        Bug::GossipWithoutBlob,
+        Bug::ImageAboveVdl,
+        Bug::TailPassesForFull,
+        Bug::IncompleteCopyServes,
+        Bug::LateAckOfLostNode,
+        Bug::LateAckOfMovedCopy,
     ];
 }
 

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use aurora_page::{Lsn, VolumeId};
 use aurora_redo::{History, PgId, Record};
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::quorum::NodeId;
 
 /// The answer to a batch: how far this copy is complete.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Ack {
     /// The protection group.
     pub pg: PgId,
@@ -137,7 +138,7 @@ pub enum Refuse {
 }
 
 /// What a copy answers to a fence, and only the answer to the fence of the recovery's own epoch counts.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Inventory {
     /// The protection group.
     pub pg: PgId,
@@ -180,7 +181,7 @@ pub struct CopyState {
 }
 
 /// A stretch of the group's records that exists and is not here: above `after`, up to and with `upto`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Gap {
     /// The last LSN before it.
     pub after: Lsn,

@@ -15,6 +15,7 @@
 
 use aurora_page::Lsn;
 use aurora_redo::{History, PgBatch, PgId, Record};
+use serde::{Deserialize, Serialize};
 
 use crate::answer::Gap;
 use crate::copy::Copy;
@@ -27,7 +28,7 @@ pub const SUMMARY_GAPS_MAX: usize = 16;
 pub const ASKS_MAX: usize = 64;
 
 /// What a copy has, in short.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Summary {
     /// The protection group.
     pub pg: PgId,
@@ -46,7 +47,7 @@ pub struct Summary {
 }
 
 /// A request for records.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Ask {
     /// The protection group.
     pub pg: PgId,
@@ -57,7 +58,7 @@ pub struct Ask {
 }
 
 /// Records for an [`Ask`].
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Answer {
     /// The records; possibly none.
     pub batch: PgBatch,

@@ -118,6 +118,8 @@ pub struct Manifest {
     pub created_us: i64,
 }
 
+aurora_page::serde_by_codec!(Manifest);
+
 /// What a new cluster starts from.
 #[derive(Clone, Debug)]
 pub struct NewCluster {

@@ -22,6 +22,7 @@ use std::sync::Arc;
 
 use aurora_page::Lsn;
 use aurora_redo::{History, PgId};
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::answer::{Ack, Inventory};
@@ -110,7 +111,7 @@ pub enum RecoveryError {
 }
 
 /// One re-replication: records with the blobs that they refer to, or pages as well, from one copy to another.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Job {
     /// The protection group.
     pub pg: PgId,

@@ -10,6 +10,7 @@
 
 use aurora_page::{Lsn, PageId, VolumeId};
 use bytes::Bytes;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use crate::record::{flag, link};
 use crate::varint::{Reader, put_i64, put_u64};
@@ -76,6 +77,19 @@ impl Last {
             };
         }
         flags
+    }
+}
+
+impl Serialize for PgBatch {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_bytes(&self.encode())
+    }
+}
+
+impl<'de> Deserialize<'de> for PgBatch {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<PgBatch, D::Error> {
+        let bytes = Bytes::copy_from_slice(Deserialize::deserialize(from)?);
+        PgBatch::decode(bytes).map_err(de::Error::custom)
     }
 }
 

@@ -34,7 +34,7 @@ pub struct MtrRecord {
     pub op: Bytes,
 }
 
-fn read_op<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Bytes, D::Error> {
+pub(crate) fn read_op<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Bytes, D::Error> {
     <&[u8]>::deserialize(from).map(Bytes::copy_from_slice)
 }
 

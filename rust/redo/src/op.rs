@@ -7,6 +7,7 @@
 
 use aurora_page::{ExtentState, ObjectId, PageId};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use crate::RedoError;
@@ -14,7 +15,9 @@ use crate::list::{EntriesRef, RowsRef};
 use crate::varint::{Reader, put_u64};
 
 /// Name of a blob: sealed pages that all copies hold beside the log, given by bulk load.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct BlobId(pub u128);
 
 impl BlobId {

@@ -2,12 +2,15 @@
 
 use aurora_page::{Lsn, PageId, VolumeId};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::varint::{Reader, put_i64, put_u64};
 use crate::{Op, RedoError};
 
 /// Number of a protection group: the pages `[n * segment_pages, (n + 1) * segment_pages)`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct PgId(pub u32);
 
 impl std::fmt::Display for PgId {
@@ -17,7 +20,7 @@ impl std::fmt::Display for PgId {
 }
 
 /// A change of one page, with its place in the volume.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// Its number, unique within its origin for ever.
     pub lsn: Lsn,
@@ -32,6 +35,10 @@ pub struct Record {
     /// The last record of an MTR is a consistency point and carries the commit time in microseconds.
     pub cpl: Option<i64>,
     /// The change, encoded ([`Op`]).
+    #[serde(
+        serialize_with = "aurora_page::wire::bytes::serialize",
+        deserialize_with = "crate::mtr::read_op"
+    )]
     pub op: Bytes,
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, PageId, VolumeId};
 use aurora_redo::{BlobId, History, Record};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 /// Sizes and thresholds of a node store.
 #[derive(Clone, Copy, Debug)]
@@ -59,18 +60,26 @@ impl Roots {
 }
 
 /// The sealed form of a page as of one LSN.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Image {
     /// LSN of the page.
     pub lsn: Lsn,
     /// Volume that gave the LSN.
     pub origin: VolumeId,
     /// The sealed page.
+    #[serde(
+        serialize_with = "aurora_page::wire::bytes::serialize",
+        deserialize_with = "read_sealed"
+    )]
     pub sealed: Bytes,
 }
 
+fn read_sealed<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Bytes, D::Error> {
+    <&[u8]>::deserialize(from).map(Bytes::copy_from_slice)
+}
+
 /// All that a copy keeps of one page, for another copy.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PageChain {
     /// The page.
     pub page: PageId,
@@ -81,7 +90,7 @@ pub struct PageChain {
 }
 
 /// A part of what a copy keeps.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Export {
     /// Ascending by page.
     pub chains: Vec<PageChain>,
@@ -93,6 +102,17 @@ pub struct Export {
     pub floor: Lsn,
     /// The newest commit at or below the floor that the source knows.
     pub floor_commit: Option<CommitPoint>,
+}
+
+impl Export {
+    /// About the bytes of its images and records.
+    pub fn bytes(&self) -> u64 {
+        let of_chain = |chain: &PageChain| {
+            let images = chain.images.iter().map(|image| image.sealed.len());
+            (images.chain(chain.records.iter().map(Record::weight))).sum::<usize>()
+        };
+        self.chains.iter().map(of_chain).sum::<usize>() as u64
+    }
 }
 
 /// A damaged part of a layer.
@@ -122,7 +142,7 @@ pub struct ScrubReport {
 }
 
 /// A commit that this node knows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitPoint {
     /// Its LSN, a CPL.
     pub lsn: Lsn,

@@ -376,6 +376,19 @@ impl Config {
         }
     }
 
+    /// Every eighth world has a writer that asks any copy for a page, and nodes that transfer pages in small parts.
+    pub(crate) fn is_rough(&self) -> bool {
+        self.seed % 8 == 7
+    }
+
+    /// Bytes in one part of a transfer between nodes. The repairs of a managed world expect a whole group at once.
+    pub(crate) fn part_bytes(&self) -> u64 {
+        match self.is_rough() && !self.kind.is_managed() {
+            true => self.give_bytes,
+            false => u64::MAX,
+        }
+    }
+
     /// The same world with a mistake built in.
     pub fn with(mut self, bug: InjectedBug) -> Config {
         self.bug = Some(bug);

@@ -28,22 +28,14 @@ pub enum InjectedBug {
     RecoveryFromTwo,
     /// A recovery opens without copying anything to a write quorum.
     NoReplication,
-    /// A node that was created anew passes for the one that was lost.
-    LostCopyNotNoticed,
     /// Some record is applied differently by one copy.
     CopyDiverges,
-    /// The log is trimmed before the layers have it.
-    TrimBeforeFlush,
     /// A commit is two MTRs.
     CommitInTwoParts,
     /// Pages are read from copies that may not have them yet.
     ReadAnywhere,
     /// A reference is logged when one copy has the blob.
     ReferenceBeforeQuorum,
-    /// A copy takes a reference of the writer's whose blob it does not have.
-    ReferenceWithoutBlob,
-    /// Gossip and recoveries bring references without their blobs.
-    GossipWithoutBlob,
     /// A replica becomes the writer before it has applied everything.
     PromotedBehind,
     /// Replicas get an MTR in two parts.
@@ -66,14 +58,10 @@ pub enum InjectedBug {
     StepUnsettled,
     /// A copy gives its inventory, and promises nothing.
     InventoryUnfenced,
-    /// Layers get images of what is not durable yet.
-    ImageAboveVdl,
     /// A page is divided in two MTRs: it is cut, and then what was cut off comes to another page.
     SplitInTwoParts,
     /// A tail gives up what is durable, whoever of the full copies lacks it.
     TailReleasesAll,
-    /// A tail gives records, and says what it has, as if it had given up nothing.
-    TailPassesForFull,
     /// A page that two copies have given for a scan counts twice.
     PagesFoldedTwice,
     /// A machine that starts for the fourth time panics.
@@ -136,7 +124,7 @@ pub enum InjectedBug {
 
 impl InjectedBug {
     /// Those of the shell.
-    pub const SHELL: [InjectedBug; 59] = [
+    pub const SHELL: [InjectedBug; 53] = [
         InjectedBug::AcknowledgeBeforeSync,
         InjectedBug::QuorumOfThree,
         InjectedBug::FenceNotPersisted,
@@ -145,14 +133,10 @@ impl InjectedBug {
         InjectedBug::WindowNotSkipped,
         InjectedBug::RecoveryFromTwo,
         InjectedBug::NoReplication,
-        InjectedBug::LostCopyNotNoticed,
         InjectedBug::CopyDiverges,
-        InjectedBug::TrimBeforeFlush,
         InjectedBug::CommitInTwoParts,
         InjectedBug::ReadAnywhere,
         InjectedBug::ReferenceBeforeQuorum,
-        InjectedBug::ReferenceWithoutBlob,
-        InjectedBug::GossipWithoutBlob,
         InjectedBug::PromotedBehind,
         InjectedBug::RedoInParts,
         InjectedBug::ManifestBeforeObjects,
@@ -164,10 +148,8 @@ impl InjectedBug {
         InjectedBug::BlobOverwritten,
         InjectedBug::StepUnsettled,
         InjectedBug::InventoryUnfenced,
-        InjectedBug::ImageAboveVdl,
         InjectedBug::SplitInTwoParts,
         InjectedBug::TailReleasesAll,
-        InjectedBug::TailPassesForFull,
         InjectedBug::PagesFoldedTwice,
         InjectedBug::PanicAtStart,
         InjectedBug::SilenceUnnoticed,
@@ -225,7 +207,9 @@ impl InjectedBug {
                 | Bug::BranchBelowFloor
                 | Bug::DeletedAtOnce,
             ) => Some(Kind::Backup),
-            InjectedBug::TailReleasesAll | InjectedBug::TailPassesForFull => Some(Kind::Tails),
+            InjectedBug::TailReleasesAll | InjectedBug::In(Bug::TailPassesForFull) => {
+                Some(Kind::Tails)
+            }
             InjectedBug::PagesFoldedTwice | InjectedBug::In(Bug::PatchesIgnored) => {
                 Some(Kind::Database(Workload::Scans))
             }

@@ -9,6 +9,8 @@ use std::collections::BTreeSet;
 use aurora_control::Placement;
 use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
 use aurora_control::placement::without_spare;
+use aurora_coordinator::Send;
+use aurora_node::{Out, ToInstance, ToNode};
 use aurora_proto::{Manifest, Membership, MetaStore, NewCluster, NodeId, NodeInfo, NodeSet};
 use aurora_redo::PgId;
 
@@ -18,10 +20,10 @@ use crate::env::digest::Contents;
 use crate::env::meta::SimMeta;
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
-use crate::storage::machine::{CLUSTER, Machine, Out, node_dir};
+use crate::storage::machine::{CLUSTER, Machine, node_dir};
 use crate::world::ORIGIN;
-use crate::world::messages::{ToInstance, ToNode};
-use crate::writer::instance::{Instance, PATIENCE_US, Phase, Send, Step};
+use crate::world::messages::payload_bytes;
+use crate::writer::instance::{Instance, PATIENCE_US, Phase, Step};
 use crate::writer::random_mtrs::{self, Heads};
 
 /// Commits that are counted.
@@ -240,20 +242,20 @@ impl<'a> Volume<'a> {
             let (mut touched, mut outs) = (BTreeSet::new(), Vec::new());
             for (node, message) in std::mem::take(&mut queue) {
                 self.traffic.sent += 1;
-                self.traffic.bytes += message.payload_bytes();
+                self.traffic.bytes += payload_bytes(&message);
                 if self.down.contains(node) {
                     continue;
                 }
                 let machine = usize::from(node.0);
                 touched.insert(machine);
-                outs.extend(self.machines[machine].handle(node, self.instance.id, message));
+                outs.extend(self.machines[machine].handle(node, self.instance.caller(), message));
             }
             for machine in touched {
                 outs.extend(self.machines[machine].sync());
             }
             for out in outs {
                 match out {
-                    Out::Reply { node, message, .. } => answers.push((node, message)),
+                    Out::Reply(reply) => answers.push((reply.node, reply.message)),
                     Out::Peer { to, message, .. } => queue.push((to, message)),
                     Out::Violation(what) | Out::Failed(what) => return Err(what),
                     Out::Note(_) => {}
@@ -399,9 +401,12 @@ impl<'a> Volume<'a> {
         let began = (self.clock)();
         for (node, answer) in answers {
             match answer {
-                ToInstance::Inventory(inventory) => {
+                ToInstance::Inventory {
+                    inventory,
+                    released,
+                } => {
                     costs.listed += inventory.records.len() as u64;
-                    checked(self.instance.on_inventory(inventory))?;
+                    checked(self.instance.on_inventory(inventory, released))?;
                 }
                 ToInstance::Ack(ack) => checked(self.instance.on_ack(node, &ack))?,
                 _ => {}

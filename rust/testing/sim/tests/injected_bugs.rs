@@ -248,7 +248,7 @@ const KNOWN: [Known; 113] = [
         "[10] n# has given up pg# to #, of which",
     ),
     known(
-        InjectedBug::TailPassesForFull,
+        InjectedBug::In(Bug::TailPassesForFull),
         Kind::Tails,
         2,
         "n# cannot read page # at #: page",
@@ -308,7 +308,7 @@ const KNOWN: [Known; 113] = [
         "[10] pg# is to be complete to # on a write quorum of",
     ),
     known(
-        InjectedBug::LostCopyNotNoticed,
+        InjectedBug::In(Bug::LostCopyNotNoticed),
         Kind::Database(Workload::Bank),
         0,
         "[14] the volume does not come to",
@@ -320,7 +320,7 @@ const KNOWN: [Known; 113] = [
         "page # at # of n#: expected",
     ),
     known(
-        InjectedBug::TrimBeforeFlush,
+        InjectedBug::In(Bug::TrimBeforeFlush),
         Kind::Pages,
         0,
         "[8] n# told that pg# is complete",
@@ -344,13 +344,13 @@ const KNOWN: [Known; 113] = [
         "record # refers to blob #b#, which",
     ),
     known(
-        InjectedBug::ReferenceWithoutBlob,
+        InjectedBug::In(Bug::ReferenceWithoutBlob),
         Kind::Database(Workload::Load),
         0,
         "n# is complete to #, beyond the",
     ),
     known(
-        InjectedBug::GossipWithoutBlob,
+        InjectedBug::In(Bug::GossipWithoutBlob),
         Kind::Database(Workload::Load),
         1,
         "n# is complete to #, beyond the reference",
@@ -404,7 +404,7 @@ const KNOWN: [Known; 113] = [
         "[10] pg# is to be complete to #",
     ),
     known(
-        InjectedBug::ImageAboveVdl,
+        InjectedBug::In(Bug::ImageAboveVdl),
         Kind::Pages,
         0,
         "layer # of n# has images up",
@@ -774,19 +774,19 @@ fn mistakes_are_found_in_clusters_that_look_after_themselves() {
             "[10] n# has given up",
         ),
         known(
-            InjectedBug::GossipWithoutBlob,
+            InjectedBug::In(Bug::GossipWithoutBlob),
             Kind::Loading,
             0,
             "n# cannot read page # at #: page #: blob",
         ),
         known(
-            InjectedBug::GossipWithoutBlob,
+            InjectedBug::In(Bug::GossipWithoutBlob),
             Kind::Embedded,
             8,
             "the tail n# is complete to #, beyond the reference",
         ),
         known(
-            InjectedBug::TrimBeforeFlush,
+            InjectedBug::In(Bug::TrimBeforeFlush),
             Kind::Embedded,
             0,
             "[8] n# told that",

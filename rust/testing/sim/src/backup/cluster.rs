@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use aurora_control::backup::{self as decide, BaseFacts};
+use aurora_node::Node;
+use aurora_node::Out;
 use aurora_page::{Lsn, crc32c};
 use aurora_proto::{Manifest, NodeId};
 use aurora_redo::{BlobId, PgId};
@@ -11,8 +13,6 @@ use aurora_store::{NodeStore, SealedFile, StoreError};
 use super::desk::{Answer, Moment, Taken};
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::storage::machine::Out;
-use crate::storage::node::Node;
 use crate::world::World;
 use crate::writer::instance::Instance;
 
@@ -26,7 +26,7 @@ impl World {
             // A writer that knows that it was overtaken must not say what its backup is.
             Some(writing) if writing.writer().fenced_by().is_none() => {
                 Answer::Moment(Box::new(Moment {
-                    manifest: writing.manifest.clone(),
+                    manifest: writing.roster.manifest.clone(),
                     vdl: writing.writer().vdl(),
                 }))
             }
@@ -62,7 +62,10 @@ impl World {
         };
         let is_damaged = |node: &NodeId| {
             let machine = &self.machines[self.home[node]];
-            let store = machine.nodes.get(node).and_then(|node| node.store.as_ref());
+            let store = machine
+                .nodes
+                .get(node)
+                .and_then(|node| node.store.as_deref());
             store.is_none_or(|store| !store.damage().is_empty())
         };
         let nodes = manifest.nodes.iter().map(|info| info.id);
@@ -92,7 +95,7 @@ impl World {
         let store = machine
             .nodes
             .get(&node)
-            .and_then(|node| node.store.as_ref());
+            .and_then(|node| node.store.as_deref());
         let known_as = (node, machine.incarnation(node).unwrap_or(0));
         let (from, upto) = decide::next_stretch(&moment.manifest, &[known_as], from, upto);
         let read = store.map(|store| store.records_in(from, upto, &histories, bytes));
@@ -125,7 +128,7 @@ impl World {
         }
         let clock_us = self.clock_us();
         let machine = &self.machines[home];
-        let Some(store) = machine.nodes.get(&node).and_then(|n| n.store.as_ref()) else {
+        let Some(store) = machine.nodes.get(&node).and_then(|n| n.store.as_deref()) else {
             return Answer::None;
         };
         let Ok(sealed) = store.sealed() else {
@@ -181,7 +184,7 @@ impl World {
             file.file.read_exact_at(&mut bytes, 0).ok()?;
             Some(Answer::File(Arc::new(bytes)))
         };
-        let mut stores = stores.filter_map(|node| node.store.as_ref());
+        let mut stores = stores.filter_map(|node| node.store.as_deref());
         stores.find_map(read).unwrap_or(Answer::None)
     }
 

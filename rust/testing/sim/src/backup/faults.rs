@@ -77,7 +77,7 @@ impl World {
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
-        let (vdl, history) = (writing.writer().vdl(), writing.history.clone());
+        let (vdl, history) = (writing.writer().vdl(), writing.roster.history.clone());
         let edited = if latest.snapshots.len() >= SNAPSHOTS_MAX {
             let name = &self.chaos.pick(&latest.snapshots).name;
             latest.without_snapshot(name)
@@ -94,8 +94,9 @@ impl World {
         };
         let Ok(next) = edited else { return };
         if self.meta.cas(latest.version, &next).is_ok() {
-            writing.manifest = next;
+            writing.roster.manifest = next;
             let names: Vec<_> = writing
+                .roster
                 .manifest
                 .snapshots
                 .iter()
@@ -130,7 +131,10 @@ impl World {
         let roots = Roots {
             vdl,
             open_reads: Vec::new(),
-            window_start: writing.history.floor(Lsn(vdl.0.saturating_sub(back))),
+            window_start: writing
+                .roster
+                .history
+                .floor(Lsn(vdl.0.saturating_sub(back))),
             pinned,
         };
         let floor = collection_floor(&kept, &roots);
@@ -140,7 +144,7 @@ impl World {
         {
             let version = self.meta.latest().version;
             if next.version == version + 1 && self.meta.cas(version, &next).is_ok() {
-                writing.manifest = next;
+                writing.roster.manifest = next;
             }
         }
         let latest = self.meta.latest();

@@ -275,7 +275,7 @@ impl World {
             return None;
         }
         let node = machine.alive(node).filter(|node| node.installed == epoch)?;
-        Some(node.store.as_ref()?.materialise(page, at, &node.history))
+        Some(node.store.as_deref()?.materialise(page, at, &node.history))
     }
 
     /// Nodes that have everything again count as sound.
@@ -288,13 +288,13 @@ impl World {
         for id in self.harmed {
             let machine = &self.machines[self.home[&id]];
             // What it has only in memory yet binds it to nothing.
-            if machine.is_armed(id) || !machine.pending.is_empty() {
+            if machine.is_armed(id) || machine.has_pending() {
                 continue;
             }
             let Some(node) = machine.nodes.get(&id) else {
                 continue;
             };
-            let Some(store) = node.store.as_ref().filter(|store| store.is_alive()) else {
+            let Some(store) = node.store.as_deref().filter(|store| store.is_alive()) else {
                 continue;
             };
             let known = latest
@@ -347,10 +347,10 @@ impl World {
             .values()
             .map(|copy| (copy.state().pg, copy.scl(), copy.is_open()))
             .collect();
-        let damage = node.store.as_ref().map(|store| store.damage());
+        let damage = node.store.as_deref().map(|store| store.damage());
         let made = machine.incarnation(id);
         let armed = machine.is_armed(id);
-        let sound = node.store.as_ref().map(sound);
+        let sound = node.store.as_deref().map(sound);
         format!(
             "{id}: made {made:?} of {info:?}, installed {}, {scls:?}, damage {damage:?}, sound {sound:?}, armed {armed}, epoch {}",
             node.installed,
@@ -393,7 +393,7 @@ impl World {
             let members = members.unwrap_or_default();
             let tail = self
                 .model
-                .tail(self.pages_of(pg), writer.vdl(), &writing.history);
+                .tail(self.pages_of(pg), writer.vdl(), &writing.roster.history);
             for (id, home) in self.home.iter().filter(|(id, _)| members.contains(**id)) {
                 let copy = self.machines[*home]
                     .nodes

@@ -344,7 +344,7 @@ impl Model {
     /// Every reference to a blob that was ever numbered, with its page and its blob.
     pub fn references(&self) -> impl Iterator<Item = (Lsn, PageId, BlobId)> + '_ {
         let of = |(lsn, (_, change)): (&Lsn, &(VolumeId, Change))| match change {
-            Change::Loaded(record, _) => Some((*lsn, crate::storage::blobs::reference(record)?.0)),
+            Change::Loaded(record, _) => Some((*lsn, aurora_node::reference(record)?.0)),
             Change::Refer(_, blob, _) => Some((*lsn, *blob)),
             _ => None,
         };

@@ -12,6 +12,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aurora_node::Out;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId};
 use aurora_redo::History;
@@ -19,7 +20,7 @@ use aurora_store::{MemDisk, StoreError};
 use volume::{Asleep, Seed, Site, Volume, Wrong};
 
 use crate::env::rng::Rng;
-use crate::storage::machine::{Machine, Out, node_dir};
+use crate::storage::machine::{Machine, node_dir};
 use crate::world::World;
 
 mod volume;
@@ -156,7 +157,7 @@ impl World {
         let index = self.home[&node];
         let (number, site) = new_site(clones, &self.machines[index]);
         let store = self.machines[index].nodes.get(&node);
-        let Some(store) = store.and_then(|node| node.store.as_ref()) else {
+        let Some(store) = store.and_then(|node| node.store.as_deref()) else {
             return;
         };
         let forked = Volume::fork(store, seed, &site, number);

@@ -47,7 +47,7 @@ impl World {
         let session = Rc::new(Session {
             id,
             epoch,
-            history: Arc::clone(&writing.history),
+            history: Arc::clone(&writing.roster.history),
             volume: writing.volume.clone(),
             members: Rc::new(Members::new(engine, config, self.config.bug)),
             seat: None,

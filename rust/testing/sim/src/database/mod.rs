@@ -328,7 +328,7 @@ impl World {
             return false;
         }
         if let Some(writing) = self.writing_of(session.id) {
-            writing.manifest = next;
+            writing.roster.manifest = next;
             let pg = writing.writer().add_pg(members);
             writing.volume.grown();
             let id = session.id;

@@ -3,24 +3,21 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use aurora_coordinator::{next_copy, read_point};
+use aurora_node::{NoPage, ToNode};
 use aurora_page::{Lsn, Page, PageId};
-use aurora_proto::{NodeId, NodeSet, ReadRouter};
+use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::PgId;
-use aurora_store::StoreError;
 
 use crate::database::TaskId;
 use crate::database::members::Member;
 use crate::database::session::{Response, Session};
-use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::storage::machine::{Machine, Out};
 use crate::world::World;
-use crate::world::messages::{Event, ToInstance, ToNode};
+use crate::world::messages::Event;
 
 /// A read that nobody answers is given up.
 pub(crate) const READ_US_MAX: u64 = 6_000_000;
-/// A read is asked of another copy after so long at the latest.
-pub(crate) const ASK_AGAIN_US_MAX: u64 = 120_000;
 
 /// A read on its way.
 #[derive(Debug)]
@@ -37,32 +34,6 @@ pub(crate) struct Read {
     pub(crate) began_us: u64,
 }
 
-/// What a node says instead of a page.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NoPage {
-    /// What was to be read is collected.
-    TooOld,
-    /// Its copy is damaged, or it does not hold the epoch.
-    Other,
-}
-
-/// One of `candidates` that was not `asked` yet, and the time after which to ask again. When all were asked, the round starts over.
-pub(crate) fn choose_copy(
-    router: &mut ReadRouter,
-    candidates: NodeSet,
-    asked: &mut NodeSet,
-) -> (Option<NodeId>, u64) {
-    let Some(node) = router.choose(candidates.difference(*asked)) else {
-        *asked = NodeSet::EMPTY;
-        return (None, ASK_AGAIN_US_MAX);
-    };
-    asked.insert(node);
-    (
-        Some(node),
-        router.hedge_after_us(node).min(ASK_AGAIN_US_MAX),
-    )
-}
-
 impl World {
     /// Asks the next copy for a page, and sees to it that another one is asked if it does not answer.
     pub(crate) fn ask_copy(&mut self, ticket: u64) {
@@ -73,21 +44,23 @@ impl World {
         };
         let pg = PgId((read.page.0 / self.config.segment_pages) as u32);
         let writer = read.session.volume.writer();
-        let candidates = match anywhere {
-            true => writer.membership(pg).map_or(NodeSet::EMPTY, |m| m.nodes()),
-            false => writer.readable(pg, read.at).difference(self.tails),
-        };
-        let epoch = writer.epoch();
+        let (mut point, mut candidates) = read_point(&writer, pg, read.at);
+        if anywhere || self.config.is_rough() {
+            candidates = writer.membership(pg).map_or(NodeSet::EMPTY, |m| m.nodes());
+        }
+        if anywhere {
+            point.need = Lsn::NONE;
+        }
+        let candidates = candidates.difference(self.tails);
         drop(writer);
-        let (node, delay) = choose_copy(&mut base.router, candidates, &mut read.asked);
-        let (from, page, at) = (read.session.id, read.page, read.at);
+        let (node, delay) = next_copy(&mut base.router, candidates, &mut read.asked);
+        let (from, page) = (read.session.id, read.page);
         self.queue.after(delay, Event::AskAgain(ticket));
         if let Some(node) = node {
             let message = ToNode::Read {
                 read: ticket,
                 page,
-                at,
-                epoch,
+                point,
             };
             self.send(from, vec![(node, message)]);
         }
@@ -136,36 +109,5 @@ impl World {
                 read.too_old |= no_page == NoPage::TooOld;
             }
         }
-    }
-}
-
-impl Machine {
-    pub(crate) fn on_read(
-        &mut self,
-        id: NodeId,
-        from: InstanceId,
-        (read, page, at, epoch): (u64, PageId, Lsn, u64),
-        outs: &mut Vec<Out>,
-    ) {
-        let Some(node) = self.alive(id) else { return };
-        let Some(store) = &node.store else { return };
-        let page = match node.installed == epoch {
-            false => Err(NoPage::Other),
-            true => match store.materialise(page, at, &node.history) {
-                Ok(page) => Ok(Arc::new(page)),
-                Err(StoreError::BelowFloor { .. }) => Err(NoPage::TooOld),
-                Err(error) => {
-                    outs.push(Out::Note(format!(
-                        "{id} cannot read page {page} at {at}: {error}"
-                    )));
-                    Err(NoPage::Other)
-                }
-            },
-        };
-        outs.push(Out::Reply {
-            to: from,
-            node: id,
-            message: ToInstance::Page { read, page },
-        });
     }
 }

@@ -6,25 +6,22 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use aurora_coordinator::{next_copy, read_point};
+use aurora_node::{NoPage, Scanned, ToNode};
 use aurora_page::{Lsn, PageId};
 use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::PgId;
-use aurora_store::{ScanPage, StoreError};
+use aurora_store::ScanPage;
 
-use crate::database::reads::{NoPage, READ_US_MAX, choose_copy};
+use crate::database::reads::READ_US_MAX;
 use crate::database::session::{Response, Session};
 use crate::database::{Base, TaskId};
-use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::storage::machine::{Machine, Out};
 use crate::world::World;
-use crate::world::messages::{Event, ToInstance, ToNode};
+use crate::world::messages::Event;
 
 /// Pages in one answer: few, so that copies die in the middle of a part.
 const PAGES_MAX: usize = 4;
-
-/// A page for a scan, or why not.
-pub type Scanned = (PageId, Result<Arc<ScanPage>, NoPage>);
 
 /// A part on its way.
 #[derive(Debug)]
@@ -66,17 +63,16 @@ impl World {
         };
         let pg = PgId((first.0 / self.config.segment_pages) as u32);
         let writer = scanning.session.volume.writer();
-        let (candidates, epoch) = (writer.readable(pg, scanning.at), writer.epoch());
+        let (point, candidates) = read_point(&writer, pg, scanning.at);
         drop(writer);
-        let (node, delay) = choose_copy(&mut base.router, candidates, &mut scanning.asked);
-        let (from, at) = (scanning.session.id, scanning.at);
+        let (node, delay) = next_copy(&mut base.router, candidates, &mut scanning.asked);
+        let from = scanning.session.id;
         self.queue.after(delay, Event::AskAgain(ticket));
         if let Some(node) = node {
             let message = ToNode::Scan {
                 read: ticket,
                 pages,
-                at,
-                epoch,
+                point,
             };
             self.send(from, vec![(node, message)]);
         }
@@ -105,7 +101,7 @@ impl World {
             return;
         };
         let (mut failed, mut too_old) = (false, false);
-        for (id, page) in pages {
+        for Scanned(id, page) in pages {
             match page {
                 Ok(page) if twice || scanning.lacks(id) => scanning.found.push((id, page)),
                 Ok(_) => {}
@@ -126,38 +122,5 @@ impl World {
             return self.end_scan(ticket, Response::TooOld);
         }
         scanning.too_old |= too_old;
-    }
-}
-
-impl Machine {
-    pub(crate) fn on_scan(
-        &mut self,
-        id: NodeId,
-        from: InstanceId,
-        (read, pages, at, epoch): (u64, Vec<PageId>, Lsn, u64),
-        outs: &mut Vec<Out>,
-    ) {
-        let Some(node) = self.alive(id) else { return };
-        let Some(store) = &node.store else { return };
-        let mut scan = |page| match store.scan_page(page, at, &node.history) {
-            Ok(page) => Ok(Arc::new(page)),
-            Err(StoreError::BelowFloor { .. }) => Err(NoPage::TooOld),
-            Err(error) => {
-                let what = format!("{id} cannot scan page {page} at {at}: {error}");
-                outs.push(Out::Note(what));
-                Err(NoPage::Other)
-            }
-        };
-        let is_installed = node.installed == epoch;
-        let pages = pages.into_iter().map(|page| match is_installed {
-            true => (page, scan(page)),
-            false => (page, Err(NoPage::Other)),
-        });
-        let pages = pages.collect();
-        outs.push(Out::Reply {
-            to: from,
-            node: id,
-            message: ToInstance::Scanned { read, pages },
-        });
     }
 }

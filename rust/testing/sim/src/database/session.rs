@@ -16,6 +16,7 @@ use aurora_engine::{
     Attempt, Commit, Engine, EngineError, ErrorClass, Isolation, LoadPart, LockWait, LockWaker,
     Mode, Stop, Table, Txn, TxnId,
 };
+use aurora_node::Blob;
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Refused;
 use aurora_redo::{BlobId, History, PgId};
@@ -27,7 +28,6 @@ use crate::database::members::{Member, Members};
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
 use crate::managed::Occurrence;
-use crate::storage::blobs::Sealed;
 use crate::writer::volume::SimVolume;
 
 /// One engine over one opening of the volume. Clients of a writer that was overtaken go on with theirs until they notice.
@@ -111,7 +111,7 @@ pub enum Request {
     /// A lock that another transaction has.
     Lock(Rc<Session>, LockWait),
     /// A blob of a bulk load at a write quorum.
-    Store(Rc<Session>, Arc<Sealed>),
+    Store(Rc<Session>, Arc<Blob>),
 }
 
 /// How a wait ended.
@@ -153,7 +153,7 @@ pub struct Hub {
     pub(crate) epoch: Cell<u64>,
     pub(crate) tables: RefCell<Vec<(Arc<Table>, Vec<aurora_engine::Run>)>>,
     /// Every blob that a client ever sealed: what references mean.
-    pub(crate) blobs: RefCell<BTreeMap<BlobId, Arc<Sealed>>>,
+    pub(crate) blobs: RefCell<BTreeMap<BlobId, Arc<Blob>>>,
     /// Blobs of which parts are still to come.
     pub(crate) open_blobs: RefCell<BTreeMap<BlobId, Vec<Bytes>>>,
     pub(crate) commits: Cell<u64>,
@@ -494,7 +494,7 @@ impl Client {
             open.insert(part.blob, pages);
             return Ok(false);
         }
-        let sealed = Arc::new(Sealed {
+        let sealed = Arc::new(Blob {
             id: part.blob,
             pg: PgId(part.segment as u32),
             pages,

@@ -133,6 +133,12 @@ impl Net {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct InstanceId(pub u32);
 
+impl From<aurora_node::Caller> for InstanceId {
+    fn from(caller: aurora_node::Caller) -> InstanceId {
+        InstanceId(caller.instance as u32)
+    }
+}
+
 impl std::fmt::Display for InstanceId {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "i{}", self.0)

@@ -202,6 +202,7 @@ impl World {
         };
         let vdl = writing.writer().vdl();
         let window_start = writing
+            .roster
             .history
             .floor(Lsn(vdl.0.saturating_sub(self.chaos.below(60))));
         let latest = self.meta.latest();
@@ -221,7 +222,7 @@ impl World {
         if let Some(next) = latest.with_floor(floor)
             && self.meta.cas(latest.version, &next).is_ok()
         {
-            writing.manifest = next;
+            writing.roster.manifest = next;
             self.note(format_args!("the collection floor is {floor}"));
         }
     }
@@ -239,7 +240,7 @@ impl World {
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
-        writing.manifest = next;
+        writing.roster.manifest = next;
         let pg = writing.writer().add_pg(members);
         writing.volume.grown();
         self.note(format_args!("{id} grows the volume by {pg}"));

@@ -296,7 +296,7 @@ impl World {
         let process = match event {
             Event::ToNode { node, .. } => Process::Machine(self.home[node]),
             Event::Sync { machine, .. } | Event::Tend { machine, .. } => Process::Machine(*machine),
-            Event::ToInstance { to, .. } => Process::Instance(*to),
+            Event::ToInstance(reply) => Process::Instance(reply.to.into()),
             Event::Tick(id) | Event::Follow(id, _) => Process::Instance(*id),
             Event::Wake { task, .. } => {
                 Process::Instance(self.base.as_ref().and_then(|base| base.process_of(*task))?)

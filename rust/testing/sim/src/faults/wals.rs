@@ -16,7 +16,7 @@ impl World {
         let machine = &self.machines[0];
         let is_sound = |wals: &aurora_store::WalSet| wals.faults().is_empty();
         let bears = machine.has_zone_wals() && !machine.wal_is_damaged;
-        if !bears || !machine.log.as_ref().is_some_and(is_sound) {
+        if !bears || !machine.log.as_deref().is_some_and(is_sound) {
             return;
         }
         let place = self.chaos.pick(&machine.wal_layout(true).places).clone();

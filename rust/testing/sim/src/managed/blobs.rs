@@ -1,15 +1,15 @@
 //! Blobs go before the chunk of a repair that refers to them, from the same source, as in `runtime::hydrate`.
 
+use aurora_node::{Out, ToNode, referred_to};
+use aurora_page::injected_bug::Bug;
 use aurora_proto::NodeId;
 use aurora_redo::PgId;
 
 use super::Occurrence;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::storage::blobs::referred_to;
-use crate::storage::machine::Out;
 use crate::world::World;
-use crate::world::messages::ToNode;
+use crate::world::messages::payload_bytes;
 
 impl World {
     /// Brings the blobs that a copy lacks for a chunk; gives their bytes. Without one that the source cannot give, the chunk is not taken.
@@ -20,12 +20,14 @@ impl World {
         writer: InstanceId,
     ) -> u64 {
         let blobs = match chunk {
-            _ if self.config.has(InjectedBug::GossipWithoutBlob) => return 0,
+            _ if self.config.has(InjectedBug::In(Bug::GossipWithoutBlob)) => return 0,
             ToNode::Answer(answer) => referred_to(&answer.batch.records, &[]),
-            ToNode::Hydrate { answer, exports } => referred_to(&answer.batch.records, exports),
+            ToNode::Hydrate { answer, pages, .. } => {
+                referred_to(&answer.batch.records, &pages.exports)
+            }
             _ => return 0,
         };
-        let mut bytes = 0;
+        let (mut bytes, writer) = (0, self.caller(writer));
         for blob in blobs {
             if self.store_of(to).is_none_or(|store| store.has_blob(blob)) {
                 continue;
@@ -34,7 +36,7 @@ impl World {
             let want = ToNode::WantBlob { asker, pg, blob };
             let mut outs = self.machines[self.home[&from]].handle(from, writer, want);
             if let Some(Out::Peer { message, .. }) = outs.pop() {
-                bytes += message.payload_bytes();
+                bytes += payload_bytes(&message);
                 self.on_node_message(to, writer, message);
                 self.count(self.occasion_of_blob(pg, to));
             }

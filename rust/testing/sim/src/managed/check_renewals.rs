@@ -42,7 +42,7 @@ impl World {
             } else if is_same && !self.harmed.contains(id) {
                 self.count(Occurrence::RenewedNodeFilled);
             } else if is_same {
-                self.check_counted(by, id);
+                self.check_counted(by, id, None);
                 self.managed.renewed.filling.insert(id, (by, incarnation));
             }
         }
@@ -59,7 +59,7 @@ impl World {
         let is_safe = groups.all(|(pg, members)| {
             let pgcl = writing.writer().pgcl(pg);
             let has_all =
-                |id: &NodeId| pgcl.is_none() || writing.scls.get(&(pg, *id)) >= Some(&pgcl);
+                |id: &NodeId| pgcl.is_none() || writing.roster.scls.get(&(pg, *id)) >= Some(&pgcl);
             let others = members.nodes().difference(lost).iter().filter(has_all);
             members.settled() && members.write_quorum().satisfied(others.collect())
         });
@@ -78,7 +78,9 @@ impl World {
         };
         let vdl = writing.writer().vdl();
         for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs) {
-            let tail = self.model.tail(self.pages_of(pg), vdl, &writing.history);
+            let tail = self
+                .model
+                .tail(self.pages_of(pg), vdl, &writing.roster.history);
             // What is lost after it was told is the fault of whatever lost it. One that is being filled has told what it has.
             let is_excused = |id: &NodeId| {
                 self.harmed.contains(*id) && !self.managed.renewed.filling.contains_key(id)
@@ -100,7 +102,7 @@ impl World {
         self.count_if_tail(info.id, Occurrence::TailRenewed);
         let filling = &mut self.managed.renewed.filling;
         filling.insert(info.id, (writer, info.incarnation));
-        self.check_counted(writer, info.id);
+        self.check_counted(writer, info.id, None);
     }
 
     /// A machine has started, and has read its log.
@@ -118,12 +120,13 @@ impl World {
     }
 
     /// The writer takes a node for complete only as far as this making of it has said so.
-    fn check_counted(&mut self, writer: InstanceId, id: NodeId) {
+    pub(crate) fn check_counted(&mut self, writer: InstanceId, id: NodeId, only: Option<PgId>) {
         let Some(writing) = self.instances[&writer].written() else {
             return;
         };
         let wrong = (0..self.meta.latest().pgs.len() as u32)
             .map(PgId)
+            .filter(|pg| only.is_none_or(|only| only == *pg))
             .find(|pg| {
                 let (writer, told) = (writing.writer(), self.told(id, *pg));
                 writer.pgcl(*pg) > told && writer.readable(*pg, told.next()).contains(id)

@@ -34,8 +34,8 @@ impl World {
         };
         let end = self.meta.latest().pgs.len() as u64 * self.config.segment_pages;
         let quarter = end - self.config.segment_pages / 4..end;
-        let newest = self.model.tail(quarter, Lsn::MAX, &writing.history);
-        !newest.is_none() && newest >= writing.history.first_new_lsn()
+        let newest = self.model.tail(quarter, Lsn::MAX, &writing.roster.history);
+        !newest.is_none() && newest >= writing.roster.history.first_new_lsn()
     }
 
     fn count_growth(&mut self, writer: InstanceId) {

@@ -3,12 +3,12 @@
 use aurora_control::moves::Step;
 use aurora_control::placement::has_spare;
 use aurora_control::{Geometry, geometry};
+use aurora_node::Out;
 use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo, NodeSet};
 
 use super::{NARROW_LOOKS, Occurrence};
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::storage::machine::Out;
 use crate::world::{World, node_info};
 use crate::writer::instance::Instance;
 use crate::writer::rebalance::Change;
@@ -88,7 +88,7 @@ impl World {
         let is_done = self.meta.cas(next.version - 1, &next).is_ok();
         if is_done {
             let tails = next.tails();
-            writing.manifest = next;
+            writing.roster.manifest = next;
             self.set_tails(tails);
         }
         is_done

@@ -3,14 +3,13 @@
 
 use aurora_control::liveness::Absences;
 use aurora_control::{Seen, renewals};
+use aurora_node::Out;
 use aurora_proto::{Ack, Manifest, NodeId, NodeInfo, NodeSet};
 
 use super::{Occurrence, RENEW_LOOKS};
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::storage::machine::Out;
 use crate::world::World;
-use crate::world::messages::{Event, ToInstance, ToNode};
 use crate::writer::instance::{Instance, Writing};
 
 /// For how long nodes have been lost.
@@ -96,22 +95,8 @@ impl World {
         if self.config.has(InjectedBug::LostStillCounts) {
             acknowledge_again(writing, ids);
         }
-        writing.scls.retain(|(_, node), _| !ids.contains(*node));
+        writing.roster.retire(ids);
         self.forget_stored(ids);
-        // In the product these are calls to the node that is lost, and none gets to its successor. A message names no incarnation.
-        self.queue.cancel(|event| match event {
-            Event::ToInstance {
-                node,
-                message: ToInstance::Ack(_) | ToInstance::BlobStored { .. },
-                ..
-            }
-            | Event::ToNode {
-                node,
-                message: ToNode::Read { .. },
-                ..
-            } => ids.contains(*node),
-            _ => false,
-        });
         true
     }
 
@@ -134,9 +119,10 @@ impl World {
     /// The node is in the manifest: it takes part from here on.
     fn join(&mut self, writer: InstanceId, info: &NodeInfo) {
         if let Some(writing) = self.instances.get_mut(&writer).and_then(Instance::writing) {
-            writing.uninstalled.insert(info.id);
+            writing.roster.uninstalled.insert(info.id);
         }
         self.note(format_args!("{writer} makes {} anew", info.id));
+        self.repeat_old_acks(info.id, None);
         self.watch_renewed(writer, info);
     }
 }
@@ -144,7 +130,7 @@ impl World {
 /// The injected bug: the last acknowledgements of lost nodes come once more, when they have been forgotten.
 fn acknowledge_again(writing: &Writing, ids: NodeSet) {
     let epoch = writing.writer().epoch();
-    for (&(pg, node), &scl) in &writing.scls {
+    for (&(pg, node), &scl) in &writing.roster.scls {
         if ids.contains(node) {
             writing.writer().on_ack(
                 node,

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use aurora_control::by_need;
 use aurora_control::repair::{AT_ONCE_MAX, BackOff, Budget, next_source};
+use aurora_node::Out;
+use aurora_node::ToNode;
 use aurora_page::Lsn;
 use aurora_proto::{Ask, Gap, NodeId, NodeSet};
 use aurora_redo::PgId;
@@ -12,9 +14,8 @@ use aurora_redo::PgId;
 use super::Occurrence;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::storage::machine::Out;
 use crate::world::World;
-use crate::world::messages::ToNode;
+use crate::world::messages::payload_bytes;
 
 /// What a look counts for in a back-off, at every pace: its length in worlds with a database.
 const LOOK: Duration = Duration::from_millis(200);
@@ -239,15 +240,16 @@ impl World {
             epoch: self.meta.epoch(),
             gap: Gap { after, upto },
         };
-        let mut outs =
-            self.machines[self.home[&from]].handle(from, writer, ToNode::Ask { asker: to, ask });
+        let (caller, asker, resume) = (self.caller(writer), to, None);
+        let ask = ToNode::Ask { asker, ask, resume };
+        let mut outs = self.machines[self.home[&from]].handle(from, caller, ask);
         let Out::Peer { message, .. } = outs.pop()? else {
             return None;
         };
         let of_blobs = self.bring_blobs_for(&message, (pg, from, to), writer);
-        let (bytes, home) = (of_blobs + message.payload_bytes(), self.home[&to]);
+        let (bytes, home) = (of_blobs + payload_bytes(&message), self.home[&to]);
         self.managed.meter.add(bytes);
-        self.on_node_message(to, writer, message);
+        self.on_node_message(to, caller, message);
         self.on_sync(home, self.machines[home].boot);
         Some(bytes)
     }

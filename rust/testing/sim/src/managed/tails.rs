@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use aurora_node::Out;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId, NodeSet, shared_by_full};
 use aurora_redo::PgId;
@@ -17,7 +18,6 @@ use super::repairs::Repair;
 use super::{NARROW_LOOKS, Occurrence};
 use crate::env::net::{InstanceId, Way};
 use crate::injected_bug::InjectedBug;
-use crate::storage::machine::Out;
 use crate::world::World;
 
 /// A tail counts as having what so many full copies have.
@@ -116,8 +116,9 @@ impl World {
             "{tail} need not have {pg} from {after} to {upto}"
         ));
         let home = self.home[&tail];
-        if let Err(error) = self.machines[home].pass(tail, writer, (pg, after, upto), (last, vdl)) {
-            self.route(home, None, vec![Out::Failed(error)]);
+        let at = (tail, self.caller(writer));
+        if let Err(error) = self.machines[home].skip(at, (pg, after, upto), (last, vdl)) {
+            self.route(home, None, vec![Out::Failed(error.to_string())]);
             return None;
         }
         self.count(Occurrence::TailPassedOver);

@@ -1,31 +1,26 @@
-//! Blobs of bulk loads: from the writer to the copies of their group, and from copy to copy.
+//! The writer's side of bulk loads, and the checkers of references and blobs.
 //!
 //! ```text
 //!   client   take_part, seal; all parts -> Request::Store         load_stored: the reference is numbered
 //!   writer   PutBlob to every member, again and again  -> BlobStored of a write quorum: the client goes on
-//!   copy     blob and digest on disk -> BlobStored
-//!            a record refers to a blob that is not here: the record waits, a peer is asked (WantBlob)
 //! ```
-//! No SCL passes a reference without its blob, whichever way the reference comes: from the writer, by gossip, for a recovery. So what
-//! has such a record is not taken until the blob is here, and comes again, as lost messages do.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use aurora_node::{Blob, ToNode, reference};
 use aurora_proto::{NodeId, NodeSet};
-use aurora_redo::{BlobId, Op, PgId, Record};
-use aurora_store::{Export, NodeStore, StoreError};
-use bytes::Bytes;
+use aurora_redo::{BlobId, PgId, Record};
+use aurora_store::{NodeStore, StoreError};
 
 use crate::database::TaskId;
 use crate::database::session::{Response, Session};
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
 use crate::managed::Occurrence;
-use crate::storage::machine::{Machine, Out};
 use crate::world::World;
-use crate::world::messages::{Event, ToInstance, ToNode};
+use crate::world::messages::Event;
 
 /// Copies that have not answered are sent the blob again after so long.
 const STORE_AGAIN_US: u64 = 100_000;
@@ -34,44 +29,15 @@ const STORE_US_MAX: u64 = 6_000_000;
 /// References that one look checks at every copy.
 const SAMPLE: usize = 4;
 
-/// Sealed pages of a bulk load.
-#[derive(Debug)]
-pub struct Sealed {
-    /// Their name.
-    pub id: BlobId,
-    /// The group of all of them.
-    pub pg: PgId,
-    /// Their bytes.
-    pub pages: Vec<Bytes>,
-}
-
 /// A blob on its way to a write quorum.
 #[derive(Debug)]
 pub(crate) struct Storing {
     pub(crate) task: TaskId,
     pub(crate) ticket: u64,
     pub(crate) session: Rc<Session>,
-    pub(crate) blob: Arc<Sealed>,
+    pub(crate) blob: Arc<Blob>,
     pub(crate) stored: NodeSet,
     pub(crate) began_us: u64,
-}
-
-/// The blob that a record refers to, and the page in it.
-pub(crate) fn reference(record: &Record) -> Option<(BlobId, usize)> {
-    if !record.starts_life() {
-        return None;
-    }
-    match Op::parse(&record.op) {
-        Ok(Op::Reference { blob, index, .. }) => Some((blob, index as usize)),
-        _ => None,
-    }
-}
-
-/// The blobs that records and pages refer to.
-pub(crate) fn referred_to(records: &[Record], exports: &[Export]) -> BTreeSet<BlobId> {
-    let referred = records.iter().filter_map(reference).map(|(blob, _)| blob);
-    let exported = exports.iter().flat_map(|export| &export.blobs).copied();
-    referred.chain(exported).collect()
 }
 
 impl World {
@@ -188,7 +154,7 @@ impl World {
         let store = machine
             .nodes
             .get(&node)
-            .and_then(|node| node.store.as_ref());
+            .and_then(|node| node.store.as_deref());
         let is_sound = machine.up && !self.harmed.contains(node);
         is_sound && store.is_some_and(|store| store.is_alive() && !store.has_blob(blob))
     }
@@ -214,7 +180,7 @@ impl World {
             for machine in self.machines.iter().filter(|machine| machine.up) {
                 for node in machine.nodes.values() {
                     let passed = node.copies.get(&pg).is_some_and(|copy| copy.scl() >= lsn);
-                    let Some(store) = node.store.as_ref().filter(|store| store.is_alive()) else {
+                    let Some(store) = node.store.as_deref().filter(|store| store.is_alive()) else {
                         continue;
                     };
                     if !passed || self.harmed.contains(node.id) || node.installed != latest.epoch {
@@ -239,100 +205,6 @@ impl World {
                 }
             }
         }
-    }
-}
-
-impl Machine {
-    /// A blob comes, from the writer or from a peer. It is on disk before anybody is told.
-    pub(crate) fn on_put_blob(
-        &mut self,
-        id: NodeId,
-        from: InstanceId,
-        (blob, epoch): (&Sealed, u64),
-        outs: &mut Vec<Out>,
-    ) {
-        let Some(store) = self.alive(id).and_then(|node| node.store.as_ref()) else {
-            return;
-        };
-        if let Err(error) = store.put_blob(blob.id, epoch, &blob.pages) {
-            return outs.push(Out::Failed(error.to_string()));
-        }
-        self.blobs.insert((id, blob.id));
-        let message = ToInstance::BlobStored { blob: blob.id };
-        outs.push(Out::Reply {
-            to: from,
-            node: id,
-            message,
-        });
-    }
-
-    /// A peer asks for a blob.
-    pub(crate) fn on_want_blob(
-        &mut self,
-        id: NodeId,
-        from: InstanceId,
-        (asker, pg, blob): (NodeId, PgId, BlobId),
-        outs: &mut Vec<Out>,
-    ) {
-        let Some(node) = self.alive(id) else { return };
-        let epoch = node.promised.max(node.installed);
-        let Some(store) = node.store.as_ref().filter(|store| store.has_blob(blob)) else {
-            return;
-        };
-        match store.blob_pages(blob) {
-            // Under the newest epoch that there is: whoever gets it is about to take a reference to it, and must not collect it before.
-            Ok(pages) => outs.push(Out::Peer {
-                to: asker,
-                from,
-                message: ToNode::PutBlob {
-                    blob: Arc::new(Sealed {
-                        id: blob,
-                        pg,
-                        pages,
-                    }),
-                    epoch,
-                },
-            }),
-            Err(error) => outs.push(Out::Note(format!("{id} cannot give a blob: {error}"))),
-        }
-    }
-
-    /// Does the node have every blob that these records and pages refer to? If not, asks whoever gives them, or a peer, another one
-    /// each time.
-    pub(crate) fn has_blobs(
-        &mut self,
-        id: NodeId,
-        (from, giver): (InstanceId, Option<NodeId>),
-        pg: PgId,
-        (records, exports): (&[Record], &[Export]),
-        outs: &mut Vec<Out>,
-    ) -> bool {
-        let (wanted, nodes) = (referred_to(records, exports), self.config.nodes);
-        let Some(node) = self.alive(id) else {
-            return false;
-        };
-        let Some(store) = &node.store else {
-            return false;
-        };
-        let missing: Vec<BlobId> = wanted
-            .into_iter()
-            .filter(|blob| !store.has_blob(*blob))
-            .collect();
-        if missing.is_empty() {
-            return true;
-        }
-        node.asked = (node.asked + 1) % (nodes - 1);
-        let to = giver.unwrap_or(NodeId((id.0 + 1 + node.asked) % nodes));
-        for blob in missing {
-            outs.push(Out::Note(format!("{id} lacks blob {blob} of {pg}")));
-            let message = ToNode::WantBlob {
-                asker: id,
-                pg,
-                blob,
-            };
-            outs.push(Out::Peer { to, from, message });
-        }
-        false
     }
 }
 

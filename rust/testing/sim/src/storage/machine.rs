@@ -1,12 +1,13 @@
 //! A simulated machine: one disk, one WAL, and the storage nodes on that disk.
 //!
-//! This is the driver of `proto::Copy`, the log device and the node stores, as `proto::copy` asks for it: receive, log
-//! and sync, trade the token for the acknowledgement, hand the fresh records to the page store.
+//! The nodes are the product's [`Host`]. The machine adds the power switch, and what the checkers must remember.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aurora_node::{Host, HostConfig, Node, compact};
 use aurora_page::Lsn;
 use aurora_proto::{ClusterId, Manifest, NodeId, NodeSet};
 use aurora_redo::{BlobId, PgId};
@@ -17,71 +18,27 @@ use aurora_store::{
 use crate::config::Config;
 use crate::env::digest::Contents;
 use crate::env::disk::LyingDisk;
-use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::storage::accept::Accepting;
-use crate::storage::blobs::reference;
-use crate::storage::late_fence::Unfenced;
-use crate::storage::node::Node;
-use crate::world::messages::{ToInstance, ToNode};
+use crate::storage::bugs::Bugs;
 
 /// The cluster of every world.
 pub const CLUSTER: ClusterId = ClusterId(7);
 pub(crate) const LOG_DIR: &str = "/disk/log";
-
-/// What a machine wants done.
-#[derive(Debug)]
-pub enum Out {
-    /// An answer to an instance.
-    Reply {
-        /// The instance.
-        to: InstanceId,
-        /// From this node.
-        node: NodeId,
-        /// The answer.
-        message: ToInstance,
-    },
-    /// A message to another node, on behalf of an instance.
-    Peer {
-        /// The node.
-        to: NodeId,
-        /// Who gets the answer.
-        from: InstanceId,
-        /// The message.
-        message: ToNode,
-    },
-    /// Something that must never happen.
-    Violation(String),
-    /// The disk failed: the machine stops.
-    Failed(String),
-    /// For the trace.
-    Note(String),
-}
 
 /// A machine.
 #[derive(Debug)]
 pub struct Machine {
     /// Its disk.
     pub disk: LyingDisk,
-    /// Its log while it runs; none if it cannot be read.
-    pub log: Option<WalSet>,
-    /// Its nodes while it runs.
-    pub nodes: BTreeMap<NodeId, Node>,
+    /// Its WAL and its nodes while it runs.
+    pub(super) host: Host,
     /// Which nodes it has, running or not.
     pub ids: NodeSet,
-    /// The nodes of the volume that keep the end of the log and no pages.
-    pub tails: NodeSet,
     /// Does it run?
     pub up: bool,
     /// How often it has started.
     pub boot: u64,
-    /// Accepted and not yet on disk.
-    pub(crate) pending: Vec<Accepting>,
-    /// Does a copy's SCL say more, or less, than the links of its records? Then only its state keeps it, which must be
-    /// written before it answers.
-    pub(crate) unlinked: bool,
-    /// Fences that were answered and are still to be made: an injected bug.
-    pub(crate) unfenced: Vec<Unfenced>,
+    pub(super) bugs: Bugs,
     /// Is a sync on its way?
     pub(crate) syncing: bool,
     /// The highest SCL that each copy has told anybody, while its promise stands [8].
@@ -106,6 +63,20 @@ pub struct Machine {
     pub(crate) config: Config,
 }
 
+impl Deref for Machine {
+    type Target = Host;
+
+    fn deref(&self) -> &Host {
+        &self.host
+    }
+}
+
+impl DerefMut for Machine {
+    fn deref_mut(&mut self) -> &mut Host {
+        &mut self.host
+    }
+}
+
 impl Machine {
     /// A new machine with an empty log and new directories.
     pub fn create(
@@ -117,16 +88,19 @@ impl Machine {
         let disk = LyingDisk::new(MemDisk::faulty(), contents);
         let mut machine = Machine {
             disk,
-            log: None,
-            nodes: BTreeMap::new(),
+            host: Host::new(HostConfig {
+                segment_pages: config.segment_pages,
+                nodes: config.nodes,
+                give_bytes: config.give_bytes,
+                part_bytes: config.part_bytes(),
+                export_bytes: config.part_bytes().min(16 << 10),
+                blobs_at_once: usize::MAX,
+            }),
             ids,
-            tails: NodeSet::EMPTY,
             up: true,
             boot: 1,
-            pending: Vec::new(),
             syncing: false,
-            unlinked: false,
-            unfenced: Vec::new(),
+            bugs: Bugs::default(),
             told: BTreeMap::new(),
             parted: (0, Lsn::NONE),
             promised: BTreeMap::new(),
@@ -164,7 +138,7 @@ impl Machine {
         }
         self.salt = self.salt.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let log = WalSet::create(self.wal_layout(self.has_zone_wals()));
-        self.log = Some(log.map_err(|e| e.to_string())?);
+        self.log = Some(Arc::new(log.map_err(|e| e.to_string())?));
         Ok(())
     }
 
@@ -200,14 +174,12 @@ impl Machine {
         };
         let store = NodeStore::create(self.arc(), &dir, identity, self.node_config())
             .map_err(|e| e.to_string())?;
-        self.pending
-            .retain(|accepting| !accepting.entry.nodes().contains(id));
         self.forget(id);
-        let mut node = Node::new(id, dir, Some(store));
+        let mut node = Node::new(id, Some(store));
         if let Some(manifest) = anew_for {
-            node.begin_anew(manifest)?;
+            node.begin_empty(manifest).map_err(|e| e.to_string())?;
         }
-        self.nodes.insert(id, node);
+        self.host.insert(node);
         Ok(())
     }
 
@@ -245,13 +217,13 @@ impl Machine {
 
     /// A node that was harmed has read everything again: what it says that it has binds it as before.
     pub fn vouch(&mut self, id: NodeId) {
-        let Some(node) = self.nodes.get(&id) else {
+        let Some(node) = self.host.nodes.get(&id) else {
             return;
         };
         let copies = node.copies.iter();
         self.told
             .extend(copies.map(|(pg, copy)| ((id, *pg), copy.scl())));
-        let blobs = node.store.as_ref().and_then(|store| store.blobs().ok());
+        let blobs = node.store.as_deref().and_then(|store| store.blobs().ok());
         let blobs = blobs.unwrap_or_default().into_iter();
         self.blobs.extend(blobs.map(|blob| (id, blob)));
     }
@@ -273,11 +245,8 @@ impl Machine {
     /// The power goes. What was not synced may be lost or half there, as `seed` decides.
     pub fn crash(&mut self, seed: u64) {
         self.up = false;
-        self.log = None;
-        self.nodes.clear();
-        self.pending.clear();
+        self.host.stop();
         self.syncing = false;
-        self.unlinked = false;
         self.disk = self.disk.crash(seed);
         (self.log_is_flipped, self.log_is_astray) = (false, false);
         self.busy_until_us = 0;
@@ -296,7 +265,7 @@ impl Machine {
             let store = store
                 .map_err(|e| notes.push(format!("{id} is lost: {e}")))
                 .ok();
-            self.nodes.insert(id, Node::new(id, dir, store));
+            self.nodes.insert(id, Node::new(id, store));
         }
         let Some(entries) = self.open_wals(&mut notes)? else {
             notes.push("the log is lost".to_owned());
@@ -350,40 +319,12 @@ impl Machine {
 
     /// Puts the nodes' memory into layers, and gives up the log before them.
     pub fn flush(&mut self) -> Result<(), String> {
-        let Some(log) = &self.log else { return Ok(()) };
-        let position = log.position();
-        if self.config.has(InjectedBug::TrimBeforeFlush) {
-            return log.trim(position).map_err(|e| e.to_string());
-        }
-        for node in self.nodes.values_mut() {
-            if let Some(store) = &node.store
-                && store.is_alive()
-            {
-                store.flush(&node.states()).map_err(|e| e.to_string())?;
-            }
-        }
-        log.trim(position).map_err(|e| e.to_string())?;
-        log.prepare().map(drop).map_err(|e| e.to_string())
-    }
-
-    /// Is a flush due?
-    pub fn wants_flush(&self) -> bool {
-        let unflushed = self
-            .nodes
-            .values()
-            .filter_map(|node| node.store.as_ref())
-            .map(NodeStore::unflushed_bytes);
-        unflushed.max().unwrap_or(0) >= self.config.flush_bytes
+        self.host.flush().map_err(|e| e.to_string())
     }
 
     /// Background work on layers. Damage is not its business.
     pub fn tend_layers(&mut self, roots: &Roots) -> Result<(), String> {
-        // The store does not know yet of what is on its way to disk, and would take its blobs for remains.
-        let refers = |accepting: &Accepting| match &accepting.entry {
-            LogEntry::Batch { batch, .. } => batch.records.iter().any(|r| reference(r).is_some()),
-            _ => false,
-        };
-        if self.pending.iter().any(refers) {
+        if self.has_pending_reference() {
             return Ok(());
         }
         let tails = self.tails;
@@ -395,28 +336,10 @@ impl Machine {
                 vdl: roots.vdl.min(hint),
                 ..roots.clone()
             };
-            let above = Roots {
-                vdl: Lsn::MAX,
-                ..roots.clone()
-            };
-            let of_images = match self.config.has(InjectedBug::ImageAboveVdl) {
-                true => &above,
-                false => &roots,
-            };
             // Bare pages have no maps, and the first group has the catalogue.
             let has_maps = self.config.kind.workload().is_some();
-            let mut groups = node.copies.keys().filter(|pg| has_maps && pg.0 > 0);
-            for result in [
-                groups.try_for_each(|pg| store.vacate(*pg, &roots).map(drop)),
-                store.compact(64 << 10, of_images).map(drop),
-                store.collect(64 << 10, &roots).map(drop),
-            ] {
-                match result {
-                    Ok(()) => {}
-                    Err(error) if error.other_copy_may_have_it() => {}
-                    Err(error) => return Err(error.to_string()),
-                }
-            }
+            let groups = node.copies.keys().filter(|pg| has_maps && pg.0 > 0);
+            compact(store, groups.copied(), &roots, 64 << 10).map_err(|e| e.to_string())?;
         }
         Ok(())
     }
@@ -424,7 +347,7 @@ impl Machine {
     /// An image of what is not durable: a recovery may yet decide that it never happened.
     pub fn image_above(&self, durable: Lsn) -> Option<String> {
         let stores = self.nodes.values().filter(|node| node.alive());
-        let stores = stores.filter_map(|node| Some((node.id, node.store.as_ref()?)));
+        let stores = stores.filter_map(|node| Some((node.id, node.store.as_deref()?)));
         let mut layers =
             stores.flat_map(|(id, store)| store.layers().into_iter().map(move |l| (id, l)));
         let (id, layer) = layers
@@ -436,16 +359,10 @@ impl Machine {
         ))
     }
 
-    /// Which making of a node it is, if it can speak.
-    pub fn incarnation(&self, id: NodeId) -> Option<u64> {
-        let store = self.nodes.get(&id)?.store.as_ref()?;
-        store.is_alive().then(|| store.identity().incarnation)
-    }
-
     /// Is there still to come, or to show, that a write into the node's files goes astray? A scrub reads layers that are in use, blobs, the
     /// state and the list of layers.
     pub fn is_armed(&self, id: NodeId) -> bool {
-        let store = self.nodes.get(&id).and_then(|node| node.store.as_ref());
+        let store = self.nodes.get(&id).and_then(|node| node.store.as_deref());
         let layers = store.map(|store| store.layers()).unwrap_or_default();
         let names: Vec<String> = layers
             .iter()
@@ -460,11 +377,6 @@ impl Machine {
         };
         // A log is read at a start.
         self.log_is_astray || self.disk.is_armed(&node_dir(id), in_use)
-    }
-
-    /// A node that can speak.
-    pub fn alive(&mut self, id: NodeId) -> Option<&mut Node> {
-        self.nodes.get_mut(&id).filter(|node| node.alive())
     }
 }
 

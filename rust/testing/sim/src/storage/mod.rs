@@ -1,11 +1,9 @@
-//! Drives the storage nodes: machines with a disk, a WAL, copies and page stores.
+//! Drives the storage nodes of `aurora-node` on machines with a faulty disk.
 
-pub mod accept;
 pub mod blobs;
-pub(crate) mod gossip;
-pub(crate) mod late_fence;
+mod bugs;
 pub mod machine;
-pub mod node;
+mod observe;
 pub(crate) mod repair;
 pub(crate) mod tails;
 pub(crate) mod wals;

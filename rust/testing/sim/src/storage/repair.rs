@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use aurora_node::Node;
 use aurora_page::{Lsn, PageId};
 use aurora_proto::{Copy, MetaStore, NodeId};
 use aurora_redo::{History, PgId};
@@ -13,7 +14,6 @@ use aurora_store::{Damage, Export, NodeStore};
 use crate::check::damaged_blobs;
 use crate::storage::blobs::mend_blobs;
 use crate::storage::machine::Machine;
-use crate::storage::node::Node;
 use crate::world::World;
 use crate::writer::instance::Instance;
 
@@ -24,12 +24,12 @@ impl World {
         for id in self.harmed.difference(self.tails) {
             let home = self.home[&id];
             // Tickets on their way to disk are of the copy as it is.
-            if !self.machines[home].up || !self.machines[home].pending.is_empty() {
+            if !self.machines[home].up || self.machines[home].has_pending() {
                 continue;
             }
             let store = self.machines[home]
                 .alive(id)
-                .and_then(|node| node.store.as_ref());
+                .and_then(|node| node.store.as_deref());
             for damage in store.map(|store| store.damage()).unwrap_or_default() {
                 let Some((peer, exports)) = self.exports_for(id, &damage) else {
                     continue;
@@ -74,7 +74,7 @@ impl World {
     pub(crate) fn store_of(&self, id: NodeId) -> Option<&NodeStore> {
         let machine = self.machines.get(*self.home.get(&id)?)?;
         let node = machine.nodes.get(&id).filter(|_| machine.up)?;
-        node.store.as_ref().filter(|store| store.is_alive())
+        node.store.as_deref().filter(|store| store.is_alive())
     }
 
     fn sound_stores(&self) -> Vec<&NodeStore> {
@@ -103,7 +103,7 @@ impl World {
         let writer = self.writer();
         let writer = writer.and_then(|id| self.instances.get_mut(&id));
         if let Some(writing) = writer.and_then(Instance::writing).filter(|_| done) {
-            writing.manifest = next;
+            writing.roster.manifest = next;
         }
         done
     }
@@ -154,7 +154,7 @@ fn export(peer: &Node, damage: &Damage, histories: &[Arc<History>]) -> Option<Ve
     let mut exports = Vec::new();
     let mut next: Option<PageId> = Some(*damage.pages.start());
     while let Some(page) = next {
-        let store = peer.store.as_ref()?;
+        let store = peer.store.as_deref()?;
         let export = store.export_needed(page..=*damage.pages.end(), 64 << 10, histories);
         let export = export.ok()?;
         next = export.next;

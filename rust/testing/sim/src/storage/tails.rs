@@ -10,20 +10,16 @@
 
 use std::sync::Arc;
 
+use aurora_node::{Node, Out};
 use aurora_page::Lsn;
-use aurora_proto::{
-    Ask, Copy, Inventory, Manifest, Membership, NodeId, NodeSet, Summary, Writer, shared_by_full,
-};
-use aurora_redo::{History, PgBatch, PgId};
-use aurora_store::{LogEntry, NodeStore, StoreError, Ticket};
+use aurora_proto::{Manifest, Membership, NodeId, NodeSet, Writer, shared_by_full};
+use aurora_redo::{History, PgId};
+use aurora_store::StoreError;
 
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::storage::accept::{Accepting, Waiting};
-use crate::storage::machine::{Machine, Out};
-use crate::storage::node::Node;
+use crate::storage::machine::Machine;
 use crate::world::World;
-use crate::world::messages::ToInstance;
 use crate::writer::instance::{Instance, Writing};
 use crate::writer::loads::Loads;
 
@@ -61,7 +57,7 @@ impl World {
         let holds = |id| {
             let store = self
                 .present(id, &latest)
-                .and_then(|node| node.store.as_ref());
+                .and_then(|node| node.store.as_deref());
             store.is_some_and(|store| store.holds_upto(upto))
         };
         if !here.iter().any(holds) || !self.settle_full(&latest, vdl) {
@@ -133,7 +129,7 @@ impl World {
             // A group in which nobody writes ends far below what the others have.
             let members = latest.membership(pg);
             let holds = |node: &&&Node| members.is_some_and(|pg| pg.holds(node.id));
-            let scls = full.iter().filter(holds).map(|node| scl(node, pg));
+            let scls = full.iter().filter(holds).map(|node| node.scl(pg));
             let behind = scls.filter(|scl| *scl < complete);
             behind.min().unwrap_or(Lsn::MAX)
         };
@@ -157,7 +153,7 @@ impl World {
                 let Some(node) = self.present(tail, &latest) else {
                     continue;
                 };
-                let after = scl(node, pg);
+                let after = node.scl(pg);
                 let Some(members) = latest.membership(pg).filter(|pg| pg.holds(tail)) else {
                     continue;
                 };
@@ -168,7 +164,7 @@ impl World {
                 let others = others.iter();
                 let others = others.filter_map(|id| self.present(id, &latest)?.store.as_ref());
                 let given_up = others.map(|store| latest.history.floor(store.released(pg)));
-                let full = full.map(|node| Some(scl(node?, pg)));
+                let full = full.map(|node| Some(node?.scl(pg)));
                 let upto = shared_by_full(full, given_up).min(vdl);
                 if after >= latest.collection_floor || upto <= after {
                     continue;
@@ -184,10 +180,10 @@ impl World {
                 if !self.settle_full(&latest, vdl) {
                     return;
                 }
-                if let Err(error) =
-                    self.machines[machine].pass(tail, writer, (pg, after, upto), (last, vdl))
+                let at = (tail, self.caller(writer));
+                if let Err(error) = self.machines[machine].skip(at, (pg, after, upto), (last, vdl))
                 {
-                    return self.route(machine, None, vec![Out::Failed(error)]);
+                    return self.route(machine, None, vec![Out::Failed(error.to_string())]);
                 }
             }
         }
@@ -229,7 +225,7 @@ impl World {
             let store = self.machines[self.home[&id]]
                 .nodes
                 .get(&id)
-                .and_then(|node| node.store.as_ref());
+                .and_then(|node| node.store.as_deref());
             let is_damaged =
                 store.is_some_and(|store| store.is_alive() && !store.damage().is_empty());
             let looks = self.tail_looks.entry(id).or_default();
@@ -257,15 +253,15 @@ impl World {
                     |of: &Membership| of.settled() && both.iter().all(|id| of.holds(*id));
                 let groups = (0..).map(PgId).zip(&latest.pgs);
                 for (pg, _) in groups.filter(|(_, of)| is_there(of)) {
-                    let released = tail.store.as_ref().map(|store| store.released(pg));
+                    let released = tail.store.as_deref().map(|store| store.released(pg));
                     let upto = latest.history.floor(released.unwrap_or_default());
                     let tail_of = self.model.tail(self.pages_of(pg), upto, &latest.history);
-                    if scl(full, pg) < tail_of {
+                    if full.scl(pg) < tail_of {
                         let what = format!(
                             "[10] {} has given up {pg} to {upto}, of which {} has what is up to {}",
                             tail.id,
                             full.id,
-                            scl(full, pg)
+                            full.scl(pg)
                         );
                         return self.fail(what);
                     }
@@ -282,7 +278,7 @@ impl World {
             .flat_map(|machine| machine.nodes.values());
         let members = self.meta.latest().pgs[pg.0 as usize].nodes();
         let mut full = nodes.filter(|node| members.difference(self.tails).contains(node.id));
-        let is_lost = !full.any(|node| node.alive() && scl(node, pg) > after);
+        let is_lost = !full.any(|node| node.alive() && node.scl(pg) > after);
         if !(self.config.beyond && self.config.tails && is_lost) {
             return self.fail(what);
         }
@@ -300,7 +296,7 @@ impl World {
         };
         let keeps = |id: &NodeId| {
             let node = self.machines[self.home[id]].nodes.get(id);
-            let store = node.and_then(|node| node.store.as_ref());
+            let store = node.and_then(|node| node.store.as_deref());
             store.is_none_or(|store| store.unflushed_bytes() > 0 || store.holds_upto(upto))
         };
         match self.tails.iter().find(keeps) {
@@ -327,90 +323,7 @@ impl World {
     }
 }
 
-fn scl(node: &Node, pg: PgId) -> Lsn {
-    node.copies.get(&pg).map_or(Lsn::NONE, Copy::scl)
-}
-
 impl Machine {
-    fn is_tail(&self, id: NodeId) -> bool {
-        self.tails.contains(id) && !self.config.has(InjectedBug::TailPassesForFull)
-    }
-
-    /// Above it a node has every record of a group that it has heard of.
-    pub(crate) fn records_from(&self, id: NodeId, pg: PgId) -> Lsn {
-        let Some(node) = self.nodes.get(&id) else {
-            return Lsn::NONE;
-        };
-        let (store, copy) = (node.store.as_ref(), node.copies.get(&pg));
-        match copy.filter(|_| self.is_tail(id)) {
-            Some(copy) => {
-                let released = store.map_or(Lsn::NONE, |store| store.released(pg));
-                copy.state().history.floor(released)
-            }
-            None => store.map_or(Lsn::NONE, NodeStore::floor),
-        }
-    }
-
-    /// Asks for pages neither go to a tail nor come from one.
-    pub(crate) fn without_pages(&self, id: NodeId, peer: &Summary, mut asks: Vec<Ask>) -> Vec<Ask> {
-        if self.tails.contains(id) || self.tails.contains(peer.node) {
-            asks.retain(|ask| ask.gap.after >= peer.floor);
-        }
-        asks
-    }
-
-    pub(crate) fn answer_to_fence(&self, id: NodeId, inventory: Inventory) -> ToInstance {
-        let store = self.nodes.get(&id).and_then(|node| node.store.as_ref());
-        match store.filter(|_| self.is_tail(id)) {
-            Some(store) => ToInstance::TailInventory {
-                released: store.released(inventory.pg),
-                inventory,
-            },
-            None => ToInstance::Inventory(inventory),
-        }
-    }
-
-    /// What full copies have of a group up to an LSN, a tail need not have.
-    pub(crate) fn give_up(&mut self, id: NodeId, pg: PgId, upto: Lsn) -> Result<(), String> {
-        let store = self.alive(id).and_then(|node| node.store.as_ref());
-        let released = store.map(|store| store.release_group(pg, upto));
-        released
-            .unwrap_or(Ok(()))
-            .map_err(|error| error.to_string())
-    }
-
-    /// A tail counts as having a stretch that all full copies have, and as having given up the `last` record in it.
-    pub(crate) fn pass(
-        &mut self,
-        id: NodeId,
-        writer: InstanceId,
-        (pg, after, upto): (PgId, Lsn, Lsn),
-        (last, vdl): (Lsn, Lsn),
-    ) -> Result<(), String> {
-        self.give_up(id, pg, last)?;
-        let copy = self.copy(id, pg);
-        copy.hear_vdl(vdl);
-        let number = copy.hydrating(after, upto);
-        let batch = PgBatch {
-            pg,
-            epoch: copy.state().epoch,
-            vdl: Lsn::NONE,
-            records: Vec::new(),
-        };
-        let ticket = Ticket {
-            node: id,
-            pg,
-            number,
-        };
-        self.pending.push(Accepting {
-            entry: LogEntry::batch(Arc::new(batch), [ticket]),
-            waits: vec![Waiting::Stretch {
-                reply: Some(writer),
-            }],
-        });
-        Ok(())
-    }
-
     /// A tail of this epoch gives up its layers up to an LSN; gives their bytes.
     fn release(
         &mut self,
@@ -428,23 +341,22 @@ impl Machine {
         };
         let holds = node
             .store
-            .as_ref()
+            .as_deref()
             .is_some_and(|store| store.holds_upto(upto));
         if !holds {
             return Ok(0);
         }
         settle(node, vdl)?;
-        let store = node.store.as_ref();
+        let store = node.store.as_deref();
         store.map_or(Ok(0), |store| store.release(upto, histories))
     }
 }
 
 /// Writes down what a node's copies have by now.
 fn settle(node: &mut Node, vdl: Lsn) -> Result<(), StoreError> {
-    node.copies.values_mut().for_each(|copy| copy.hear_vdl(vdl));
+    node.hear_vdl(vdl);
     // Nothing at or below it is in a layer and needed to start again.
-    let unsettled = node.copies.values().filter_map(Copy::unsettled).min();
-    let quiet = unsettled.map_or(vdl, |lsn| lsn.prev().min(vdl));
-    let store = node.store.as_ref();
+    let quiet = node.unsettled().map_or(vdl, |lsn| lsn.prev().min(vdl));
+    let store = node.store.as_deref();
     store.map_or(Ok(()), |store| store.write_states(&node.states(), quiet))
 }

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 
 use aurora_proto::NodeSet;
 use aurora_store::{
@@ -69,7 +70,7 @@ impl Machine {
         if !found.is_complete {
             return Ok(None);
         }
-        self.log = Some(found.set);
+        self.log = Some(Arc::new(found.set));
         Ok(Some(found.entries))
     }
 
@@ -85,7 +86,7 @@ impl Machine {
             let converted = wals.convert(self.wal_layout(true)).map_err(text)?;
             atomic_file::replace(&self.disk, HOME.as_ref(), ("converting", CONVERTED), &[])
                 .map_err(|error| error.to_string())?;
-            self.log = Some(converted);
+            self.log = Some(Arc::new(converted));
         }
         shared.remove().map_err(text)
     }

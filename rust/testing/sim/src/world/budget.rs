@@ -5,7 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::world::messages::{Event, ToInstance, ToNode};
+use aurora_node::{ToInstance, ToNode};
+
+use crate::world::messages::Event;
 
 /// Events of a world at the most.
 pub const EVENTS_MAX: u64 = 3_000_000;
@@ -26,11 +28,11 @@ impl Effort {
         self.events += 1;
         *self.kinds.entry(kind(event)).or_default() += 1;
         if let Event::ToNode {
-            message: ToNode::Hydrate { exports, .. } | ToNode::Replicate { exports, .. },
+            message: ToNode::Hydrate { pages, .. } | ToNode::Replicate { pages, .. },
             ..
         } = event
         {
-            let pages: usize = exports.iter().map(|export| export.chains.len()).sum();
+            let pages: usize = pages.exports.iter().map(|export| export.chains.len()).sum();
             self.pages += pages as u64;
         }
         let too_much = self.events > EVENTS_MAX || self.pages > PAGES_MAX;
@@ -70,15 +72,17 @@ fn kind(event: &Event) -> &'static str {
             ToNode::WantBlob { .. } => "an ask for a blob",
             ToNode::Read { .. } => "a read",
             ToNode::Scan { .. } => "a scan",
+            ToNode::FindCommit { .. } => "a search for a commit",
         },
-        Event::ToInstance { message, .. } => match message {
+        Event::ToInstance(reply) => match reply.message {
             ToInstance::Ack(_) => "an acknowledgement",
-            ToInstance::Inventory(_) | ToInstance::TailInventory { .. } => "an inventory",
+            ToInstance::Inventory { .. } => "an inventory",
             ToInstance::Stale { .. } => "a refusal",
             ToInstance::Installed { .. } | ToInstance::NotInstalled => "a word about an install",
             ToInstance::BlobStored { .. } => "a word about a blob",
             ToInstance::Page { .. } => "a page",
             ToInstance::Scanned { .. } => "pages for a scan",
+            ToInstance::Commit { .. } => "a commit that was found",
         },
         Event::Sync { .. } => "a sync",
         Event::Boot { .. } => "a start",
@@ -142,14 +146,18 @@ mod tests {
         };
         let given = Event::ToNode {
             node: NodeId(0),
-            from: InstanceId(1),
+            from: Default::default(),
             message: ToNode::Hydrate {
+                source: NodeId(1),
                 answer: Answer {
                     batch,
                     after: Lsn::NONE,
                     complete_to: Lsn(9),
                 },
-                exports: Arc::new(vec![export.clone(), export]),
+                pages: aurora_node::Pages {
+                    resume: None,
+                    exports: Arc::new(vec![export.clone(), export]),
+                },
             },
         };
         let mut effort = Effort::default();

@@ -3,14 +3,13 @@
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
+use aurora_node::{NoPage, Scanned, ToInstance, ToNode};
 use aurora_page::{PageId, crc32c_append};
 use aurora_redo::PgBatch;
 use aurora_store::{Export, ScanPage};
 
 use crate::backup::BackupEvent;
 use crate::backup::objects::{Content, Request};
-use crate::database::reads::NoPage;
-use crate::world::messages::{ToInstance, ToNode};
 
 /// Sums of messages.
 #[derive(Debug, Default)]
@@ -31,19 +30,15 @@ impl Letters {
                 self.text(format_args!("{} {}", answer.after, answer.complete_to));
                 self.records(&answer.batch);
             }
-            ToNode::Hydrate { answer, exports } => {
+            ToNode::Hydrate { answer, pages, .. } => {
                 self.text(format_args!("{} {}", answer.after, answer.complete_to));
                 self.records(&answer.batch);
-                self.exports(exports);
+                self.exports(&pages.exports);
             }
-            ToNode::Replicate {
-                job,
-                batch,
-                exports,
-            } => {
+            ToNode::Replicate { job, batch, pages } => {
                 self.text(format_args!("{job:?}"));
                 self.records(batch);
-                self.exports(exports);
+                self.exports(&pages.exports);
             }
             ToNode::PutBlob { blob, epoch } => {
                 self.text(format_args!("{} {} {epoch}", blob.id, blob.pg));
@@ -67,7 +62,7 @@ impl Letters {
             }
             ToInstance::Scanned { read, pages } => {
                 self.bytes(&read.to_le_bytes());
-                for (id, page) in pages {
+                for Scanned(id, page) in pages {
                     self.scanned(*id, page);
                 }
             }
@@ -177,6 +172,7 @@ mod tests {
     use aurora_redo::{PgId, Record};
 
     use super::*;
+    use crate::world::messages::name;
 
     fn batch(op: &'static [u8]) -> Arc<PgBatch> {
         let record = Record {
@@ -201,7 +197,7 @@ mod tests {
     fn one_byte_of_a_record_makes_another_message() {
         let mut letters = Letters::default();
         let [one, same, other] = [b"row 1", b"row 1", b"row 2"].map(|op| ToNode::Batch(batch(op)));
-        assert_eq!(one.name(), other.name());
+        assert_eq!(name(&one), name(&other));
         let [one, same, other] = [one, same, other].map(|message| letters.sent_to_node(&message));
         assert_eq!(one, same);
         assert_ne!(one, other);

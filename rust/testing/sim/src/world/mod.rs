@@ -4,6 +4,7 @@ pub mod budget;
 pub mod message_digest;
 pub mod messages;
 pub(crate) mod routine;
+mod stragglers;
 pub mod trace;
 pub(crate) mod transport;
 
@@ -53,6 +54,7 @@ pub struct World {
     pub(crate) net: Net,
     pub(crate) meta: SimMeta,
     pub(crate) machines: Vec<Machine>,
+    stragglers: stragglers::Stragglers,
     pub(crate) home: BTreeMap<NodeId, usize>,
     /// The nodes that keep the end of the log and no pages.
     pub(crate) tails: NodeSet,
@@ -164,6 +166,7 @@ impl World {
             net: Net::new(rng.fork(), config.net),
             meta,
             machines,
+            stragglers: Default::default(),
             home,
             tails,
             tail_looks: BTreeMap::new(),
@@ -267,7 +270,10 @@ impl World {
                 from,
                 message,
             } => self.on_node_message(node, from, message),
-            Event::ToInstance { to, node, message } => self.on_instance_message(to, node, message),
+            Event::ToInstance(reply) => {
+                self.stragglers.keep(&reply);
+                self.on_instance_message(reply);
+            }
             Event::Sync { machine, boot } => self.on_sync(machine, boot),
             Event::Boot { machine } => self.boot(machine),
             Event::Tick(id) => self.on_tick(id),
@@ -308,7 +314,7 @@ impl World {
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
-        let history = Arc::clone(&writing.history);
+        let history = Arc::clone(&writing.roster.history);
         let pages: Vec<PageId> = match self.config.kind.workload().is_some() {
             false => self.model.pages().collect(),
             true => Vec::new(),
@@ -376,10 +382,7 @@ impl World {
         }
         self.on_step(id, step);
         self.send(id, sends);
-        let recovering = matches!(
-            self.instances[&id].phase,
-            Phase::Fencing(..) | Phase::Copying(..)
-        );
+        let recovering = matches!(self.instances[&id].phase, Phase::Recovering(_));
         let delay = if recovering {
             4_000 * self.config.pace.min(10)
         } else {
@@ -421,7 +424,11 @@ impl World {
     pub(crate) fn writer_position(&self) -> Option<(InstanceId, Lsn, Arc<History>)> {
         let id = self.writer()?;
         let writing = self.instances[&id].written()?;
-        Some((id, writing.writer().vdl(), Arc::clone(&writing.history)))
+        Some((
+            id,
+            writing.writer().vdl(),
+            Arc::clone(&writing.roster.history),
+        ))
     }
 
     /// The state of instance `id`, if it is writing.

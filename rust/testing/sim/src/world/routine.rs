@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use aurora_control::{Opening, Policy, Seen, opening};
+use aurora_coordinator::Send;
+use aurora_node::Out;
+use aurora_node::ToNode;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Refused, Replacement};
 use aurora_store::{NodeStore, Roots};
@@ -10,10 +13,9 @@ use aurora_store::{NodeStore, Roots};
 use crate::check::model::Numbered;
 use crate::config::Kind;
 use crate::env::net::InstanceId;
-use crate::storage::machine::Out;
-use crate::world::messages::{Event, ToNode};
+use crate::world::messages::Event;
 use crate::world::{ORIGIN, World};
-use crate::writer::instance::{Instance, Phase, Send};
+use crate::writer::instance::{Instance, Phase};
 use crate::writer::random_mtrs::{self, Draft};
 
 /// What openings may do by themselves.
@@ -91,7 +93,7 @@ impl World {
             let store = machine
                 .nodes
                 .get(&info.id)
-                .and_then(|node| node.store.as_ref());
+                .and_then(|node| node.store.as_deref());
             let incarnation = store.map_or(0, |store: &NodeStore| store.identity().incarnation);
             if incarnation > info.incarnation {
                 replace.push(Replacement {
@@ -203,7 +205,7 @@ impl World {
             return;
         }
         // Nodes tell each other without an instance; if a blob is asked for on the way, somebody has to be told that it came.
-        let from = self.newest_instance();
+        let from = self.caller(self.newest_instance());
         for ((node, pg), summary) in self.machines[machine].summaries() {
             let peers = self
                 .meta

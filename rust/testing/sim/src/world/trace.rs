@@ -4,10 +4,11 @@
 use std::collections::VecDeque;
 use std::fmt::{self, Write};
 
+use aurora_node::{ToInstance, ToNode};
+
 use crate::backup::BackupEvent;
 use crate::env::digest::Contents;
 use crate::world::message_digest::Letters;
-use crate::world::messages::{ToInstance, ToNode};
 
 const KEPT_LINES: usize = 200_000;
 

@@ -1,25 +1,35 @@
 //! Delivers messages and routes their replies.
 
+use aurora_coordinator::Send;
+use aurora_node::{Caller, Out, Reply, ToInstance, ToNode};
 use aurora_proto::NodeId;
 
 use crate::env::net::{InstanceId, Way};
-use crate::storage::machine::Out;
 use crate::world::World;
-use crate::world::messages::{Event, ToInstance, ToNode};
-use crate::writer::instance::{Send, Step};
+use crate::world::messages::{Event, name};
+use crate::writer::instance::Step;
 
 /// A read, a write or a sync of a disk that is one time slower than it should be.
 const OPERATION_US: u64 = 20;
 
 impl World {
-    pub(crate) fn on_node_message(&mut self, node: NodeId, from: InstanceId, message: ToNode) {
+    /// The sender of a request that an instance makes now.
+    pub(crate) fn caller(&self, id: InstanceId) -> Caller {
+        self.instances[&id].caller()
+    }
+
+    pub(crate) fn on_node_message(&mut self, node: NodeId, from: Caller, message: ToNode) {
         let machine = self.home[&node];
         let is_left_to_repairs =
             matches!(&message, ToNode::Summary(of) if self.is_filled(of.pg, node));
         if !self.machines[machine].up || is_left_to_repairs {
             return;
         }
-        self.note(format_args!("{node} <- {from} {}", message.name()));
+        self.note(format_args!(
+            "{node} <- {} {}",
+            InstanceId::from(from),
+            name(&message)
+        ));
         let before = self.machines[machine].disk.operations();
         let outs = self.machines[machine].handle(node, from, message);
         let late_us = self.disk_takes(machine, before);
@@ -29,7 +39,7 @@ impl World {
 
     pub(crate) fn schedule_sync(&mut self, machine: usize) {
         let running = &mut self.machines[machine];
-        if !running.pending.is_empty() && !running.syncing {
+        if running.has_pending() && !running.syncing {
             running.syncing = true;
             let boot = running.boot;
             let event = Event::Sync { machine, boot };
@@ -74,15 +84,14 @@ impl World {
     fn route_late(&mut self, machine: usize, sender: Option<NodeId>, outs: Vec<Out>, late_us: u64) {
         for out in outs {
             match out {
-                Out::Reply { to, node, message } => {
-                    if self.net.is_isolated(to) {
+                Out::Reply(reply) => {
+                    if self.net.is_isolated(reply.to.into()) {
                         continue;
                     }
-                    self.trace.sent_to_instance(&message);
-                    for delay in self.net.arrivals(node, Way::Out) {
-                        let message = message.clone();
-                        self.queue
-                            .after(late_us + delay, Event::ToInstance { to, node, message });
+                    self.trace.sent_to_instance(&reply.message);
+                    for delay in self.net.arrivals(reply.node, Way::Out) {
+                        let event = Event::ToInstance(reply.clone());
+                        self.queue.after(late_us + delay, event);
                     }
                 }
                 Out::Peer { to, from, message } => {
@@ -107,11 +116,11 @@ impl World {
             return;
         }
         for send in sends {
-            self.send_late(from, send, 0);
+            self.send_late(self.caller(from), send, 0);
         }
     }
 
-    fn send_late(&mut self, from: InstanceId, (node, message): Send, late_us: u64) {
+    fn send_late(&mut self, from: Caller, (node, message): Send, late_us: u64) {
         self.trace.sent_to_node(&message);
         for delay in self.net.arrivals(node, Way::In) {
             let message = message.clone();
@@ -124,12 +133,8 @@ impl World {
         }
     }
 
-    pub(crate) fn on_instance_message(
-        &mut self,
-        to: InstanceId,
-        node: NodeId,
-        message: ToInstance,
-    ) {
+    pub(crate) fn on_instance_message(&mut self, reply: Reply) {
+        let (to, node) = (InstanceId::from(reply.to), reply.node);
         let Some(instance) = self
             .instances
             .get_mut(&to)
@@ -137,47 +142,35 @@ impl World {
         else {
             return;
         };
-        let (step, what) = match message {
+        if !instance.counts(&reply) {
+            return self.note(format_args!("{to} <- {node} does not count"));
+        }
+        let (step, what) = match reply.message {
             ToInstance::Ack(ack) => (
                 instance.on_ack(node, &ack),
                 format!("ack {} {} e{}", ack.pg, ack.scl, ack.epoch),
             ),
-            ToInstance::Inventory(inventory) => {
-                let what = format!(
-                    "inventory {} scl {} hint {}",
-                    inventory.pg, inventory.scl, inventory.vdl_hint
-                );
-                (instance.on_inventory(inventory), what)
-            }
-            ToInstance::TailInventory {
+            ToInstance::Inventory {
                 inventory,
                 released,
             } => {
                 let what = format!(
-                    "inventory {} scl {} hint {}, released to {released}",
+                    "inventory {} scl {} hint {}, released to {released:?}",
                     inventory.pg, inventory.scl, inventory.vdl_hint
                 );
-                instance.on_released(&inventory, released);
-                (instance.on_inventory(inventory), what)
+                (instance.on_inventory(inventory, released), what)
             }
             ToInstance::Stale { epoch } => {
                 instance.on_stale(epoch);
                 (Step::Nothing, format!("has promised e{epoch}"))
             }
-            ToInstance::Installed { epoch } => {
-                if epoch == instance.epoch
-                    && let Some(writing) = instance.writing()
-                {
-                    writing.uninstalled.remove(node);
-                }
-                (Step::Nothing, format!("has installed e{epoch}"))
-            }
-            ToInstance::NotInstalled => {
+            message @ (ToInstance::Installed { .. } | ToInstance::NotInstalled) => {
                 if let Some(writing) = instance.writing() {
-                    writing.uninstalled.insert(node);
+                    writing.roster.on_install(node, &message);
                 }
-                (Step::Nothing, "has not installed".to_owned())
+                (Step::Nothing, format!("{message:?}"))
             }
+            ToInstance::Commit { found, .. } => (Step::Nothing, format!("has {found:?}")),
             ToInstance::BlobStored { blob } => {
                 self.note(format_args!("{to} <- {node} has blob {blob}"));
                 return self.on_blob_stored(to, node, blob);
@@ -188,7 +181,7 @@ impl World {
                 return self.on_page(node, read, page);
             }
             ToInstance::Scanned { read, pages } => {
-                let count = pages.iter().filter(|(_, page)| page.is_ok()).count();
+                let count = pages.iter().filter(|page| page.1.is_ok()).count();
                 self.note(format_args!("{to} <- {node} part {read}: {count} pages"));
                 return self.on_scanned(node, read, pages);
             }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use aurora_node::reference;
 use aurora_page::{Lsn, PageId, unseal};
 use aurora_redo::{History, Record};
 
 use crate::check::model::{Change, Numbered};
-use crate::storage::blobs::reference;
 use crate::world::{ORIGIN, World};
 
 impl World {

@@ -64,7 +64,7 @@ impl World {
                 .any(|history| history.contains(origin, lsn))
         });
         if let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) {
-            writing.manifest = next;
+            writing.roster.manifest = next;
         }
     }
 

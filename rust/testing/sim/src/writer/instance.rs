@@ -1,20 +1,21 @@
-//! An instance: recovers the volume as `proto::recovery` lists it, then writes. It may die, or be overtaken, at any step.
+//! An instance: recovers the volume with the product's [`Opener`], then writes. It may die, or be overtaken, at any step.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use aurora_coordinator::{Opener, Patience, Progress, Roster, Send};
+use aurora_node::{Caller, Reply, ToInstance, ToNode};
 use aurora_page::Lsn;
+use aurora_page::injected_bug::Bug;
 use aurora_proto::{
-    Ack, Inventory, Job, Manifest, MetaStore, NodeId, NodeSet, Plan, Recovery, RecoveryError,
-    Replacement, Writer, WriterStart,
+    Ack, Inventory, Job, Manifest, MetaStore, NodeId, RecoveryError, Replacement, Writer,
+    WriterStart,
 };
-use aurora_redo::{History, PgBatch, PgId};
+use aurora_redo::PgId;
 use parking_lot::MutexGuard;
 
 use crate::env::meta::SimMeta;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::world::messages::ToNode;
 use crate::writer::random_mtrs::Heads;
 use crate::writer::volume::SimVolume;
 
@@ -23,19 +24,14 @@ pub(crate) const PATIENCE_US: u64 = 30_000;
 /// How long it goes on copying before it starts over.
 const COPYING_US_MAX: u64 = 200_000;
 
-/// A message to a node.
-pub type Send = (NodeId, ToNode);
-
 /// What an instance is doing.
 #[derive(Debug, Default)]
 pub enum Phase {
     /// About to take the next epoch.
     #[default]
     Start,
-    /// Fencing, since then.
-    Fencing(Recovery, u64),
-    /// Making the plan true, since then.
-    Copying(Plan, u64),
+    /// Recovering.
+    Recovering(Box<Opener>),
     /// The writer.
     Writing(Box<Writing>),
     /// Crashed, or overtaken.
@@ -49,14 +45,8 @@ pub struct Writing {
     pub volume: Arc<SimVolume>,
     /// Pages as it has numbered them.
     pub heads: Heads,
-    /// The manifest that it opened.
-    pub manifest: Manifest,
-    /// Its History.
-    pub history: Arc<History>,
-    /// The last acknowledgement of each member.
-    pub scls: BTreeMap<(PgId, NodeId), Lsn>,
-    /// Members that have not installed the epoch, as far as is known.
-    pub uninstalled: NodeSet,
+    /// Its manifest, and what it knows of the nodes.
+    pub roster: Roster,
     /// Jobs that go on beside the writer are gossip's work.
     pub appended: u64,
 }
@@ -107,10 +97,6 @@ pub struct Instance {
     pub(crate) awaits_quorum: bool,
     bug: Option<InjectedBug>,
     pace: u64,
-    answered: BTreeSet<(PgId, NodeId)>,
-    /// The nodes of the volume that keep no pages.
-    tails: NodeSet,
-    incarnations: BTreeMap<NodeId, u64>,
 }
 
 impl Instance {
@@ -167,22 +153,19 @@ impl Instance {
             self.phase = Phase::Dead;
             return Step::Note(format!("{} gives up: {error}", self.id));
         }
-        let replace = if self.bug == Some(InjectedBug::LostCopyNotNoticed) {
-            &[]
-        } else {
-            replace
+        let replace = match self.bug {
+            Some(InjectedBug::In(Bug::LostCopyNotNoticed)) => &[],
+            _ => replace,
         };
-        match Recovery::new(&next, replace) {
-            Ok(recovery) => {
+        let patience = Patience {
+            stragglers_us: PATIENCE_US,
+            write_quorum_us: u64::from(self.awaits_quorum) * COPYING_US_MAX,
+            copying_us: COPYING_US_MAX * self.pace.min(20),
+        };
+        match Opener::new(&next, replace, patience, now_us) {
+            Ok(opener) => {
                 self.epoch = next.epoch;
-                self.tails = next.tails();
-                self.answered.clear();
-                if self.bug != Some(InjectedBug::LostCopyNotNoticed) {
-                    let anew = replace.iter().map(|replacement| &replacement.with);
-                    let meant = next.nodes.iter().chain(anew);
-                    self.incarnations = meant.map(|info| (info.id, info.incarnation)).collect();
-                }
-                self.phase = Phase::Fencing(recovery, now_us);
+                self.phase = Phase::Recovering(Box::new(opener));
                 Step::Note(format!(
                     "{} takes e{} of {} replacing {replace:?}",
                     self.id, next.epoch, next.history
@@ -192,104 +175,79 @@ impl Instance {
         }
     }
 
-    /// Its periodic work while it recovers. The writer's is the world's.
-    pub fn tick(&mut self, meta: &SimMeta, now_us: u64, sends: &mut Vec<Send>) -> Step {
-        match &mut self.phase {
-            Phase::Fencing(recovery, since) => {
-                let (epoch, history) = (recovery.epoch(), recovery.history());
-                let open: Vec<_> = recovery.fences().collect();
-                for (pg, node) in &open {
-                    sends.push((
-                        *node,
-                        ToNode::Fence {
-                            pg: *pg,
-                            epoch,
-                            history: Arc::clone(&history),
-                            incarnation: self.incarnations.get(node).copied(),
-                            recalled: recovery.recalled(*node),
-                        },
-                    ));
-                }
-                let waited = now_us - *since;
-                if open.is_empty() || (waited > PATIENCE_US && recovery.is_fenced()) {
-                    self.plan(now_us)
-                } else {
-                    Step::Nothing
-                }
+    /// The sender of a request that it makes now.
+    pub fn caller(&self) -> Caller {
+        let instance = self.id.0.into();
+        let first = Caller { instance, stamp: 0 };
+        self.written()
+            .map_or(first, |it| it.roster.caller(instance))
+    }
+
+    /// Whether an answer counts [20].
+    pub fn counts(&self, reply: &Reply) -> bool {
+        match (&self.phase, &reply.message) {
+            (Phase::Writing(writing), _) => writing.roster.counts(reply),
+            (Phase::Recovering(opener), ToInstance::Ack(_)) => {
+                opener.counts(reply.node, reply.incarnation)
             }
-            Phase::Copying(plan, since) => {
-                if plan.ready() {
-                    return self.open(meta);
-                }
-                for job in first_jobs(plan) {
-                    if job.pages && self.tails.contains(job.to) {
-                        sends.extend(given_up(plan, &job));
-                        continue;
-                    }
-                    sends.push((
-                        job.from,
-                        ToNode::Give {
-                            job,
-                            epoch: self.epoch,
-                        },
-                    ));
-                }
-                if now_us - *since > COPYING_US_MAX * self.pace.min(20) {
-                    self.phase = Phase::Start;
-                    return Step::Note(format!("{} starts over", self.id));
-                }
-                Step::Nothing
-            }
-            _ => Step::Nothing,
+            _ => true,
         }
     }
 
-    fn plan(&mut self, now_us: u64) -> Step {
-        let Phase::Fencing(recovery, since) = &mut self.phase else {
+    /// Its periodic work while it recovers. The writer's is the world's.
+    pub fn tick(&mut self, meta: &SimMeta, now_us: u64, sends: &mut Vec<Send>) -> Step {
+        let (id, Phase::Recovering(opener)) = (self.id, &mut self.phase) else {
             return Step::Nothing;
         };
-        let waits = self.awaits_quorum && now_us - *since < COPYING_US_MAX;
-        let awaits_full = |of: PgId| {
-            let mut open = recovery.fences();
-            !self.tails.is_empty() && open.any(|(pg, node)| pg == of && !self.tails.contains(node))
-        };
-        match recovery.plan() {
-            Ok(plan) if waits && !plan.can_open() => Step::Nothing,
-            Ok(mut plan) => {
-                let note = format!(
-                    "{} plans vcl {} vdl {} jobs {:?}",
-                    self.id,
-                    plan.vcl(),
-                    plan.vdl(),
-                    plan.jobs()
-                );
-                if self.bug == Some(InjectedBug::NoReplication) {
-                    for Job { pg, to, .. } in plan.jobs().to_vec() {
-                        plan.on_ack(&Ack {
-                            pg,
-                            node: to,
-                            epoch: self.epoch,
-                            scl: Lsn::MAX,
-                        });
-                    }
-                }
-                self.phase = Phase::Copying(plan, now_us);
-                Step::Note(note)
+        match opener.tick(now_us, sends) {
+            Ok(Progress::Waiting) => Step::Nothing,
+            Ok(Progress::Planned) => self.on_plan(),
+            Ok(Progress::Ready) => self.open(meta),
+            Ok(Progress::Stalled) => {
+                self.phase = Phase::Start;
+                Step::Note(format!("{id} starts over"))
             }
-            Err(RecoveryError::NotEnough { .. }) => Step::Nothing,
-            // Tails and a full copy that is being filled are a read quorum, and have no pages.
-            Err(RecoveryError::Hole { pg, .. }) if awaits_full(pg) => Step::Nothing,
             Err(error @ RecoveryError::Hole { pg, after, .. }) => {
-                let what = format!("[10] {} cannot recover: {error}", self.id);
+                let what = format!("[10] {id} cannot recover: {error}");
                 Step::Hole { pg, after, what }
             }
-            Err(error) => Step::Violation(format!("[10] {} cannot recover: {error}", self.id)),
+            Err(error) => Step::Violation(format!("[10] {id} cannot recover: {error}")),
+        }
+    }
+
+    fn on_plan(&mut self) -> Step {
+        let Some(plan) = self.plan() else {
+            return Step::Nothing;
+        };
+        let (vcl, vdl, jobs) = (plan.vcl(), plan.vdl(), plan.jobs().to_vec());
+        let note = format!("{} plans vcl {vcl} vdl {vdl} jobs {jobs:?}", self.id);
+        if self.bug == Some(InjectedBug::NoReplication) {
+            for Job { pg, to: node, .. } in jobs {
+                let (epoch, scl) = (self.epoch, Lsn::MAX);
+                self.on_ack(
+                    node,
+                    &Ack {
+                        pg,
+                        node,
+                        epoch,
+                        scl,
+                    },
+                );
+            }
+        }
+        Step::Note(note)
+    }
+
+    fn plan(&self) -> Option<&aurora_proto::Plan> {
+        match &self.phase {
+            Phase::Recovering(opener) => opener.plan(),
+            _ => None,
         }
     }
 
     /// The CAS that makes the recovery happen [4].
     fn open(&mut self, meta: &SimMeta) -> Step {
-        let Phase::Copying(plan, _) = &self.phase else {
+        let Some(plan) = self.plan() else {
             return Step::Nothing;
         };
         let mut opened = match plan.opened() {
@@ -310,31 +268,20 @@ impl Instance {
         Step::Opened { vdl }
     }
 
-    /// A tail that answers says what it has given up.
-    pub fn on_released(&mut self, inventory: &Inventory, upto: Lsn) {
-        if let Phase::Fencing(recovery, _) = &mut self.phase
-            && inventory.epoch == recovery.epoch()
-        {
-            recovery.on_released(inventory.pg, inventory.node, upto);
-        }
-    }
-
     /// An answer to a fence.
-    pub fn on_inventory(&mut self, inventory: Inventory) -> Step {
-        let two = self.bug == Some(InjectedBug::RecoveryFromTwo);
-        let Phase::Fencing(recovery, since) = &mut self.phase else {
+    pub fn on_inventory(&mut self, inventory: Inventory, released: Option<Lsn>) -> Step {
+        let Phase::Recovering(opener) = &mut self.phase else {
             return Step::Nothing;
         };
-        let (pg, node) = (inventory.pg, inventory.node);
-        self.answered.insert((pg, node));
-        if two && self.answered.iter().filter(|(p, _)| *p == pg).count() == 2 {
-            // Whoever has not answered yet is said to have nothing.
-            let silent: Vec<_> = recovery
-                .fences()
-                .filter(|(p, n)| *p == pg && *n != node)
-                .collect();
-            for (pg, node) in silent {
-                let epoch = recovery.epoch();
+        let (pg, epoch) = (inventory.pg, inventory.epoch);
+        if let Err(error) = opener.on_inventory(inventory, released) {
+            return Step::Violation(format!("an inventory is refused: {error}"));
+        }
+        if self.bug == Some(InjectedBug::RecoveryFromTwo) {
+            let mut silent = opener.unfenced();
+            silent.retain(|(of, _)| *of == pg);
+            // Once two of six have answered, the others are said to have nothing.
+            for (pg, node) in silent.iter().copied().filter(|_| silent.len() == 4) {
                 let nothing = Inventory {
                     pg,
                     node,
@@ -343,27 +290,19 @@ impl Instance {
                     vdl_hint: Lsn::NONE,
                     records: Vec::new(),
                 };
-                let _ = recovery.on_inventory(nothing);
+                let _ = opener.on_inventory(nothing, None);
             }
-            *since = 0;
         }
-        match recovery.on_inventory(inventory) {
-            // An answer to an earlier fence of this instance came late.
-            Ok(()) | Err(RecoveryError::Epoch { .. }) => Step::Nothing,
-            Err(error) => Step::Violation(format!("an inventory is refused: {error}")),
-        }
+        Step::Nothing
     }
 
     /// A copy has come further.
     pub fn on_ack(&mut self, from: NodeId, ack: &Ack) -> Step {
         let three = self.bug == Some(InjectedBug::QuorumOfThree);
         match &mut self.phase {
-            Phase::Copying(plan, _) => plan.on_ack(ack),
+            Phase::Recovering(opener) => opener.on_ack(ack),
             Phase::Writing(writing) => {
-                if ack.epoch == writing.writer().epoch() {
-                    let scl = writing.scls.entry((ack.pg, from)).or_default();
-                    *scl = ack.scl.max(*scl);
-                }
+                writing.roster.on_ack(ack);
                 let before = writing.writer().vdl();
                 writing.writer().on_ack(from, ack);
                 if three {
@@ -393,7 +332,7 @@ impl Instance {
         }
         match &mut self.phase {
             Phase::Writing(writing) => writing.writer().on_fenced(epoch),
-            Phase::Fencing(..) | Phase::Copying(..) => self.phase = Phase::Dead,
+            Phase::Recovering(_) => self.phase = Phase::Dead,
             Phase::Start | Phase::Dead => {}
         }
     }
@@ -402,41 +341,13 @@ impl Instance {
 /// Bytes that a writer may have in flight: few, so that back-pressure happens.
 const BYTES_IN_FLIGHT_MAX: u64 = 64 << 10;
 
-/// Of the jobs of each target and group, the first: they build on each other.
-fn first_jobs(plan: &Plan) -> Vec<Job> {
-    let mut seen = BTreeSet::new();
-    plan.open_jobs()
-        .filter(|job| seen.insert((job.pg, job.to)) || !job.pages)
-        .copied()
-        .collect()
-}
-
-/// A tail takes no pages: once full copies have everything, it is told that it need not have it.
-fn given_up(plan: &Plan, job: &Job) -> Option<Send> {
-    let batch = PgBatch {
-        pg: job.pg,
-        epoch: plan.epoch(),
-        vdl: Lsn::NONE,
-        records: Vec::new(),
-    };
-    let message = ToNode::Replicate {
-        job: *job,
-        batch: Arc::new(batch),
-        exports: Arc::default(),
-    };
-    plan.may_pass(job).then_some((job.to, message))
-}
-
 impl Writing {
     fn new(start: WriterStart, manifest: Manifest, bug: Option<InjectedBug>) -> Writing {
-        let history = Arc::new(manifest.history.clone());
+        let (writer, geometry) = (Writer::new(start), manifest.geometry());
         Writing {
-            volume: SimVolume::new(Writer::new(start), &history, manifest.geometry(), bug),
+            volume: SimVolume::new(writer, &manifest.history, geometry, bug),
             heads: Heads::new(),
-            uninstalled: manifest.members(),
-            history,
-            manifest,
-            scls: BTreeMap::new(),
+            roster: Roster::new(manifest),
             appended: 0,
         }
     }
@@ -456,38 +367,8 @@ impl Writing {
     /// What members lack of what was sent: the epoch first, then batches that they did not acknowledge.
     pub fn remind(&mut self, sends: &mut Vec<Send>) {
         let writer = self.volume.writer();
-        let pgs = writer.pgs() as u32;
-        let mut groups: BTreeMap<NodeId, Vec<PgId>> = BTreeMap::new();
-        for pg in (0..pgs).map(PgId).filter(|_| !self.uninstalled.is_empty()) {
-            for node in writer.recipients(pg) {
-                groups.entry(node).or_default().push(pg);
-            }
-        }
-        for node in self.uninstalled {
-            let (epoch, history) = (writer.epoch(), Arc::clone(&self.history));
-            let info = self.manifest.node(node);
-            let recalled = info.map(|info| self.manifest.recalled(node, info.incarnation));
-            sends.push((
-                node,
-                ToNode::Install {
-                    epoch,
-                    history,
-                    recalled: recalled.unwrap_or(Lsn::NONE),
-                    pgs: groups.remove(&node).unwrap_or_default(),
-                },
-            ));
-        }
-        for pg in (0..pgs).map(PgId) {
-            for node in writer.recipients(pg) {
-                let scl = self.scls.get(&(pg, node)).copied().unwrap_or_default();
-                sends.extend(
-                    writer
-                        .resend(pg, scl)
-                        .into_iter()
-                        .map(|batch| (node, ToNode::Batch(batch))),
-                );
-            }
-        }
+        self.roster.remind_of_epoch(&writer, sends);
+        self.roster.remind_of_batches(&writer, sends);
     }
 
     /// Everything pending, to all members.
@@ -507,7 +388,7 @@ impl Writing {
         let Some(nodes) = self.writer().membership(ack.pg).map(|m| m.nodes()) else {
             return;
         };
-        let scl = |node: NodeId| self.scls.get(&(ack.pg, node)).copied().unwrap_or_default();
+        let scl = |node: NodeId| self.roster.scl(ack.pg, node);
         let mut scls: Vec<Lsn> = nodes.iter().map(scl).collect();
         scls.sort_unstable();
         let third = scls[scls.len() - 3];

@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use aurora_node::Blob;
+use aurora_node::ToNode;
 use aurora_page::{Lsn, PageId, seal};
 use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::{BlobId, Mtr, PgId, Prev};
@@ -15,9 +17,7 @@ use crate::check::model::{Change, Content, Row};
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
 use crate::injected_bug::InjectedBug;
-use crate::storage::blobs::Sealed;
 use crate::world::World;
-use crate::world::messages::ToNode;
 use crate::writer::instance::Instance;
 use crate::writer::random_mtrs::Draft;
 
@@ -37,7 +37,7 @@ pub(crate) struct Loads {
 #[derive(Debug)]
 struct Load {
     by: InstanceId,
-    blob: Arc<Sealed>,
+    blob: Arc<Blob>,
     pages: Vec<(PageId, Vec<Row>)>,
     stored: NodeSet,
 }
@@ -106,7 +106,7 @@ impl World {
             pages.push((page, rows));
         }
         loads.begun += 1;
-        let blob = Arc::new(Sealed {
+        let blob = Arc::new(Blob {
             id: BlobId(loads.begun),
             pg,
             pages: sealed,

@@ -12,7 +12,6 @@ use aurora_redo::PgId;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
 use crate::world::World;
-use crate::world::messages::{Event, ToInstance};
 use crate::writer::instance::Instance;
 
 /// Looks of a writer after which a change that has not met its quorums is given up.
@@ -165,12 +164,17 @@ impl World {
             node.copy(pg);
         }
         self.note(format_args!("{writer} prepares {change:?}"));
+        let newcomers = change.newcomers();
         self.regrouping = Some(Regrouping {
             writer,
             change,
             looks: 0,
         });
         self.regroup();
+        for (pg, to) in newcomers {
+            self.repeat_old_acks(to, Some(pg));
+            self.check_counted(writer, to, Some(pg));
+        }
     }
 
     /// Who fills up gets it from its peers, and the writer, which has nothing to send to a quiet group, hears nothing of it unless it
@@ -184,7 +188,10 @@ impl World {
 
     pub(crate) fn ask_all_members(&mut self, writer: InstanceId) {
         if let Some(writing) = self.instances.get_mut(&writer).and_then(Instance::writing) {
-            writing.uninstalled = writing.uninstalled.union(self.meta.latest().members());
+            writing.roster.uninstalled = writing
+                .roster
+                .uninstalled
+                .union(self.meta.latest().members());
         }
     }
 
@@ -192,7 +199,7 @@ impl World {
     fn think_of_change(&mut self) -> Option<Change> {
         let manifest = self.meta.latest();
         let writing = self.instances.get(&self.writer()?)?.written()?;
-        let told = |pg: PgId, node: NodeId| writing.scls.get(&(pg, node)).copied();
+        let told = |pg: PgId, node: NodeId| writing.roster.scls.get(&(pg, node)).copied();
         let complete = |pg: PgId, node: NodeId| {
             let pgcl = writing.writer().pgcl(pg);
             let bug = self.config.bug == Some(InjectedBug::StepUnsettled);
@@ -256,17 +263,9 @@ impl World {
         }
         let writer = self.writer().and_then(|id| self.instances.get_mut(&id));
         if let Some(writing) = writer.and_then(Instance::writing) {
-            writing.scls.retain(|copy, _| !gone.contains(copy));
-        }
-        if !gone.is_empty() && self.config.kind.is_managed() {
-            // Duty 4 of `control::moves`: here a node may get the group again at the next look.
-            self.queue.cancel(|event| match event {
-                Event::ToInstance {
-                    message: ToInstance::Ack(ack),
-                    ..
-                } => gone.contains(&(ack.pg, ack.node)),
-                _ => false,
-            });
+            for (pg, node) in &gone {
+                writing.roster.drop_copy(*pg, *node);
+            }
         }
         if !gone.is_empty() {
             self.note(format_args!("copies go: {gone:?}"));
@@ -317,9 +316,9 @@ impl World {
         let done = applies && (settled || skip) && self.meta.cas(latest.version, &next).is_ok();
         if done {
             for node in groups.iter().flat_map(|(_, members)| members.nodes()) {
-                writing.uninstalled.insert(node);
+                writing.roster.uninstalled.insert(node);
             }
-            writing.manifest = next.clone();
+            writing.roster.manifest = next.clone();
         }
         let given_up = !done && self.regrouping.as_ref().is_some_and(|r| r.looks > PATIENCE);
         let ends = done || given_up || !applies;

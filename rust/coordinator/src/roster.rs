@@ -1,0 +1,163 @@
+//! What the writer of one epoch knows about the nodes: whose answers count, and what they lack.
+//!
+//! An answer may be in flight for any time. Meanwhile its node may be rebuilt, or its copy may move away and come
+//! back empty. The answer then speaks for data that is gone, and must not count towards a quorum [20].
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use aurora_node::{Caller, Reply, ToInstance, ToNode};
+use aurora_page::{Lsn, inject_bug};
+use aurora_proto::{Ack, Manifest, NodeId, NodeSet, Writer};
+use aurora_redo::{History, PgId};
+
+use crate::Send;
+
+/// See the module.
+#[derive(Debug)]
+pub struct Roster {
+    /// The newest manifest that the writer has written.
+    pub manifest: Manifest,
+    /// The timeline of its epoch.
+    pub history: Arc<History>,
+    /// The highest acknowledgement of each copy.
+    pub scls: BTreeMap<(PgId, NodeId), Lsn>,
+    /// The nodes that are sent the epoch at the next reminder. They answer with the acknowledgements of all their copies.
+    pub uninstalled: NodeSet,
+    /// For each node that was given up: this incarnation and older ones do not count.
+    retired: BTreeMap<NodeId, u64>,
+    /// For each copy that was dropped: answers to requests with a lower stamp do not count.
+    dropped: BTreeMap<(PgId, NodeId), u64>,
+    stamp: u64,
+}
+
+impl Roster {
+    /// The roster of the writer that has opened this manifest.
+    pub fn new(manifest: Manifest) -> Roster {
+        Roster {
+            history: Arc::new(manifest.history.clone()),
+            scls: BTreeMap::new(),
+            uninstalled: manifest.members(),
+            retired: BTreeMap::new(),
+            dropped: BTreeMap::new(),
+            stamp: 0,
+            manifest,
+        }
+    }
+
+    /// The sender of a request that goes out now.
+    pub fn caller(&self, instance: u64) -> Caller {
+        let stamp = self.stamp;
+        Caller { instance, stamp }
+    }
+
+    /// Whether a node's incarnation in the manifest was given up.
+    pub fn is_retired(&self, node: NodeId) -> bool {
+        let own = self.manifest.node(node).map(|info| info.incarnation);
+        own.is_some() && own <= self.retired.get(&node).copied()
+    }
+
+    /// Whether an answer may be used. What is not a promise about stored data always may.
+    pub fn counts(&self, reply: &Reply) -> bool {
+        let own = self.manifest.node(reply.node).map(|info| info.incarnation);
+        let is_member = own == Some(reply.incarnation) && !self.is_retired(reply.node);
+        inject_bug!(LateAckOfLostNode => let is_member = true);
+        match &reply.message {
+            ToInstance::Ack(ack) => {
+                let dropped = self.dropped.get(&(ack.pg, reply.node));
+                let is_current = dropped.is_none_or(|stamp| reply.to.stamp >= *stamp);
+                inject_bug!(LateAckOfMovedCopy => let is_current = true);
+                is_member && is_current
+            }
+            ToInstance::BlobStored { .. } | ToInstance::Commit { .. } => is_member,
+            _ => true,
+        }
+    }
+
+    /// Records an acknowledgement that counts.
+    pub fn on_ack(&mut self, ack: &Ack) {
+        if ack.epoch == self.manifest.epoch {
+            let scl = self.scls.entry((ack.pg, ack.node)).or_default();
+            *scl = ack.scl.max(*scl);
+        }
+    }
+
+    /// Records whether a node has installed the writer's epoch.
+    pub fn on_install(&mut self, node: NodeId, message: &ToInstance) {
+        match message {
+            ToInstance::Installed { epoch } if *epoch == self.manifest.epoch => {
+                self.uninstalled.remove(node);
+            }
+            ToInstance::NotInstalled => {
+                self.uninstalled.insert(node);
+            }
+            _ => {}
+        }
+    }
+
+    /// Gives up nodes that are to be rebuilt. Call it after [`Writer::forget`] has agreed.
+    pub fn retire(&mut self, nodes: NodeSet) {
+        self.scls.retain(|(_, node), _| !nodes.contains(*node));
+        let known = nodes.iter().filter_map(|node| self.manifest.node(node));
+        (self.retired).extend(known.map(|info| (info.id, info.incarnation)));
+    }
+
+    /// Notes that a node has dropped its copy of a group.
+    pub fn drop_copy(&mut self, pg: PgId, node: NodeId) {
+        self.stamp += 1;
+        self.scls.remove(&(pg, node));
+        self.dropped.insert((pg, node), self.stamp);
+    }
+
+    /// How far a copy is known to be complete.
+    pub fn scl(&self, pg: PgId, node: NodeId) -> Lsn {
+        self.scls.get(&(pg, node)).copied().unwrap_or_default()
+    }
+
+    /// The message that makes a node install the epoch, and then acknowledge these groups.
+    pub fn install(&self, node: NodeId, pgs: Vec<PgId>) -> ToNode {
+        let info = self.manifest.node(node);
+        let recalled = info.map(|info| self.manifest.recalled(node, info.incarnation));
+        ToNode::Install {
+            epoch: self.manifest.epoch,
+            history: Arc::clone(&self.history),
+            recalled: recalled.unwrap_or(Lsn::NONE),
+            pgs,
+        }
+    }
+
+    /// Adds the epoch to `sends`, for each node that may not have it.
+    pub fn remind_of_epoch(&self, writer: &Writer, sends: &mut Vec<Send>) {
+        let mut groups: BTreeMap<NodeId, Vec<PgId>> = BTreeMap::new();
+        for pg in groups_of(writer).filter(|_| !self.uninstalled.is_empty()) {
+            for node in writer.recipients(pg) {
+                groups.entry(node).or_default().push(pg);
+            }
+        }
+        for node in self.uninstalled {
+            let pgs = groups.remove(&node).unwrap_or_default();
+            sends.push((node, self.install(node, pgs)));
+        }
+    }
+
+    /// Adds the batches that lack a quorum to `sends`, for each copy that has not acknowledged them.
+    pub fn remind_of_batches(&self, writer: &Writer, sends: &mut Vec<Send>) {
+        for pg in groups_of(writer) {
+            for node in writer.recipients(pg) {
+                let batches = writer.resend(pg, self.scl(pg, node)).into_iter();
+                sends.extend(batches.map(|batch| (node, ToNode::Batch(batch))));
+            }
+        }
+    }
+
+    /// The groups in which a node is not known to have everything that has reached a quorum.
+    pub fn behind(&self, writer: &Writer, node: NodeId) -> Vec<PgId> {
+        let lacks = |pg: &PgId| self.scl(*pg, node) < writer.pgcl(*pg);
+        let own = groups_of(writer).filter(|pg| writer.recipients(*pg).contains(node));
+        own.filter(lacks).collect()
+    }
+}
+
+fn groups_of(writer: &Writer) -> impl Iterator<Item = PgId> {
+    (0..writer.pgs() as u32).map(PgId)
+}

@@ -1,0 +1,341 @@
+//! Frames over TLS. A frame is its length in four bytes, little-endian, and then its bytes.
+//!
+//! Any thread may send, and never waits for the peer: what the socket does not take goes to a bounded queue, and what
+//! does not fit there is dropped. One thread receives, and also writes the queue out. Each side sends an empty frame
+//! every second, so that silence means that the peer is gone.
+
+use std::collections::VecDeque;
+use std::io::{self, BufRead, ErrorKind, Write};
+use std::net::{Shutdown, TcpStream};
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_node::wire::{self, FrameError, Hello, Identity, VERSION};
+use aurora_node::{Caller, ToNode};
+use parking_lot::Mutex;
+use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+const LENGTH_BYTES: usize = 4;
+/// A frame holds at least the largest transaction. Memory is taken only as its bytes arrive.
+const FRAME_BYTES_MAX: usize = 2 << 30;
+/// The limit until the peer has introduced itself.
+const HELLO_BYTES_MAX: usize = 1 << 10;
+/// A frame is dropped if the queue holds this much already.
+const QUEUE_BYTES_MAX: usize = 64 << 20;
+/// A smaller body is copied into its frame, which saves a TLS record.
+const COPIED_BYTES_MAX: usize = 16 << 10;
+/// The receiver handles what it has after this much, however fast more arrives.
+const READ_BYTES_MAX: usize = 4 << 20;
+/// The time for the TLS handshake and both greetings.
+const HELLO_LIMIT: Duration = Duration::from_secs(10);
+const PING_EVERY: Duration = Duration::from_secs(1);
+/// The connection ends after so many pings without a byte from the peer. A pause of this process counts as one.
+const SILENT_PINGS_MAX: u32 = 15;
+
+/// An encoded message, which the frames for several nodes share.
+#[derive(Clone, Debug)]
+pub struct Body(Arc<Vec<u8>>);
+
+impl Body {
+    /// Encodes a message.
+    pub fn new(message: &ToNode) -> Result<Body, FrameError> {
+        Ok(Body(wire::encode(message, Vec::new())?.into()))
+    }
+}
+
+/// An encoded frame with its length, in one or two parts.
+#[derive(Clone, Debug)]
+pub struct Frame(Arc<Vec<u8>>, Option<Body>);
+
+impl Frame {
+    /// Encodes a value.
+    pub fn new(value: &impl Serialize) -> Result<Frame, FrameError> {
+        Ok(Frame::of(wire::encode(value, Frame::start())?, None))
+    }
+
+    /// The request that takes a message to a node.
+    pub fn message(to: Identity, from: Caller, body: &Body) -> Result<Frame, FrameError> {
+        let mut head = wire::encode_envelope(to, from, Frame::start())?;
+        if body.0.len() > COPIED_BYTES_MAX {
+            return Ok(Frame::of(head, Some(body.clone())));
+        }
+        head.extend_from_slice(&body.0);
+        Ok(Frame::of(head, None))
+    }
+
+    fn start() -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(512);
+        bytes.extend([0; LENGTH_BYTES]);
+        bytes
+    }
+
+    fn of(mut head: Vec<u8>, body: Option<Body>) -> Frame {
+        let length = head.len() - LENGTH_BYTES + body.as_ref().map_or(0, |it| it.0.len());
+        // The receiver refuses a length that is cut here.
+        let length = u32::try_from(length).unwrap_or(u32::MAX);
+        head[..LENGTH_BYTES].copy_from_slice(&length.to_le_bytes());
+        Frame(head.into(), body)
+    }
+}
+
+/// See the module.
+pub(crate) struct Connection {
+    socket: TcpStream,
+    /// Tells the receiving thread that the queue is no longer empty.
+    wake: OwnedFd,
+    output: Mutex<Output>,
+}
+
+struct Output {
+    tls: rustls::Connection,
+    /// The parts of frames.
+    queue: VecDeque<Arc<Vec<u8>>>,
+    /// Bytes of the first part that were encrypted already.
+    offset: usize,
+    queued_bytes: usize,
+}
+
+impl Output {
+    fn is_idle(&self) -> bool {
+        self.queue.is_empty() && !self.tls.wants_write()
+    }
+
+    /// Writes as much as the socket takes.
+    fn flush(&mut self, mut socket: &TcpStream) -> io::Result<()> {
+        loop {
+            while let Some(bytes) = self.queue.front() {
+                let taken = self.tls.writer().write(&bytes[self.offset..])?;
+                (self.offset, self.queued_bytes) = (self.offset + taken, self.queued_bytes - taken);
+                if self.offset < bytes.len() {
+                    break;
+                }
+                self.offset = 0;
+                self.queue.pop_front();
+            }
+            if !self.tls.wants_write() {
+                return Ok(());
+            }
+            match self.tls.write_tls(&mut socket) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
+                Err(error) if error.kind() != ErrorKind::Interrupted => return Err(error),
+                _ => {}
+            }
+        }
+    }
+}
+
+/// The state of the receiving thread.
+pub(crate) struct Input {
+    bytes: Vec<u8>,
+    /// The frames before this offset were taken.
+    taken: usize,
+    frame_bytes_max: usize,
+    pinged: Instant,
+    silent_pings: u32,
+}
+
+impl Input {
+    /// The next frame that has arrived in full.
+    pub(crate) fn next<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
+        while let Some((length, rest)) = self.bytes[self.taken..].split_first_chunk() {
+            let (length, most) = (u32::from_le_bytes(*length) as usize, self.frame_bytes_max);
+            if length > most {
+                return Err(invalid(format!(
+                    "a frame of {length} bytes exceeds the limit of {most}"
+                )));
+            }
+            let Some(frame) = rest.get(..length) else {
+                break;
+            };
+            self.taken += LENGTH_BYTES + length;
+            if length > 0 {
+                return wire::decode(frame).map(Some).map_err(invalid);
+            }
+        }
+        self.bytes.drain(..std::mem::take(&mut self.taken));
+        if self.bytes.is_empty() {
+            self.bytes.shrink_to(2 * READ_BYTES_MAX);
+        }
+        Ok(None)
+    }
+}
+
+impl Connection {
+    /// Completes the TLS handshake and exchanges greetings. Returns the peer's greeting.
+    ///
+    /// A peer without the cluster's certificate, of another cluster or of another version is an error.
+    pub(crate) fn open(
+        socket: TcpStream,
+        tls: rustls::Connection,
+        own: &Hello,
+    ) -> io::Result<(Connection, Input, Hello)> {
+        socket.set_nodelay(true)?;
+        socket.set_nonblocking(true)?;
+        let connection = Connection {
+            socket,
+            wake: eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?,
+            output: Mutex::new(Output {
+                tls,
+                queue: VecDeque::new(),
+                offset: 0,
+                queued_bytes: 0,
+            }),
+        };
+        let begun = Instant::now();
+        let mut input = Input {
+            bytes: Vec::new(),
+            taken: 0,
+            frame_bytes_max: HELLO_BYTES_MAX,
+            pinged: begun,
+            silent_pings: 0,
+        };
+        // rustls holds it back until the handshake has checked the peer's certificate.
+        connection.send(&Frame::new(own).map_err(invalid)?);
+        let peer: Hello = loop {
+            if let Some(hello) = input.next()? {
+                break hello;
+            }
+            if begun.elapsed() > HELLO_LIMIT {
+                return Err(io::Error::new(ErrorKind::TimedOut, "no greeting in time"));
+            }
+            connection.receive(&mut input)?;
+        };
+        if peer.version != VERSION {
+            let version = peer.version;
+            return Err(invalid(format!(
+                "the peer speaks protocol version {version}, and this release version {VERSION}"
+            )));
+        }
+        if peer.cluster != own.cluster {
+            let (theirs, ours) = (peer.cluster, &own.cluster);
+            return Err(invalid(format!(
+                "the peer belongs to cluster {theirs:?}, not to {ours:?}"
+            )));
+        }
+        input.frame_bytes_max = FRAME_BYTES_MAX;
+        Ok((connection, input, peer))
+    }
+
+    /// Sends frames with as few writes as possible, or drops them if the queue is full.
+    pub(crate) fn send_all<'f>(&self, frames: impl IntoIterator<Item = &'f Frame>) {
+        let mut output = self.output.lock();
+        let was_idle = output.is_idle();
+        for Frame(head, body) in frames {
+            if output.queued_bytes >= QUEUE_BYTES_MAX {
+                break;
+            }
+            for part in [head].into_iter().chain(body.iter().map(|it| &it.0)) {
+                output.queued_bytes += part.len();
+                output.queue.push_back(part.clone());
+            }
+        }
+        if !was_idle {
+            return;
+        }
+        match output.flush(&self.socket) {
+            Err(_) => self.close(),
+            // The counter cannot overflow, because the receiving thread resets it.
+            Ok(()) if !output.is_idle() => {
+                drop(rustix::io::write(&self.wake, &1_u64.to_ne_bytes()))
+            }
+            Ok(()) => {}
+        }
+    }
+
+    /// Sends one frame.
+    pub(crate) fn send(&self, frame: &Frame) {
+        self.send_all([frame]);
+    }
+
+    /// Whether the socket has taken everything that was sent.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.output.lock().is_idle()
+    }
+
+    /// Ends the connection. The receiving thread gets an error.
+    pub(crate) fn close(&self) {
+        // It fails only if the connection has ended already.
+        let _ = self.socket.shutdown(Shutdown::Both);
+    }
+
+    /// Waits a moment for the socket, adds what has arrived to `input`, and writes what is queued.
+    pub(crate) fn receive(&self, input: &mut Input) -> io::Result<()> {
+        let wanted = match self.output.lock().tls.wants_write() {
+            true => PollFlags::IN | PollFlags::OUT,
+            false => PollFlags::IN,
+        };
+        let mut waits = [
+            PollFd::new(&self.socket, wanted),
+            PollFd::new(&self.wake, PollFlags::IN),
+        ];
+        let limit = Timespec::try_from(PING_EVERY).ok();
+        match poll(&mut waits, limit.as_ref()) {
+            Err(rustix::io::Errno::INTR) => return Ok(()),
+            polled => polled?,
+        };
+        if !waits[1].revents().is_empty() {
+            rustix::io::read(&self.wake, &mut [0_u8; 8])?;
+        }
+        let (mut output, before) = (self.output.lock(), input.bytes.len());
+        let read = read_available(&mut output.tls, &self.socket, &mut input.bytes);
+        // Also after an error: the peer then learns why its certificate was refused.
+        let flushed = output.flush(&self.socket);
+        drop(output);
+        if input.bytes.len() > before {
+            // An error comes again at the next call, after these frames were handled.
+            input.silent_pings = 0;
+        } else {
+            read.and(flushed)?;
+        }
+        if input.pinged.elapsed() >= PING_EVERY {
+            (input.pinged, input.silent_pings) = (Instant::now(), input.silent_pings + 1);
+            if input.silent_pings > SILENT_PINGS_MAX {
+                return Err(io::Error::new(ErrorKind::TimedOut, "the peer is silent"));
+            }
+            self.send(&Frame::of(Frame::start(), None));
+        }
+        Ok(())
+    }
+}
+
+/// Decrypts what the socket has, up to about [`READ_BYTES_MAX`].
+fn read_available(
+    tls: &mut rustls::Connection,
+    mut socket: &TcpStream,
+    bytes: &mut Vec<u8>,
+) -> io::Result<()> {
+    /// rustls reads at least this much if it is there, so a shorter read has emptied the socket.
+    const TLS_READ_BYTES: usize = 1 << 10;
+    let most = bytes.len() + READ_BYTES_MAX;
+    while bytes.len() < most {
+        let read = match tls.read_tls(&mut socket) {
+            Ok(0) => {
+                return Err(io::Error::new(
+                    ErrorKind::UnexpectedEof,
+                    "the peer closed the connection",
+                ));
+            }
+            Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+            Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+            read => read?,
+        };
+        tls.process_new_packets().map_err(invalid)?;
+        let mut reader = tls.reader();
+        while let Ok(plain @ [_, ..]) = reader.fill_buf() {
+            bytes.extend_from_slice(plain);
+            let length = plain.len();
+            reader.consume(length);
+        }
+        if read < TLS_READ_BYTES {
+            break;
+        }
+    }
+    Ok(())
+}
+
+fn invalid(fault: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, fault)
+}

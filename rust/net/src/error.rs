@@ -1,0 +1,41 @@
+//! The errors of this crate.
+
+use thiserror::Error;
+
+/// Why the network cannot be used. Each message states the fault, then the remedy.
+#[derive(Debug, Error)]
+pub enum NetError {
+    /// An option has an invalid value.
+    #[error("option {option}: expected {expected}, got {got}")]
+    Option {
+        /// The option's name.
+        option: &'static str,
+        /// What it accepts.
+        expected: String,
+        /// What it got.
+        got: String,
+    },
+    /// No member of etcd answers.
+    #[error(
+        "etcd at {address} does not answer ({fault}); check the URL, that etcd runs, and that it has this cluster's certificates"
+    )]
+    Etcd {
+        /// The members that were tried.
+        address: String,
+        /// The last failure.
+        fault: String,
+    },
+    /// The storage server's disk has failed.
+    #[error(transparent)]
+    Host(#[from] Box<aurora_node::HostError>),
+}
+
+impl NetError {
+    pub(crate) fn option(option: &'static str, expected: &str, got: impl ToString) -> NetError {
+        NetError::Option {
+            option,
+            expected: expected.into(),
+            got: got.to_string(),
+        }
+    }
+}

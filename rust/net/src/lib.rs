@@ -1,0 +1,37 @@
+//! The network of a distributed cluster: mutual TLS, frames, the storage server and etcd.
+//!
+//! ```text
+//!   instance ── Link ──> Server ──> aurora_node::Host        Server ── Link ──> Server   (gossip)
+//!       └────── Etcd <─────┘   the manifest, the writer's lease, the addresses of the nodes
+//! ```
+//!
+//! A module imports only from those listed before it.
+//!
+//! | Module | Role |
+//! |---|---|
+//! | `error` | the errors of this crate |
+//! | `url` | `aurora://` URLs |
+//! | `tls` | a cluster's certificates: making them, and loading them |
+//! | `connection` | frames over TLS, with size limits, deadlines and a bounded queue |
+//! | `link` | a client's connection, which reconnects by itself |
+//! | `etcd` | keys and leases in etcd |
+//! | `server` | the storage server |
+//! | `survey` | a look at a cluster from outside |
+
+mod connection;
+mod error;
+mod etcd;
+mod link;
+mod server;
+mod survey;
+mod tls;
+mod url;
+
+pub use connection::{Body, Frame};
+pub use error::NetError;
+pub use etcd::{Claim, Entry, Etcd, MANIFEST_KEY, NODES_KEY, WRITER_KEY, holder};
+pub use link::{Dialer, Link, LinkState};
+pub use server::{Server, ServerOptions};
+pub use survey::{Survey, survey};
+pub use tls::{Tls, make_certificates};
+pub use url::ClusterUrl;

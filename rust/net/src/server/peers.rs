@@ -1,0 +1,63 @@
+//! The links from a node to the other nodes of its volume.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use aurora_node::wire::{Identity, Request};
+use aurora_node::{Caller, ToNode};
+use aurora_proto::{Manifest, NodeId};
+
+use crate::connection::Frame;
+use crate::link::{Dialer, Link};
+
+/// The newest manifest that a writer has sent, and a link to each other node in it.
+#[derive(Default)]
+pub(super) struct Peers {
+    pub(super) manifest: Option<Arc<Manifest>>,
+    /// By address.
+    links: BTreeMap<String, Arc<Link>>,
+}
+
+impl Peers {
+    /// Adopts a manifest, unless it has a newer one.
+    pub(super) fn configure(&mut self, manifest: Arc<Manifest>, own: NodeId, dialer: &Dialer) {
+        if manifest.version <= self.version() {
+            return;
+        }
+        let mut known = std::mem::take(&mut self.links);
+        for info in manifest.nodes.iter().filter(|info| info.id != own) {
+            let link = known.remove(&info.path);
+            // A peer answers over its own link.
+            let link = link.unwrap_or_else(|| dialer.link(&info.path, None, drop).into());
+            self.links.insert(info.path.clone(), link);
+        }
+        self.manifest = Some(manifest);
+    }
+
+    pub(super) fn version(&self) -> u64 {
+        self.manifest.as_ref().map_or(0, |it| it.version)
+    }
+
+    /// The way to a peer.
+    pub(super) fn route(&self, node: NodeId) -> Option<Route> {
+        let manifest = self.manifest.as_ref()?;
+        Some(Route {
+            to: Identity::of(manifest, node)?,
+            link: self.links.get(&manifest.node(node)?.path)?.clone(),
+        })
+    }
+}
+
+/// A peer and the link to it.
+pub(super) struct Route {
+    to: Identity,
+    pub(super) link: Arc<Link>,
+}
+
+impl Route {
+    pub(super) fn send(&self, from: Caller, message: ToNode) {
+        let to = self.to;
+        self.link
+            .send(&Frame::new(&Request::Message { to, from, message }));
+    }
+}

@@ -1,0 +1,158 @@
+//! Handles the requests of one connection. Those that arrive together share one fsync.
+
+use std::io;
+use std::sync::Arc;
+
+use aurora_node::wire::{Request, Response};
+use aurora_node::{Caller, Out, ToInstance, ToNode};
+
+use crate::connection::{Connection, Frame, Input};
+use crate::server::state::{Served, Slot, State};
+
+/// Serves a connection until it ends.
+pub(super) fn serve(
+    state: &State,
+    connection: &Arc<Connection>,
+    mut input: Input,
+    instance: Option<u64>,
+) -> io::Result<()> {
+    let session = Session { state, connection };
+    let named = instance.map(|id| (id, connection.clone()));
+    state.instances.lock().extend(named);
+    let ended = session.run(&mut input);
+    let mut instances = state.instances.lock();
+    instances.retain(|_, known| !Arc::ptr_eq(known, connection));
+    ended
+}
+
+struct Session<'s> {
+    state: &'s State,
+    connection: &'s Arc<Connection>,
+}
+
+impl Session<'_> {
+    fn run(&self, input: &mut Input) -> io::Result<()> {
+        while !self.state.is_stopped() {
+            let mut needs_sync = false;
+            while let Some(request) = input.next()? {
+                needs_sync |= self.handle(request);
+            }
+            if needs_sync && let Slot::Served(served) = &*self.state.slot.read() {
+                send(self.state, served, served.sync(), None);
+            }
+            self.connection.receive(input)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether something waits for the WAL.
+    fn handle(&self, request: Request) -> bool {
+        if let Request::Assign {
+            replaces,
+            identity,
+            manifest,
+        } = &request
+        {
+            self.state.assign(*replaces, *identity, manifest.clone());
+        }
+        let slot = self.state.slot.read();
+        match (request, &*slot) {
+            (Request::Message { to, from, message }, Slot::Served(served))
+                if to == served.identity =>
+            {
+                return self.on_message(served, from, message);
+            }
+            (Request::Message { .. }, _) => return false,
+            (Request::Configure(manifest), Slot::Served(served))
+                if manifest.cluster == served.identity.cluster =>
+            {
+                let mut peers = served.peers.lock();
+                peers.configure(manifest, served.identity.node, &self.state.dialer);
+            }
+            (
+                Request::Heartbeat {
+                    writer: Some((cluster, epoch, vdl)),
+                },
+                Slot::Served(served),
+            ) if cluster == served.identity.cluster => {
+                let mut host = served.host.lock();
+                let node = host.nodes.get_mut(&served.identity.node);
+                if let Some(node) = node.filter(|it| (it.installed, it.promised) == (epoch, epoch))
+                {
+                    node.hear_vdl(vdl);
+                }
+            }
+            _ => {}
+        }
+        let report = Response::Report(self.state.report(&slot));
+        self.connection.send_all(&Frame::new(&report));
+        false
+    }
+
+    fn on_message(&self, served: &Served, from: Caller, message: ToNode) -> bool {
+        let is_from_peer = matches!(
+            message,
+            ToNode::Answer(_) | ToNode::Hydrate { .. } | ToNode::Replicate { .. }
+        );
+        let is_new_epoch = match &message {
+            ToNode::Fence { epoch, .. } | ToNode::Install { epoch, .. } => {
+                *epoch > served.promised(&served.host.lock())
+            }
+            _ => false,
+        };
+        let _background = (is_from_peer || is_new_epoch).then(|| served.background.lock());
+        let is_blob = matches!(message, ToNode::PutBlob { .. });
+        let (mut outs, mut host) = (Vec::new(), served.host.lock());
+        let task = host.dispatch(served.identity.node, from, message, &mut outs);
+        served.check(&mut host, &mut outs);
+        let mut needs_sync = host.has_pending();
+        drop(host);
+        if let Some(task) = task {
+            let _blobs = is_blob.then(|| served.blobs.lock());
+            (outs, needs_sync) = (task(), false);
+            if let [Out::Failed(fault)] = &outs[..] {
+                served.fail(&mut served.host.lock(), fault);
+            }
+        }
+        if is_from_peer {
+            outs.extend(served.sync());
+        }
+        send(self.state, served, outs, Some(self.connection));
+        needs_sync && !is_from_peer
+    }
+}
+
+/// Sends what a host has put out. The answer to a read goes back on the connection of its `request`.
+pub(super) fn send(state: &State, served: &Served, outs: Vec<Out>, request: Option<&Connection>) {
+    let mut replies: Vec<(u64, Frame)> = Vec::new();
+    for out in outs {
+        match out {
+            Out::Reply(reply) => {
+                let is_read = matches!(
+                    reply.message,
+                    ToInstance::Page { .. }
+                        | ToInstance::Scanned { .. }
+                        | ToInstance::Commit { .. }
+                );
+                let instance = reply.to.instance;
+                match (Frame::new(&Response::Reply(reply)), request) {
+                    (Ok(frame), Some(connection)) if is_read => connection.send(&frame),
+                    (Ok(frame), _) => replies.push((instance, frame)),
+                    (Err(error), _) => state.events.warn(error),
+                }
+            }
+            Out::Peer { to, from, message } => {
+                let route = served.peers.lock().route(to);
+                if let Some(route) = route {
+                    route.send(from, message);
+                }
+            }
+            Out::Violation(fault) => state.events.warn(fault),
+            Out::Failed(_) | Out::Note(_) => {}
+        }
+    }
+    for same in replies.chunk_by(|a, b| a.0 == b.0) {
+        let connection = state.instances.lock().get(&same[0].0).cloned();
+        connection.inspect(|it| it.send_all(same.iter().map(|(_, frame)| frame)));
+    }
+}

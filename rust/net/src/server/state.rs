@@ -1,0 +1,281 @@
+//! What the threads of a storage server share.
+//!
+//! Lock order: [`State::slot`], [`Served::background`], [`Served::wal`], [`Served::host`]. The other locks are leaves.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use aurora_node::wire::{Identity, Report};
+use aurora_node::{Directory, Found, Host, HostError, Out};
+use aurora_proto::Manifest;
+use parking_lot::{Condvar, Mutex, RwLock};
+
+use crate::connection::Connection;
+use crate::link::Dialer;
+use crate::server::peers::Peers;
+
+/// Lines for the log that nobody has taken. Older ones are dropped.
+const EVENTS_MAX: usize = 256;
+/// A connection flushes the node itself if the upkeep thread is this far behind. That slows the writer down.
+const UNFLUSHED_BYTES_MAX: u64 = 128 << 20;
+
+/// See the module.
+pub(super) struct State {
+    directory: Directory,
+    zone: String,
+    pub(super) dialer: Dialer,
+    /// Requests and upkeep hold it for reading. It is written to replace the node.
+    pub(super) slot: RwLock<Slot>,
+    /// The connection of each instance that has named itself.
+    pub(super) instances: Mutex<BTreeMap<u64, Arc<Connection>>>,
+    pub(super) events: Events,
+    is_stopped: Mutex<bool>,
+    stopping: Condvar,
+}
+
+/// What the server holds.
+pub(super) enum Slot {
+    /// No node, or one whose files are lost.
+    Blank,
+    Served(Box<Served>),
+}
+
+/// A node that is open.
+pub(super) struct Served {
+    pub(super) identity: Identity,
+    /// Held during compaction, while data from a peer is on its way to disk, and while the epoch changes. Garbage
+    /// collection removes the blobs of older epochs that the store has no reference to.
+    pub(super) background: Mutex<()>,
+    /// Held during a sync, and while a checkpoint is taken.
+    pub(super) wal: Mutex<()>,
+    pub(super) host: Mutex<Host>,
+    /// Held while a blob is written, because the writer and a peer may send the same one.
+    pub(super) blobs: Mutex<()>,
+    pub(super) peers: Mutex<Peers>,
+    /// Why it answers nothing until it has been opened again.
+    pub(super) failure: Mutex<Option<String>>,
+    /// The highest epoch that it has promised, also after a failure.
+    promised: AtomicU64,
+    pub(super) is_corrupt: AtomicBool,
+    /// Its bytes and its layers, as of the last count.
+    pub(super) size: Mutex<(u64, u64)>,
+}
+
+impl Served {
+    fn new(identity: Identity, host: Host) -> Box<Served> {
+        Box::new(Served {
+            identity,
+            background: Mutex::default(),
+            wal: Mutex::default(),
+            host: Mutex::new(host),
+            blobs: Mutex::default(),
+            peers: Mutex::default(),
+            failure: Mutex::default(),
+            promised: AtomicU64::new(0),
+            is_corrupt: AtomicBool::new(false),
+            size: Mutex::default(),
+        })
+    }
+
+    /// Stops the node after a failure of its disk. What it has in memory may promise more than the disk has.
+    pub(super) fn fail(&self, host: &mut Host, fault: impl ToString) {
+        self.promised(host);
+        self.failure.lock().get_or_insert_with(|| fault.to_string());
+        host.stop();
+    }
+
+    /// Stops the node if one of these is a failure. The caller has held `host` since it got them.
+    pub(super) fn check(&self, host: &mut Host, outs: &mut Vec<Out>) {
+        let fault = outs.iter().find_map(|out| match out {
+            Out::Failed(fault) => Some(fault.clone()),
+            _ => None,
+        });
+        if let Some(fault) = fault {
+            self.fail(host, fault);
+            outs.clear();
+        }
+    }
+
+    pub(super) fn promised(&self, host: &Host) -> u64 {
+        let now = host.nodes.values().map(|node| node.promised).max();
+        let now = now.unwrap_or(0);
+        self.promised.fetch_max(now, Ordering::Relaxed).max(now)
+    }
+
+    /// Writes what was accepted to the WAL, and returns the answers that waited for it.
+    pub(super) fn sync(&self) -> Vec<Out> {
+        let _wal = self.wal.lock();
+        let group = {
+            let mut host = self.host.lock();
+            host.has_pending().then(|| host.begin_sync()).flatten()
+        };
+        let Some(group) = group else {
+            return Vec::new();
+        };
+        let appended = group.append();
+        let mut host = self.host.lock();
+        let mut outs = host.finish_sync(group, appended);
+        if host.unflushed_bytes() > UNFLUSHED_BYTES_MAX {
+            outs.extend(host.flush().err().map(|it| Out::Failed(it.to_string())));
+        }
+        self.check(&mut host, &mut outs);
+        outs
+    }
+}
+
+impl State {
+    pub(super) fn open(
+        directory: Directory,
+        zone: String,
+        dialer: Dialer,
+    ) -> Result<State, HostError> {
+        let state = State {
+            directory,
+            zone,
+            dialer,
+            slot: RwLock::new(Slot::Blank),
+            instances: Mutex::default(),
+            events: Events::default(),
+            is_stopped: Mutex::new(false),
+            stopping: Condvar::new(),
+        };
+        state.load(&mut state.slot.write())?;
+        Ok(state)
+    }
+
+    /// Opens the directory. After an error the slot is unchanged.
+    pub(super) fn load(&self, slot: &mut Slot) -> Result<(), HostError> {
+        *slot = match self.directory.open()? {
+            Found::Blank => {
+                self.events.info("the node is empty, and waits as a spare");
+                Slot::Blank
+            }
+            Found::Lost(fault) => {
+                self.events.warn(format!(
+                    "the node has lost its data ({fault}); the writer will rebuild it"
+                ));
+                Slot::Blank
+            }
+            Found::Node(identity, host) => {
+                self.events.info(format!("opened {}", name(identity)));
+                Slot::Served(Served::new(identity, *host))
+            }
+        };
+        Ok(())
+    }
+
+    /// Erases the node and creates an empty one, unless the sender's view of the server is out of date.
+    pub(super) fn assign(
+        &self,
+        replaces: Option<Identity>,
+        identity: Identity,
+        manifest: Arc<Manifest>,
+    ) {
+        let mut slot = self.slot.write();
+        let may = match &*slot {
+            Slot::Blank => replaces.is_none(),
+            Slot::Served(old) => {
+                let is_newer = old.promised(&old.host.lock()) <= manifest.epoch;
+                replaces == Some(old.identity)
+                    && old.identity.cluster == identity.cluster
+                    && is_newer
+            }
+        };
+        if !may || self.is_stopped() {
+            return;
+        }
+        *slot = Slot::Blank;
+        match self.directory.create(identity, &manifest) {
+            Ok(host) => {
+                self.events.info(format!("created {}", name(identity)));
+                *slot = Slot::Served(Served::new(identity, host));
+            }
+            Err(error) => self.events.warn(format!("cannot create the node: {error}")),
+        }
+    }
+
+    pub(super) fn report(&self, slot: &Slot) -> Report {
+        let zone = self.zone.clone();
+        let Slot::Served(served) = slot else {
+            return Report {
+                zone,
+                ..Report::default()
+            };
+        };
+        let promised = served.promised(&served.host.lock());
+        let (bytes, layers) = *served.size.lock();
+        let manifest_version = served.peers.lock().version();
+        Report {
+            zone,
+            identity: Some(served.identity),
+            promised,
+            manifest_version,
+            failure: served.failure.lock().clone(),
+            is_corrupt: served.is_corrupt.load(Ordering::Relaxed),
+            bytes,
+            layers,
+        }
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        *self.is_stopped.lock()
+    }
+
+    /// Waits, and returns false if the server has stopped.
+    pub(super) fn sleep(&self, time: Duration) -> bool {
+        let mut is_stopped = self.is_stopped.lock();
+        self.stopping
+            .wait_while_for(&mut is_stopped, |it| !*it, time);
+        !*is_stopped
+    }
+
+    /// Closes the node. When this returns, nothing is written to the directory any more.
+    pub(super) fn stop(&self) {
+        *self.is_stopped.lock() = true;
+        self.stopping.notify_all();
+        *self.slot.write() = Slot::Blank;
+    }
+}
+
+fn name(identity: Identity) -> String {
+    format!("node {} of cluster {}", identity.node.0, identity.cluster)
+}
+
+/// Lines for the server's log, each with whether it is a warning.
+#[derive(Default)]
+pub(super) struct Events {
+    lines: Mutex<(VecDeque<(bool, String)>, String)>,
+    added: Condvar,
+}
+
+impl Events {
+    pub(super) fn info(&self, line: impl ToString) {
+        self.add(false, line.to_string());
+    }
+
+    pub(super) fn warn(&self, line: impl ToString) {
+        self.add(true, line.to_string());
+    }
+
+    fn add(&self, is_warning: bool, line: String) {
+        let (lines, last) = &mut *self.lines.lock();
+        // A peer that is refused tries again ten times a second.
+        if std::mem::replace(last, line.clone()) == line {
+            return;
+        }
+        if lines.len() == EVENTS_MAX {
+            lines.pop_front();
+        }
+        lines.push_back((is_warning, line));
+        self.added.notify_all();
+    }
+
+    pub(super) fn take(&self, limit: Duration) -> Vec<(bool, String)> {
+        let mut lines = self.lines.lock();
+        self.added
+            .wait_while_for(&mut lines, |it| it.0.is_empty(), limit);
+        lines.0.drain(..).collect()
+    }
+}

@@ -1,0 +1,163 @@
+//! What a storage server does by itself: flush, compaction, garbage collection, scrub and gossip.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use aurora_node::{Caller, HostError, ToNode, compact};
+use aurora_proto::NodeId;
+use aurora_redo::PgId;
+use aurora_store::{NodeStore, Roots};
+
+use crate::server::state::{Served, Slot, State};
+
+const TICK: Duration = Duration::from_millis(100);
+/// Slower work is done in one of so many rounds: counting bytes, and opening a node again after a failure.
+const SLOW_EVERY: u64 = 10;
+/// Records are flushed when they take this much memory, or this much of the WAL.
+const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
+const FLUSH_AT_WAL_BYTES: u64 = 40 << 20;
+/// What compaction and garbage collection may each write in a round.
+const COMPACT_BYTES: u64 = 2 << 20;
+const SCRUB_BYTES: u64 = 128 << 10;
+/// A node tells one peer about so many groups in a round.
+const GOSSIP_GROUPS: usize = 256;
+
+/// The position of the thread in its cycles.
+#[derive(Default)]
+struct Turn {
+    round: u64,
+    /// The group that gossip goes on with.
+    next_group: PgId,
+    /// The number of complete passes over the groups, which chooses the peer.
+    passes: usize,
+}
+
+/// The body of the thread.
+pub(super) fn run(state: &State) {
+    let mut turn = Turn::default();
+    while state.sleep(TICK) {
+        let is_slow = turn.round % SLOW_EVERY == 0;
+        turn.round += 1;
+        let failure = match &*state.slot.read() {
+            Slot::Blank => None,
+            Slot::Served(served) => {
+                if let Err(fault) = tend(served, &mut turn, is_slow) {
+                    served.fail(&mut served.host.lock(), fault);
+                }
+                served.failure.lock().clone()
+            }
+        };
+        if let Some(fault) = failure.filter(|_| is_slow) {
+            reopen(state, &fault);
+        }
+    }
+}
+
+/// Starts again from the disk, as after a crash.
+fn reopen(state: &State, fault: &str) {
+    let mut slot = state.slot.write();
+    let has_failed = matches!(&*slot, Slot::Served(served) if served.failure.lock().is_some());
+    if has_failed && !state.is_stopped() {
+        state.events.warn(format!(
+            "the disk has failed ({fault}); opening the node again"
+        ));
+        state
+            .load(&mut slot)
+            .unwrap_or_else(|it| state.events.warn(it));
+    }
+}
+
+fn tend(served: &Served, turn: &mut Turn, is_slow: bool) -> Result<(), String> {
+    let id = served.identity.node;
+    let (store, wal) = {
+        let host = served.host.lock();
+        let store = host.nodes.get(&id).and_then(|node| node.store.clone());
+        let Some(open) = store.zip(host.log.clone()) else {
+            return Ok(());
+        };
+        open
+    };
+    wal.check();
+    if let Some(fault) = wal.failure() {
+        return Err(fault);
+    }
+    if !store.is_alive() {
+        return Err("the node's directory is gone".into());
+    }
+    let work = || -> Result<(), HostError> {
+        wal.prepare()?;
+        if store.unflushed_bytes() >= FLUSH_AT_MEMORY_BYTES
+            || wal.used_bytes() >= FLUSH_AT_WAL_BYTES
+        {
+            let checkpoint = (served.wal.lock(), served.host.lock().checkpoint()).1;
+            checkpoint.map_or(Ok(()), |checkpoint| checkpoint.write())?;
+        }
+        let _background = served.background.lock();
+        if let Some(roots) = roots(served) {
+            compact(&store, [], &roots, COMPACT_BYTES)?;
+        }
+        scrub(served, &store)
+    };
+    work().map_err(|error| error.to_string())?;
+    gossip(served, turn);
+    if is_slow {
+        let bytes = store.used_bytes() + store.unflushed_bytes();
+        *served.size.lock() = (bytes, store.layers().len() as u64);
+    }
+    Ok(())
+}
+
+/// What must be kept. `None` unless the manifest is of the node's epoch, because another epoch has another timeline.
+fn roots(served: &Served) -> Option<Roots> {
+    let manifest = served.peers.lock().manifest.clone()?;
+    let host = served.host.lock();
+    let node = host.nodes.get(&served.identity.node)?;
+    let is_current = node.promised == manifest.epoch && *node.history == manifest.history;
+    (is_current && node.installed == manifest.epoch && !host.has_pending_reference()).then(|| {
+        Roots {
+            histories: manifest.histories().cloned().map(Arc::new).collect(),
+            vdl: node.vdl_hint(),
+            floor: manifest.collection_floor,
+        }
+    })
+}
+
+fn scrub(served: &Served, store: &NodeStore) -> Result<(), HostError> {
+    let report = store.scrub(SCRUB_BYTES)?;
+    let has_bad_blobs = !report.blobs.is_empty() || !store.take_damaged_blobs().is_empty();
+    if has_bad_blobs || !store.damage().is_empty() {
+        served.is_corrupt.store(true, Ordering::Relaxed);
+    }
+    Ok(())
+}
+
+/// Tells one peer what the node has of the next groups. The peer asks for what it lacks.
+fn gossip(served: &Served, turn: &mut Turn) {
+    let id = served.identity.node;
+    let route = {
+        let peers = served.peers.lock();
+        let count = peers.manifest.as_ref().map_or(0, |it| it.nodes.len());
+        let step = 1 + turn.passes % count.saturating_sub(1).max(1);
+        peers.route(NodeId(((usize::from(id.0) + step) % count.max(1)) as u16))
+    };
+    let summaries: Vec<_> = {
+        let host = served.host.lock();
+        let copies = host
+            .nodes
+            .get(&id)
+            .map(|it| it.copies.range(turn.next_group..));
+        let mut groups = copies.into_iter().flatten().map(|(pg, _)| *pg);
+        let due = groups.by_ref().take(GOSSIP_GROUPS);
+        let summaries = due.filter_map(|pg| host.summary(id, pg)).collect();
+        turn.next_group = groups.next().unwrap_or_default();
+        summaries
+    };
+    turn.passes += usize::from(turn.next_group == PgId::default());
+    // A peer that has not taken the last answers yet would only ask for the same again.
+    if let Some(route) = route.filter(|route| route.link.is_idle()) {
+        for summary in summaries {
+            route.send(Caller::default(), ToNode::Summary(summary));
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! A look at a distributed cluster from outside. It takes no lease and changes nothing.
+
+use std::collections::BTreeMap;
+use std::sync::mpsc::channel;
+use std::time::{Duration, Instant};
+
+use aurora_node::wire::{Report, Request, Response};
+use aurora_proto::Manifest;
+
+use crate::connection::Frame;
+use crate::error::NetError;
+use crate::etcd::{Etcd, MANIFEST_KEY, NODES_KEY, WRITER_KEY, holder};
+use crate::link::{Dialer, LinkState};
+use crate::tls::Tls;
+use crate::url::ClusterUrl;
+
+/// A server that has not reported after this long counts as silent.
+const REPORT_LIMIT: Duration = Duration::from_secs(2);
+const ASK_EVERY: Duration = Duration::from_millis(10);
+
+/// What etcd and the storage servers say.
+#[derive(Debug)]
+pub struct Survey {
+    /// The manifest. `None` before the cluster is created, and if this release cannot read it.
+    pub manifest: Option<Manifest>,
+    /// The process that holds the writer's lease.
+    pub writer: Option<String>,
+    /// By address: the report of each server that is registered or in the manifest, or why there is none.
+    pub servers: BTreeMap<String, Result<Report, String>>,
+}
+
+/// Asks etcd and every storage server.
+pub fn survey(url: ClusterUrl, tls: Tls) -> Result<Survey, NetError> {
+    let (cluster, etcd) = (url.name.clone(), Etcd::new(url, tls.clone())?);
+    let manifest = etcd.get(MANIFEST_KEY)?;
+    let manifest = manifest.and_then(|entry| Manifest::decode(&entry.value).ok());
+    let registered = etcd.list(NODES_KEY)?.into_iter();
+    let registered = registered.map(|entry| entry.key[NODES_KEY.len()..].to_owned());
+    let members = manifest.iter().flat_map(|it| &it.nodes);
+    let addresses = registered.chain(members.map(|info| info.path.clone()));
+    let silent = |address| (address, Err("it does not answer".to_owned()));
+    let mut servers: BTreeMap<_, _> = addresses.map(silent).collect();
+
+    let (dialer, (sender, responses)) = (Dialer { tls, cluster }, channel());
+    let dial = |address: &String| {
+        let (sender, from) = (sender.clone(), address.clone());
+        let link = dialer.link(address, None, move |all| {
+            drop(sender.send((from.clone(), all)))
+        });
+        (address.clone(), link)
+    };
+    let mut links: BTreeMap<_, _> = servers.keys().map(dial).collect();
+    let (begun, heartbeat) = (
+        Instant::now(),
+        Frame::new(&Request::Heartbeat { writer: None }),
+    );
+    while !links.is_empty() && begun.elapsed() < REPORT_LIMIT {
+        links.retain(|address, link| {
+            link.send(&heartbeat);
+            let LinkState::Down(fault) = link.state() else {
+                return true;
+            };
+            servers.insert(address.clone(), Err(fault));
+            false
+        });
+        if let Ok((address, mut all)) = responses.recv_timeout(ASK_EVERY)
+            && let Some(Response::Report(report)) = all.pop()
+        {
+            links.remove(&address);
+            servers.insert(address, Ok(report));
+        }
+    }
+    Ok(Survey {
+        writer: etcd.get(WRITER_KEY)?.as_ref().map(holder),
+        manifest,
+        servers,
+    })
+}

@@ -1,0 +1,183 @@
+//! The files of a storage server, which holds one node.
+//!
+//! ```text
+//!   volume   the manifest at the time of the assignment, for the page and segment sizes; written last and removed first
+//!   wal/     the node's WAL
+//!   store/   its identity, layers and blobs
+//! ```
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use aurora_proto::{Manifest, ManifestError, NodeId, NodeSet};
+use aurora_store::{
+    Disk, KnownEnd, LogConfig, NodeConfig, NodeIdentity, NodeStore, StoreError, WalLayout,
+    WalPlace, WalSet, atomic_file, is_refusal, one_by_one,
+};
+
+use crate::host::{Host, HostConfig, HostError};
+use crate::node::Node;
+use crate::wire::Identity;
+
+const VOLUME: &str = "volume";
+const VOLUME_TEMP: &str = "volume.tmp";
+const WAL: &str = "wal";
+const STORE: &str = "store";
+const VOLUME_BYTES_MAX: u64 = 64 << 20;
+/// The size of one message from node to node. Reading it delays the sender's acknowledgements.
+const PART_BYTES: u64 = 4 << 20;
+
+/// What a storage server's directory holds.
+#[derive(Debug)]
+pub enum Found {
+    /// Nothing: the server is a spare.
+    Blank,
+    /// A node whose files are missing or corrupt. They stay until the server is assigned again.
+    Lost(String),
+    /// A node.
+    Node(Identity, Box<Host>),
+}
+
+/// See the module.
+#[derive(Clone, Debug)]
+pub struct Directory {
+    disk: Arc<dyn Disk>,
+    path: PathBuf,
+}
+
+impl Directory {
+    /// The names that the directory may contain.
+    pub const NAMES: [&str; 4] = [VOLUME, VOLUME_TEMP, WAL, STORE];
+
+    /// A directory on a disk.
+    pub fn new(disk: Arc<dyn Disk>, path: PathBuf) -> Directory {
+        Directory { disk, path }
+    }
+
+    /// Its path.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Opens the node and replays its WAL.
+    ///
+    /// # Errors
+    /// Only what says nothing about the files: a newer format, missing permissions, exhausted resources.
+    pub fn open(&self) -> Result<Found, HostError> {
+        if !self.disk.exists(&self.path.join(VOLUME)) {
+            return Ok(Found::Blank);
+        }
+        match self.open_node() {
+            Err(HostError::Store(error)) if is_loss(&error) => Ok(Found::Lost(error.to_string())),
+            found => found,
+        }
+    }
+
+    fn open_node(&self) -> Result<Found, HostError> {
+        let (file, dir) = (self.path.join(VOLUME), self.path.join(STORE));
+        let bytes = atomic_file::read(&*self.disk, &file, VOLUME_BYTES_MAX);
+        let manifest = match Manifest::decode(&bytes.map_err(io_error(&file))?) {
+            Ok(manifest) => manifest,
+            Err(error @ ManifestError::NewerFormat { .. }) => {
+                let source = io::Error::new(io::ErrorKind::PermissionDenied, error);
+                return Err(io_error(&file)(source).into());
+            }
+            Err(error) => return Ok(Found::Lost(format!("{}: {error}", file.display()))),
+        };
+        let found = NodeIdentity::read(&*self.disk, &dir)?;
+        let (cluster, id, config) = (manifest.cluster, found.node, node_config(&manifest));
+        let store = NodeStore::open(self.disk.clone(), &dir, cluster, id, config)?;
+        let wal = WalSet::open(self.wal(&manifest, id), KnownEnd::default())?;
+        if !wal.is_complete {
+            let faults = wal.set.faults().into_iter().map(|(_, fault)| fault);
+            let faults = faults.collect::<Vec<_>>().join("; ");
+            return Ok(Found::Lost(format!("the WAL is incomplete: {faults}")));
+        }
+        let mut node = Node::new(id, Some(store));
+        node.restore(&wal.entries)?;
+        let identity = Identity {
+            cluster,
+            node: id,
+            incarnation: found.incarnation,
+        };
+        Ok(Found::Node(identity, host(&manifest, wal.set, node).into()))
+    }
+
+    /// Erases the directory's node and creates an empty one. A crash on the way leaves the directory blank.
+    pub fn create(&self, identity: Identity, manifest: &Manifest) -> Result<Host, HostError> {
+        self.erase().map_err(io_error(&self.path))?;
+        let wal = WalSet::create(self.wal(manifest, identity.node))?;
+        let own = NodeIdentity {
+            cluster: identity.cluster,
+            node: identity.node,
+            incarnation: identity.incarnation,
+        };
+        let (dir, config) = (self.path.join(STORE), node_config(manifest));
+        let store = NodeStore::create(self.disk.clone(), &dir, own, config)?;
+        let mut node = Node::new(identity.node, Some(store));
+        node.begin_empty(manifest)?;
+        let names = (VOLUME_TEMP, VOLUME);
+        atomic_file::replace(&*self.disk, &self.path, names, &manifest.encode())
+            .map_err(io_error(&self.path))?;
+        Ok(host(manifest, wal, node))
+    }
+
+    fn erase(&self) -> io::Result<()> {
+        self.disk.create_dir_all(&self.path)?;
+        let volume = self.path.join(VOLUME);
+        if self.disk.exists(&volume) {
+            self.disk.remove_file(&volume)?;
+            self.disk.sync_dir(&self.path)?;
+        }
+        let dirs = [WAL, STORE].map(|name| self.path.join(name));
+        let mut dirs = dirs.iter().filter(|dir| self.disk.exists(dir));
+        dirs.try_for_each(|dir| self.disk.remove_dir_all(dir))
+    }
+
+    fn wal(&self, manifest: &Manifest, id: NodeId) -> WalLayout {
+        WalLayout {
+            disk: self.disk.clone(),
+            places: vec![WalPlace {
+                dir: self.path.join(WAL),
+                blocks: NodeSet::one(id),
+                config: LogConfig::default(),
+            }],
+            // Blocks of another cluster do not pass the checksums.
+            salt: manifest.cluster.0 as u64,
+            submit: one_by_one,
+        }
+    }
+}
+
+fn host(manifest: &Manifest, wal: WalSet, node: Node) -> Host {
+    let mut host = Host::new(HostConfig {
+        segment_pages: manifest.segment_pages,
+        nodes: manifest.nodes.len().max(2) as u16,
+        give_bytes: PART_BYTES,
+        part_bytes: PART_BYTES,
+        export_bytes: PART_BYTES,
+        blobs_at_once: 4,
+    });
+    host.log = Some(Arc::new(wal));
+    host.insert(node);
+    host
+}
+
+fn node_config(manifest: &Manifest) -> NodeConfig {
+    NodeConfig::new(manifest.page_bytes as usize, manifest.segment_pages)
+}
+
+fn io_error(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
+    let path = path.to_path_buf();
+    |source| StoreError::Io { path, source }
+}
+
+/// Whether an error means that the files are missing or corrupt.
+fn is_loss(error: &StoreError) -> bool {
+    match error {
+        StoreError::Io { source, .. } => !is_refusal(source),
+        StoreError::NewerFormat { .. } | StoreError::Full { .. } => false,
+        _ => true,
+    }
+}

@@ -1,0 +1,107 @@
+//! The blobs of bulk loads: from the writer to the copies of their group, and from copy to copy.
+//!
+//! No SCL passes a reference without its blob. A node drops a message with such a reference and asks a peer for the
+//! blob. The message comes again, as lost messages do.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use aurora_proto::NodeId;
+use aurora_redo::{BlobId, Op, PgBatch, PgId, Record};
+use aurora_store::Export;
+
+use crate::host::{At, Host, Task};
+use crate::message::{Blob, Out, ToInstance, ToNode};
+
+/// The blob that a record refers to, and the page in it.
+pub fn reference(record: &Record) -> Option<(BlobId, usize)> {
+    if !record.starts_life() {
+        return None;
+    }
+    match Op::parse(&record.op) {
+        Ok(Op::Reference { blob, index, .. }) => Some((blob, index as usize)),
+        _ => None,
+    }
+}
+
+/// The blobs that records and pages refer to.
+pub fn referred_to(records: &[Record], exports: &[Export]) -> BTreeSet<BlobId> {
+    let referred = records.iter().filter_map(reference).map(|(blob, _)| blob);
+    let exported = exports.iter().flat_map(|export| &export.blobs).copied();
+    referred.chain(exported).collect()
+}
+
+impl Host {
+    pub(super) fn put_blob(&self, (id, from): At, blob: Arc<Blob>, epoch: u64) -> Option<Task> {
+        let node = self.nodes.get(&id)?;
+        let (sender, store) = (node.sender(), node.store.clone()?);
+        Some(Box::new(move || {
+            vec![match store.put_blob(blob.id, epoch, &blob.pages) {
+                Ok(_) => sender.reply(from, ToInstance::BlobStored { blob: blob.id }),
+                Err(error) => Out::Failed(error.to_string()),
+            }]
+        }))
+    }
+
+    pub(super) fn give_blob(
+        &self,
+        (id, from): At,
+        to: NodeId,
+        (pg, blob): (PgId, BlobId),
+    ) -> Option<Task> {
+        let node = self.nodes.get(&id)?;
+        // The receiver is about to take a reference, so it must not collect the blob as one of an old epoch.
+        let epoch = node.promised.max(node.installed);
+        let store = node.store.clone().filter(|store| store.has_blob(blob))?;
+        Some(Box::new(move || {
+            vec![match store.blob_pages(blob) {
+                Ok(pages) => {
+                    let id = blob;
+                    let blob = Arc::new(Blob { id, pg, pages });
+                    let message = ToNode::PutBlob { blob, epoch };
+                    Out::Peer { to, from, message }
+                }
+                Err(error) => Out::Note(format!("{id} cannot give a blob: {error}")),
+            }]
+        }))
+    }
+
+    /// Whether the node has every blob that these records and pages refer to. If not, it asks `giver`, or each time
+    /// another peer.
+    pub(super) fn has_blobs(
+        &mut self,
+        (id, from): At,
+        giver: Option<NodeId>,
+        (batch, exports): (&PgBatch, &[Export]),
+        outs: &mut Vec<Out>,
+    ) -> bool {
+        let Some(node) = self.nodes.get_mut(&id) else {
+            return false;
+        };
+        let mut missing = referred_to(&batch.records, exports);
+        missing.retain(|blob| node.store.as_ref().is_none_or(|it| !it.has_blob(*blob)));
+        if missing.is_empty() {
+            return true;
+        }
+        let (nodes, pg) = (self.config.nodes, batch.pg);
+        node.asked = (node.asked + 1) % (nodes - 1);
+        let to = giver.unwrap_or(NodeId((id.0 + 1 + node.asked) % nodes));
+        for blob in missing.into_iter().take(self.config.blobs_at_once) {
+            outs.push(Out::Note(format!("{id} lacks blob {blob} of {pg}")));
+            let asker = id;
+            let message = ToNode::WantBlob { asker, pg, blob };
+            outs.push(Out::Peer { to, from, message });
+        }
+        false
+    }
+
+    /// Whether a record that waits for the disk refers to a blob. The store would take that blob for garbage.
+    pub fn has_pending_reference(&self) -> bool {
+        self.pending.iter().any(|accepted| match &accepted.entry {
+            aurora_store::LogEntry::Batch { batch, .. } => {
+                batch.records.iter().any(|it| reference(it).is_some())
+            }
+            _ => false,
+        })
+    }
+}

@@ -1,0 +1,195 @@
+//! One WAL and the storage nodes that write to it.
+//!
+//! | Module | Messages |
+//! |---|---|
+//! | `log` | batches, fences and installs: what is answered after an fsync |
+//! | `transfer` | records and pages from node to node, for gossip and for recovery |
+//! | `blobs` | the pages of bulk loads |
+//! | `read` | pages and commit times |
+//! | `log_only` | none: what differs for a copy that keeps no pages |
+//! | `upkeep` | none: flush, compaction and garbage collection |
+
+pub(crate) mod blobs;
+pub(crate) mod log;
+mod log_only;
+mod read;
+mod transfer;
+pub(crate) mod upkeep;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use aurora_page::inject_bug;
+use aurora_proto::{NodeId, NodeSet};
+use aurora_store::{LogError, StoreError, WalSet};
+use parking_lot::Mutex;
+use thiserror::Error;
+
+use crate::host::log::Accepted;
+use crate::message::{Caller, Out, ToNode};
+use crate::node::Node;
+
+/// A failure of a host's disk.
+#[derive(Debug, Error)]
+pub enum HostError {
+    /// Of the WAL.
+    #[error(transparent)]
+    Wal(#[from] LogError),
+    /// Of a page store.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+/// The sizes that a host works with.
+#[derive(Clone, Copy, Debug)]
+pub struct HostConfig {
+    /// Pages of a segment.
+    pub segment_pages: u64,
+    /// The nodes of the volume have the ids below this number.
+    pub nodes: u16,
+    /// Bytes of records in one answer to gossip.
+    pub give_bytes: u64,
+    /// Bytes in one part of a transfer of pages, or of a recovery's job.
+    pub part_bytes: u64,
+    /// Bytes of pages that the receiver of a part stores as one layer.
+    pub export_bytes: u64,
+    /// How many missing blobs are requested at a time.
+    pub blobs_at_once: usize,
+}
+
+/// Work that needs only a node's page store. A driver may run it while the host handles other messages.
+pub type Task = Box<dyn FnOnce() -> Vec<Out> + Send>;
+
+/// See the module.
+#[derive(Debug)]
+pub struct Host {
+    /// Its WAL. Without one it answers nothing.
+    pub log: Option<Arc<WalSet>>,
+    /// Its nodes.
+    pub nodes: BTreeMap<NodeId, Node>,
+    /// The nodes of the volume that are log-only.
+    pub tails: NodeSet,
+    config: HostConfig,
+    /// Accepted, and not yet on disk.
+    pending: Vec<Accepted>,
+    /// Whether an SCL differs from what the links of its records prove. The states must then be written before any answer.
+    unlinked: bool,
+    /// The number of checkpoints that were taken, and the newest of them that was written.
+    checkpoints: u64,
+    newest_written: Arc<Mutex<u64>>,
+}
+
+impl Host {
+    /// A host without a WAL or nodes.
+    pub fn new(config: HostConfig) -> Host {
+        Host {
+            log: None,
+            nodes: BTreeMap::new(),
+            tails: NodeSet::EMPTY,
+            config,
+            pending: Vec::new(),
+            unlinked: false,
+            checkpoints: 0,
+            newest_written: Arc::default(),
+        }
+    }
+
+    /// Drops everything in memory, as a crash does.
+    pub fn stop(&mut self) {
+        *self = Host {
+            tails: self.tails,
+            ..Host::new(self.config)
+        };
+    }
+
+    /// Puts a node in the place of an earlier incarnation, whose unwritten records are dropped.
+    pub fn insert(&mut self, node: Node) {
+        self.pending.retain(|accepted| !accepted.is_for(node.id));
+        self.nodes.insert(node.id, node);
+    }
+
+    /// A node that may answer.
+    pub fn alive(&mut self, id: NodeId) -> Option<&mut Node> {
+        self.nodes.get_mut(&id).filter(|node| node.alive())
+    }
+
+    /// The incarnation of a node that may answer.
+    pub fn incarnation(&self, id: NodeId) -> Option<u64> {
+        self.nodes.get(&id).filter(|it| it.alive())?.incarnation()
+    }
+
+    /// Whether anything waits for [`Host::begin_sync`].
+    pub fn has_pending(&self) -> bool {
+        !self.pending.is_empty()
+    }
+
+    /// Handles a message for one of the nodes.
+    pub fn handle(&mut self, id: NodeId, from: Caller, message: ToNode) -> Vec<Out> {
+        let mut outs = Vec::new();
+        if let Some(task) = self.dispatch(id, from, message, &mut outs) {
+            outs.extend(task());
+        }
+        outs
+    }
+
+    /// The same, but reads and writes of the page store are left to the caller.
+    pub fn dispatch(
+        &mut self,
+        id: NodeId,
+        from: Caller,
+        message: ToNode,
+        outs: &mut Vec<Out>,
+    ) -> Option<Task> {
+        self.log.as_ref()?;
+        let own = self.incarnation(id)?;
+        let at = (id, from);
+        match message {
+            ToNode::Batch(batch) => self.on_batch(at, batch, outs),
+            ToNode::Fence {
+                pg,
+                epoch,
+                history,
+                incarnation,
+                recalled,
+            } => {
+                // A rebuilt node does not answer for the one that was lost.
+                let is_meant = incarnation == own;
+                inject_bug!(LostCopyNotNoticed => let is_meant = true);
+                if is_meant {
+                    self.on_fence(at, pg, (epoch, &history, recalled), outs);
+                }
+            }
+            ToNode::Install {
+                epoch,
+                history,
+                recalled,
+                pgs,
+            } => self.on_install(at, &pgs, (epoch, &history, recalled), outs),
+            ToNode::Summary(summary) => self.on_summary(at, &summary, outs),
+            ToNode::Ask { asker, ask, resume } => self.on_ask(at, asker, (ask, resume), outs),
+            ToNode::Answer(answer) => self.on_answer(at, answer, None, outs),
+            ToNode::Hydrate {
+                source,
+                answer,
+                pages,
+            } => self.on_answer(at, answer, Some((source, &pages)), outs),
+            ToNode::Give { job, epoch, resume } => self.on_give(at, (job, resume), epoch, outs),
+            ToNode::Replicate { job, batch, pages } => {
+                self.on_replicate(at, job, (batch, &pages), outs);
+            }
+            ToNode::PutBlob { blob, epoch } => return self.put_blob(at, blob, epoch),
+            ToNode::WantBlob { asker, pg, blob } => return self.give_blob(at, asker, (pg, blob)),
+            ToNode::Read { read, page, point } => return self.read(at, read, page, point),
+            ToNode::Scan { read, pages, point } => return self.scan(at, read, pages, point),
+            ToNode::FindCommit {
+                read,
+                query,
+                history,
+            } => return self.find_commit(at, read, query, history),
+        }
+        None
+    }
+}
+
+/// The node that a message is for, and who gets the answer.
+type At = (NodeId, Caller);

@@ -1,0 +1,113 @@
+//! Reads of pages and commit times. A node refuses a read for which its copy is not complete [21].
+
+use std::sync::Arc;
+
+use aurora_page::{PageId, inject_bug};
+use aurora_proto::NodeId;
+use aurora_redo::{History, PgId};
+use aurora_store::{NodeStore, StoreError};
+
+use crate::host::{At, Host, Task};
+use crate::message::{CommitQuery, NoPage, Out, ReadPoint, Scanned, ToInstance};
+use crate::node::Sender;
+
+/// What a read needs of a node, so that it can run without the host.
+struct Reader {
+    sender: Sender,
+    store: Arc<NodeStore>,
+    history: Arc<History>,
+    outs: Vec<Out>,
+}
+
+impl Reader {
+    /// Turns the store's answer into one for an instance.
+    fn answer<T>(&mut self, found: Result<T, StoreError>) -> Result<T, NoPage> {
+        found.map_err(|error| match error {
+            StoreError::BelowFloor { .. } => NoPage::TooOld,
+            error => {
+                let what = format!("{} cannot read: {error}", self.sender.node);
+                self.outs.push(Out::Note(what));
+                NoPage::Unreadable
+            }
+        })
+    }
+}
+
+impl Host {
+    fn reading(
+        &self,
+        (id, from): At,
+        read: impl FnOnce(&mut Reader) -> ToInstance + Send + 'static,
+    ) -> Option<Task> {
+        let node = self.nodes.get(&id)?;
+        let mut reader = Reader {
+            sender: node.sender(),
+            store: node.store.clone()?,
+            history: Arc::clone(&node.history),
+            outs: Vec::new(),
+        };
+        Some(Box::new(move || {
+            let answer = read(&mut reader);
+            reader.outs.push(reader.sender.reply(from, answer));
+            reader.outs
+        }))
+    }
+
+    fn serves(&self, id: NodeId, page: PageId, point: ReadPoint) -> Result<(), NoPage> {
+        let node = self.nodes.get(&id).ok_or(NoPage::NotReady)?;
+        let pg = u32::try_from(page.0 / self.config.segment_pages);
+        let is_complete = pg.is_ok_and(|pg| node.scl(PgId(pg)) >= point.need);
+        inject_bug!(IncompleteCopyServes => let is_complete = true);
+        match is_complete && node.installed == point.epoch {
+            true => Ok(()),
+            false => Err(NoPage::NotReady),
+        }
+    }
+
+    pub(super) fn read(&self, at: At, read: u64, page: PageId, point: ReadPoint) -> Option<Task> {
+        let serves = self.serves(at.0, page, point);
+        self.reading(at, move |reader| {
+            let page = serves.and_then(|()| {
+                let found = reader.store.materialise(page, point.at, &reader.history);
+                reader.answer(found).map(Arc::new)
+            });
+            ToInstance::Page { read, page }
+        })
+    }
+
+    pub(super) fn scan(
+        &self,
+        at: At,
+        read: u64,
+        pages: Vec<PageId>,
+        point: ReadPoint,
+    ) -> Option<Task> {
+        let served = |page| (page, self.serves(at.0, page, point));
+        let pages: Vec<_> = pages.into_iter().map(served).collect();
+        self.reading(at, move |reader| {
+            let scan = |(page, serves): (PageId, Result<(), NoPage>)| {
+                let found = serves.and_then(|()| {
+                    let found = reader.store.scan_page(page, point.at, &reader.history);
+                    reader.answer(found).map(Arc::new)
+                });
+                Scanned(page, found)
+            };
+            let pages = pages.into_iter().map(scan).collect();
+            ToInstance::Scanned { read, pages }
+        })
+    }
+
+    pub(super) fn find_commit(
+        &self,
+        at: At,
+        read: u64,
+        query: CommitQuery,
+        history: Arc<History>,
+    ) -> Option<Task> {
+        self.reading(at, move |reader| {
+            let found = query.ask(&reader.store, &history);
+            let found = reader.answer(found);
+            ToInstance::Commit { read, found }
+        })
+    }
+}

@@ -1,0 +1,273 @@
+//! One storage node: its page store, its copies, and the epochs that bind it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use aurora_page::{Lsn, PageId};
+use aurora_proto::{Copy, CopyState, Fresh, Gap, Manifest, NodeId};
+use aurora_redo::{History, PgBatch, PgId};
+use aurora_store::{LogEntry, NodeStore, StoreError};
+
+use crate::message::{Caller, Out, Reply, ToInstance};
+
+/// A storage node while its host runs.
+#[derive(Debug)]
+pub struct Node {
+    /// Its id.
+    pub id: NodeId,
+    /// `None` if the directory is lost or cannot be read.
+    pub store: Option<Arc<NodeStore>>,
+    /// Its copies.
+    pub copies: BTreeMap<PgId, Copy>,
+    /// The highest epoch that any copy here has promised. It also binds a new copy.
+    pub promised: u64,
+    /// The epoch whose History is installed.
+    pub installed: u64,
+    /// That History.
+    pub history: Arc<History>,
+    /// The History of the newest promise or install.
+    aligned: Arc<History>,
+    /// Which peer was asked for a blob last, counted from this node.
+    pub(crate) asked: u16,
+    /// The transfers of pages that have begun. A restart begins them again.
+    pub(crate) filling: BTreeMap<PgId, Filling>,
+    /// The newest ticket of a dropped copy, so that its late tokens match no ticket of a new copy.
+    spent: u64,
+}
+
+/// A transfer of a group's pages to this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Filling {
+    pub(crate) epoch: u64,
+    /// The range that the copy has once all parts are here.
+    pub(crate) gap: Gap,
+    /// Where the next part begins.
+    pub(crate) next: PageId,
+}
+
+/// A node as the sender of answers.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sender {
+    pub(crate) node: NodeId,
+    pub(crate) incarnation: u64,
+}
+
+impl Sender {
+    pub(crate) fn reply(self, to: Caller, message: ToInstance) -> Out {
+        Out::Reply(Reply {
+            to,
+            node: self.node,
+            incarnation: self.incarnation,
+            message,
+        })
+    }
+}
+
+impl Node {
+    /// A node of which nothing is known yet.
+    pub fn new(id: NodeId, store: Option<NodeStore>) -> Node {
+        let (copies, history) = (BTreeMap::new(), Arc::<History>::default());
+        let aligned = Arc::clone(&history);
+        Node {
+            id,
+            store: store.map(Arc::new),
+            copies,
+            promised: 0,
+            installed: 0,
+            history,
+            aligned,
+            asked: 0,
+            filling: BTreeMap::new(),
+            spent: 0,
+        }
+    }
+
+    /// Whether it may answer. A node whose directory is gone is lost, whatever it has in memory.
+    pub fn alive(&self) -> bool {
+        self.store.as_deref().is_some_and(NodeStore::is_alive)
+    }
+
+    /// Its incarnation, if it has a store.
+    pub fn incarnation(&self) -> Option<u64> {
+        Some(self.store.as_ref()?.identity().incarnation)
+    }
+
+    pub(crate) fn sender(&self) -> Sender {
+        Sender {
+            node: self.id,
+            incarnation: self.incarnation().unwrap_or(0),
+        }
+    }
+
+    /// How far its copy of a group is complete. A node without that copy has nothing.
+    pub fn scl(&self, pg: PgId) -> Lsn {
+        self.copies.get(&pg).map_or(Lsn::NONE, Copy::scl)
+    }
+
+    /// Tells the copies a VDL, which they otherwise learn only with their next batch.
+    pub fn hear_vdl(&mut self, vdl: Lsn) {
+        self.copies.values_mut().for_each(|copy| copy.hear_vdl(vdl));
+    }
+
+    /// The oldest record whose link a copy needs at a restart.
+    pub fn unsettled(&self) -> Option<Lsn> {
+        self.copies.values().filter_map(Copy::unsettled).min()
+    }
+
+    /// The copy of a group, which is created if there is none.
+    pub fn copy(&mut self, pg: PgId) -> &mut Copy {
+        let (blank, spent, store) = (self.blank(pg), self.spent, &self.store);
+        self.copies.entry(pg).or_insert_with(|| {
+            store.iter().for_each(|store| store.join(pg));
+            Copy::restore(blank, []).with_tickets_above(spent)
+        })
+    }
+
+    /// Drops the copy of a group that has moved to another node. Returns whether there was one.
+    pub fn leave(&mut self, pg: PgId) -> bool {
+        self.filling.remove(&pg);
+        let copy = self.copies.remove(&pg);
+        self.spent = copy
+            .iter()
+            .map(Copy::last_ticket)
+            .fold(self.spent, u64::max);
+        self.store.iter().for_each(|store| store.leave([pg]));
+        copy.is_some()
+    }
+
+    fn blank(&self, pg: PgId) -> CopyState {
+        CopyState {
+            pg,
+            node: self.id,
+            epoch: self.promised,
+            installed: self.installed,
+            history: Arc::clone(&self.aligned),
+            scl: Lsn::NONE,
+            vdl_hint: Lsn::NONE,
+        }
+    }
+
+    /// A copy of this node has promised an epoch.
+    pub(crate) fn promise(&mut self, epoch: u64, history: &Arc<History>) {
+        if epoch >= self.promised {
+            (self.promised, self.aligned) = (epoch, Arc::clone(history));
+        }
+    }
+
+    /// The node has installed an epoch.
+    pub(crate) fn install(&mut self, epoch: u64, history: &Arc<History>) {
+        self.promise(epoch, history);
+        (self.installed, self.history) = (epoch, Arc::clone(history));
+    }
+
+    /// Gives a new node empty copies of its groups, and binds it durably to the manifest's epoch.
+    pub fn begin_empty(&mut self, manifest: &Manifest) -> Result<(), StoreError> {
+        self.promise(manifest.epoch, &Arc::new(manifest.history.clone()));
+        for (pg, members) in manifest.pgs.iter().enumerate() {
+            if members.nodes().contains(self.id) {
+                self.copy(PgId(pg as u32));
+            }
+        }
+        let states = self.states();
+        match &self.store {
+            Some(store) => store.flush(&states).map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// The part of the WAL that belongs to this incarnation. Without an entry that marks its start, that is all of it.
+    fn since<'r>(&self, replay: &'r [LogEntry]) -> &'r [LogEntry] {
+        let own = self.incarnation();
+        let begins = |entry: &LogEntry| matches!(entry, LogEntry::Anew { node, incarnation } if *node == self.id && Some(*incarnation) == own);
+        &replay[replay.iter().rposition(begins).unwrap_or(0)..]
+    }
+
+    /// The states to write before the WAL is trimmed. A node without copies keeps its promises in a blank state.
+    pub fn states(&self) -> Vec<CopyState> {
+        let promises = (self.promised > 0 && self.copies.is_empty()).then(|| self.blank(PgId(0)));
+        let copies = self.copies.values().map(|copy| copy.state().clone());
+        copies.chain(promises).collect()
+    }
+
+    /// The highest VDL that the node has heard of.
+    pub fn vdl_hint(&self) -> Lsn {
+        let hints = self.copies.values().map(|copy| copy.state().vdl_hint);
+        self.history.floor(hints.max().unwrap_or(Lsn::NONE))
+    }
+
+    /// Restores the copies from the store and the WAL. Promises and installs apply in order, and records count
+    /// under the History that results.
+    pub fn restore(&mut self, replay: &[LogEntry]) -> Result<(), StoreError> {
+        let Some(store) = &self.store else {
+            return Ok(());
+        };
+        let mut states: BTreeMap<PgId, CopyState> =
+            store.states().into_iter().map(|s| (s.pg, s)).collect();
+        if let Some(newest) = states.values().max_by_key(|s| s.installed) {
+            let (installed, history) = (newest.installed, Arc::clone(&newest.history));
+            self.install(installed, &history);
+        }
+        if let Some(newest) = states.values().max_by_key(|s| s.epoch) {
+            let (epoch, history) = (newest.epoch, Arc::clone(&newest.history));
+            self.promise(epoch, &history);
+        }
+        let id = self.id;
+        let replay = self.since(replay);
+        for entry in replay.iter().filter(|entry| entry.nodes().contains(id)) {
+            match entry {
+                LogEntry::Batch { batch, .. } => {
+                    let blank = self.blank(batch.pg);
+                    states.entry(batch.pg).or_insert(blank);
+                    if let Some(store) = &self.store {
+                        store.ingest(Arc::clone(batch));
+                    }
+                }
+                LogEntry::Fence { epoch, history, .. } => {
+                    let history = Arc::new(history.clone());
+                    self.promise(*epoch, &history);
+                    states
+                        .values_mut()
+                        .for_each(|state| again(state, |copy| drop(copy.fence(*epoch, &history))));
+                }
+                LogEntry::Install { epoch, history, .. } if *epoch >= self.promised => {
+                    let history = Arc::new(history.clone());
+                    self.install(*epoch, &history);
+                    states.values_mut().for_each(|state| {
+                        again(state, |copy| drop(copy.install(*epoch, &history)))
+                    });
+                }
+                LogEntry::Install { .. } | LogEntry::Anew { .. } => {}
+            }
+        }
+        let Some(store) = &self.store else {
+            return Ok(());
+        };
+        for state in states.into_values() {
+            let floor = state.scl.min(state.vdl_hint);
+            let links = store.links(state.pg, floor)?;
+            self.copies.insert(state.pg, Copy::restore(state, links));
+        }
+        Ok(())
+    }
+}
+
+/// Does to a stored state what a copy did when the entry was logged.
+fn again(state: &mut CopyState, step: impl FnOnce(&mut Copy)) {
+    let mut copy = Copy::restore(state.clone(), []);
+    step(&mut copy);
+    *state = copy.state().clone();
+}
+
+/// The records of a batch that are new here.
+pub(crate) fn fresh_part(batch: &Arc<PgBatch>, fresh: &Fresh) -> Arc<PgBatch> {
+    match fresh {
+        Fresh::All => Arc::clone(batch),
+        Fresh::Some(indices) => {
+            let records = indices
+                .iter()
+                .map(|index| batch.records[*index].clone())
+                .collect();
+            Arc::new(PgBatch { records, ..**batch })
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! The frames of a connection to a storage server, and their encoding.
+//!
+//! A connection begins with a [`Hello`] in each direction. After that the client sends [`Request`]s and the server
+//! sends [`Response`]s. Every frame is encoded with postcard.
+
+use std::sync::Arc;
+
+use aurora_page::Lsn;
+use aurora_proto::{ClusterId, Manifest, NodeId};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use crate::codec;
+use crate::message::{Caller, Reply, ToNode};
+
+/// The version of the frames. Peers must have the same one.
+pub const VERSION: u32 = 1;
+
+/// The first frame. Its encoding is the same in every version.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hello {
+    /// The sender's [`VERSION`].
+    pub version: u32,
+    /// The name of the sender's cluster.
+    pub cluster: String,
+    /// Set by an instance on the one connection that should get the answers which other nodes cause.
+    pub instance: Option<u64>,
+}
+
+/// The place of a storage server in a volume.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Identity {
+    /// The volume's cluster.
+    pub cluster: ClusterId,
+    /// The node.
+    pub node: NodeId,
+    /// Its incarnation.
+    pub incarnation: u64,
+}
+
+impl Identity {
+    /// The identity of a node of a manifest.
+    pub fn of(manifest: &Manifest, node: NodeId) -> Option<Identity> {
+        Some(Identity {
+            cluster: manifest.cluster,
+            node,
+            incarnation: manifest.node(node)?.incarnation,
+        })
+    }
+}
+
+/// A frame to a storage server.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Request {
+    /// A message of the storage protocol. A server with another identity drops it.
+    Message {
+        /// The node that is meant.
+        to: Identity,
+        /// Who gets the answer.
+        from: Caller,
+        /// The message.
+        message: ToNode,
+    },
+    /// Asks for a [`Report`].
+    Heartbeat {
+        /// From a writer: its cluster, its epoch and its VDL.
+        writer: Option<(ClusterId, u64, Lsn)>,
+    },
+    /// The present manifest. It names the node's peers and what garbage collection must keep.
+    Configure(#[serde(with = "codec::shared")] Arc<Manifest>),
+    /// Erases the server's data, and makes it an empty node of a volume. The answer is a [`Report`].
+    Assign {
+        /// The identity that the sender saw. A server that has another one by now refuses.
+        replaces: Option<Identity>,
+        /// The new identity.
+        identity: Identity,
+        /// The volume. A server that has promised a later epoch refuses.
+        #[serde(with = "codec::shared")]
+        manifest: Arc<Manifest>,
+    },
+}
+
+/// The state of a storage server.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Report {
+    /// Its Availability Zone.
+    pub zone: String,
+    /// Its place in a volume. `None` for a spare, and for a node that has lost its files.
+    pub identity: Option<Identity>,
+    /// The highest epoch that it has promised.
+    pub promised: u64,
+    /// The version of the manifest that it has; 0 for none.
+    pub manifest_version: u64,
+    /// Why it answers no messages for now, such as a full disk.
+    pub failure: Option<String>,
+    /// Whether it has found corruption in its files.
+    pub is_corrupt: bool,
+    /// Bytes of its layers and blobs, and of records that are not yet in layers.
+    pub bytes: u64,
+    /// The number of its layers.
+    pub layers: u64,
+}
+
+/// A frame from a storage server.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Response {
+    /// An answer of the storage protocol.
+    Reply(Reply),
+    /// The server's state.
+    Report(Report),
+}
+
+/// A frame that cannot be encoded or decoded.
+#[derive(Debug, Error)]
+#[error("invalid frame: {0}")]
+pub struct FrameError(String);
+
+/// Appends the encoding of a frame to `out`.
+pub fn encode(frame: &impl Serialize, out: Vec<u8>) -> Result<Vec<u8>, FrameError> {
+    postcard::to_extend(frame, out).map_err(|error| FrameError(error.to_string()))
+}
+
+/// Appends the bytes that make a [`Request::Message`] when the encoding of its message follows them.
+///
+/// A message for six nodes is then encoded only once.
+pub fn encode_envelope(to: Identity, from: Caller, out: Vec<u8>) -> Result<Vec<u8>, FrameError> {
+    const MESSAGE_VARIANT: u32 = 0;
+    encode(&(MESSAGE_VARIANT, to, from), out)
+}
+
+/// Decodes a frame, which must use all of the bytes.
+pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, FrameError> {
+    match postcard::take_from_bytes(bytes) {
+        Ok((frame, [])) => Ok(frame),
+        Ok((_, rest)) => Err(FrameError(format!("{} bytes follow its end", rest.len()))),
+        Err(error) => Err(FrameError(error.to_string())),
+    }
+}

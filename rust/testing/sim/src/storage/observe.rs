@@ -1,0 +1,95 @@
+//! Passes messages to a machine's host, and records what its nodes promise, for the checkers.
+
+use std::collections::BTreeMap;
+
+use aurora_node::{Caller, Out, Reply, ToInstance, ToNode};
+use aurora_proto::{NodeId, Summary};
+use aurora_redo::PgId;
+
+use crate::injected_bug::InjectedBug;
+use crate::storage::machine::Machine;
+
+impl Machine {
+    /// A message arrives at one of the nodes.
+    pub fn handle(&mut self, id: NodeId, from: Caller, message: ToNode) -> Vec<Out> {
+        if self.log.is_none() || self.alive(id).is_none() {
+            return Vec::new();
+        }
+        self.handle_with_bug(id, from, message)
+    }
+
+    pub(super) fn deliver(&mut self, id: NodeId, from: Caller, message: ToNode) -> Vec<Out> {
+        let cut = match &message {
+            ToNode::Fence { pg, .. } => vec![*pg],
+            ToNode::Install { pgs, .. } => pgs.clone(),
+            _ => Vec::new(),
+        };
+        let outs = self.host.handle(id, from, message);
+        let is_stale = |out: &Out| matches!(out, Out::Reply(Reply { message, .. }) if matches!(message, ToInstance::Stale { .. }));
+        for pg in cut.into_iter().filter(|_| !outs.iter().any(is_stale)) {
+            // What was acknowledged beyond the cut of the timeline no longer binds the copy.
+            let scl = self.nodes[&id].scl(pg);
+            self.told
+                .entry((id, pg))
+                .and_modify(|it| *it = scl.min(*it));
+        }
+        self.observe(outs)
+    }
+
+    /// Writes and syncs everything that was accepted, and answers.
+    pub fn sync(&mut self) -> Vec<Out> {
+        let Some(mut group) = self.host.begin_sync() else {
+            return Vec::new();
+        };
+        self.spoil(&mut group.entries);
+        self.disk
+            .lie(self.config.has(InjectedBug::AcknowledgeBeforeSync));
+        let appended = group.append();
+        self.disk.lie(false);
+        let outs = self.host.finish_sync(group, appended);
+        let has_failed = matches!(outs[..], [Out::Failed(_)]);
+        if !has_failed
+            && self.unflushed_bytes() >= self.config.flush_bytes
+            && let Err(error) = self.flush()
+        {
+            return vec![Out::Failed(error)];
+        }
+        self.observe(outs)
+    }
+
+    fn observe(&mut self, mut outs: Vec<Out>) -> Vec<Out> {
+        for out in &outs {
+            let Out::Reply(Reply { node, message, .. }) = out else {
+                continue;
+            };
+            let (pg, scl) = match message {
+                ToInstance::Ack(ack) if ack.epoch < self.parted.0 => {
+                    (ack.pg, ack.scl.min(self.parted.1))
+                }
+                ToInstance::Ack(ack) => (ack.pg, ack.scl),
+                ToInstance::Inventory { inventory, .. } => {
+                    let promised = self.promised.entry((*node, inventory.pg)).or_default();
+                    *promised = inventory.epoch.max(*promised);
+                    (inventory.pg, inventory.scl)
+                }
+                ToInstance::BlobStored { blob } => {
+                    self.blobs.insert((*node, *blob));
+                    continue;
+                }
+                _ => continue,
+            };
+            let told = self.told.entry((*node, pg)).or_default();
+            *told = scl.max(*told);
+        }
+        self.spoil_answers(&mut outs);
+        outs
+    }
+
+    /// What the nodes tell their peers now.
+    pub fn summaries(&self) -> BTreeMap<(NodeId, PgId), Summary> {
+        let alive = self.nodes.values().filter(|node| node.alive());
+        let copies = alive.flat_map(|node| node.copies.keys().map(|pg| (node.id, *pg)));
+        let summaries = copies.filter_map(|(id, pg)| Some(((id, pg), self.summary(id, pg)?)));
+        summaries.collect()
+    }
+}

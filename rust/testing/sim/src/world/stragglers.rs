@@ -1,0 +1,35 @@
+//! Duplicates of old acknowledgements, which the network delivers at the worst moment [20].
+//!
+//! Ordinary delays are far shorter than the time until a node is rebuilt or a copy returns to a node. A real network
+//! has no such bound.
+
+use std::collections::BTreeMap;
+
+use aurora_node::{Reply, ToInstance};
+use aurora_proto::NodeId;
+use aurora_redo::PgId;
+
+use crate::world::World;
+
+/// The last acknowledgement that arrived from each copy.
+#[derive(Debug, Default)]
+pub(crate) struct Stragglers(BTreeMap<(NodeId, PgId), Reply>);
+
+impl Stragglers {
+    pub(crate) fn keep(&mut self, reply: &Reply) {
+        if let ToInstance::Ack(ack) = &reply.message {
+            self.0.insert((reply.node, ack.pg), reply.clone());
+        }
+    }
+}
+
+impl World {
+    /// A node has an empty copy of one group, or of all. What its earlier copies acknowledged last arrives again.
+    pub(crate) fn repeat_old_acks(&mut self, node: NodeId, pg: Option<PgId>) {
+        let groups = (node, pg.unwrap_or(PgId(0)))..=(node, pg.unwrap_or(PgId(u32::MAX)));
+        let old = self.stragglers.0.range(groups).map(|(_, reply)| reply);
+        for reply in old.cloned().collect::<Vec<_>>() {
+            self.on_instance_message(reply);
+        }
+    }
+}
