@@ -1636,6 +1636,8 @@ class Cluster:
         shared: tuple[str, str | None, int | None, int | None, float | None] | None = None,
         timeout_s: float | None = None,
         repack: bool = True,
+        remote: tuple[str, float | None] | None = None,
+        replace_after_s: float | None = None,
     ) -> Self: ...
     def close(self) -> None:
         """Closes the cluster and releases its directory lock. Acknowledged commits are already durable."""
@@ -1838,6 +1840,30 @@ class Cluster:
     def _failover(self, to: str | None, forced: bool) -> tuple[str, str, float]: ...
     def _set_choose(self, choose: Callable[[list[dict[str, Any]]], str | None] | None) -> None: ...
     def _events(self) -> list[dict[str, Any]]: ...
+
+@final
+class StorageNode:
+    """A running storage node of a distributed cluster."""
+
+    def __new__(cls, directory: str, *, zone: str, listen: str, advertise: str | None, url: str, tls: str) -> Self: ...
+    @property
+    def address(self) -> str:
+        """The address at which others reach the node."""
+    @property
+    def failed(self) -> bool:
+        """Whether one of its threads has ended by a panic."""
+    def events(self) -> list[tuple[bool, str]]:
+        """Waits a moment for new lines for the log. Each says whether it is a warning."""
+    def close(self) -> None:
+        """Stops the node."""
+
+def make_certificates(directory: str, hosts: list[str]) -> None:
+    """Makes the certificates of a new distributed cluster."""
+
+def survey(
+    url: str, tls: str
+) -> tuple[str | None, int | None, list[tuple[str, str, int | None, str, int, str | None]]]:
+    """The writer, the epoch and the servers of a distributed cluster."""
 
 @final
 class Listener:

@@ -558,6 +558,10 @@ class AlreadyOpen(EnvironmentFault):
     pid: int | None
 
 
+class ClusterUnreachable(EnvironmentFault):
+    """The etcd or the storage nodes of a distributed cluster do not answer, or are too few to create it."""
+
+
 class NotACluster(EnvironmentFault):
     """The directory does not contain a cluster, or a node directory belongs to a different cluster."""
 

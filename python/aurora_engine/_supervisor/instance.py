@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import itertools
 import logging
+import os
 import re
 import resource
 import signal
+import threading
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Literal
@@ -18,6 +20,8 @@ from aurora_engine.exceptions import AuroraError, InvalidOption
 
 NAME = "instance"
 """The stem of the default names."""
+EXIT_WITH_PARENT = "AURORA_EXIT_WITH_PARENT"
+"""If this variable is set, the process stops when its standard input ends."""
 _log = logging.getLogger("aurora_engine.server")
 
 
@@ -45,6 +49,13 @@ def prepare_process(log_level: str) -> None:
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     with suppress(ValueError, OSError):
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    if os.environ.pop(EXIT_WITH_PARENT, None):
+        threading.Thread(target=_stop_with_parent, name="aurora-parent", daemon=True).start()
+
+
+def _stop_with_parent() -> None:
+    os.read(0, 1)
+    os.kill(os.getpid(), signal.SIGTERM)
 
 
 def open_instance(options: InstanceOptions) -> Cluster:

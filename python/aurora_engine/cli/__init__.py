@@ -7,7 +7,7 @@ import sys
 from collections.abc import Sequence
 
 from aurora_engine._engine import __version__
-from aurora_engine.cli import backup, failover, load, regions, serve, sql, status, time_travel
+from aurora_engine.cli import backup, distributed, failover, load, regions, serve, sql, status, time_travel
 from aurora_engine.cli.flags import in_flags
 from aurora_engine.exceptions import AuroraError
 
@@ -25,7 +25,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     )
     parser.add_argument("--version", action="version", version=f"aurora-engine {__version__}")
     commands = parser.add_subparsers(required=True, metavar="command")
-    for topic in (serve, sql, load, status, failover, time_travel, backup, regions):
+    for topic in (serve, sql, load, status, failover, time_travel, backup, regions, distributed):
         topic.add_commands(commands)
     options = parser.parse_args(arguments)
     try:

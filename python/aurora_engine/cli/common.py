@@ -12,6 +12,7 @@ from typing import TypeAlias
 
 from aurora_engine._util.paths import file_path, location
 from aurora_engine._util.progress import time_progress
+from aurora_engine._util.urls import TLS_VARIABLE
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AlreadyOpen, InvalidOption
@@ -40,6 +41,18 @@ def add_command(
 def add_directory(command: argparse.ArgumentParser, text: str = "the cluster's directory") -> None:
     """Adds the argument that names the cluster."""
     command.add_argument("directory", type=location, help=text)
+
+
+def add_tls(command: argparse.ArgumentParser) -> None:
+    """Adds ``--tls``."""
+    text = f"the certificates of a distributed cluster (default: the variable {TLS_VARIABLE})"
+    command.add_argument("--tls", metavar="DIR", help=text)
+
+
+def add_log_level(command: argparse.ArgumentParser) -> None:
+    """Adds ``--log-level``."""
+    levels = ["debug", "info", "warning", "error"]
+    command.add_argument("--log-level", choices=levels, default="info", help="what to log (default: info)")
 
 
 def add_output(command: argparse.ArgumentParser, *, progress: bool = False) -> None:

@@ -8,12 +8,15 @@ import os
 import time
 from contextlib import ExitStack
 from dataclasses import fields, replace
-from typing import Any
+from typing import Any, NoReturn
 
 from aurora_engine._supervisor.instance import NAME, InstanceOptions, open_instance, prepare_process
+from aurora_engine._supervisor.standby import become_writer, wait_until_replaced
 from aurora_engine._supervisor.supervisor import Supervisor
 from aurora_engine._util.arguments import REPLICAS_MAX, check_number
-from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, show
+from aurora_engine._util.urls import is_url, tls_directory
+from aurora_engine.cli.common import Commands, add_command, add_directory, add_log_level, add_output, add_tls, show
+from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.cluster.shared import WRITERS_MAX
 from aurora_engine.exceptions import InvalidOption
@@ -32,11 +35,11 @@ def add_commands(commands: Commands) -> None:
         commands, "serve", _serve, "serve a cluster to PostgreSQL and MySQL clients",
         "data/shop", "data/shop --replicas 2 --http-port 9187", "data/shop --pg-port 5440 --name reports --tier 15",
         "data/shop --mysql-port 3306", "data/shop --host 0.0.0.0 --tls-cert server.crt --tls-key server.key",
+        "aurora://10.0.0.2:2379/shop --tls certs",
     )  # fmt: skip
-    add_directory(command, "the cluster's directory; a new cluster is created if there is none")
+    add_directory(command, "the cluster's directory or aurora:// URL; a new cluster is created if there is none")
     add_output(command)
-    levels = ["debug", "info", "warning", "error"]
-    command.add_argument("--log-level", choices=levels, default="info", help="what to log (default: info)")
+    add_log_level(command)
 
     add = command.add_argument_group("addresses", "Port 0 is any free port.").add_argument
     add("--host", default=HOST, help="the address to listen on (default: %(default)s)")
@@ -56,6 +59,9 @@ def add_commands(commands: Commands) -> None:
     add("--cache-bytes", type=int, metavar="N", help="the size of each instance's buffer pool")
     add("--backup", metavar="URL", help="back up continuously to a directory or s3://bucket/prefix")
     add("--backup-key-file", metavar="FILE", help="a file that contains the backup's 32-byte encryption key")
+
+    add_tls(command)
+    add("--lease", type=float, metavar="SECONDS", help="with a URL: a standby takes over after this (default: 5)")
 
     about = f"The password of admin comes from {VARIABLE}, or is generated and shown once."
     add = command.add_argument_group("security and limits", about).add_argument
@@ -82,15 +88,24 @@ def _serve(options: argparse.Namespace) -> int:
     try:
         with ExitStack() as stack:
             # The ports come first, so that a mistake there neither creates a cluster nor disturbs one.
-            endpoint = _bind(stack, options.host, [options.pg_port, options.mysql_port], server)
-            http = None
-            if options.http_port is not None:
-                http = stack.enter_context(Binding(options.http_host, options.http_port))
+            endpoint, http = _bind_writer(stack, options, server)
+            if is_url(options.directory):
+                stack.close()
+                _run_distributed(options, server)
             start = _run_instance if options.replicas is None else _run_supervisor
             start(options, server, instance, endpoint, http)
     except KeyboardInterrupt:
         _log.info("stopped")
     return 0
+
+
+def _bind_writer(
+    stack: ExitStack, options: argparse.Namespace, server: ServerOptions
+) -> tuple[list[Binding], Binding | None]:
+    """Binds the writer endpoint, and the HTTP port if there is one."""
+    endpoint = _bind(stack, options.host, [options.pg_port, options.mysql_port], server)
+    has_http = options.http_port is not None
+    return endpoint, stack.enter_context(Binding(options.http_host, options.http_port)) if has_http else None
 
 
 def _bind(stack: ExitStack, host: str, ports: list[int | None], server: ServerOptions) -> list[Binding]:
@@ -107,6 +122,13 @@ def _given(kind: type[ServerOptions | InstanceOptions], options: argparse.Namesp
 
 
 def _check_flags(options: argparse.Namespace) -> None:
+    is_distributed = is_url(options.directory)
+    embedded = ("replicas", "name", "role", "writers", "tier", "backup", "backup_key_file")
+    for flag in embedded if is_distributed else ("tls", "lease"):
+        if getattr(options, flag) is not None:
+            expected = "a cluster in a directory" if is_distributed else "an aurora:// URL"
+            message = f"--{flag.replace('_', '-')} applies only to {expected}; leave it out"
+            raise InvalidOption(message, option=flag, expected=expected, got=options.directory)
     for flag in ("pg_port", "reader_port", "mysql_port", "mysql_reader_port", "http_port"):
         if (port := getattr(options, flag)) is not None:
             check_number(flag, port, 0, PORT_MAX)
@@ -150,12 +172,30 @@ def _run_instance(
 ) -> None:
     prepare_process(options.log_level)
     with open_instance(instance) as db, Server(db, server, endpoint[0], http, *endpoint[1:]):
-        password = provide_password(db, None, trust=server.trust)
-        name, is_writable, _ = db._own_instance()  # noqa: SLF001 - made for the server
-        own = {"name": name, "role": "writer" if is_writable else "replica", "pid": os.getpid()}
-        _announce(options, [own], endpoint, [], http, password)
+        _announce_own(options, db, endpoint, http)
         while True:
             time.sleep(1)
+
+
+def _run_distributed(options: argparse.Namespace, server: ServerOptions) -> NoReturn:
+    """Serves whenever this process is the writer. A standby keeps its ports closed, so that clients try the next host."""
+    prepare_process(options.log_level)
+    tls = tls_directory(options.tls)
+    while True:
+        with ExitStack() as stack:
+            db = become_writer(options.directory, tls=tls, lease_s=options.lease, cache_bytes=options.cache_bytes)
+            stack.enter_context(db)
+            endpoint, http = _bind_writer(stack, options, server)
+            stack.enter_context(Server(db, server, endpoint[0], http, *endpoint[1:]))
+            _announce_own(options, db, endpoint, http)
+            wait_until_replaced(db)
+
+
+def _announce_own(options: argparse.Namespace, db: Cluster, endpoint: list[Binding], http: Binding | None) -> None:
+    password = provide_password(db, None, trust=options.trust)
+    name, is_writable, _ = db._own_instance()  # noqa: SLF001 - made for the server
+    own = {"name": name, "role": "writer" if is_writable else "replica", "pid": os.getpid()}
+    _announce(options, [own], endpoint, [], http, password)
 
 
 def _run_supervisor(

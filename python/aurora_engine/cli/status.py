@@ -3,23 +3,29 @@
 from __future__ import annotations
 
 import argparse
+import itertools
 import json
 import os
+import time
 from pathlib import Path
 from typing import Any
 
-from aurora_engine.cli.common import Commands, add_command, add_directory, add_output
+from aurora_engine._util.arguments import seconds_of
+from aurora_engine._util.urls import is_url, tls_directory
+from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, add_tls, show
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import MissingExtra
 from aurora_engine.status import standard_event
 from aurora_engine.status.server import live_status, view_of
+from aurora_engine.status.survey import survey
 
 
 def add_commands(commands: Commands) -> None:
     """Adds ``status``."""
     summary = "show a cluster's status, even while another process has it open"
     command = add_command(commands, "status", _status, summary, "data/shop", "data/shop --watch")
-    add_directory(command)
+    add_directory(command, "the cluster's directory, or the URL of a distributed cluster")
+    add_tls(command)
     command.add_argument("--watch", action="store_true", help="refresh the status until Ctrl-C")
     command.add_argument("--interval", type=float, default=1.0, help="seconds between refreshes with --watch")
     command.add_argument("--count", "--looks", dest="looks", type=int, metavar="N", help="stop --watch after N updates")
@@ -28,6 +34,8 @@ def add_commands(commands: Commands) -> None:
 
 
 def _status(options: argparse.Namespace) -> int:
+    if is_url(options.directory):
+        return _survey(options)
     if options.watch:
         return _watch(options)
     view = live_status(options.directory, open_cluster)
@@ -48,6 +56,15 @@ def _status(options: argparse.Namespace) -> int:
     print(view["text"])
     for event in view["events"][-options.events :] if options.events else ():
         print(_line(event))
+    return 0
+
+
+def _survey(options: argparse.Namespace) -> int:
+    looks = itertools.islice(itertools.count(), options.looks if options.watch else 1)
+    for look in looks:
+        time.sleep(seconds_of("interval", options.interval) if look else 0)
+        view = survey(options.directory, tls_directory(options.tls))
+        show(options, view, view["text"])
     return 0
 
 

@@ -24,6 +24,7 @@ from aurora_engine._util.arguments import (
     seconds_of,
 )
 from aurora_engine._util.paths import node_path
+from aurora_engine._util.urls import is_url, tls_directory
 from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, Place, place_of, rest_of
 from aurora_engine.backup import Key as BackupKey
 from aurora_engine.cluster import Cluster
@@ -53,6 +54,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     writers: int | None = None,
     lease: dt.timedelta | float | None = None,
     timeout: dt.timedelta | float | None = None,
+    tls: str | os.PathLike[str] | None = None,
     takeover: bool = False,
     private: bool = True,
     salvage: bool = False,
@@ -68,6 +70,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     window: dt.timedelta | None = None,
     nodes: Sequence[tuple[str, str | os.PathLike[str]]] | None = None,
     repair_across_zones: bool = False,
+    replace_after: dt.timedelta | float | None = None,
     background_bytes_per_s: int = 64 * MIB,
     repair_bytes_per_s: int = 2048 * MIB,
     parallel_query: Literal["off", "auto", "force"] = "auto",
@@ -87,10 +90,11 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     restore_url: str | os.PathLike[str] | None = None,
     restore_bytes_per_s: int | None = None,
 ) -> Cluster:
-    """Opens the cluster in a directory, and creates it if it does not exist.
+    """Opens the cluster in a directory or at a URL, and creates it if it does not exist.
 
     Args:
         path: The cluster's directory. It contains the six node directories, unless ``nodes`` places them elsewhere.
+            A URL such as ``aurora://etcd-host:2379/shop`` opens a distributed cluster as its only writer.
         memory: Keep the cluster in memory instead. It runs the same code, and its data is lost at ``close()``.
         create: Create the cluster if the directory is missing or empty. If false, raise ``NotACluster`` instead.
         read_only: Do not take ownership of the volume, and reject writes. If another process has the cluster open,
@@ -104,11 +108,14 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         tier: Its promotion priority, from 0 (first) to 15. Writers take over before replicas, and workers last.
         writers: How many named writers a shared cluster admits, from 1 (the default) to 4.
         lease: How long a process of a shared cluster may be silent, in seconds or as a ``timedelta``. Then it loses its
-            locks, or, if it is the owner, the others raise ``OwnerUnavailable``. Defaults to 5 seconds.
-        timeout: How long to wait for a directory that another process has open. Without it, only a shared open waits,
+            locks, or, if it is the owner, the others raise ``OwnerUnavailable``. The writer of a distributed cluster
+            may then be replaced. Defaults to 5 seconds.
+        timeout: How long to wait for a cluster that another process has open. Without it, only a shared open waits,
             up to 30 seconds for an owner that is starting.
+        tls: The directory with a distributed cluster's certificates. Defaults to the variable ``AURORA_TLS``.
         takeover: Terminate the process that has the directory open, wait for it to exit, then open the cluster. In a
-            shared cluster: terminate an owner whenever it has been silent for a ``lease``.
+            shared cluster: terminate an owner whenever it has been silent for a ``lease``. In a distributed cluster:
+            fence the writer without waiting for its lease.
         private: Let only this user read a new cluster and a new backup directory (modes 0700 and 0600). If false, the
             umask decides. Existing clusters and backups keep their modes.
         salvage: Open a cluster that has lost too many nodes or WAL files to be sure of its newest commits. It opens
@@ -140,6 +147,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             hold its copies until the zone has one. Writes then survive the loss of two nodes again, but not the loss of
             the zone with three copies; losing that zone and one more node can lose a commit. ``status().fault_domains``
             reports this state.
+        replace_after: How long a node may be unreachable before a spare node gets its copies. Defaults to 60 seconds.
         background_bytes_per_s: The I/O rate limit for compaction and scrubbing.
         repair_bytes_per_s: The rate limit for filling copies that are lost, behind, or moving to another node. A lower
             limit disturbs commits less, but leaves a copy missing for longer.
@@ -177,12 +185,14 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         InvalidOption: An option has an invalid value.
         NotACluster, NewerFormat, RegionMismatch: The directory has no cluster, a newer format or another region.
         AlreadyOpen: The directory is already open, and not both opens are shared.
+        ClusterUnreachable: The etcd of a distributed cluster does not answer, or too few nodes run to create it.
         OwnerUnavailable: The process that owns the cluster does not answer.
         RestoreIncomplete: A restore is unfinished, and data that is needed to open the cluster cannot be fetched.
         QuorumLost, ReadOnlyCluster, DiskFull, Corrupt: The storage is not usable. The message has the details.
     """
     check_path_or_memory("open", path, memory=memory)
-    directory = cluster_path(path)
+    remote = _remote_options(path, tls, lease)
+    directory = None if remote else cluster_path(path)
     cluster_class = None if instance_class is None else instance(instance_class)
     if parallel_query not in ("off", "auto", "force"):
         raise invalid_option("parallel_query", '"off", "auto" or "force"', parallel_query)
@@ -207,6 +217,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         raise invalid_option("window", "a datetime.timedelta", window)
     check_flag("shared", shared)
     _check_replicas(replicas, detection, shared=shared)
+    lease = None if remote else lease
     sharing = shared_options(shared=shared, role=role, name=name, tier=tier, writers=writers, lease=lease)
     _check_drill(backup_drill)
     drill_directory = check_drill_directory(backup_drill_directory)
@@ -214,7 +225,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     url = None if backup is False else backup
     place = place_of(url, backup_retention_days, backup_key, backup_bytes_per_s, backup_interval)
     cluster = Cluster(
-        directory,
+        str(path) if remote else directory,
+        remote=remote,
+        replace_after_s=None if replace_after is None else seconds_of("replace_after", replace_after),
         create=create,
         read_only=read_only,
         shared=sharing,
@@ -255,7 +268,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         # Another process of a shared cluster may be running its drill.
         if directory is not None and not read_only and (not shared or len(cluster.instances) == 1):
             remove_killed_drills(Path(directory))
-        space = DrillSpace.choose(drill_directory, cluster.path, read_only=read_only)
+        space = DrillSpace.choose(drill_directory, directory, read_only=read_only)
         _start_drills(cluster, place, backup_drill, space)
         cluster._watch_backup()  # noqa: SLF001
         if not read_only:
@@ -265,13 +278,25 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         # The warning may have been turned into an error.
         cluster.close()
         raise
-    if shared:
+    if shared or remote:
         close_at_exit(cluster)
     elif directory is not None and not read_only:
         # The cluster also works in a directory that cannot hold a socket.
         with contextlib.suppress(OSError):
             cluster._status_server = StatusServer(cluster, Path(directory))  # noqa: SLF001
     return cluster
+
+
+def _remote_options(
+    path: object, tls: str | os.PathLike[str] | None, lease: dt.timedelta | float | None
+) -> tuple[str, float | None] | None:
+    """The certificates and the lease of a distributed cluster. Returns ``None`` for an embedded one."""
+    if is_url(path):
+        return tls_directory(tls), None if lease is None else seconds_of("lease", lease)
+    if tls is not None:
+        message = "option tls applies to a distributed cluster; pass its aurora:// URL as a string"
+        raise InvalidOption(message, option="tls", expected="an aurora:// URL", got=str(path))
+    return None
 
 
 def _check_replicas(replicas: int, detection: dt.timedelta, *, shared: bool) -> None:

@@ -14,6 +14,7 @@ from typing import Self
 from aurora_engine._util.arguments import check_flag, check_number, cluster_path, invalid_option, path_of, seconds_of
 from aurora_engine.change_log import POSITION_MAX
 from aurora_engine.cluster.change_log import ChangeLogging
+from aurora_engine._util.urls import is_url
 from aurora_engine.exceptions import (
     ChangeLogOff,
     ChangeLogRewound,
@@ -62,6 +63,9 @@ class Regions(ChangeLogging):
         if self.path is None:
             message = "a cluster in memory cannot have a region replica; open it in a directory"
             raise InvalidOption(message, option="memory", expected="a cluster in a directory", got="one in memory")
+        if is_url(self.path):
+            message = "a distributed cluster cannot have a region replica; replicate its binlog instead"
+            raise InvalidOption(message, option="path", expected="a cluster in a directory", got=self.path)
         return source_of(self.path)
 
     def replication(self) -> ReplicationStatus | None:

@@ -31,6 +31,7 @@
 //! | `ddl` | schema changes and statistics |
 //! | `changes` | the change log and region replicas |
 //! | `server` | the PostgreSQL server |
+//! | `node` | the storage server of a distributed cluster |
 
 mod aio;
 mod changes;
@@ -43,6 +44,7 @@ mod exceptions;
 mod expr;
 mod files;
 mod interpreter;
+mod node;
 mod query;
 mod server;
 mod session;
@@ -113,6 +115,8 @@ mod _engine {
     use super::interpreter::hooks::register_hooks;
     #[pymodule_export]
     use super::interpreter::signals::Cancellable;
+    #[pymodule_export]
+    use super::node::{StorageNode, make_certificates, survey};
     #[pymodule_export]
     use super::query::scan::{GroupBy, Scan};
     #[pymodule_export]

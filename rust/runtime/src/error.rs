@@ -4,6 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use aurora_engine::EngineError;
+use aurora_net::NetError;
+use aurora_node::HostError;
 use aurora_page::Lsn;
 use aurora_page::wire::{self, StaticText};
 use aurora_proto::MetaError;
@@ -237,6 +239,20 @@ pub enum Error {
     /// The cluster was closed.
     #[error("the cluster is closed")]
     Closed,
+    /// etcd or the storage servers of a distributed cluster cannot be used.
+    #[error("{detail}")]
+    Unreachable {
+        /// The fault and the remedy.
+        detail: String,
+    },
+    /// Another process holds the writer's lease of a distributed cluster.
+    #[error("{url} is already open in {holder}; close it there, or wait for its lease to end")]
+    WriterExists {
+        /// The cluster.
+        url: String,
+        /// That process.
+        holder: String,
+    },
 }
 
 impl From<StoreError> for Error {
@@ -290,6 +306,25 @@ impl From<LogError> for Error {
     }
 }
 
+impl From<NetError> for Error {
+    fn from(error: NetError) -> Error {
+        match error {
+            NetError::Option {
+                option,
+                expected,
+                got,
+            } => Error::invalid(option, expected, got),
+            NetError::Host(error) => match *error {
+                HostError::Wal(error) => error.into(),
+                HostError::Store(error) => error.into(),
+            },
+            NetError::Etcd { .. } => Error::Unreachable {
+                detail: error.to_string(),
+            },
+        }
+    }
+}
+
 impl From<MetaError> for Error {
     fn from(error: MetaError) -> Error {
         match error {
@@ -321,6 +356,16 @@ impl Error {
                 path: path.to_path_buf(),
                 source,
             },
+        }
+    }
+
+    /// Refuses what only an embedded cluster can do. `fault` is the whole message.
+    pub(crate) fn embedded_only(option: &'static str, fault: &'static str) -> Error {
+        Error::Unavailable {
+            option,
+            fault,
+            expected: "an embedded cluster",
+            got: "a distributed cluster",
         }
     }
 

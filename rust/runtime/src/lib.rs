@@ -27,6 +27,7 @@
 //! | `telemetry` | metrics and the event log | |
 //! | `node` | one storage node, its copies and its fault gate | |
 //! | `volume` | the commit path: group commit, WAL devices, the redo stream [8][9] | [`EmbeddedVolume`] |
+//! | `remote` | the nodes of a distributed cluster, reached over the network | `Remote` |
 //! | `storage` | the volume with its manifest and disk: page fetches, flush, growth | `Storage` |
 //! | `scan_cache` | leaves that scans have read | |
 //! | `instance` | the writer and its replicas; runs engine steps | `Instances` |
@@ -41,6 +42,7 @@
 //! | `cluster` | the facade: builds the parts, delegates to them, shuts them down | [`Cluster`] |
 //! | `load` | bulk loads, as a client of the facade | |
 //! | `shared` | several processes on one cluster: the owner's server, and members that follow it | [`Owner`], [`Member`] |
+//! | `storage_node` | a storage server of a distributed cluster | [`StorageNode`] |
 //!
 //! # Lock order
 //!
@@ -69,11 +71,13 @@ mod meta;
 mod node;
 mod options;
 mod query;
+mod remote;
 mod repair;
 mod scan_cache;
 mod shared;
 mod startup;
 mod storage;
+mod storage_node;
 mod sync;
 mod telemetry;
 #[cfg(test)]
@@ -108,7 +112,7 @@ pub use load::bulk::BulkLoad;
 pub use load::{Ingest, LoadOptions, LoadPhase, Loaded, OnConflict};
 pub use meta::layout::NodePlacement;
 pub use meta::wal_layout::WalMode;
-pub use options::{MemberRole, OpenOptions, REPLICAS_MAX, SharedOptions};
+pub use options::{MemberRole, OpenOptions, REPLICAS_MAX, RemoteOptions, SharedOptions};
 pub use query::ordered::{OrderedError, OrderedScan, Walk};
 pub use query::pushdown::{Estimate, NotChosen, PqMode, Returns};
 pub use query::spill::{RowSort, RowsInOrder, Scanned, Spill, SpilledGroups, spill_share};
@@ -119,6 +123,9 @@ pub use shared::member::commit::ForwardedCommit;
 pub use shared::owner::Owner;
 pub use shared::owner::call::{Served, Service};
 pub use storage::nodes::NodeName;
+pub use storage_node::{
+    ClusterState, NodeOptions, ServerState, StorageNode, make_certificates, survey,
+};
 pub use telemetry::events::Event;
 pub use telemetry::metrics::Activity;
 pub use timeline::backtrack::{Backtracked, SnapshotInfo, Window};

@@ -63,6 +63,8 @@ pub const VOLUME_BYTES_MAX: u64 = 128 << 40;
 pub struct OpenOptions {
     /// The cluster's directory; `None` keeps everything on memory disks.
     pub path: Option<PathBuf>,
+    /// Set for a distributed cluster, whose storage nodes are other processes. `path` is not used then.
+    pub remote: Option<RemoteOptions>,
     /// Make the cluster if the directory is missing or empty.
     pub create: bool,
     /// Open without taking an epoch: nothing is written, and writes raise.
@@ -133,6 +135,17 @@ pub struct OpenOptions {
     pub restore_bytes_per_s: Option<u64>,
 }
 
+/// How a process reaches a distributed cluster.
+#[derive(Clone, Debug)]
+pub struct RemoteOptions {
+    /// Its `aurora://` URL.
+    pub url: String,
+    /// The directory with its certificates.
+    pub tls: PathBuf,
+    /// Another process may take over once the writer has been silent for so long; [`LEASE_DEFAULT`] by default.
+    pub lease: Option<Duration>,
+}
+
 /// What a process is in a shared cluster. The order is that of promotion.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MemberRole {
@@ -184,14 +197,7 @@ impl SharedOptions {
         {
             return Err(Error::invalid("name", "1 to 63 bytes", name.len()));
         }
-        match self.lease.filter(|lease| *lease < LEASE_MIN) {
-            Some(lease) => Err(Error::invalid(
-                "lease",
-                format!("at least {LEASE_MIN:?}"),
-                format!("{lease:?}"),
-            )),
-            None => Ok(()),
-        }
+        check_lease(self.lease)
     }
 }
 
@@ -200,6 +206,7 @@ impl OpenOptions {
     pub fn memory() -> OpenOptions {
         OpenOptions {
             path: None,
+            remote: None,
             create: true,
             read_only: false,
             takeover: false,
@@ -280,6 +287,7 @@ impl OpenOptions {
     /// [`Error::InvalidOption`] naming the option, what it accepts and what it got.
     pub fn check(&self) -> Result<(), Error> {
         self.check_place()?;
+        self.check_remote()?;
         self.shared.as_ref().map_or(Ok(()), SharedOptions::check)?;
         if self.cache_bytes < CACHE_BYTES_MIN {
             return Err(Error::invalid(
@@ -359,6 +367,34 @@ impl OpenOptions {
         }
     }
 
+    /// Refuses the options that a distributed cluster does not have.
+    fn check_remote(&self) -> Result<(), Error> {
+        let Some(remote) = &self.remote else {
+            return Ok(());
+        };
+        let given = [
+            ("shared", self.shared.is_some()),
+            ("read_only", self.read_only),
+            ("salvage", self.salvage),
+            ("wal", self.wal.is_some()),
+            ("tails", self.tails == Some(true)),
+            ("nodes", self.nodes.is_some()),
+            ("repair_across_zones", self.repair_across_zones),
+            (
+                "backup",
+                self.backup.as_ref().is_some_and(|it| !it.url.is_empty()),
+            ),
+        ];
+        match given.into_iter().find(|(_, is_given)| *is_given) {
+            Some((option, _)) => Err(Error::invalid(
+                option,
+                "an embedded cluster (a distributed one does not support this option)",
+                &remote.url,
+            )),
+            None => check_lease(remote.lease),
+        }
+    }
+
     /// Where it is, and how it is owned.
     fn check_place(&self) -> Result<(), Error> {
         let placed = self.nodes.iter().flatten().map(|node| &node.path);
@@ -404,6 +440,17 @@ impl OpenOptions {
             }
         }
         Ok(())
+    }
+}
+
+fn check_lease(lease: Option<Duration>) -> Result<(), Error> {
+    match lease {
+        Some(lease) if lease < LEASE_MIN => Err(Error::invalid(
+            "lease",
+            format!("at least {LEASE_MIN:?}"),
+            format!("{lease:?}"),
+        )),
+        _ => Ok(()),
     }
 }
 

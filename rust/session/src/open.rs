@@ -20,6 +20,8 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 const ATTACHED_CACHE_BYTES: u64 = 16 << 20;
 /// The pause between two attempts to get the directory.
 const RETRY: Duration = Duration::from_millis(10);
+/// The same for the writer's lease in etcd.
+const RETRY_REMOTE: Duration = Duration::from_millis(200);
 
 impl Database {
     /// Opens a cluster. It waits up to `timeout` for processes that keep it out to close the cluster.
@@ -64,7 +66,7 @@ impl Database {
                 if interrupt() {
                     return Err(Error::Interrupted);
                 }
-                std::thread::sleep(RETRY);
+                std::thread::sleep(options.remote.as_ref().map_or(RETRY, |_| RETRY_REMOTE));
             }
         })
     }
@@ -150,7 +152,7 @@ fn clone_here(
 fn is_taken(error: &Error) -> bool {
     matches!(
         error,
-        Error::AlreadyOpen { .. } | Error::AlreadyShared { .. }
+        Error::AlreadyOpen { .. } | Error::AlreadyShared { .. } | Error::WriterExists { .. }
     )
 }
 

@@ -8,7 +8,8 @@ use std::time::Duration;
 use aurora_engine::Mode;
 use aurora_page::Lsn;
 use aurora_runtime::{
-    EndpointRule, Error, NodePlacement, OpenOptions, ReplicaSpec, RestorePlan, WalMode,
+    EndpointRule, Error, NodePlacement, OpenOptions, RemoteOptions, ReplicaSpec, RestorePlan,
+    WalMode,
 };
 use aurora_session::{Backend, Database, admin};
 use parking_lot::Mutex;
@@ -67,7 +68,8 @@ impl Cluster {
         page_bytes=None, segment_bytes=None, window_s=None, nodes=None, background_bytes_per_s=None, repair_bytes_per_s=None, replicas=0, detection_s=None,
         conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, backup_off=false, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
-        tails=None, repair_across_zones=false, private=true, shared_wal=None, salvage=false, shared=None, timeout_s=None, repack=true
+        tails=None, repair_across_zones=false, private=true, shared_wal=None, salvage=false, shared=None, timeout_s=None, repack=true,
+        remote=None, replace_after_s=None
     ))]
     fn new(
         py: Python<'_>,
@@ -107,11 +109,20 @@ impl Cluster {
         shared: Option<shared::Options>,
         timeout_s: Option<f64>,
         repack: bool,
+        remote: Option<(PathBuf, Option<f64>)>,
+        replace_after_s: Option<f64>,
     ) -> PyResult<Cluster> {
         let mut options = match &path {
             Some(path) => OpenOptions::at(path),
             None => OpenOptions::memory(),
         };
+        if let Some(((tls, lease_s), url)) = remote.zip(path.clone()) {
+            let lease = lease_s.map(|it| duration(py, "lease", it)).transpose()?;
+            options.remote = Some(RemoteOptions { url, tls, lease });
+        }
+        if let Some(seconds) = replace_after_s {
+            options.replace_after = duration(py, "replace_after", seconds)?;
+        }
         options.create = create;
         options.read_only = read_only;
         options.takeover = takeover;
@@ -235,7 +246,7 @@ impl Cluster {
         Ok((name, !aurora_sql::is_standby(cluster), is_owner))
     }
 
-    /// The cluster's directory; None in memory.
+    /// The cluster's directory or URL; None in memory.
     #[getter]
     fn path(&self) -> Option<&str> {
         self.path.as_deref()

@@ -53,6 +53,8 @@ pub fn raise(py: Python<'_>, error: Error) -> PyErr {
             Error::Unavailable { option, expected, got, .. } => InvalidOption { option, expected, got },
             Error::AlreadyOpen { path, pid } => AlreadyOpen { path: text(path), pid },
             Error::AlreadyShared { path, pid } => AlreadyOpen { path: text(path), pid },
+            Error::WriterExists { url, .. } => AlreadyOpen { path: url, pid: py.None() },
+            Error::Unreachable { .. } => ClusterUnreachable {},
             Error::CallUnknown => CommitUnknown { lsn: 0, token: py.None() },
             Error::NotACluster { path, expected, got } => NotACluster { path: text(path), expected, got },
             Error::NewerFormat { path, expected, got } => NewerFormat { path: text(path), expected, got },

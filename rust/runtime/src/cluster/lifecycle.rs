@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use aurora_backup::{BackupSetup, record_backup_status};
 use aurora_engine::{Engine, EngineConfig};
+use aurora_node::CommitQuery;
 use aurora_page::Geometry;
 use aurora_proto::{Job, Volume, Writer};
 use aurora_redo::History;
@@ -24,11 +25,12 @@ use crate::maintenance::Maintenance;
 use crate::meta::clean_shutdown;
 use crate::meta::manifest_store::Meta;
 use crate::meta::placement::ALL_HOLD;
-use crate::options::OpenOptions;
+use crate::options::{OpenOptions, RemoteOptions};
 use crate::query::Query;
+use crate::remote::Remote;
 use crate::repair::Repair;
 use crate::startup::clone_links::{self, CloneLinks};
-use crate::startup::open;
+use crate::startup::{self, open};
 use crate::storage::disk_cache::DiskCache;
 use crate::storage::fetch::Fetcher;
 use crate::storage::growth::{Growth, segments_max};
@@ -45,10 +47,33 @@ impl Cluster {
         Cluster::start_with(options, opened, |_, _| ())
     }
 
+    pub(super) fn start_remote(
+        at: &RemoteOptions,
+        mut options: OpenOptions,
+    ) -> Result<Cluster, Error> {
+        options.check()?;
+        let remote = Remote::connect(at, &options)?;
+        // Column runs help only where the nodes scan.
+        (options.path, options.repack) = (Some(remote.scratch.clone()), false);
+        let opened = startup::remote::open(&remote, &options);
+        let started = opened
+            .and_then(|opened| Cluster::start_on(options, opened, Some(remote.clone()), |_, _| ()));
+        started.inspect_err(|_| remote.close())
+    }
+
     /// `prepare` gets the writer's engine before anything can commit.
     pub(crate) fn start_with(
         options: OpenOptions,
         opened: open::Opened,
+        prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
+    ) -> Result<Cluster, Error> {
+        Cluster::start_on(options, opened, None, prepare)
+    }
+
+    fn start_on(
+        options: OpenOptions,
+        opened: open::Opened,
+        remote: Option<Arc<Remote>>,
         prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
     ) -> Result<Cluster, Error> {
         let manifest = opened.manifest;
@@ -56,23 +81,9 @@ impl Cluster {
         let backup = setup_of(&options, &opened.site, &manifest, read_only)?;
         let mut writer = Writer::new(opened.writer);
         first_acks(&mut writer, &opened.nodes);
-        let answers = |id| {
-            opened
-                .nodes
-                .iter()
-                .any(|node| node.id() == id && node.acknowledges())
-        };
-        writer.set_lost(
-            manifest
-                .nodes
-                .iter()
-                .map(|info| info.id)
-                .filter(|id| !answers(*id))
-                .collect(),
-        );
         let geometry = Geometry::new(manifest.page_bytes as usize, manifest.segment_pages);
         let history = Arc::new(manifest.history.clone());
-        let volume = EmbeddedVolume::new(
+        let mut volume = EmbeddedVolume::new(
             writer,
             geometry,
             history.clone(),
@@ -80,6 +91,7 @@ impl Cluster {
             opened.devices,
             &manifest.nodes,
         )?;
+        volume.remote = remote.clone().map(|remote| remote as _);
         *volume.tails.write() = manifest.tails();
         volume.leave_groups(&manifest);
         volume.update_lost();
@@ -91,9 +103,12 @@ impl Cluster {
         let segment_bytes = manifest.segment_pages * u64::from(manifest.page_bytes);
         volume.set_segments_max(segments_max(options.volume_bytes_max, segment_bytes));
         let volume = Arc::new(volume);
+        if let Some(remote) = &remote {
+            remote.attach(&volume, manifest.clone())?;
+        }
         let mut last_time_us = manifest.created_us;
         for history in manifest.histories() {
-            last_time_us = last_time_us.max(last_commit_us(&volume, history)?);
+            last_time_us = last_time_us.max(last_commit_us(&volume, remote.as_deref(), history)?);
         }
         let (registry, unread) = Registry::read(&manifest);
         let first = registry.writer();
@@ -128,7 +143,8 @@ impl Cluster {
             in_memory: options.path.is_none(),
             options,
             volume,
-            fetcher: Arc::new(Fetcher::new(disk_cache)),
+            fetcher: Arc::new(Fetcher::new(disk_cache, remote.clone())),
+            remote,
             meta: Mutex::new(Meta {
                 store: opened.meta,
                 manifest,
@@ -278,6 +294,7 @@ impl Handle {
             Ok(())
         };
         *self.lock.lock() = None;
+        storage.remote.iter().for_each(|remote| remote.close());
         // What its own clones read has names of theirs by now.
         drop(parts.timeline.borrowed.lock().take());
         match finished {
@@ -348,7 +365,9 @@ impl Parts {
 
     /// The owner leaves in good order; the next one recovers all the same, so a failure here loses nothing.
     fn mark_closed(&self) -> Result<(), Error> {
-        if self.storage.read_only.is_some() || self.storage.in_memory {
+        let remote = self.storage.remote.as_ref();
+        let lacks_etcd = remote.is_some_and(|remote| !remote.etcd_answers());
+        if self.storage.read_only.is_some() || self.storage.in_memory || lacks_etcd {
             return Ok(());
         }
         let backup = self.backups.status();
@@ -372,7 +391,11 @@ impl Parts {
         match kept.and_then(|()| meta.advance(next)).map_err(Error::from) {
             Ok(()) => {}
             // Every commit is durable without the mark, and the next open recovers.
-            Err(Error::DiskFull { .. }) if is_kept => return Ok(()),
+            Err(Error::DiskFull { .. } | Error::Unreachable { .. } | Error::Fenced { .. })
+                if is_kept =>
+            {
+                return Ok(());
+            }
             // With so many directories gone every write has been refused already, and why is known.
             Err(_) if self.lacks_places() => {}
             Err(error) => return Err(error),
@@ -394,7 +417,15 @@ impl Parts {
 }
 
 /// The newest commit time that any copy knows; a copy that is damaged knows less than the others.
-fn last_commit_us(volume: &EmbeddedVolume, history: &History) -> Result<i64, Error> {
+fn last_commit_us(
+    volume: &EmbeddedVolume,
+    remote: Option<&Remote>,
+    history: &History,
+) -> Result<i64, Error> {
+    if let Some(remote) = remote {
+        let last = remote.find_commit(volume, CommitQuery::AtTime(i64::MAX), history)?;
+        return Ok(last.map_or(i64::MIN, |commit| commit.time_us));
+    }
     let mut failed = None;
     let mut answered = false;
     let mut last_us = i64::MIN;

@@ -78,6 +78,9 @@ impl Cluster {
     /// [`Error::InvalidOption`], [`Error::Corrupt`]: each says what was expected and what was found, and has changed nothing that
     /// a later open needs.
     pub fn open(options: OpenOptions) -> Result<Cluster, Error> {
+        if let Some(at) = &options.remote {
+            return Cluster::start_remote(&at.clone(), options);
+        }
         let opened = open::open(&options)?;
         Cluster::start(options, opened)
     }
@@ -313,6 +316,8 @@ impl Cluster {
     /// # Errors
     /// What stood in the way of the first repair that failed.
     pub fn repair_now(&self) -> Result<(), Error> {
+        let fault = "the nodes of a distributed cluster repair themselves; follow their progress in status()";
+        self.parts().storage.check_embedded(fault)?;
         self.parts().repair.repair_all()
     }
 

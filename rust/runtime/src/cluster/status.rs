@@ -35,7 +35,7 @@ pub enum NodeState {
     Repairing,
     /// Its directory is gone or its files or its log refuse; it acknowledges nothing.
     Lost,
-    /// An injected fault keeps it away; it catches up when that ends.
+    /// Its server does not answer, or an injected fault keeps it away. It catches up when that ends.
     Unreachable,
     /// Its disk neither answers nor fails; it catches up when that answers.
     Silent,
@@ -159,7 +159,7 @@ pub struct InstanceStatus {
 pub struct Status {
     /// The cluster's id, 32 hexadecimal digits.
     pub cluster: String,
-    /// Its directory; `None` on memory disks.
+    /// Its directory or its URL; `None` on memory disks.
     pub path: Option<String>,
     /// Its region.
     pub region: String,
@@ -224,6 +224,16 @@ impl Status {
                 "{} directories on memory disks: nothing survives this process",
                 self.nodes.len()
             ),
+            _ if self
+                .path
+                .as_ref()
+                .is_some_and(|path| path.starts_with("aurora://")) =>
+            {
+                let host = |node: &NodeStatus| Some(node.path.rsplit_once(':')?.0.to_owned());
+                let hosts: std::collections::BTreeSet<_> = self.nodes.iter().map(host).collect();
+                let (nodes, hosts) = (self.nodes.len(), plural(hosts.len(), "host"));
+                format!("{nodes} storage nodes in {} zones on {hosts}", zones.len())
+            }
             (true, 1) => format!(
                 "{} directories in {} zones on 1 device: the device is a single point of failure",
                 self.nodes.len(),
@@ -291,7 +301,10 @@ impl Cluster {
         let cache = cache_status(parts, &parts.instances.writer());
         Status {
             cluster: manifest.cluster.to_string(),
-            path: (!parts.storage.in_memory).then(|| parts.storage.dir.display().to_string()),
+            path: match &parts.storage.remote {
+                Some(remote) => Some(remote.url()),
+                None => (!parts.storage.in_memory).then(|| parts.storage.dir.display().to_string()),
+            },
             region: manifest.region.clone(),
             state: state(self),
             epoch: volume.epoch(),
@@ -376,6 +389,12 @@ fn records_between(history: &History, after: Lsn, upto: Lsn) -> u64 {
 
 /// How many groups have so many copies with everything that is durable.
 fn copies(parts: &Parts, uptos: &[Lsn]) -> Vec<(usize, u64)> {
+    if let Some(remote) = &parts.storage.remote {
+        let members = parts.volume.members.read().clone();
+        let nodes = members.iter().filter_map(|info| remote.node(info.id));
+        let answering = nodes.filter(|node| node.report.is_some());
+        return groups_by_health(answering.flat_map(|node| node.scls), uptos);
+    }
     let nodes = parts.volume.nodes();
     let answering = nodes.iter().filter(|node| node.acknowledges());
     groups_by_health(answering.flat_map(|node| scls(node)), uptos)
@@ -463,6 +482,30 @@ fn node_status(parts: &Parts, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeS
         complete_to,
         progress: parts.repair.rebuilds.progress(info.id),
     };
+    if let Some(node) = (parts.storage.remote.as_ref()).and_then(|remote| remote.node(info.id)) {
+        let complete_to = lowest_behind(node.scls, uptos).unwrap_or(vdl);
+        let report = node.report.clone().unwrap_or_default();
+        // LSNs jump at a recovery, so the distance is counted in records.
+        let lag = records_between(&parts.volume.history(), complete_to, vdl);
+        let state = match node.report {
+            None if node.is_lost => NodeState::Lost,
+            None => NodeState::Unreachable,
+            Some(_) if report.is_corrupt || lag > LAG_MAX || lag > 0 && complete_to.is_none() => {
+                NodeState::Repairing
+            }
+            Some(_) => NodeState::Healthy,
+        };
+        return NodeStatus {
+            path: node.address,
+            ..status(
+                state,
+                info.device,
+                report.bytes,
+                report.layers as usize,
+                complete_to,
+            )
+        };
+    }
     let Some(node) = parts.volume.node(info.id).filter(|node| node.has_log()) else {
         return status(NodeState::Lost, info.device, 0, 0, Lsn::NONE);
     };

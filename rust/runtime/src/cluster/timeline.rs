@@ -114,6 +114,8 @@ impl Cluster {
     ) -> Result<Cluster, Error> {
         self.check_open()?;
         options.check()?;
+        let fault = "a distributed cluster cannot be cloned; copy its tables with load()";
+        self.parts().storage.check_embedded(fault)?;
         self.parts().storage.check_restored("a clone")?;
         // Read before the fork, so the clone has at least these commits. The fork reports a bad target.
         let shared = at.map_or(Ok(self.vdl()), |at| self.find(at).map(|(lsn, _)| lsn));

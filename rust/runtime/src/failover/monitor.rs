@@ -1,6 +1,7 @@
 //! The control thread: detects unresponsive instances and nodes.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aurora_control::Detector;
@@ -38,6 +39,12 @@ impl Supervisor {
             self.volume.meter.sample(self.volume.meter.age());
             last_us = now_us;
             self.crash_if_due();
+            if (self.storage.background.recover_soon).swap(false, Ordering::Relaxed)
+                && self.volume.lacks_quorum()
+            {
+                // The event has the outcome.
+                let _ = self.crash_writer("to rebuild a write quorum");
+            }
             self.check_instances(&mut detector, now_us);
             Some(look_every)
         });

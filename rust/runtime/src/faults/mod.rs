@@ -183,6 +183,8 @@ impl Faults {
 
     /// The nodes that a name stands for.
     pub(crate) fn nodes_of(&self, target: Option<&str>) -> Result<NodeSet, Error> {
+        let fault = "faults cannot be injected into the nodes of a distributed cluster; stop their processes instead";
+        self.storage.check_embedded(fault)?;
         let names = self.storage.names();
         let Some(target) = target else {
             return Ok(names.iter().map(|(id, _)| *id).collect());

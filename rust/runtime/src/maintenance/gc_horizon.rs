@@ -6,6 +6,7 @@
 use std::time::Instant;
 
 use aurora_control::retention;
+use aurora_node::CommitQuery;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
 use aurora_redo::History;
@@ -76,12 +77,9 @@ impl Maintenance {
             meta.advance(next)?;
         }
         let history = self.volume.history();
-        let points = self
-            .storage
-            .full()
-            .into_iter()
-            .filter_map(|node| node.store.lsn_at(start_us, &history).ok().flatten());
-        let Some(window_start) = points.map(|point| point.lsn).max() else {
+        // A node that cannot answer only keeps the floor where it is.
+        let found = self.timeline.ask(CommitQuery::AtTime(start_us), &history);
+        let Some(window_start) = found.ok().flatten().map(|point| point.lsn) else {
             return Ok(());
         };
         let waits = self.backups.pinned();

@@ -7,6 +7,7 @@
 
 pub(crate) mod gc_horizon;
 mod reclaim;
+mod remote;
 mod repack;
 pub(crate) mod shrink;
 pub(crate) mod tail_trim;
@@ -28,6 +29,7 @@ use crate::io::throttle::{Inflow, Pace};
 use crate::maintenance::gc_horizon::SpaceShortage;
 use crate::maintenance::reclaim::Idleness;
 use crate::maintenance::shrink::Survey;
+use crate::remote::rebuild::Absences;
 use crate::repair::Repair;
 use crate::repair::corruption::LOOK_MAX;
 use crate::storage::flush::FLUSH_AT_MEMORY_BYTES;
@@ -93,6 +95,7 @@ struct Turn {
     mute: NodeSet,
     short: SpaceShortage,
     survey: Survey,
+    absences: Absences,
 }
 
 impl Maintenance {
@@ -144,6 +147,7 @@ impl Maintenance {
             mute: NodeSet::EMPTY,
             short: SpaceShortage::default(),
             survey: Survey::default(),
+            absences: Absences::default(),
         };
         self.storage.background.rounds.make(|| {
             if self.storage.is_closed() {
@@ -159,6 +163,10 @@ impl Maintenance {
 
     /// One look; true where the next one should follow at once: copies are being filled.
     fn maintain_once(&self, turn: &mut Turn) -> bool {
+        if let Some(remote) = &self.storage.remote {
+            self.maintain_remote(remote, turn);
+            return false;
+        }
         turn.last_look = turn.started.elapsed();
         let elapsed = turn.last_look.min(Duration::from_secs(1));
         turn.started = Instant::now();
@@ -204,13 +212,12 @@ impl Maintenance {
         self.faults.resend();
         self.release_tails();
         self.repair.repair_corruption(Some(LOOK_MAX));
-        let gc_every = (self.timeline.window() / 4).clamp(GC_EVERY_MIN, GC_EVERY);
         let looks = turn.space_checked.elapsed() >= GC_EVERY_TIGHT;
         if looks {
             turn.space_checked = Instant::now();
             self.storage.fit_disk_cache();
         }
-        if turn.gc_advanced.elapsed() >= gc_every || looks && self.is_tight() {
+        if turn.gc_advanced.elapsed() >= self.gc_every() || looks && self.is_tight() {
             turn.gc_advanced = Instant::now();
             self.storage
                 .note_failure(self.advance_gc_horizon(&mut turn.short));
@@ -236,6 +243,10 @@ impl Maintenance {
         }
         // Also in debt: the time that this look has taken may have paid it.
         repaired > 0
+    }
+
+    fn gc_every(&self) -> Duration {
+        (self.timeline.window() / 4).clamp(GC_EVERY_MIN, GC_EVERY)
     }
 
     /// The background takes its time, unless records come so fast that they would pile up meanwhile, or it falls behind its budget.

@@ -125,7 +125,8 @@ impl Maintenance {
     /// Frees what can be freed quickly. With a longer window the background is never more than a moment behind.
     pub(crate) fn reclaim_before_close(&self) {
         let storage = &self.storage;
-        if self.timeline.window() >= GC_EVERY || storage.in_memory || storage.is_restoring() {
+        let has_files = !storage.in_memory && storage.remote.is_none();
+        if self.timeline.window() >= GC_EVERY || !has_files || storage.is_restoring() {
             return;
         }
         let deadline = Instant::now() + CLOSE_MAX;

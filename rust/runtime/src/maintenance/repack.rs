@@ -9,9 +9,9 @@ use aurora_proto::Volume;
 
 use crate::error::Error;
 use crate::maintenance::Maintenance;
-use crate::startup::create::random_u64;
 use crate::storage::blob_upload::OpenBlobs;
 use crate::util::clock::wall_us;
+use crate::util::random::random_u64;
 
 /// The leaves of one round and blob. Nothing is flushed meanwhile.
 const LEAVES_A_ROUND: usize = 512;

@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::io::dir_lock::LOCK_FILE;
+use crate::meta::etcd_store::EtcdMetaStore;
 use crate::meta::layout;
 
 /// The setting that keeps the read window, in microseconds.
@@ -38,8 +39,14 @@ const TAKE_BACK_TRIES: usize = 3;
 
 /// The manifest as this owner last wrote it, and where the next one goes.
 pub(crate) struct Meta {
-    pub(crate) store: DirMetaStore,
+    pub(crate) store: ManifestStore,
     pub(crate) manifest: Manifest,
+}
+
+/// Where the manifest is kept.
+pub(crate) enum ManifestStore {
+    Dir(DirMetaStore),
+    Etcd(EtcdMetaStore),
 }
 
 impl Meta {
@@ -48,7 +55,10 @@ impl Meta {
     /// # Errors
     /// Why too few places took it.
     pub(crate) fn advance(&mut self, next: Manifest) -> Result<(), MetaError> {
-        self.store.cas(self.manifest.version, &next)?;
+        match &self.store {
+            ManifestStore::Dir(store) => store.cas(self.manifest.version, &next)?,
+            ManifestStore::Etcd(store) => store.cas(self.manifest.version, &next)?,
+        }
         self.manifest = next;
         Ok(())
     }
@@ -63,7 +73,9 @@ impl Meta {
         next: Manifest,
         places: Vec<PathBuf>,
     ) -> Result<(), MetaError> {
-        let store = &mut self.store;
+        let ManifestStore::Dir(store) = &mut self.store else {
+            return self.advance(next);
+        };
         let come = places.iter().filter(|place| !store.places.contains(place));
         let come: Vec<PathBuf> = come.cloned().collect();
         let bytes = next.encode();
@@ -85,7 +97,10 @@ impl Meta {
 
     /// Whether the next owner may find a change that failed.
     pub(crate) fn is_in_doubt(&self) -> bool {
-        !self.store.known.lock().in_doubt.is_empty()
+        match &self.store {
+            ManifestStore::Dir(store) => !store.known.lock().in_doubt.is_empty(),
+            ManifestStore::Etcd(store) => store.is_in_doubt(),
+        }
     }
 }
 

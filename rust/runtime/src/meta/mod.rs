@@ -3,6 +3,7 @@
 pub(crate) mod clean_shutdown;
 pub(crate) mod create_cleanup;
 pub(crate) mod deferred_sync;
+pub(crate) mod etcd_store;
 pub(crate) mod layout;
 pub(crate) mod manifest_store;
 pub(crate) mod mounts;

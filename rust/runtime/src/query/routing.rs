@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use aurora_engine::EngineError;
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
 use aurora_redo::{History, PgId};
@@ -69,6 +70,18 @@ impl ScanReads {
         turn: Turn<'_>,
         goes_on: &dyn Fn() -> Result<(), Error>,
     ) -> Result<Vec<NodePage>, Error> {
+        if let Some(remote) = &self.fetcher.remote {
+            let found = remote.scan(&self.volume, pages, self.at)?;
+            // The nodes read on the timeline of their epoch.
+            if self.history.common_prefix(&self.volume.history()) < self.at {
+                return Err(EngineError::Branched { at: self.at }.into());
+            }
+            let page = |(id, page)| NodePage {
+                found: Scanned::Page(id, page),
+                from: None,
+            };
+            return Ok(found.into_iter().map(page).collect());
+        }
         let (mut read, mut missing) = (Vec::new(), pages.to_vec());
         while let Some(next) = missing.first() {
             let place = self.node(turn);

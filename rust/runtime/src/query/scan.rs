@@ -162,7 +162,8 @@ impl Scan<'_> {
             given: 0,
             has_column_runs: false,
             loose: Vec::new(),
-            nodes: vec![(0, 0); self.reads.nodes.len()],
+            // A distributed cluster has no nodes here, and counts everything in the first place.
+            nodes: vec![(0, 0); self.reads.nodes.len().max(1)],
         };
         while !self.stop.load(Ordering::Acquire) {
             let index = self.next.fetch_add(1, Ordering::Relaxed);

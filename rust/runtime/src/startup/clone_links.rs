@@ -17,7 +17,7 @@ use crate::error::Error;
 use crate::io::dir_lock::{self, DirectoryLock};
 use crate::io::permissions::FileMode;
 use crate::node::Node;
-use crate::startup::create::random_u64;
+use crate::util::random::random_u64;
 
 const LINK_DIR_PREFIX: &str = ".aurora-clone-";
 

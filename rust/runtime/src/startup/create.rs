@@ -1,7 +1,7 @@
 //! Making a cluster: empty nodes, their log, and the first manifest.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_page::VolumeId;
@@ -9,10 +9,9 @@ use aurora_proto::{
     ClusterId, Copy, Manifest, MetaStore, NewCluster, NodeId, NodeInfo, WriterStart,
 };
 use aurora_store::NodeStore;
-use rustix::rand::{GetRandomFlags, getrandom};
 
 use crate::error::Error;
-use crate::meta::manifest_store::{DirMetaStore, WINDOW_KEY};
+use crate::meta::manifest_store::{DirMetaStore, ManifestStore, WINDOW_KEY};
 use crate::meta::path_overlap::check_no_overlap;
 use crate::meta::wal_layout::{self, WalMode};
 use crate::meta::{create_cleanup, layout, mounts, placement};
@@ -22,6 +21,7 @@ use crate::startup::open::Opened;
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
 use crate::storage::stale_copy;
 use crate::util::clock::wall_us;
+use crate::util::random::random_u64;
 use crate::volume::log_device::Device;
 
 /// LSNs that may be handed out above the VDL, as in Aurora [P17].
@@ -100,7 +100,7 @@ pub(crate) fn assign_wals(
 }
 
 /// Writes the first manifest: from then on there is a cluster, and not what a crash left of its making.
-pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<DirMetaStore, Error> {
+pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<ManifestStore, Error> {
     if let Some(deferred_sync) = &site.deferred_sync {
         deferred_sync
             .finish()
@@ -115,7 +115,7 @@ pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<DirMetaStore, Er
     }
     create_cleanup::unmark(&*site.disk, &site.dir)
         .map_err(|source| Error::io(&site.dir, source))?;
-    Ok(meta)
+    Ok(ManifestStore::Dir(meta))
 }
 
 /// Leaves a mark, so that what a crash leaves of this making can be cleared away. Only what is empty now may be in it.
@@ -156,14 +156,14 @@ fn not_empty(path: PathBuf) -> Error {
     }
 }
 
-fn first_manifest(site: &Site, options: &OpenOptions) -> Result<Manifest, Error> {
+/// The manifest of an empty volume on these nodes.
+pub(crate) fn new_manifest(options: &OpenOptions, nodes: Vec<NodeInfo>) -> Result<Manifest, Error> {
     let page_bytes = options.page_bytes.unwrap_or(PAGE_BYTES_DEFAULT);
-    let nodes = make_directories(site, options)?;
     let mut config = BTreeMap::new();
     if let Some(window) = options.window {
         config.insert(WINDOW_KEY.into(), window.as_micros().to_string());
     }
-    let mut manifest = Manifest::create(NewCluster {
+    Ok(Manifest::create(NewCluster {
         cluster: ClusterId(u128::from(random_u64()?) << 64 | u128::from(random_u64()?)),
         origin: VolumeId(random_u64()?.max(1)),
         region: options
@@ -176,7 +176,11 @@ fn first_manifest(site: &Site, options: &OpenOptions) -> Result<Manifest, Error>
         nodes,
         config,
         created_us: wall_us(),
-    });
+    }))
+}
+
+fn first_manifest(site: &Site, options: &OpenOptions) -> Result<Manifest, Error> {
+    let mut manifest = new_manifest(options, make_directories(site, options)?)?;
     assign_wals(site, options, &mut manifest, options.wal)?;
     mounts::note_all(&mut manifest, &*site.disk, &site.dir);
     let manifest = match options.tails {
@@ -214,12 +218,4 @@ pub(crate) fn make_directories(site: &Site, options: &OpenOptions) -> Result<Vec
         });
     }
     Ok(nodes)
-}
-
-/// A number that nobody else has.
-pub(crate) fn random_u64() -> Result<u64, Error> {
-    let mut bytes = [0_u8; 8];
-    getrandom(&mut bytes, GetRandomFlags::empty())
-        .map_err(|source| Error::io(Path::new("getrandom(2)"), source.into()))?;
-    Ok(u64::from_le_bytes(bytes))
 }

@@ -5,4 +5,5 @@ pub(crate) mod create;
 mod loss;
 pub(crate) mod open;
 pub(crate) mod recover;
+pub(crate) mod remote;
 mod wals;

@@ -16,7 +16,7 @@ use crate::io::os_disk::OsDisk;
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::io::readonly_disk::ReadOnlyDisk;
 use crate::meta::create_cleanup;
-use crate::meta::manifest_store::{DirMetaStore, Unreadable, is_manifest};
+use crate::meta::manifest_store::{DirMetaStore, ManifestStore, Unreadable, is_manifest};
 use crate::meta::{layout, mounts};
 use crate::node::Node;
 use crate::options::OpenOptions;
@@ -33,7 +33,7 @@ pub(crate) const MEMORY_DIR: &str = "/memory";
 /// A volume that is open for this process, or only for reading.
 pub(crate) struct Opened {
     pub(crate) site: Site,
-    pub(crate) meta: DirMetaStore,
+    pub(crate) meta: ManifestStore,
     pub(crate) manifest: Manifest,
     pub(crate) writer: WriterStart,
     pub(crate) nodes: Vec<Arc<Node>>,

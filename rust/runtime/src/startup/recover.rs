@@ -16,7 +16,7 @@ use aurora_store::{LogEntry, NodeIdentity, NodeStore, StoreError, Ticket};
 
 use crate::error::Error;
 use crate::io::access::check_access;
-use crate::meta::manifest_store::DirMetaStore;
+use crate::meta::manifest_store::{DirMetaStore, ManifestStore};
 use crate::meta::placement::groups_of;
 use crate::meta::{clean_shutdown, layout, mounts};
 use crate::node::Node;
@@ -137,7 +137,7 @@ pub(crate) fn recover(
         let manifest = recovering;
         return Ok(Opened {
             site,
-            meta,
+            meta: ManifestStore::Dir(meta),
             manifest,
             writer,
             nodes,
@@ -161,7 +161,7 @@ pub(crate) fn recover(
     let writer = plan.writer_start(&opened, BYTES_IN_FLIGHT_MAX);
     Ok(Opened {
         site,
-        meta,
+        meta: ManifestStore::Dir(meta),
         manifest: opened,
         writer,
         nodes,
@@ -518,7 +518,7 @@ fn open_for_reading(
     let devices = wals::devices_as_found(logs);
     Ok(Opened {
         site,
-        meta,
+        meta: ManifestStore::Dir(meta),
         manifest,
         writer,
         nodes,

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
 use aurora_engine::LoadPart;
+use aurora_node::Blob;
 use aurora_proto::{Manifest, NodeSet};
 use aurora_redo::{BlobId, PgId};
 use aurora_store::{BlobLayout, BlobPart, BlobWriter, StoreError};
@@ -29,6 +30,8 @@ pub(crate) struct Storing {
     layout: BlobLayout,
     /// Those that have all of it so far.
     copies: Vec<Copy>,
+    /// In a distributed cluster: its pages so far. They are sent together with the last part.
+    unsent: Vec<Bytes>,
     /// It is of no use any more, and its load was told so.
     is_given_up: bool,
 }
@@ -166,7 +169,14 @@ impl Storage {
             None => self.begin_storing(blob, group),
         };
         let mut stored = Ok(None);
-        if !storing.is_given_up {
+        if let Some(remote) = &self.remote {
+            storing.unsent.extend(sealed);
+            if is_last {
+                let (id, pg, pages) = (blob, group, storing.unsent);
+                remote.store_blob(&self.volume, Blob { id, pg, pages })?;
+                return Ok(Some(blob));
+            }
+        } else if !storing.is_given_up {
             let part = storing.layout.add(&sealed);
             drop(sealed);
             // As it is now: under an older one a copy could collect the blob before a record refers to it.
@@ -202,6 +212,7 @@ impl Storage {
             blob,
             layout: BlobLayout::default(),
             copies: copies.map(|node| Copy { node, writer: None }).collect(),
+            unsent: Vec::new(),
             is_given_up: false,
         }
     }

@@ -1,6 +1,7 @@
 //! Pages from storage: one read from one copy, another copy when that one fails.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Instant;
 
 use aurora_page::{Lsn, Page, PageId};
@@ -11,25 +12,26 @@ use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::node::is_fatal;
+use crate::remote::{PROBE_EVERY, Remote};
 use crate::storage::disk_cache::DiskCache;
 use crate::volume::EmbeddedVolume;
 
-/// Every so many reads go to another copy than the fastest.
-const PROBE_EVERY: u64 = 64;
 /// This many records in memory are applied faster than the page is written to the disk cache again.
 const REPLAYED_MAX: usize = 16;
 
 /// Reads pages of a volume, and remembers which copies are fast and which are damaged.
 pub(crate) struct Fetcher {
     router: Mutex<ReadRouter>,
+    pub(crate) remote: Option<Arc<Remote>>,
     pub(crate) disk_cache: DiskCache,
     /// Pages whose copy at a node was found damaged: the maintenance thread has them rewritten from a peer.
     damaged: Mutex<BTreeSet<(NodeId, PageId)>>,
 }
 
 impl Fetcher {
-    pub(crate) fn new(disk_cache: DiskCache) -> Fetcher {
+    pub(crate) fn new(disk_cache: DiskCache, remote: Option<Arc<Remote>>) -> Fetcher {
         Fetcher {
+            remote,
             disk_cache,
             router: Mutex::new(ReadRouter::new(PROBE_EVERY)),
             damaged: Mutex::default(),
@@ -56,6 +58,15 @@ impl Fetcher {
         let is_current =
             |(_, right_upto): &mut (Page, Lsn)| volume.changes.newest(page) <= *right_upto;
         if let Some((found, _)) = cached.take_if(is_current) {
+            return Ok(found);
+        }
+        if let Some(remote) = &self.remote {
+            let is_durable = at <= volume.vdl();
+            let found = remote.page(volume, page, at)?;
+            // The nodes read on the timeline of their epoch, which a backtrack may have changed meanwhile.
+            if is_durable && Arc::ptr_eq(&history, &volume.history()) {
+                self.disk_cache.put(&found, at, &history);
+            }
             return Ok(found);
         }
         loop {

@@ -28,6 +28,7 @@ use parking_lot::{Mutex, MutexGuard};
 use crate::error::Error;
 use crate::meta::manifest_store::Meta;
 use crate::options::OpenOptions;
+use crate::remote::Remote;
 use crate::storage::fault_disk::DiskFaults;
 use crate::storage::fetch::Fetcher;
 use crate::storage::growth::Growth;
@@ -47,6 +48,8 @@ pub(crate) struct Storage {
     pub(crate) in_memory: bool,
     pub(crate) options: OpenOptions,
     pub(crate) volume: Arc<EmbeddedVolume>,
+    /// The nodes of a distributed cluster. `dir` then holds only temporary files.
+    pub(crate) remote: Option<Arc<Remote>>,
     pub(crate) fetcher: Arc<Fetcher>,
     pub(crate) meta: Mutex<Meta>,
     /// Why writes are rejected, if they are.
@@ -68,6 +71,8 @@ pub(crate) struct Background {
     pub(crate) work: Work,
     /// Asks for a flush even though the WAL is small.
     pub(crate) flush_soon: AtomicBool,
+    /// Asks the control thread for a recovery, which can rebuild nodes although the write quorum is lost.
+    pub(crate) recover_soon: AtomicBool,
     flushed_bytes: AtomicU64,
     last_error: Mutex<Option<String>>,
 }
@@ -143,6 +148,14 @@ impl Storage {
             Err(Error::Closed)
         } else {
             Ok(())
+        }
+    }
+
+    /// Refuses, in a distributed cluster, what needs the nodes in this process. `fault` is the whole message.
+    pub(crate) fn check_embedded(&self, fault: &'static str) -> Result<(), Error> {
+        match self.remote {
+            Some(_) => Err(Error::embedded_only("path", fault)),
+            None => Ok(()),
         }
     }
 

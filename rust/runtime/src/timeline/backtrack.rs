@@ -112,7 +112,8 @@ impl Timeline {
         if let (Place::Abandoned(past), []) = (&place, &known[..]) {
             return Err(self.volume.unknown_way(&manifest.abandoned[*past]));
         }
-        let epoch = next.epoch;
+        // A distributed cluster takes one more epoch for its recovery.
+        let epoch = next.epoch + u64::from(self.storage.remote.is_some());
         branching.finish(next, lsn, &known)?;
         Ok(done(epoch))
     }

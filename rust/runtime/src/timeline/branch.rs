@@ -23,6 +23,7 @@ use parking_lot::MutexGuard;
 use crate::error::Error;
 use crate::meta::manifest_store::Meta;
 use crate::node::Node;
+use crate::remote::Remote;
 use crate::storage::site::BYTES_IN_FLIGHT_MAX;
 use crate::timeline::Timeline;
 use crate::volume::members::first_acks;
@@ -118,6 +119,9 @@ impl Branching<'_> {
     /// Nodes whose copies have everything of the present History, each with its incarnation.
     pub(crate) fn complete(&self) -> Vec<(NodeId, u64)> {
         let volume = &self.timeline.volume;
+        if let Some(remote) = &self.timeline.storage.remote {
+            return remote.complete(volume);
+        }
         let has_all = |node: &&Arc<Node>| {
             // Not under the lock of the copies, which is taken under the writer's.
             let is_complete = |pg: &PgId| node.has_upto(*pg, volume.tail(*pg));
@@ -159,6 +163,9 @@ impl Branching<'_> {
         in_flight: bool,
     ) -> Result<(), Error> {
         let timeline = self.timeline;
+        if let Some(remote) = &timeline.storage.remote {
+            return self.go_by_recovery(remote, next, at);
+        }
         let devices = timeline.volume.devices();
         let devices: Result<Vec<_>, Error> = devices
             .iter()
@@ -182,38 +189,63 @@ impl Branching<'_> {
         }
         self.silence(silent);
         let prepared = self.prepare((&next, &history), at, known, in_flight);
-        let common = timeline.volume.history().common_prefix(&history);
-        let kept = (at <= common).then_some(at);
+        let is_kept = at <= timeline.volume.history().common_prefix(&history);
         let groups = (0..next.pgs.len() as u32).map(PgId);
-        let end = |pg| timeline.volume.last_upto(pg, kept?);
+        let end = |pg| timeline.volume.last_upto(pg, is_kept.then_some(at)?);
         let ends: Vec<Option<Lsn>> = groups.map(end).collect();
+        let nodes = timeline.volume.nodes();
+        self.switch(&history, at, || {
+            install(&next, &history, at, (prepared, ends), &nodes)
+        });
+        drop(devices);
+        self.settle(in_flight)
+    }
+
+    /// In a distributed cluster no lock covers all nodes, so they take the branch through an ordinary recovery [19].
+    fn go_by_recovery(&mut self, remote: &Remote, next: Manifest, at: Lsn) -> Result<(), Error> {
+        let volume = &self.timeline.volume;
+        self.write(next)?;
+        let recovered = remote
+            .recover(&mut self.meta, BYTES_IN_FLIGHT_MAX)
+            .and_then(|start| {
+                let manifest = self.meta.manifest.clone();
+                if start.vdl != at {
+                    let found = start.vdl;
+                    return Err(Error::corrupt(format!(
+                        "the branch at LSN {at} was recovered at LSN {found}"
+                    )));
+                }
+                *volume.members.write() = manifest.nodes.clone().into();
+                self.switch(&Arc::new(manifest.history.clone()), at, || {
+                    Writer::new(start)
+                });
+                remote.attach(volume, manifest)
+            });
+        // The manifest has the branch, so this process cannot go on without it.
+        recovered.inspect_err(|error| volume.end_in_doubt(format!("recovery: {error}")))
+    }
+
+    /// Moves the instances and the volume to a History that goes on after `at`.
+    fn switch(&self, history: &Arc<History>, at: Lsn, writer: impl FnOnce() -> Writer) {
+        let timeline = self.timeline;
+        let common = timeline.volume.history().common_prefix(history);
+        let kept = (at <= common).then_some(at);
         // Also those that were removed: a cache that stays behind takes in nothing that is fetched, and who reads there asks
         // without end.
         let others = timeline.instances.caches_beside_writer();
-        let applying: Vec<_> = others.iter().map(|other| other.applying.lock()).collect();
+        let _applying: Vec<_> = others.iter().map(|other| other.applying.lock()).collect();
         timeline
             .instances
             .writer()
-            .rebranch(&history, common, kept, at, || {
+            .rebranch(history, common, kept, at, || {
                 // Before the volume goes over: what is left must not be read any more.
                 for other in &others {
-                    other.rebranch_follower(&history, at);
+                    other.rebranch_follower(history, at);
                     other.take(at);
                 }
-                timeline.volume.switch(history.clone(), || {
-                    install(
-                        &next,
-                        &history,
-                        at,
-                        (prepared, ends),
-                        &timeline.volume.nodes(),
-                    )
-                });
+                timeline.volume.switch(history.clone(), writer);
             });
         timeline.volume.stream.rebranch(at);
-        drop(applying);
-        drop(devices);
-        self.settle(in_flight)
     }
 
     /// The compare-and-swap. Where one has failed that the next owner may find, nothing is acknowledged any more: he would complete it,

@@ -22,14 +22,13 @@ use crate::meta::{layout, mounts, wal_layout};
 use crate::node::Node;
 use crate::options::OpenOptions;
 use crate::startup::clone_links::{self, CloneLinks};
-use crate::startup::create::{
-    announce, assign_wals, begin, make_directories, make_logs, random_u64,
-};
+use crate::startup::create::{announce, assign_wals, begin, make_directories, make_logs};
 use crate::startup::open::{Opened, check_empty, clear_unfinished};
 use crate::storage::nodes::Cover;
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
 use crate::timeline::Timeline;
 use crate::timeline::lookup::{Place, Target, history_of};
+use crate::util::random::random_u64;
 
 /// So much that is in no layer yet is put into layers before a clone is made on disk.
 const FLUSHED_FIRST_BYTES: u64 = 1 << 20;

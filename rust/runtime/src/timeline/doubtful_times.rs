@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use aurora_control::clock::{ClockError, ClockWatch, DOUBTFUL_KEY, DoubtfulTimes, is_ahead};
+use aurora_node::CommitQuery;
 use aurora_page::Lsn;
 use aurora_proto::Manifest;
 
@@ -118,7 +119,7 @@ impl Timeline {
     ) -> Result<Option<(Lsn, i64)>, Error> {
         let mut newest = None;
         for history in manifest.histories() {
-            let found = self.ask(|node| node.store.lsn_at(time_us, history))?;
+            let found = self.ask(CommitQuery::AtTime(time_us), history)?;
             newest = newest.max(found.map(|commit| (commit.lsn, commit.time_us)));
         }
         Ok(newest)

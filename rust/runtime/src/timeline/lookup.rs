@@ -1,9 +1,10 @@
 //! Resolves a time, an LSN or a snapshot to a commit and its timeline.
 
+use aurora_node::CommitQuery;
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, Membership, NodeId, Volume};
+use aurora_proto::{Manifest, Membership, NodeId, NodeSet, Volume};
 use aurora_redo::History;
-use aurora_store::{CommitPoint, StoreError};
+use aurora_store::CommitPoint;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
@@ -101,7 +102,7 @@ impl Timeline {
             false => None,
         };
         let history = past.map_or(&manifest.history, |(_, past)| &past.history);
-        let found = self.ask(|node| node.store.lsn_at(time_us, history))?;
+        let found = self.ask(CommitQuery::AtTime(time_us), history)?;
         // A commit above the VDL is not readable yet; the VDL is a commit too, and an earlier one.
         let vdl = self.volume.vdl();
         let lsn = found.map_or(earliest, |commit| commit.lsn);
@@ -160,6 +161,22 @@ impl Timeline {
             return Vec::new();
         };
         let complete = &manifest.abandoned[*past].complete;
+        if self.storage.remote.is_some() {
+            let same = manifest
+                .nodes
+                .iter()
+                .filter(|it| complete.contains(&(it.id, it.incarnation)));
+            let known = same
+                .map(|it| it.id)
+                .collect::<NodeSet>()
+                .difference(self.volume.mute());
+            // The recovery that follows must find one of them, whichever nodes fail meanwhile.
+            let is_quorum = manifest
+                .pgs
+                .iter()
+                .all(|pg| pg.write_quorum().satisfied(known));
+            return known.iter().filter(|_| is_quorum).collect();
+        }
         let same = |node: &Node| complete.contains(&(node.id(), node.info.incarnation));
         let nodes = self.volume.nodes();
         let here = nodes.iter().filter(|node| node.acknowledges());
@@ -210,10 +227,7 @@ impl Timeline {
     pub(crate) fn earliest(&self, manifest: &Manifest) -> Result<(Lsn, i64), Error> {
         let floor = manifest.collection_floor;
         let found = if floor.is_none() {
-            self.ask_for(
-                |node| node.store.oldest_commit(&manifest.history),
-                |a, b| a.lsn <= b.lsn,
-            )?
+            self.ask(CommitQuery::Oldest, &manifest.history)?
         } else {
             self.commit_at(floor, &manifest.history)?
         };
@@ -261,31 +275,24 @@ impl Timeline {
         lsn: Lsn,
         history: &History,
     ) -> Result<Option<CommitPoint>, Error> {
-        self.ask(|node| node.store.commit_at(lsn, history))
+        self.ask(CommitQuery::AtLsn(lsn), history)
     }
 
-    /// The newest of what the living nodes answer: a copy that is damaged or behind knows less than the others.
-    pub(super) fn ask(
+    /// The best of what the living nodes answer: a copy that is damaged or behind knows less than the others.
+    pub(crate) fn ask(
         &self,
-        question: impl Fn(&Node) -> Result<Option<CommitPoint>, StoreError>,
+        query: CommitQuery,
+        history: &History,
     ) -> Result<Option<CommitPoint>, Error> {
-        self.ask_for(question, |a, b| a.lsn >= b.lsn)
-    }
-
-    fn ask_for(
-        &self,
-        question: impl Fn(&Node) -> Result<Option<CommitPoint>, StoreError>,
-        better: impl Fn(&CommitPoint, &CommitPoint) -> bool,
-    ) -> Result<Option<CommitPoint>, Error> {
+        if let Some(remote) = &self.storage.remote {
+            return remote.find_commit(&self.volume, query, history);
+        }
         let (mut best, mut answered, mut failed) = (None, false, None);
         for node in self.storage.full() {
-            match question(&node) {
+            match query.ask(&node.store, history) {
                 Ok(found) => {
                     answered = true;
-                    best = match (best, found) {
-                        (Some(best), Some(found)) if better(&best, &found) => Some(best),
-                        (best, found) => found.or(best),
-                    };
+                    best = query.best(best.into_iter().chain(found));
                 }
                 // The others wait for the same object.
                 Err(error) if error.is_away() && !answered => return Err(error.into()),

@@ -6,6 +6,7 @@ pub(crate) mod cpu_yield;
 pub(crate) mod fork;
 pub(crate) mod interrupt;
 pub(crate) mod pipeline;
+pub(crate) mod random;
 pub(crate) mod rng;
 pub(crate) mod text;
 pub(crate) mod waiters;

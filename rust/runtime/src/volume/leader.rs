@@ -58,7 +58,9 @@ impl EmbeddedVolume {
             return false;
         };
         let own = usize::from(!registered);
-        if let Some((committers, limit)) = lead.before(Instant::now()) {
+        if self.remote.is_none()
+            && let Some((committers, limit)) = lead.before(Instant::now())
+        {
             lead.came(own + self.waiters.gather(committers - own, limit));
         }
         let began = Instant::now();
@@ -79,7 +81,8 @@ impl EmbeddedVolume {
     /// taken before it was given free, so it shows here. Without anything to send nobody is woken to lead: he would find nothing,
     /// and wake another for it.
     pub(super) fn hand_on(&self) {
-        let pending = self.numbered().0 > self.polled.load(Ordering::Acquire);
+        let pending = self.numbered().0 > self.polled.load(Ordering::Acquire)
+            && !(self.remote.is_some() && self.is_round_in_flight());
         let leads = pending || planted("somebody is always woken to lead");
         self.waiters.advance(self.vdl(), leads);
     }
@@ -89,6 +92,9 @@ impl EmbeddedVolume {
         // What was numbered on a volume that may not be written, by whoever did not ask, goes nowhere.
         if self.is_read_only() {
             return false;
+        }
+        if let Some(remote) = &self.remote {
+            return self.send_round(&**remote);
         }
         let devices = self.devices();
         let mut batches = Vec::new();

@@ -61,10 +61,17 @@ impl EmbeddedVolume {
 
     /// Members that are lost, and those whose log has failed: they do not come back by themselves.
     pub(crate) fn gone(&self) -> NodeSet {
-        self.without(Node::has_log)
+        match self.remote {
+            // A server may always come back.
+            Some(_) => NodeSet::EMPTY,
+            None => self.without(Node::has_log),
+        }
     }
 
     fn without(&self, holds: impl Fn(&Node) -> bool) -> NodeSet {
+        if let Some(remote) = &self.remote {
+            return remote.mute();
+        }
         let nodes = self.nodes();
         let here = |id: NodeId| nodes.iter().any(|node| node.id() == id && holds(node));
         let members = self.members.read();
@@ -172,7 +179,9 @@ impl EmbeddedVolume {
     }
 
     fn way_back(&self) -> &'static str {
-        if self.nodes().iter().any(|node| node.gate.is_hung()) {
+        if self.remote.is_some() {
+            "start these nodes, or check the network; they rejoin when they answer"
+        } else if self.nodes().iter().any(|node| node.gate.is_hung()) {
             "the disks of some nodes are unresponsive, and the nodes rejoin when they respond"
         } else if self.nodes().iter().any(|node| node.gate.is_on()) {
             "injected faults make nodes unreachable, and the nodes rejoin when the faults end"

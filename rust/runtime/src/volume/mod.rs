@@ -14,6 +14,7 @@
 //! | `wait` | waiting for an LSN to become durable |
 //! | `leader` | who leads a round |
 //! | `write` | one device's part of it |
+//! | `remote` | a round when the nodes are in other processes |
 //! | `failure` | why no more commits become durable |
 
 pub(crate) mod change_clock;
@@ -28,6 +29,7 @@ pub(crate) mod log_device;
 pub(crate) mod members;
 mod outage;
 pub(crate) mod redo_stream;
+pub(crate) mod remote;
 mod wait;
 mod write;
 
@@ -56,6 +58,7 @@ use crate::volume::delayed::DelayedBatches;
 use crate::volume::log_device::Device;
 use crate::volume::members::first_acks;
 use crate::volume::redo_stream::Stream;
+use crate::volume::remote::RemoteNodes;
 
 pub(crate) use failure::Failure;
 
@@ -116,6 +119,10 @@ pub struct EmbeddedVolume {
     /// When the write quorum was first found unreachable, while it is. A leaf among the locks.
     outage_since: Mutex<Option<Instant>>,
     pub(crate) devices: RwLock<Arc<[Arc<Device>]>>,
+    /// The nodes of a distributed cluster, which has no `nodes` and no `devices` here.
+    pub(crate) remote: Option<Arc<dyn RemoteNodes>>,
+    /// Where the last round to those nodes ends. Changed under the writer's lock.
+    in_flight: AtomicU64,
     /// Held by the one thread that sends, with what it goes by.
     lead: Mutex<CommitDelay>,
     /// Everything numbered up to here has been sent, or is being sent by whoever leads.
@@ -173,6 +180,8 @@ impl EmbeddedVolume {
             fewest: RwLock::new((0, 0)),
             outage_since: Mutex::new(None),
             devices: RwLock::new(devices.into()),
+            remote: None,
+            in_flight: AtomicU64::new(0),
             lead: Mutex::default(),
             polled: AtomicU64::new(since.0),
             waiters: Waiters::default(),
@@ -270,6 +279,7 @@ impl EmbeddedVolume {
             let was_numbered = writer.numbered();
             *writer = install();
             self.meter.cut();
+            self.in_flight.store(0, Ordering::Release);
             // Under the lock: what is newer must not be overwritten by what is older.
             writer.set_lost(self.mute());
             if self.end_halt() {

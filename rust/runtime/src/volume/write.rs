@@ -197,14 +197,19 @@ impl EmbeddedVolume {
     }
 
     fn acknowledge(&self, acks: &[(&Node, Ack)]) {
-        let mut writer = self.writer.lock();
-        if self.counting.load(Ordering::Acquire) != COUNTS {
-            return;
-        }
         // Under the lock: what a lost node or a dropped copy has said must not count for the one that is made in its place.
         let holds = |(node, ack): &&(&Node, Ack)| node.counts() && node.has_upto(ack.pg, ack.scl);
-        for (_, ack) in acks.iter().filter(holds) {
-            writer.on_ack(ack.node, ack);
+        self.count(acks.iter().filter(holds).map(|(_, ack)| *ack));
+    }
+
+    /// Passes acknowledgements to the writer, and takes them from the iterator under its lock. Returns whether the VDL has moved.
+    pub(super) fn count(&self, acks: impl Iterator<Item = Ack>) -> bool {
+        let mut writer = self.writer.lock();
+        if self.counting.load(Ordering::Acquire) != COUNTS {
+            return false;
+        }
+        for ack in acks {
+            writer.on_ack(ack.node, &ack);
         }
         let fenced = writer.fenced_by();
         let vdl = writer.vdl();
@@ -222,6 +227,7 @@ impl EmbeddedVolume {
             self.completions.advance(vdl, &self.outcomes);
             self.stream.wake();
         }
+        moved
     }
 
     /// The VDL may have moved though nobody has acknowledged anything: others are needed.
@@ -255,7 +261,8 @@ impl EmbeddedVolume {
         tip
     }
 
-    fn fenced(&self, by: u64) {
+    /// A node has promised a later epoch, so this writer can commit nothing more.
+    pub(crate) fn fenced(&self, by: u64) {
         self.writer.lock().on_fenced(by);
         self.fail(Failure::Fenced { by });
     }

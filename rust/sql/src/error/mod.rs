@@ -100,7 +100,9 @@ fn cluster_state(error: &ClusterError) -> SqlState {
         }
         E::WriterCrashed | E::InstanceGone { .. } => SqlState::SERIALIZATION_FAILURE,
         E::CallUnknown | E::CommitUnknown { .. } => SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
-        E::QuorumLost { .. } | E::Fenced { .. } | E::ReplicaLag { .. } => CANNOT_CONNECT_NOW,
+        E::QuorumLost { .. } | E::Unreachable { .. } | E::Fenced { .. } | E::ReplicaLag { .. } => {
+            CANNOT_CONNECT_NOW
+        }
         E::Closed => SqlState::CONNECTION_DOES_NOT_EXIST,
         _ => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
     }

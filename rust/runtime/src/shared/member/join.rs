@@ -16,7 +16,7 @@ use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
 use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, POLL, Socket, frame_of};
-use crate::startup::create::random_u64;
+use crate::util::random::random_u64;
 
 /// The pause between two attempts to find an owner.
 pub(super) const RETRY: Duration = Duration::from_millis(2);

@@ -30,8 +30,8 @@ use crate::shared::owner::gate::Gate;
 use crate::shared::owner::hub::{GrantSender, Hub, Peer};
 use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, Listener, Outbox, Socket};
-use crate::startup::create::random_u64;
 use crate::startup::open;
+use crate::util::random::random_u64;
 
 /// Replicas get the feed at every tick, and the others at every [`TICKS_PER_HEARTBEAT`].
 const TICK: Duration = Duration::from_millis(10);
@@ -99,7 +99,7 @@ impl Owner {
     /// read-only, or whose directory cannot hold a socket: the cluster works all the same.
     pub fn exclusive(cluster: &Cluster, service: Service) -> Option<Owner> {
         let storage = &cluster.parts().storage;
-        if storage.in_memory || storage.read_only.is_some() {
+        if storage.in_memory || storage.remote.is_some() || storage.read_only.is_some() {
             return None;
         }
         let (hub, listener) = (

@@ -1,0 +1,94 @@
+"""The members of a local cluster: commands of ``aurora-engine`` that run as child processes and are restarted."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from aurora_engine._supervisor.instance import EXIT_WITH_PARENT
+from aurora_engine.exceptions import ClusterUnreachable
+
+_STOP_S = 10
+_POLL_S = 0.02
+
+
+@dataclass(slots=True)
+class Member:
+    """One process. Its standard output is one JSON object, which it prints once it is ready."""
+
+    name: str
+    arguments: list[str]
+    directory: Path
+    """Holds its log and its output."""
+    process: subprocess.Popen[bytes] | None = None
+    died_at: float | None = field(default=None, init=False)
+
+    @property
+    def log(self) -> Path:
+        """The file that gets its standard error."""
+        return self.directory / f"{self.name}.log"
+
+    @property
+    def _output(self) -> Path:
+        return self.directory / f"{self.name}.json"
+
+    @property
+    def pid(self) -> int | None:
+        """Its process id while it runs."""
+        return self.process.pid if self.process and self.process.poll() is None else None
+
+    def start(self) -> None:
+        """Starts it in a session of its own, so that Ctrl-C reaches only the parent, which stops the members in order."""
+        self.stop()
+        with self.log.open("ab") as log, self._output.open("wb") as output:
+            self.process = subprocess.Popen(
+                [sys.executable, "-m", "aurora_engine", *self.arguments, "--json"],
+                stdin=subprocess.PIPE, stdout=output, stderr=log, start_new_session=True,
+                env={**os.environ, EXIT_WITH_PARENT: "1"},
+            )  # fmt: skip
+        self.died_at = None
+
+    def wait_until_ready(self) -> dict[str, Any]:
+        """Returns what it has printed."""
+        while self.pid is not None:
+            try:
+                ready: dict[str, Any] = json.loads(self._output.read_bytes())
+            except ValueError:
+                time.sleep(_POLL_S)
+                continue
+            # It may hold a password.
+            self._output.unlink()
+            return ready
+        last = self.log.read_text(encoding="utf-8", errors="replace").strip().rpartition("\n")[2]
+        raise ClusterUnreachable(f"{self.name} did not start ({last}); see {self.log}")
+
+    def is_due(self, delay_s: float) -> bool:
+        """Whether it has been dead for ``delay_s``."""
+        if self.pid is None and self.died_at is None:
+            self.died_at = time.monotonic()
+        return self.died_at is not None and time.monotonic() - self.died_at >= delay_s
+
+    def ask_to_stop(self) -> None:
+        """Asks it to end, also if it was suspended."""
+        if self.process is not None:
+            self.process.terminate()
+            self.process.send_signal(signal.SIGCONT)
+
+    def stop(self) -> None:
+        """Ends it, by force if it does not react."""
+        if self.process is None:
+            return
+        self.ask_to_stop()
+        try:
+            self.process.communicate(timeout=_STOP_S)
+        except subprocess.TimeoutExpired:
+            self.process.kill()
+            self.process.communicate()
+        self.process = None

@@ -1,0 +1,28 @@
+"""The URL and the certificates of a distributed cluster."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import TypeGuard
+
+from aurora_engine._util.paths import StrPath, file_path, holds_data
+from aurora_engine.exceptions import InvalidOption
+
+TLS_VARIABLE = "AURORA_TLS"
+"""The environment variable that names the directory of the certificates."""
+
+
+def is_url(path: object) -> TypeGuard[str]:
+    """Whether a cluster's path is the URL of a distributed cluster. A directory of that name that has data wins."""
+    return isinstance(path, str) and path.startswith("aurora://") and not holds_data(Path(path))
+
+
+def tls_directory(tls: StrPath | None) -> str:
+    """The directory of the certificates: the given one, or that of the environment."""
+    given = os.environ.get(TLS_VARIABLE) if tls is None else tls
+    if not given:
+        expected = "the directory that `aurora-engine certs` has made"
+        message = f"a distributed cluster needs its certificates; pass tls= or set {TLS_VARIABLE} to {expected}"
+        raise InvalidOption(message, option="tls", expected=expected, got="none")
+    return str(file_path(os.fsdecode(given)))

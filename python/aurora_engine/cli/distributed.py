@@ -1,0 +1,127 @@
+"""The commands of a distributed cluster: ``certs``, ``node`` and ``up``."""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import sys
+import time
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from aurora_engine._engine import StorageNode, make_certificates
+from aurora_engine._supervisor.instance import prepare_process
+from aurora_engine._util.arguments import seconds_of
+from aurora_engine._util.urls import tls_directory
+from aurora_engine.cli.common import Commands, add_command, add_directory, add_log_level, add_output, add_tls, show
+from aurora_engine.server.options import PORT
+from aurora_engine.server.password import announcement
+from aurora_engine.status.survey import survey
+
+if TYPE_CHECKING:
+    from aurora_engine._local.cluster import LocalCluster
+
+_log = logging.getLogger("aurora_engine.node")
+_SUPERVISE_S = 0.05
+_STATUS_S = 1.0
+
+
+def add_commands(commands: Commands) -> None:
+    """Adds ``up``, ``node`` and ``certs``."""
+    summary = "run a distributed cluster on this machine: six storage nodes and a writer, each a process"
+    up = add_command(commands, "up", _up, summary, "data/shop", "data/shop --trust --pg-port 5440")
+    add_directory(up, "the directory of the cluster's nodes, certificates and logs")
+    up.add_argument("--pg-port", type=int, default=PORT, metavar="PORT", help="for PostgreSQL (default: %(default)s)")
+    up.add_argument("--mysql-port", type=int, metavar="PORT", help="also serve MySQL clients, on this port")
+    up.add_argument("--trust", action="store_true", help="ask for no password")
+    up.add_argument("--no-writer", action="store_true", help="run only the storage, for a program that opens the URL")
+    up.add_argument(
+        "--restart-after", type=float, default=1.0, metavar="SECONDS", help="for a dead node (default: %(default)s)"
+    )
+    add_output(up)
+
+    node = add_command(
+        commands, "node", _node, "run a storage node of a distributed cluster",
+        "/var/lib/aurora --zone az1 --listen 10.0.1.5:7400 --etcd aurora://10.0.0.2:2379/shop --tls certs",
+    )  # fmt: skip
+    add_directory(node, "the node's directory; an empty one makes a spare")
+    node.add_argument("--zone", required=True, help="its Availability Zone")
+    node.add_argument("--listen", required=True, metavar="HOST:PORT", help="the address to listen on")
+    node.add_argument("--advertise", metavar="HOST:PORT", help="how other machines reach it (default: --listen)")
+    node.add_argument("--etcd", required=True, metavar="URL", help="the cluster's URL, aurora://ETCD_HOST:PORT/NAME")
+    add_tls(node)
+    add_log_level(node)
+    add_output(node)
+
+    summary = "make the certificates of a new distributed cluster"
+    certs = add_command(commands, "certs", _certs, summary, "certs", "certs --host etcd1.internal --host 10.0.0.2")
+    add_directory(certs, "the directory for ca.pem, member.pem and member.key")
+    certs.add_argument("--host", action="append", default=[], help="a name or address of etcd, for etcd's own checks")
+    add_output(certs)
+
+
+def _certs(options: argparse.Namespace) -> int:
+    make_certificates(options.directory, options.host)
+    text = f"Made the certificates in {options.directory}. Copy the directory to every member, and keep it secret."
+    show(options, {"tls": options.directory}, text)
+    return 0
+
+
+def _node(options: argparse.Namespace) -> int:
+    prepare_process(options.log_level)
+    where = {"zone": options.zone, "listen": options.listen, "advertise": options.advertise, "url": options.etcd}
+    try:
+        with closing(StorageNode(options.directory, **where, tls=tls_directory(options.tls))) as node:
+            text = f"Storage node in {options.zone} at {node.address}. Press Ctrl-C to stop."
+            show(options, {"address": node.address, "zone": options.zone}, text)
+            while not node.failed:
+                for is_warning, line in node.events():
+                    _log.log(logging.WARNING if is_warning else logging.INFO, "%s", line)
+    except KeyboardInterrupt:
+        _log.info("stopped")
+        return 0
+    _log.error("a thread of the node has failed; start the node again")
+    return 1
+
+
+def _up(options: argparse.Namespace) -> int:
+    from aurora_engine._local.cluster import LocalCluster  # noqa: PLC0415 - importing HTTP takes 20 ms
+
+    prepare_process("warning")
+    delay_s = seconds_of("restart_after", options.restart_after)
+    serve = ["--pg-port", str(options.pg_port), *(["--trust"] if options.trust else [])]
+    if options.mysql_port is not None:
+        serve += ["--mysql-port", str(options.mysql_port)]
+    with suppress(KeyboardInterrupt), LocalCluster(Path(options.directory), None if options.no_writer else serve) as up:
+        _announce(options, up)
+        shown, due = "", 0.0
+        while True:
+            up.restart_dead(delay_s)
+            if not options.json and time.monotonic() >= due:
+                shown, due = _show_status(up, shown), time.monotonic() + _STATUS_S
+            time.sleep(_SUPERVISE_S)
+    return 0
+
+
+def _announce(options: argparse.Namespace, up: LocalCluster) -> None:
+    lines = [f"The cluster in {options.directory} is up. Press Ctrl-C to stop."]
+    if options.no_writer:
+        lines.append(f'  open     au.open("{up.url}", tls="{up.tls}")')
+    lines += [f"  connect  {up.served[key]}" for key in ("url", "mysql_url") if key in up.served]
+    if password := up.served.get("password"):
+        lines.append(announcement(password))
+    show(options, {**up.describe(), "password": password}, "\n".join(lines))
+
+
+def _show_status(up: LocalCluster, shown: str) -> str:
+    """Prints the status if it has changed. On a terminal it replaces the last one."""
+    pids = ", ".join(f"{member.name} {member.pid or 'dead'}" for member in up.members)
+    text = f"{survey(up.url, str(up.tls))['text']}\nprocesses: {pids}"
+    if text != shown and sys.stdout.isatty():
+        # Lines are cut at the edge instead of wrapping, so that their number is known.
+        erase = f"\x1b[{shown.count(chr(10)) + 1}F\x1b[J" if shown else ""
+        print(f"{erase}\x1b[?7l{text}\x1b[?7h", flush=True)
+    elif text != shown:
+        print(text, flush=True)
+    return text

@@ -1,0 +1,100 @@
+//! The storage server of a distributed cluster, and its certificates.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use aurora_runtime::{ClusterState, NodeOptions};
+use pyo3::prelude::*;
+
+use crate::convert::errors::raise;
+
+/// How long a call waits for log lines, which bounds the delay of Ctrl-C.
+const EVENTS_LIMIT: Duration = Duration::from_millis(200);
+
+/// A running storage node. Its threads never need the GIL.
+#[pyclass(module = "aurora_engine._engine", frozen)]
+pub struct StorageNode(aurora_runtime::StorageNode);
+
+#[pymethods]
+impl StorageNode {
+    #[new]
+    #[pyo3(signature = (directory, *, zone, listen, advertise, url, tls))]
+    fn new(
+        py: Python<'_>,
+        directory: PathBuf,
+        zone: &str,
+        listen: &str,
+        advertise: Option<&str>,
+        url: &str,
+        tls: PathBuf,
+    ) -> PyResult<StorageNode> {
+        let tls = &tls;
+        let options = NodeOptions {
+            zone,
+            listen,
+            advertise,
+            url,
+            tls,
+        };
+        let started = py.detach(|| aurora_runtime::StorageNode::start(&directory, &options));
+        started.map(StorageNode).map_err(|error| raise(py, error))
+    }
+
+    /// The address at which others reach the node.
+    #[getter]
+    fn address(&self) -> &str {
+        self.0.address()
+    }
+
+    /// Whether one of its threads has ended by a panic.
+    #[getter]
+    fn failed(&self) -> bool {
+        self.0.has_failed()
+    }
+
+    /// Waits a moment for new lines for the log. Each says whether it is a warning.
+    fn events(&self, py: Python<'_>) -> Vec<(bool, String)> {
+        py.detach(|| self.0.take_events(EVENTS_LIMIT))
+    }
+
+    /// Stops the node.
+    fn close(&self, py: Python<'_>) {
+        py.detach(|| self.0.stop());
+    }
+}
+
+/// Makes the certificates of a new distributed cluster.
+#[pyfunction]
+pub fn make_certificates(py: Python<'_>, directory: PathBuf, hosts: Vec<String>) -> PyResult<()> {
+    aurora_runtime::make_certificates(&directory, &hosts).map_err(|error| raise(py, error))
+}
+
+/// A server's address, zone, node number, state, bytes and fault.
+type Server = (
+    String,
+    String,
+    Option<u16>,
+    &'static str,
+    u64,
+    Option<String>,
+);
+
+/// The writer, the epoch and the servers of a distributed cluster.
+#[pyfunction]
+pub fn survey(
+    py: Python<'_>,
+    url: &str,
+    tls: PathBuf,
+) -> PyResult<(Option<String>, Option<u64>, Vec<Server>)> {
+    let found = py.detach(|| aurora_runtime::survey(url, &tls));
+    let ClusterState {
+        writer,
+        epoch,
+        servers,
+    } = found.map_err(|error| raise(py, error))?;
+    let servers = servers.into_iter().map(|it| {
+        let number = it.node.map(|node| node.0);
+        (it.address, it.zone, number, it.state, it.bytes, it.detail)
+    });
+    Ok((writer, epoch, servers.collect()))
+}

@@ -1,0 +1,325 @@
+//! Requests that a thread waits for: reads, scans, commit times and blobs.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::time::{Duration, Instant};
+
+use aurora_coordinator::{next_copy, read_point};
+use aurora_net::Body;
+use aurora_node::{Blob, CommitQuery, NoPage, ReadPoint, Reply, Scanned, ToInstance, ToNode};
+use aurora_page::{Lsn, Page, PageId};
+use aurora_proto::{NodeId, NodeSet, Volume};
+use aurora_redo::{BlobId, History, PgId};
+use aurora_store::{CommitPoint, ScanPage};
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+
+use crate::error::Error;
+use crate::remote::endpoint::Lane;
+use crate::remote::{Remote, TICK};
+use crate::volume::EmbeddedVolume;
+
+/// The deadline of a call.
+const CALL_LIMIT: Duration = Duration::from_secs(60);
+/// The same while too few nodes answer for it to succeed.
+const OUTAGE_LIMIT: Duration = Duration::from_secs(10);
+/// Large requests are repeated, or sent to another copy, after this long.
+const BULK_AGAIN: Duration = Duration::from_secs(2);
+
+/// What an answer belongs to.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Key {
+    Read(u64),
+    Blob(BlobId),
+}
+
+/// The calls that wait for answers.
+#[derive(Default)]
+pub(super) struct Calls {
+    last: AtomicU64,
+    waiting: Mutex<FxHashMap<Key, Sender<(NodeId, ToInstance)>>>,
+}
+
+struct Call<'c> {
+    calls: &'c Calls,
+    key: Key,
+    answers: Receiver<(NodeId, ToInstance)>,
+    begun: Instant,
+}
+
+impl Drop for Call<'_> {
+    fn drop(&mut self) {
+        self.calls.waiting.lock().remove(&self.key);
+    }
+}
+
+impl Call<'_> {
+    /// Fails once the call is past its deadline, or nothing can come of it.
+    fn check(
+        &self,
+        volume: &EmbeddedVolume,
+        can_succeed: bool,
+        late: impl FnOnce() -> Error,
+    ) -> Result<(), Error> {
+        volume.check()?;
+        match self.begun.elapsed()
+            < if can_succeed {
+                CALL_LIMIT
+            } else {
+                OUTAGE_LIMIT
+            } {
+            true => Ok(()),
+            false => Err(late()),
+        }
+    }
+}
+
+impl Calls {
+    fn begin(&self, key: Key) -> Call<'_> {
+        let (sender, answers) = channel();
+        self.waiting.lock().insert(key, sender);
+        Call {
+            calls: self,
+            key,
+            answers,
+            begun: Instant::now(),
+        }
+    }
+
+    fn begin_read(&self) -> (u64, Call<'_>) {
+        let read = self.last.fetch_add(1, Ordering::Relaxed);
+        (read, self.begin(Key::Read(read)))
+    }
+
+    /// Passes an answer to its call, if that still waits.
+    pub(super) fn deliver(&self, Reply { node, message, .. }: Reply) {
+        let key = match &message {
+            ToInstance::Page { read, .. }
+            | ToInstance::Scanned { read, .. }
+            | ToInstance::Commit { read, .. } => Key::Read(*read),
+            ToInstance::BlobStored { blob } => Key::Blob(*blob),
+            _ => return,
+        };
+        if let Some(call) = self.waiting.lock().get(&key) {
+            // The receiver lives as long as its entry.
+            let _ = call.send((node, message));
+        }
+    }
+}
+
+impl Remote {
+    /// Sends a message to some nodes. With `only_idle`, a link that is still busy gets none.
+    fn ask(&self, nodes: NodeSet, (lane, only_idle): (Lane, bool), body: &Body) {
+        let (caller, members) = self.members();
+        for route in members.iter().filter(|it| nodes.contains(it.identity.node)) {
+            let link = route.endpoint.link(lane);
+            if !only_idle || link.is_idle() {
+                link.send(&route.frame(caller, body));
+            }
+        }
+    }
+
+    /// A page as of `at`.
+    pub(crate) fn page(
+        &self,
+        volume: &EmbeddedVolume,
+        page: PageId,
+        at: Lsn,
+    ) -> Result<Page, Error> {
+        let request = |read, point| ToNode::Read { read, page, point };
+        self.read(
+            volume,
+            (page, at),
+            Lane::Read,
+            request,
+            |answer| match answer {
+                ToInstance::Page { page, .. } => page.map(Arc::unwrap_or_clone),
+                _ => Err(NoPage::NotReady),
+            },
+        )
+    }
+
+    /// Pages of one extent as of `at`, for a scan.
+    pub(crate) fn scan(
+        &self,
+        volume: &EmbeddedVolume,
+        pages: &[PageId],
+        at: Lsn,
+    ) -> Result<Vec<(PageId, ScanPage)>, Error> {
+        let Some(first) = pages.first() else {
+            return Ok(Vec::new());
+        };
+        let request = |read, point| ToNode::Scan {
+            read,
+            pages: pages.to_vec(),
+            point,
+        };
+        let own = |Scanned(id, page)| Ok((id, Arc::into_inner(page?).ok_or(NoPage::NotReady)?));
+        let found = self.read(
+            volume,
+            (*first, at),
+            Lane::Bulk,
+            request,
+            |answer| match answer {
+                ToInstance::Scanned { pages, .. } => pages.into_iter().map(own).collect(),
+                _ => Err(NoPage::NotReady),
+            },
+        );
+        let single = |id: &PageId| Ok((*id, ScanPage::Plain(self.page(volume, *id, at)?)));
+        match found {
+            // Each copy may be corrupt in another page.
+            Err(Error::Corrupt { .. }) => pages.iter().map(single).collect(),
+            found => found,
+        }
+    }
+
+    /// Asks one copy after another, each when the last one is late or has failed, and takes the first good answer.
+    fn read<T>(
+        &self,
+        volume: &EmbeddedVolume,
+        (page, at): (PageId, Lsn),
+        lane: Lane,
+        request: impl Fn(u64, ReadPoint) -> ToNode,
+        take: impl Fn(ToInstance) -> Result<T, NoPage>,
+    ) -> Result<T, Error> {
+        let pg = PgId(volume.geometry().segment_of(page) as u32);
+        let (read, call) = self.calls.begin_read();
+        let (mut asked, mut unreadable, mut too_old) = (NodeSet::EMPTY, NodeSet::EMPTY, false);
+        let mut sent: Vec<(NodeId, Instant)> = Vec::new();
+        loop {
+            let (point, complete) = read_point(&volume.writer.lock(), pg, at);
+            let complete = complete.difference(volume.lost());
+            let candidates = complete.difference(unreadable);
+            if candidates.is_empty() && !complete.is_empty() {
+                return Err(match too_old {
+                    true => Error::lsn_outside(at, self.floor(), volume.vdl()),
+                    false => Error::corrupt(format!(
+                        "no copy of page {page} is readable at LSN {at}; bring back any missing nodes"
+                    )),
+                });
+            }
+            call.check(volume, !candidates.is_empty(), || volume.unreadable(at))?;
+            let (node, hedge_us) = next_copy(&mut self.router.lock(), candidates, &mut asked);
+            if let Some(node) = node {
+                sent.push((node, Instant::now()));
+                let body = Body::new(&request(read, point)).map_err(Error::corrupt)?;
+                self.ask(NodeSet::one(node), (lane, false), &body);
+            }
+            let patience = match (lane, node) {
+                (Lane::Bulk, Some(_)) => BULK_AGAIN,
+                _ => Duration::from_micros(hedge_us),
+            };
+            let Ok((node, answer)) = call.answers.recv_timeout(patience) else {
+                continue;
+            };
+            match take(answer) {
+                Ok(found) => {
+                    self.note_latency(lane, node, &sent);
+                    volume.meter.read();
+                    return Ok(found);
+                }
+                Err(NoPage::NotReady) => {}
+                Err(fault) => {
+                    too_old |= fault == NoPage::TooOld;
+                    unreadable.insert(node);
+                }
+            }
+            self.router.lock().on_error(node);
+        }
+    }
+
+    /// Tells the router how long each copy took. One that was overtaken took at least as long as it was waited for.
+    fn note_latency(&self, lane: Lane, winner: NodeId, sent: &[(NodeId, Instant)]) {
+        let mut router = self.router.lock();
+        for (node, since) in sent {
+            match lane {
+                // The time of a scan says nothing about that of a page.
+                Lane::Bulk if *node == winner => {}
+                _ => router.on_reply(*node, since.elapsed().as_micros() as u64),
+            }
+            if *node == winner {
+                return;
+            }
+        }
+    }
+
+    /// Looks up a commit. A commit ends in one group, so a complete copy of every group must answer.
+    pub(crate) fn find_commit(
+        &self,
+        volume: &EmbeddedVolume,
+        query: CommitQuery,
+        history: &History,
+    ) -> Result<Option<CommitPoint>, Error> {
+        let (read, call) = self.calls.begin_read();
+        let history = Arc::new(history.clone());
+        let informed = self.informed_of(&history);
+        let body = Body::new(&ToNode::FindCommit {
+            read,
+            query,
+            history,
+        })
+        .map_err(Error::corrupt)?;
+        let (vdl, mut found) = (volume.vdl(), Vec::new());
+        // For each group that no answer covers yet: the copies that were complete before they were asked.
+        let mut open: Vec<(PgId, NodeSet)> = Vec::new();
+        open.extend((0..volume.segments() as u32).map(|pg| (PgId(pg), NodeSet::EMPTY)));
+        let mut asked = NodeSet::EMPTY;
+        while !open.is_empty() {
+            let mut due = NodeSet::EMPTY;
+            for (pg, complete) in &mut open {
+                let now = volume
+                    .readable(*pg, vdl)
+                    .intersection(informed)
+                    .difference(volume.lost());
+                *complete = complete.union(now.difference(asked));
+                due = due.union(complete.intersection(now));
+            }
+            call.check(volume, !due.is_empty(), || volume.unreadable(vdl))?;
+            asked = asked.union(due);
+            self.ask(due, (Lane::Read, true), &body);
+            while let Some((node, answer)) = (!open.is_empty())
+                .then(|| call.answers.recv_timeout(TICK).ok())
+                .flatten()
+            {
+                if let ToInstance::Commit {
+                    found: Ok(commit), ..
+                } = answer
+                {
+                    found.extend(commit);
+                    open.retain(|(_, complete)| !complete.contains(node));
+                }
+            }
+        }
+        Ok(query.best(found))
+    }
+
+    /// Stores a blob on a write quorum of its group. The other copies get it from their peers if they miss it.
+    pub(crate) fn store_blob(&self, volume: &EmbeddedVolume, blob: Blob) -> Result<(), Error> {
+        let (call, pg) = (self.calls.begin(Key::Blob(blob.id)), blob.pg);
+        let (blob, epoch) = (Arc::new(blob), volume.epoch());
+        let body = Body::new(&ToNode::PutBlob { blob, epoch }).map_err(Error::corrupt)?;
+        let (mut stored, mut sent) = (NodeSet::EMPTY, None::<Instant>);
+        while !volume.is_write_quorum(pg, stored) {
+            call.check(volume, !volume.lacks_quorum(), || volume.quorum_lost())?;
+            if sent.is_none_or(|sent| sent.elapsed() >= BULK_AGAIN) {
+                let is_repeat = sent.replace(Instant::now()).is_some();
+                self.ask(
+                    volume.members_of(pg).difference(stored),
+                    (Lane::Bulk, is_repeat),
+                    &body,
+                );
+            }
+            stored = stored.union(
+                call.answers
+                    .recv_timeout(TICK)
+                    .iter()
+                    .map(|(node, _)| *node)
+                    .collect(),
+            );
+            // A node that is being rebuilt has lost it.
+            stored = stored.difference(volume.mute());
+        }
+        Ok(())
+    }
+}

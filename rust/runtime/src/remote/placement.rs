@@ -1,0 +1,173 @@
+//! Which storage server is, or becomes, which node of the volume.
+//!
+//! A node is known by the identity in its directory, so it may come back at another address.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_net::{Body, Frame};
+use aurora_node::wire::{Identity, Report, Request};
+use aurora_node::{Caller, ToNode};
+use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
+
+use crate::error::Error;
+use crate::remote::endpoint::{Endpoint, Lane};
+use crate::remote::{Phase, Remote};
+use crate::util::clock::wall_us;
+
+/// How long a server may take to erase its directory and create a node.
+const ASSIGN_LIMIT: Duration = Duration::from_secs(30);
+/// A thread that waits for reports looks at them at least this often.
+const LOOK_EVERY: Duration = Duration::from_millis(10);
+
+/// A node of the volume and the server that has it, or should have it.
+#[derive(Clone)]
+pub(super) struct Route {
+    pub(super) identity: Identity,
+    pub(super) endpoint: Arc<Endpoint>,
+}
+
+impl Route {
+    pub(super) fn frame(&self, from: Caller, body: &Body) -> Option<Frame> {
+        Frame::message(self.identity, from, body).ok()
+    }
+}
+
+/// A server that may be erased to become a node.
+#[derive(Clone)]
+pub(super) struct Spare {
+    pub(super) endpoint: Arc<Endpoint>,
+    pub(super) report: Report,
+}
+
+impl Spare {
+    /// The next incarnation of a node, on this server. The time keeps it apart from those of attempts that failed.
+    pub(super) fn successor(&self, of: &NodeInfo) -> NodeInfo {
+        NodeInfo {
+            path: self.endpoint.address.clone(),
+            incarnation: (of.incarnation + 1).max(wall_us().unsigned_abs()),
+            ..of.clone()
+        }
+    }
+}
+
+impl Remote {
+    /// The server of each node of a manifest.
+    pub(super) fn routes_of(&self, manifest: &Manifest) -> Vec<Route> {
+        let endpoints = self.all_endpoints();
+        let route = |info: &NodeInfo| {
+            let identity = Identity::of(manifest, info.id)?;
+            let named = self.endpoint(&info.path);
+            let mut all = std::iter::once(&named).chain(&endpoints);
+            let found = all.find(|it| it.serves(identity, self.silent_after));
+            let endpoint = found.unwrap_or(&named).clone();
+            Some(Route { identity, endpoint })
+        };
+        manifest.nodes.iter().filter_map(route).collect()
+    }
+
+    /// The nodes that have answered within `limit`.
+    pub(super) fn serving(routes: &[Route], limit: Duration) -> NodeSet {
+        let serving = routes
+            .iter()
+            .filter(|it| it.endpoint.serves(it.identity, limit));
+        serving.map(|route| route.identity.node).collect()
+    }
+
+    /// The servers that are empty, or hold an incarnation that `is_current` does not name. Never those of another volume.
+    pub(super) fn spares(&self, is_stale: impl Fn(Identity) -> bool) -> Vec<Spare> {
+        let spare = |endpoint: Arc<Endpoint>| {
+            let report = endpoint.report(self.silent_after)?;
+            let is_free = report.identity.is_none_or(&is_stale) && report.failure.is_none();
+            is_free.then_some(Spare { endpoint, report })
+        };
+        self.all_endpoints().into_iter().filter_map(spare).collect()
+    }
+
+    /// The spares of a volume.
+    pub(super) fn spares_of(&self, manifest: &Manifest) -> Vec<Spare> {
+        self.spares(|it| {
+            it.cluster == manifest.cluster && Identity::of(manifest, it.node) != Some(it)
+        })
+    }
+
+    /// Makes servers the nodes that `manifest` names at their addresses, and waits until they are.
+    pub(super) fn assign(&self, manifest: &Manifest, spares: &[Spare]) -> Result<(), Error> {
+        let (shared, mut routes) = (Arc::new(manifest.clone()), Vec::new());
+        for Spare { endpoint, report } in spares {
+            let info = manifest
+                .nodes
+                .iter()
+                .filter(|it| it.path == endpoint.address);
+            let newest = info.max_by_key(|info| info.incarnation);
+            let Some(identity) = newest.and_then(|info| Identity::of(manifest, info.id)) else {
+                continue;
+            };
+            endpoint.request(&Request::Assign {
+                replaces: report.identity,
+                identity,
+                manifest: shared.clone(),
+            });
+            let endpoint = endpoint.clone();
+            routes.push(Route { identity, endpoint });
+        }
+        let is_open = |route: &&Route| !route.endpoint.serves(route.identity, Duration::MAX);
+        let has_ended = |_: &Phase| {
+            routes
+                .iter()
+                .filter(is_open)
+                .all(|it| it.endpoint.fault().is_some())
+        };
+        self.wait_for(ASSIGN_LIMIT, has_ended);
+        routes.iter().find(is_open).map_or(Ok(()), |route| {
+            let address = &route.endpoint.address;
+            Err(self.unavailable(format!(
+                "the server at {address} did not create its node; see its log"
+            )))
+        })
+    }
+
+    /// Waits until `is_done`, for `limit` at most. Returns whether it is.
+    pub(super) fn wait_for(&self, limit: Duration, is_done: impl Fn(&Phase) -> bool) -> bool {
+        let (begun, mut phase) = (Instant::now(), self.phase.lock());
+        while !is_done(&phase) {
+            if begun.elapsed() >= limit || self.is_closed() {
+                return false;
+            }
+            self.changed.wait_for(&mut phase, LOOK_EVERY.min(limit));
+        }
+        true
+    }
+
+    /// Sends messages that will be repeated, so a link that is still busy gets none.
+    pub(super) fn remind(&self, sends: Vec<(NodeId, ToNode)>) {
+        let (caller, members) = self.members();
+        let mut frames: BTreeMap<NodeId, Vec<Frame>> = BTreeMap::new();
+        for route in members
+            .iter()
+            .filter(|it| it.endpoint.link(Lane::Log).is_idle())
+        {
+            frames.insert(route.identity.node, Vec::new());
+        }
+        for (node, message) in sends {
+            let route = members.iter().find(|route| route.identity.node == node);
+            if let Some((route, frames)) = route.zip(frames.get_mut(&node)) {
+                frames.extend(
+                    Body::new(&message)
+                        .ok()
+                        .and_then(|it| route.frame(caller, &it)),
+                );
+            }
+        }
+        for route in members.iter() {
+            let frames = frames.get(&route.identity.node).into_iter().flatten();
+            route.endpoint.link(Lane::Log).send(frames);
+        }
+    }
+
+    pub(super) fn members(&self) -> (Caller, Arc<[Route]>) {
+        let routes = self.routes.read();
+        (routes.caller, routes.members.clone())
+    }
+}

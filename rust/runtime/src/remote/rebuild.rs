@@ -1,0 +1,174 @@
+//! Replaces lost nodes beside the writer. The new node is empty, and fills itself from its peers by gossip.
+//!
+//! ```text
+//!   retire   the node's acknowledgements stop counting, once a write quorum of the others has everything [20]
+//!   assign   a spare in its zone becomes its next incarnation
+//!   CAS      the manifest names that incarnation [4]
+//! ```
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
+
+use crate::error::Error;
+use crate::options::OpenOptions;
+use crate::remote::placement::{Route, Spare};
+use crate::remote::{Phase, Remote};
+use crate::volume::EmbeddedVolume;
+
+/// Since when each mute node has been so.
+#[derive(Default)]
+pub(crate) struct Absences(BTreeMap<NodeId, Instant>);
+
+/// A change of the manifest's nodes.
+pub(crate) struct NodeChange {
+    pub(crate) node: NodeInfo,
+    /// The name of its event.
+    pub(crate) what: &'static str,
+    pub(crate) detail: String,
+}
+
+impl Absences {
+    /// For how long a node has been mute.
+    fn of(&self, node: NodeId) -> Option<Duration> {
+        self.0.get(&node).map(Instant::elapsed)
+    }
+
+    /// Notes who is mute now. Returns the nodes that have left, and those that are back.
+    pub(crate) fn update(&mut self, mute: NodeSet) -> (NodeSet, NodeSet) {
+        let before: NodeSet = self.0.keys().copied().collect();
+        self.0.retain(|node, _| mute.contains(*node));
+        for node in mute {
+            self.0.entry(node).or_insert_with(Instant::now);
+        }
+        (mute.difference(before), before.difference(mute))
+    }
+}
+
+impl Remote {
+    /// Prepares the next change that the nodes need, if there is one. The caller writes it to the manifest.
+    pub(crate) fn next_change(
+        &self,
+        (volume, manifest): (&EmbeddedVolume, &Manifest),
+        absences: &Absences,
+        options: &OpenOptions,
+    ) -> Result<Option<NodeChange>, Error> {
+        for route in self.members().1.iter() {
+            let Some(info) = manifest.node(route.identity.node) else {
+                continue;
+            };
+            let path = route.endpoint.address.clone();
+            if path != info.path && route.identity.incarnation == info.incarnation {
+                return Ok(Some(NodeChange {
+                    what: "node moved",
+                    detail: format!("it was at {}", info.path),
+                    node: NodeInfo {
+                        path,
+                        ..info.clone()
+                    },
+                }));
+            }
+            let found = match absences.of(info.id) {
+                Some(absent) => self.successor((manifest, route), absent, options),
+                None => self.corrupt_server(volume, route),
+            };
+            if let Some((spare, why)) = found.filter(|_| self.retire(volume, info.id)) {
+                let node = spare.successor(info);
+                self.assign(&manifest.renewed(std::slice::from_ref(&node)), &[spare])?;
+                let detail = format!("the node at {} {why}", info.path);
+                return Ok(Some(NodeChange {
+                    node,
+                    what: "node replaced",
+                    detail,
+                }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The server that should take the place of a mute node now, and why.
+    fn successor(
+        &self,
+        (manifest, route): (&Manifest, &Route),
+        absent: Duration,
+        options: &OpenOptions,
+    ) -> Option<(Spare, &'static str)> {
+        let info = manifest.node(route.identity.node)?;
+        let mut spares = self.spares_of(manifest);
+        // An attempt has failed, and the node is back: it no longer counts, so it is a spare.
+        if self.with_roster(|roster| roster.is_retired(info.id))? {
+            spares.extend(self.spares(|it| it == route.identity));
+        }
+        spares.retain(|spare| spare.report.zone == info.az);
+        if let Some(own) = spares.iter().find(|it| it.endpoint.address == info.path) {
+            return (absent >= options.rebuild_after).then(|| (own.clone(), "had lost its data"));
+        }
+        // The server at another node's address is that node's first choice.
+        let is_free = |spare: &Spare| {
+            manifest
+                .nodes
+                .iter()
+                .all(|it| it.path != spare.endpoint.address)
+        };
+        let spare = spares.into_iter().find(is_free)?;
+        (absent >= options.replace_after).then_some((spare, "did not answer"))
+    }
+
+    /// The server of a node that has found corruption, if a write quorum of sound nodes has everything.
+    fn corrupt_server(
+        &self,
+        volume: &EmbeddedVolume,
+        route: &Route,
+    ) -> Option<(Spare, &'static str)> {
+        let report = route
+            .endpoint
+            .report(self.silent_after)
+            .filter(|it| it.is_corrupt)?;
+        let Phase::Writing(roster) = &*self.phase.lock() else {
+            return None;
+        };
+        let is_unsound = |other: &&Route| {
+            let report = other.endpoint.report(self.silent_after);
+            report.is_none_or(|it| it.is_corrupt || it.identity != Some(other.identity))
+                || !roster
+                    .behind(&volume.writer.lock(), other.identity.node)
+                    .is_empty()
+        };
+        let members = self.members().1;
+        let unsound = members.iter().filter(is_unsound).map(|it| it.identity.node);
+        let endpoint = route.endpoint.clone();
+        (!volume.is_blocked_without(unsound.collect()))
+            .then_some((Spare { endpoint, report }, "had corrupt files"))
+    }
+
+    /// Stops counting a node. Fails while a write quorum of the others lacks something that is durable.
+    fn retire(&self, volume: &EmbeddedVolume, node: NodeId) -> bool {
+        let Phase::Writing(roster) = &mut *self.phase.lock() else {
+            return false;
+        };
+        let nodes = NodeSet::one(node);
+        if !volume.forget(nodes) {
+            return false;
+        }
+        roster.retire(nodes);
+        self.route(roster);
+        volume.update_lost();
+        true
+    }
+
+    /// Whether so many nodes are gone for good that only a recovery can rebuild them, and there are spares for that.
+    pub(crate) fn needs_recovery(
+        &self,
+        (volume, manifest): (&EmbeddedVolume, &Manifest),
+        absences: &Absences,
+        options: &OpenOptions,
+    ) -> bool {
+        let is_due = |route: &Route| {
+            let absent = absences.of(route.identity.node);
+            absent
+                .is_some_and(|absent| self.successor((manifest, route), absent, options).is_some())
+        };
+        volume.lacks_quorum() && self.members().1.iter().any(is_due) && self.can_recover(manifest)
+    }
+}

@@ -1,0 +1,301 @@
+//! Creates a volume on storage servers, and recovers it [11].
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
+use aurora_coordinator::{Opener, Patience, Progress};
+use aurora_node::wire::Request;
+use aurora_node::{Caller, Reply, ToInstance};
+use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Replacement, WriterStart};
+
+use crate::error::Error;
+use crate::meta::manifest_store::Meta;
+use crate::remote::placement::Spare;
+use crate::remote::{Phase, Remote, Routes};
+
+/// The setting that a manifest has until all of its nodes exist. Such a volume has no data.
+const CREATING_KEY: &str = "creating";
+/// How long an open waits for the servers that it needs.
+const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+/// How long it waits for the others, once it has enough.
+const STRAGGLERS: Duration = Duration::from_millis(100);
+/// Unanswered messages of a recovery are repeated this often.
+const REPEAT_EVERY: Duration = Duration::from_millis(50);
+/// How long the fence may take, and the copying of the first attempt. Each further attempt may copy twice as long.
+const ATTEMPT_LIMIT: Duration = Duration::from_secs(30);
+const ATTEMPTS_MAX: u32 = 10;
+
+impl Remote {
+    /// Gives a volume its six nodes, unless it has them. `new` makes the first manifest.
+    ///
+    /// The manifest is written first. A process that dies on the way leaves one that the next process can finish.
+    pub(crate) fn create(
+        &self,
+        found: Option<Manifest>,
+        new: impl FnOnce(Vec<NodeInfo>) -> Result<Manifest, Error>,
+        write: impl Fn(u64, &Manifest) -> Result<(), Error>,
+    ) -> Result<Manifest, Error> {
+        let unfinished = match found {
+            Some(whole) if !whole.config.contains_key(CREATING_KEY) => return Ok(whole),
+            unfinished => unfinished,
+        };
+        let spares = self.six_spares(unfinished.as_ref())?;
+        let info = |(id, spare): (u16, &Spare)| {
+            spare.successor(&NodeInfo {
+                id: NodeId(id),
+                az: spare.report.zone.clone(),
+                path: String::new(),
+                device: id.into(),
+                incarnation: 0,
+            })
+        };
+        let nodes = (0..).zip(&spares).map(info).collect();
+        let (version, mut manifest) = match unfinished {
+            Some(old) => (old.version, old.recovering().with_nodes(nodes)),
+            None => (0, new(nodes)?),
+        };
+        manifest.config.insert(CREATING_KEY.into(), "1".into());
+        write(version, &manifest)?;
+        self.assign(&manifest, &spares)?;
+        let mut whole = manifest.with_nodes(manifest.nodes.clone());
+        whole.config.remove(CREATING_KEY);
+        write(manifest.version, &whole)?;
+        Ok(whole)
+    }
+
+    /// Two spares in each of three zones.
+    fn six_spares(&self, unfinished: Option<&Manifest>) -> Result<Vec<Spare>, Error> {
+        let begun = Instant::now();
+        loop {
+            self.list_servers()?;
+            self.probe(|_| false);
+            let mut zones: BTreeMap<String, Vec<Spare>> = BTreeMap::new();
+            for spare in self.spares(|it| unfinished.is_some_and(|own| own.cluster == it.cluster)) {
+                zones
+                    .entry(spare.report.zone.clone())
+                    .or_default()
+                    .push(spare);
+            }
+            let pairs = zones.values().filter_map(|it| it.get(..COPIES_PER_ZONE));
+            let six: Vec<Spare> = pairs.take(ZONES).flatten().cloned().collect();
+            if six.len() == ZONES * COPIES_PER_ZONE {
+                return Ok(six);
+            }
+            if begun.elapsed() >= ANSWER_LIMIT {
+                return Err(self.too_few_spares(&zones));
+            }
+            std::thread::sleep(STRAGGLERS);
+        }
+    }
+
+    fn too_few_spares(&self, zones: &BTreeMap<String, Vec<Spare>>) -> Error {
+        let endpoints = self.all_endpoints();
+        let reports = endpoints
+            .iter()
+            .filter_map(|it| it.report(self.silent_after));
+        let holders = reports.filter(|report| report.identity.is_some()).count();
+        if holders > 0 {
+            return self.unavailable(format!(
+                "etcd has no manifest of this cluster, but {holders} of its nodes hold data; restore etcd from a snapshot, \
+                 or empty the nodes' directories to start a new cluster"
+            ));
+        }
+        let counts = zones
+            .iter()
+            .map(|(zone, it)| format!("{} in {zone}", it.len()));
+        let faults = endpoints
+            .iter()
+            .filter_map(|it| Some(format!("{}: {}", it.address, it.fault()?)));
+        let found = counts.chain(faults).collect::<Vec<_>>().join(", ");
+        self.unavailable(format!(
+            "a new cluster needs two storage nodes in each of three zones, and found {}; start them with `aurora-engine node`",
+            if found.is_empty() { "none" } else { &found }
+        ))
+    }
+
+    /// Waits for a report of every server. Once `is_enough`, it waits for the others only briefly.
+    fn probe(&self, is_enough: impl Fn(&Remote) -> bool) {
+        let is_silent = |it: &std::sync::Arc<super::Endpoint>| {
+            it.report(self.silent_after).is_none() && it.fault().is_none()
+        };
+        let is_complete = |_: &Phase| {
+            let silent: Vec<_> = self.all_endpoints().into_iter().filter(is_silent).collect();
+            silent
+                .iter()
+                .for_each(|it| it.request(&Request::Heartbeat { writer: None }));
+            silent.is_empty()
+        };
+        self.wait_for(ANSWER_LIMIT, |phase| is_complete(phase) || is_enough(self));
+        self.wait_for(STRAGGLERS, is_complete);
+    }
+
+    /// Fences the last writer and opens the volume under a new epoch. Lost nodes are rebuilt on the way.
+    pub(crate) fn recover(
+        &self,
+        meta: &mut Meta,
+        in_flight_max: u64,
+    ) -> Result<WriterStart, Error> {
+        *self.phase.lock() = Phase::Idle;
+        for attempt in 0..ATTEMPTS_MAX {
+            self.list_servers()?;
+            let (replace, spares) = self.survey(&meta.manifest)?;
+            meta.advance(meta.manifest.recovering())?;
+            let rebuilt: Vec<NodeInfo> = replace.iter().map(|it| it.with.clone()).collect();
+            let opening = meta.manifest.renewed(&rebuilt);
+            self.assign(&opening, &spares)?;
+            *self.routes.write() = Routes {
+                caller: Caller {
+                    instance: self.instance,
+                    stamp: 0,
+                },
+                members: self.routes_of(&opening).into(),
+                mute: NodeSet::EMPTY,
+            };
+            let patience = Patience {
+                stragglers_us: STRAGGLERS.as_micros() as u64,
+                write_quorum_us: u64::MAX,
+                copying_us: (ATTEMPT_LIMIT.as_micros() as u64) << attempt,
+            };
+            let opener =
+                Opener::new(&meta.manifest, &replace, patience, 0).map_err(Error::corrupt)?;
+            if let Some(opener) = self.drive(opener, &opening)?
+                && let Some(plan) = opener.plan()
+            {
+                meta.advance(plan.opened().map_err(Error::corrupt)?)?;
+                return Ok(plan.writer_start(&meta.manifest, in_flight_max));
+            }
+        }
+        Err(self.unavailable(
+            "the nodes cannot copy records to each other; check the network between them",
+        ))
+    }
+
+    /// Finds the nodes, and the spares to rebuild those that are missing. Nothing is changed if they are too few.
+    fn survey(&self, manifest: &Manifest) -> Result<(Vec<Replacement>, Vec<Spare>), Error> {
+        let serving =
+            |remote: &Remote| Remote::serving(&remote.routes_of(manifest), self.silent_after);
+        let is_quorum = |nodes| {
+            manifest
+                .pgs
+                .iter()
+                .all(|pg| pg.write_quorum().satisfied(nodes))
+        };
+        serving(self);
+        self.probe(|remote| is_quorum(serving(remote)));
+        let alive = serving(self);
+        let (mut spares, mut members) = (self.spares_of(manifest), alive);
+        let (mut replace, mut chosen) = (Vec::new(), Vec::new());
+        // A node whose own server has lost it comes first. One that does not answer may return, unless it is needed now.
+        for is_own in [true, false] {
+            for info in &manifest.nodes {
+                let fits = |it: &Spare| {
+                    it.report.zone == info.az && (!is_own || it.endpoint.address == info.path)
+                };
+                if !members.contains(info.id)
+                    && !is_quorum(members)
+                    && let Some(at) = spares.iter().position(fits)
+                {
+                    let spare = spares.remove(at);
+                    replace.push(Replacement {
+                        lost: info.id,
+                        with: spare.successor(info),
+                    });
+                    chosen.push(spare);
+                    members.insert(info.id);
+                }
+            }
+        }
+        let can_read = manifest
+            .pgs
+            .iter()
+            .all(|pg| pg.write_quorum().blocked(alive));
+        match can_read && is_quorum(members) {
+            true => Ok((replace, chosen)),
+            false => Err(self.too_few(manifest, alive)),
+        }
+    }
+
+    /// Whether a recovery could bring back a write quorum that the writer has lost, by rebuilding nodes.
+    pub(super) fn can_recover(&self, manifest: &Manifest) -> bool {
+        self.survey(manifest)
+            .is_ok_and(|(replace, _)| !replace.is_empty())
+    }
+
+    fn too_few(&self, manifest: &Manifest, alive: NodeSet) -> Error {
+        let describe = |info: &NodeInfo| match self.endpoint(&info.path).fault() {
+            Some(fault) => format!("{} ({fault})", info.path),
+            None => info.path.clone(),
+        };
+        let missing = manifest
+            .nodes
+            .iter()
+            .filter(|info| !alive.contains(info.id));
+        let of = manifest.nodes.len();
+        Error::QuorumLost {
+            have: alive.len(),
+            of,
+            need: of / 2 + 1,
+            missing: missing.map(describe).collect(),
+            hint: "start these nodes; if three nodes are left, an empty node in the zone of a missing one will do".into(),
+        }
+    }
+
+    /// Runs an attempt until its plan is ready. `None` if it has stalled.
+    fn drive(&self, opener: Opener, manifest: &Manifest) -> Result<Option<Box<Opener>>, Error> {
+        *self.phase.lock() = Phase::Recovering(Box::new(opener), None);
+        let begun = Instant::now();
+        let outcome = loop {
+            let (mut phase, mut sends) = (self.phase.lock(), Vec::new());
+            let opener = match &mut *phase {
+                Phase::Recovering(opener, None) if !self.is_closed() => opener,
+                Phase::Recovering(_, Some(by)) => break Err(Error::Fenced { by: *by }),
+                _ => break Err(Error::Closed),
+            };
+            match opener.tick(begun.elapsed().as_micros() as u64, &mut sends) {
+                Ok(Progress::Planned) => continue,
+                Ok(Progress::Waiting)
+                    if opener.plan().is_some() || begun.elapsed() < ATTEMPT_LIMIT => {}
+                Ok(Progress::Waiting) => {
+                    let silent: NodeSet = opener.unfenced().iter().map(|(_, node)| *node).collect();
+                    break Err(self.too_few(manifest, manifest.members().difference(silent)));
+                }
+                Ok(progress) => break Ok(progress == Progress::Ready),
+                Err(error) => break Err(Error::corrupt(error)),
+            }
+            drop(phase);
+            self.remind(sends);
+            self.wait_for(REPEAT_EVERY, |phase| match phase {
+                Phase::Recovering(it, None) => it
+                    .plan()
+                    .map_or_else(|| it.unfenced().is_empty(), |plan| plan.ready()),
+                _ => true,
+            });
+        };
+        match (
+            std::mem::replace(&mut *self.phase.lock(), Phase::Idle),
+            outcome?,
+        ) {
+            (Phase::Recovering(opener, _), true) => Ok(Some(opener)),
+            _ => Ok(None),
+        }
+    }
+
+    pub(super) fn on_recovery_reply(
+        opener: &mut Opener,
+        overtaken: &mut Option<u64>,
+        reply: Reply,
+    ) {
+        match reply.message {
+            ToInstance::Stale { epoch } if epoch > opener.epoch() => *overtaken = Some(epoch),
+            _ if !opener.counts(reply.node, reply.incarnation) => {}
+            ToInstance::Ack(ack) => opener.on_ack(&ack),
+            // An inventory of a group that does not exist counts for nothing.
+            ToInstance::Inventory {
+                inventory,
+                released,
+            } => drop(opener.on_inventory(inventory, released)),
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,312 @@
+//! Sends batches, takes the answers of the nodes, and repeats what was lost.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_coordinator::Roster;
+use aurora_net::{Body, Frame};
+use aurora_node::wire::{Report, Request};
+use aurora_node::{Reply, ToInstance, ToNode};
+use aurora_page::Lsn;
+use aurora_proto::{Ack, Manifest, NodeId, NodeSet, Volume};
+use aurora_redo::{History, PgBatch, PgId};
+
+use crate::error::Error;
+use crate::remote::endpoint::Lane;
+use crate::remote::{Phase, Remote, Routes, TICK};
+use crate::volume::EmbeddedVolume;
+use crate::volume::remote::RemoteNodes;
+
+/// How long the nodes may take to install a new epoch.
+const INSTALL_LIMIT: Duration = Duration::from_secs(30);
+/// How long a backtrack waits for the slower nodes, so that they count as having what it abandons.
+const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
+
+/// What the watching thread remembers from one heartbeat to the next.
+#[derive(Default)]
+pub(super) struct Watch {
+    /// The VDL and the newest LSN that had been numbered.
+    points: (Lsn, Lsn),
+}
+
+/// What the writer knows of a node.
+pub(crate) struct RemoteNode {
+    pub(crate) address: String,
+    /// `None` while it does not answer as this node.
+    pub(crate) report: Option<Report>,
+    /// Whether its server answers without its data.
+    pub(crate) is_lost: bool,
+    pub(crate) scls: Vec<(PgId, Lsn)>,
+}
+
+impl RemoteNodes for Remote {
+    fn send(&self, batches: Vec<(Arc<PgBatch>, NodeSet)>) {
+        let (caller, members) = self.members();
+        let encode = |(batch, to)| Some((Body::new(&ToNode::Batch(batch)).ok()?, to));
+        let bodies: Vec<(Body, NodeSet)> = batches.into_iter().filter_map(encode).collect();
+        for route in members.iter() {
+            let own = bodies
+                .iter()
+                .filter(|(_, to)| to.contains(route.identity.node));
+            let frames: Vec<Frame> = own.filter_map(|(it, _)| route.frame(caller, it)).collect();
+            route.endpoint.link(Lane::Log).send(&frames);
+        }
+    }
+
+    fn mute(&self) -> NodeSet {
+        self.routes.read().mute
+    }
+}
+
+impl Remote {
+    /// Starts to write under a manifest that a recovery has opened. Returns when every group can be read.
+    pub(crate) fn attach(
+        &self,
+        volume: &Arc<EmbeddedVolume>,
+        manifest: Manifest,
+    ) -> Result<(), Error> {
+        self.volume.get_or_init(|| Arc::downgrade(volume));
+        let (roster, mut sends) = (Roster::new(manifest), Vec::new());
+        // A node acknowledges its copies when it is sent an epoch that it has already.
+        for _ in 0..2 {
+            roster.remind_of_epoch(&volume.writer.lock(), &mut sends);
+        }
+        self.route(&roster);
+        *self.phase.lock() = Phase::Writing(Box::new(roster));
+        volume.update_lost();
+        self.remind(sends);
+        let is_readable = |pg| !volume.readable(PgId(pg), Lsn::MAX).is_empty();
+        let is_ready = |phase: &Phase| {
+            let has_quorum =
+                matches!(phase, Phase::Writing(it) if !volume.is_blocked_without(it.uninstalled));
+            volume.failure().is_some()
+                || has_quorum && (0..volume.segments() as u32).all(is_readable)
+        };
+        match self.wait_for(INSTALL_LIMIT, is_ready) {
+            true => volume.check(),
+            false => Err(volume.quorum_lost()),
+        }
+    }
+
+    /// Takes a manifest of the present epoch that was just written.
+    pub(crate) fn adopt(&self, manifest: &Manifest) {
+        if let Phase::Writing(roster) = &mut *self.phase.lock()
+            && roster.manifest.epoch == manifest.epoch
+            && roster.manifest.version < manifest.version
+        {
+            let is_new = |info: &&_| !roster.manifest.nodes.contains(info);
+            let new = manifest.nodes.iter().filter(is_new).map(|info| info.id);
+            roster.uninstalled = roster.uninstalled.union(new.collect());
+            roster.manifest = manifest.clone();
+            self.route(roster);
+        }
+    }
+
+    /// Finds the server of each node, and who is mute.
+    pub(super) fn route(&self, roster: &Roster) {
+        let members = self.routes_of(&roster.manifest);
+        let serving = Remote::serving(&members, self.silent_after);
+        let all = roster.manifest.members().iter();
+        *self.routes.write() = Routes {
+            caller: roster.caller(self.instance),
+            mute: all
+                .filter(|id| !serving.contains(*id) || roster.is_retired(*id))
+                .collect(),
+            members: members.into(),
+        };
+    }
+
+    /// Runs in the thread of a link.
+    pub(super) fn on_replies(&self, replies: Vec<Reply>) {
+        let is_page = |it: &Reply| {
+            matches!(
+                it.message,
+                ToInstance::Page { .. } | ToInstance::Scanned { .. }
+            )
+        };
+        // A node checks itself that it can serve a read [21].
+        let (pages, replies): (Vec<_>, Vec<_>) = replies.into_iter().partition(is_page);
+        pages
+            .into_iter()
+            .for_each(|reply| self.calls.deliver(reply));
+        if replies.is_empty() {
+            return;
+        }
+        let (mut phase, volume) = (self.phase.lock(), self.volume());
+        let (mut acks, mut has_moved) = (Vec::new(), false);
+        for reply in replies {
+            match (&mut *phase, &volume) {
+                (Phase::Recovering(opener, overtaken), _) => {
+                    Remote::on_recovery_reply(opener, overtaken, reply);
+                }
+                (Phase::Writing(roster), Some(volume)) if roster.counts(&reply) => {
+                    match &reply.message {
+                        ToInstance::Ack(ack) => {
+                            roster.on_ack(ack);
+                            acks.push(*ack);
+                        }
+                        ToInstance::Stale { epoch } if *epoch > roster.manifest.epoch => {
+                            volume.fenced(*epoch)
+                        }
+                        ToInstance::Installed { .. } | ToInstance::NotInstalled => {
+                            roster.on_install(reply.node, &reply.message);
+                        }
+                        _ => self.calls.deliver(reply),
+                    }
+                }
+                _ => {}
+            }
+        }
+        // Under the lock of the phase, so that no node is retired between the check and the count [20].
+        if let Some(volume) = volume.as_ref().filter(|_| !acks.is_empty()) {
+            has_moved = volume.acknowledge_remote(&acks);
+        }
+        drop(phase);
+        self.changed.notify_all();
+        if let Some(volume) = volume.filter(|_| has_moved) {
+            volume.send_next();
+        }
+    }
+
+    /// One heartbeat.
+    pub(super) fn tick(&self, watch: &mut Watch) {
+        let writer = self.volume().and_then(|volume| self.watch(&volume, watch));
+        for endpoint in self.all_endpoints() {
+            endpoint.listen(TICK);
+            // Heartbeats would pile up behind what a silent server has not taken.
+            if endpoint.link(Lane::Log).is_idle() || endpoint.report(TICK * 5).is_some() {
+                endpoint.request(&Request::Heartbeat { writer });
+            }
+        }
+    }
+
+    /// Looks at the reports, and sends what the nodes lack. Returns what a heartbeat says.
+    fn watch(
+        &self,
+        volume: &EmbeddedVolume,
+        watch: &mut Watch,
+    ) -> Option<(aurora_proto::ClusterId, u64, Lsn)> {
+        let phase = self.phase.lock();
+        let (Phase::Writing(roster), None) = (&*phase, volume.failure()) else {
+            return None;
+        };
+        let was_mute = self.mute();
+        self.route(roster);
+        if was_mute != self.mute() {
+            volume.update_lost();
+        }
+        let (manifest, mut sends) = (&roster.manifest, Vec::new());
+        let points = (volume.vdl(), volume.numbered());
+        let (vdl, numbered) = std::mem::replace(&mut watch.points, points);
+        let is_stalled = vdl == points.0 && vdl < numbered;
+        for route in self.members().1.iter() {
+            let report = route.endpoint.report(TICK * 5);
+            let Some(report) = report.filter(|it| it.identity == Some(route.identity)) else {
+                continue;
+            };
+            if report.promised > manifest.epoch {
+                volume.fenced(report.promised);
+            } else if report.manifest_version < manifest.version {
+                route
+                    .endpoint
+                    .request(&Request::Configure(manifest.clone().into()));
+            }
+            // What gossip has brought a node is acknowledged only with the group's next batch, or on request.
+            let (node, writer) = (route.identity.node, volume.writer.lock());
+            let behind = roster.behind(&writer, node);
+            if !behind.is_empty() && !roster.uninstalled.contains(node) {
+                sends.push((node, roster.install(node, behind)));
+            }
+        }
+        roster.remind_of_epoch(&volume.writer.lock(), &mut sends);
+        if is_stalled {
+            roster.remind_of_batches(&volume.writer.lock(), &mut sends);
+            // The volume ignores acknowledgements while an injected crash is pending.
+            let ack = |(&(pg, node), &scl)| Ack {
+                pg,
+                node,
+                epoch: manifest.epoch,
+                scl,
+            };
+            volume.acknowledge_remote(&roster.scls.iter().map(ack).collect::<Vec<_>>());
+        }
+        let heartbeat = (manifest.cluster, manifest.epoch, points.0);
+        drop(phase);
+        sends.retain(|(node, _)| self.heard_within(TICK * 5).contains(*node));
+        self.remind(sends);
+        volume.send_next();
+        Some(heartbeat)
+    }
+
+    /// The nodes that have answered a heartbeat lately.
+    pub(super) fn heard_within(&self, limit: Duration) -> NodeSet {
+        Remote::serving(&self.members().1, limit)
+    }
+
+    pub(super) fn with_roster<T>(&self, read: impl FnOnce(&Roster) -> T) -> Option<T> {
+        match &*self.phase.lock() {
+            Phase::Writing(roster) => Some(read(roster)),
+            Phase::Idle | Phase::Recovering(..) => None,
+        }
+    }
+
+    pub(super) fn floor(&self) -> Lsn {
+        let floor = self.with_roster(|roster| roster.manifest.collection_floor);
+        floor.unwrap_or_default()
+    }
+
+    /// The nodes that can know the commits of a timeline: for an abandoned one, those that had all of it.
+    pub(super) fn informed_of(&self, history: &History) -> NodeSet {
+        let informed = self.with_roster(|Roster { manifest, .. }| {
+            let past = manifest
+                .abandoned
+                .iter()
+                .find(|past| past.history == *history);
+            let had_all = |id: &NodeId| {
+                let known = manifest.node(*id).map(|info| (*id, info.incarnation));
+                past.zip(known)
+                    .is_some_and(|(past, it)| past.complete.contains(&it))
+            };
+            let informed: NodeSet = manifest.members().iter().filter(had_all).collect();
+            // If none of them is left, the others know what there is to know.
+            Some(informed).filter(|it| !it.difference(self.mute()).is_empty())
+        });
+        let all = || self.members().1.iter().map(|it| it.identity.node).collect();
+        informed.flatten().unwrap_or_else(all)
+    }
+
+    /// The nodes that have everything, each with its incarnation. Nothing may be in flight.
+    pub(crate) fn complete(&self, volume: &EmbeddedVolume) -> Vec<(NodeId, u64)> {
+        let has_all = |roster: &Roster, node| roster.behind(&volume.writer.lock(), node).is_empty();
+        self.wait_for(CATCH_UP_LIMIT, |phase| {
+            let mut heard = self.heard_within(TICK * 5).iter();
+            heard.all(|node| matches!(phase, Phase::Writing(roster) if has_all(roster, node)))
+        });
+        let complete = self.with_roster(|roster| {
+            let nodes = roster
+                .manifest
+                .nodes
+                .iter()
+                .filter(|info| has_all(roster, info.id));
+            nodes.map(|info| (info.id, info.incarnation)).collect()
+        });
+        complete.unwrap_or_default()
+    }
+
+    /// What the writer knows of a node, for the status.
+    pub(crate) fn node(&self, id: NodeId) -> Option<RemoteNode> {
+        let members = self.members().1;
+        let route = members.iter().find(|route| route.identity.node == id)?;
+        let report = route.endpoint.report(self.silent_after);
+        let scls = self.with_roster(|roster| {
+            let groups = (0..roster.manifest.pgs.len() as u32).map(PgId);
+            groups.map(|pg| (pg, roster.scl(pg, id))).collect()
+        });
+        Some(RemoteNode {
+            address: route.endpoint.address.clone(),
+            is_lost: (report.as_ref()).is_some_and(|it| it.identity != Some(route.identity)),
+            report: report.filter(|_| !self.mute().contains(id)),
+            scls: scls.unwrap_or_default(),
+        })
+    }
+}

@@ -1,0 +1,49 @@
+//! Opens a distributed cluster: the lease and the manifest in etcd, then recovery over the network.
+
+use std::sync::Arc;
+
+use aurora_proto::MetaStore;
+
+use crate::error::Error;
+use crate::io::permissions::{FileMode, ModeDisk};
+use crate::meta::etcd_store::EtcdMetaStore;
+use crate::meta::manifest_store::{ManifestStore, Meta};
+use crate::options::OpenOptions;
+use crate::remote::Remote;
+use crate::startup::create::new_manifest;
+use crate::startup::open::{Opened, check_against};
+use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
+
+/// Opens the cluster, and creates it on empty nodes if there is none and the options allow it.
+pub(crate) fn open(remote: &Arc<Remote>, options: &OpenOptions) -> Result<Opened, Error> {
+    let store = EtcdMetaStore::new(remote.etcd.clone());
+    let found = store.read_latest()?;
+    match &found {
+        Some(manifest) => check_against(manifest, options)?,
+        None if options.create => {}
+        None => {
+            return Err(Error::NotACluster {
+                path: remote.url().into(),
+                expected: "the URL of a cluster that exists, or create=True".into(),
+                got: "a name that etcd does not know".into(),
+            });
+        }
+    }
+    let new = |nodes| new_manifest(options, nodes);
+    let manifest = remote.create(found, new, |version, next| Ok(store.cas(version, next)?))?;
+    let store = ManifestStore::Etcd(store);
+    let mut meta = Meta { store, manifest };
+    let writer = remote.recover(&mut meta, BYTES_IN_FLIGHT_MAX)?;
+    let disk = Arc::new(ModeDisk::new(FileMode::PRIVATE));
+    Ok(Opened {
+        site: Site::new(disk, remote.scratch.clone(), None),
+        meta: meta.store,
+        manifest: meta.manifest,
+        writer,
+        nodes: Vec::new(),
+        devices: Vec::new(),
+        jobs: Vec::new(),
+        read_only: None,
+        borrowed: None,
+    })
+}

@@ -1,0 +1,188 @@
+//! The commands of a distributed cluster that need no writer: a storage server, its certificates, and a survey.
+
+use std::ops::Deref;
+use std::path::Path;
+use std::sync::Arc;
+
+use aurora_net::{ClusterUrl, Server, ServerOptions, Survey, Tls};
+use aurora_node::Directory;
+use aurora_node::wire::{Identity, Report};
+use aurora_proto::NodeId;
+use aurora_store::{Disk, is_placeholder};
+
+use crate::error::Error;
+use crate::io::dir_lock::{DirectoryLock, LOCK_FILE};
+use crate::io::permissions::{FileMode, ModeDisk};
+
+/// How a storage node runs.
+#[derive(Clone, Debug)]
+pub struct NodeOptions<'a> {
+    /// Its Availability Zone.
+    pub zone: &'a str,
+    /// The `HOST:PORT` that it listens on.
+    pub listen: &'a str,
+    /// The `HOST:PORT` at which others reach it, if that differs.
+    pub advertise: Option<&'a str>,
+    /// The `aurora://` URL of its cluster.
+    pub url: &'a str,
+    /// The directory with the cluster's certificates.
+    pub tls: &'a Path,
+}
+
+/// A running storage node, which owns its directory until it is dropped.
+pub struct StorageNode {
+    server: Server,
+    _lock: DirectoryLock,
+}
+
+impl StorageNode {
+    /// Starts a node in a directory that is empty or holds a node.
+    ///
+    /// # Errors
+    /// [`Error::InvalidOption`], [`Error::NotACluster`], [`Error::AlreadyOpen`], or what the disk says.
+    pub fn start(dir: &Path, options: &NodeOptions<'_>) -> Result<StorageNode, Error> {
+        if !(1..=63).contains(&options.zone.trim().len()) {
+            let got = format!("{:?}", options.zone);
+            return Err(Error::invalid("zone", "a name of 1 to 63 bytes", got));
+        }
+        let options = ServerOptions {
+            zone: options.zone.into(),
+            listen: options.listen.into(),
+            advertise: options.advertise.map(Into::into),
+            url: ClusterUrl::parse("etcd", options.url)?,
+            tls: Tls::load(options.tls)?,
+        };
+        let (disk, io) = (ModeDisk::new(FileMode::PRIVATE), |it| Error::io(dir, it));
+        // The writer may erase what is here, so the directory must not hold anything else.
+        let names = disk
+            .exists(dir)
+            .then(|| disk.list(dir))
+            .transpose()
+            .map_err(io)?;
+        let is_own = |name: &str| name == LOCK_FILE || Directory::NAMES.contains(&name);
+        let names = names.unwrap_or_default();
+        let was_node = names.iter().any(|name| name == LOCK_FILE);
+        let is_foreign = |name: &&String| !(was_node && is_own(name) || is_placeholder(name));
+        if let Some(foreign) = names.iter().find(is_foreign) {
+            return Err(Error::NotACluster {
+                path: dir.into(),
+                expected: "an empty directory, or that of a storage node".into(),
+                got: format!("a directory with other files ({foreign})"),
+            });
+        }
+        disk.create_dir_all(dir).map_err(io)?;
+        let dir = dir.canonicalize().map_err(io)?;
+        crate::meta::layout::sync_name(&disk, &dir).map_err(io)?;
+        let lock = DirectoryLock::take(&dir, false, FileMode::PRIVATE)?;
+        Ok(StorageNode {
+            server: Server::start(Directory::new(Arc::new(disk), dir), options)?,
+            _lock: lock,
+        })
+    }
+}
+
+impl Deref for StorageNode {
+    type Target = Server;
+
+    fn deref(&self) -> &Server {
+        &self.server
+    }
+}
+
+/// Makes the certificates of a new distributed cluster. See [`aurora_net::make_certificates`].
+///
+/// # Errors
+/// [`Error::InvalidOption`] if the directory has certificates already, or cannot be written.
+pub fn make_certificates(dir: &Path, hosts: &[String]) -> Result<(), Error> {
+    Ok(aurora_net::make_certificates(dir, hosts)?)
+}
+
+/// A storage server, or a node that has none.
+#[derive(Clone, Debug)]
+pub struct ServerState {
+    /// Its `HOST:PORT`.
+    pub address: String,
+    /// Its Availability Zone, if that is known.
+    pub zone: String,
+    /// The node of the volume that it is, or should be.
+    pub node: Option<NodeId>,
+    /// `up`, `spare`, `lost`, `failed`, `corrupt`, `foreign` or `unreachable`.
+    pub state: &'static str,
+    /// Bytes of its layers and blobs.
+    pub bytes: u64,
+    /// Why it is unreachable or has failed.
+    pub detail: Option<String>,
+}
+
+/// A distributed cluster as seen from outside.
+#[derive(Clone, Debug)]
+pub struct ClusterState {
+    /// The process that holds the writer's lease.
+    pub writer: Option<String>,
+    /// The volume's epoch, once it is created.
+    pub epoch: Option<u64>,
+    /// The storage servers.
+    pub servers: Vec<ServerState>,
+}
+
+/// Asks etcd and the storage servers. Nothing is opened or changed.
+///
+/// # Errors
+/// [`Error::InvalidOption`]; [`Error::Unreachable`] without etcd.
+pub fn survey(url: &str, tls: &Path) -> Result<ClusterState, Error> {
+    let Survey {
+        manifest,
+        writer,
+        servers,
+    } = aurora_net::survey(ClusterUrl::parse("path", url)?, Tls::load(tls)?)?;
+    let manifest = manifest.as_ref();
+    let member = |report: &Report| {
+        report
+            .identity
+            .filter(|it| manifest.and_then(|m| Identity::of(m, it.node)) == Some(*it))
+    };
+    let found: Vec<NodeId> = servers
+        .values()
+        .flatten()
+        .filter_map(member)
+        .map(|it| it.node)
+        .collect();
+    let state = |(address, report): (&String, &Result<Report, String>)| {
+        let mut nodes = manifest.into_iter().flat_map(|it| &it.nodes);
+        let expected = nodes.find(|it| it.path == *address && !found.contains(&it.id));
+        let own = report.as_ref().ok().and_then(member);
+        let (state, detail) = match report {
+            Err(fault) => ("unreachable", Some(fault.clone())),
+            Ok(it) if it.failure.is_some() => ("failed", it.failure.clone()),
+            Ok(it) if own.is_some() => (if it.is_corrupt { "corrupt" } else { "up" }, None),
+            Ok(it)
+                if it
+                    .identity
+                    .is_some_and(|it| Some(it.cluster) != manifest.map(|m| m.cluster)) =>
+            {
+                ("foreign", None)
+            }
+            Ok(_) => (if expected.is_some() { "lost" } else { "spare" }, None),
+        };
+        let zone = report
+            .as_ref()
+            .ok()
+            .map(|it| &it.zone)
+            .or(expected.map(|it| &it.az));
+        ServerState {
+            address: address.clone(),
+            zone: zone.cloned().unwrap_or_default(),
+            node: own.map(|it| it.node).or(expected.map(|it| it.id)),
+            bytes: report.as_ref().map_or(0, |it| it.bytes),
+            state,
+            detail,
+        }
+    };
+    let servers = servers.iter().map(state).collect();
+    let epoch = manifest.map(|it| it.epoch);
+    Ok(ClusterState {
+        writer,
+        epoch,
+        servers,
+    })
+}
