@@ -357,6 +357,27 @@ def test_ctrl_c_ends_a_long_call(cluster_dir: Path, what: str):
     assert out.replace(b"calling\n", b"") == b"usable\n"
 
 
+def test_a_transaction_imports_no_module():
+    """A Ctrl-C during an import leaves the module broken. The first transaction imported asyncio, and so broke all."""
+    program = """
+    import sys
+    import aurora_engine as au
+
+    class Item(au.Row, key="id"):
+        id: int
+
+    db = au.open(memory=True)
+    items = db.create_table("items", Item)
+    before = set(sys.modules)
+    db.run(lambda tx: tx.upsert(items, Item(1)), token="first")
+    with db.transaction() as tx:
+        tx.get(items, 1)
+        tx.sql("SELECT now(), 1.5, gen_random_uuid(), '[]'::json FROM items").to_list()
+    assert (set(sys.modules) - before, "asyncio" in before) == (set(), False), set(sys.modules) - before
+    """
+    subprocess.run([sys.executable, "-c", textwrap.dedent(program)], check=True, timeout=PATIENCE_S)
+
+
 def test_ctrl_c_at_any_moment_of_a_commit(cluster_dir: Path):
     """Between two statements, in a commit, in a wait for its durability: the token tells what came of it."""
     program = """
