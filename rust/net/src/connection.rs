@@ -239,7 +239,7 @@ impl Connection {
             Err(_) => self.close(),
             // The counter cannot overflow, because the receiving thread resets it.
             Ok(()) if !output.is_idle() => {
-                drop(rustix::io::write(&self.wake, &1_u64.to_ne_bytes()))
+                let _ = rustix::io::write(&self.wake, &1_u64.to_ne_bytes());
             }
             Ok(()) => {}
         }

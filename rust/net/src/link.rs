@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::{TcpStream, ToSocketAddrs};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::Builder;
@@ -72,7 +73,9 @@ impl Dialer {
         let run = move || {
             while !link.is_closed.load(Ordering::Acquire) {
                 let opened = dialer.connect(&address, instance);
-                let ended = opened.and_then(|opened| link.serve(opened, &on_responses));
+                let serving = || opened.and_then(|opened| link.serve(opened, &on_responses));
+                let ended = catch_unwind(AssertUnwindSafe(serving))
+                    .unwrap_or_else(|_| Err(io::Error::other("its thread panicked")));
                 *link.connection.lock() = Err(ended.err().map(|error| error.to_string()));
                 std::thread::sleep(RECONNECT_AFTER);
             }

@@ -1,7 +1,8 @@
 //! The files of a storage server, which holds one node.
 //!
 //! ```text
-//!   volume   the manifest at the time of the assignment, for the page and segment sizes; written last and removed first
+//!   volume   the manifest at the time of the assignment, for the page and segment sizes, with the node's marks;
+//!            written last and removed first
 //!   wal/     the node's WAL
 //!   store/   its identity, layers and blobs
 //! ```
@@ -28,6 +29,27 @@ const VOLUME_BYTES_MAX: u64 = 64 << 20;
 /// The size of one message from node to node. Reading it delays the sender's acknowledgements.
 const PART_BYTES: u64 = 4 << 20;
 
+const MARKS_KEY: &str = "node.marks";
+
+/// How far a node has come. Whatever is behind these has lost something.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Marks {
+    /// The WAL has had at least so many groups. A WAL with a zeroed tail looks intact otherwise.
+    pub wal_groups: u64,
+    /// The newest version of the manifest that a writer has sent.
+    pub seen_version: u64,
+}
+
+impl Marks {
+    fn of(manifest: &Manifest) -> Option<Marks> {
+        let (groups, version) = manifest.config.get(MARKS_KEY)?.split_once(' ')?;
+        Some(Marks {
+            wal_groups: groups.parse().ok()?,
+            seen_version: version.parse().ok()?,
+        })
+    }
+}
+
 /// What a storage server's directory holds.
 #[derive(Debug)]
 pub enum Found {
@@ -36,7 +58,7 @@ pub enum Found {
     /// A node whose files are missing or corrupt. They stay until the server is assigned again.
     Lost(String),
     /// A node.
-    Node(Identity, Box<Host>),
+    Node(Identity, Box<Host>, Marks),
 }
 
 /// See the module.
@@ -60,12 +82,17 @@ impl Directory {
         &self.path
     }
 
+    /// Whether it holds no node, not even a lost one.
+    pub fn is_blank(&self) -> bool {
+        !self.disk.exists(&self.path.join(VOLUME))
+    }
+
     /// Opens the node and replays its WAL.
     ///
     /// # Errors
     /// Only what says nothing about the files: a newer format, missing permissions, exhausted resources.
     pub fn open(&self) -> Result<Found, HostError> {
-        if !self.disk.exists(&self.path.join(VOLUME)) {
+        if self.is_blank() {
             return Ok(Found::Blank);
         }
         match self.open_node() {
@@ -88,7 +115,12 @@ impl Directory {
         let found = NodeIdentity::read(&*self.disk, &dir)?;
         let (cluster, id, config) = (manifest.cluster, found.node, node_config(&manifest));
         let store = NodeStore::open(self.disk.clone(), &dir, cluster, id, config)?;
-        let wal = WalSet::open(self.wal(&manifest, id), KnownEnd::default())?;
+        let marks = Marks::of(&manifest).unwrap_or_default();
+        let end = KnownEnd {
+            groups: marks.wal_groups,
+            is_final: false,
+        };
+        let wal = WalSet::open(self.wal(&manifest, id), end)?;
         if !wal.is_complete {
             let faults = wal.set.faults().into_iter().map(|(_, fault)| fault);
             let faults = faults.collect::<Vec<_>>().join("; ");
@@ -101,7 +133,25 @@ impl Directory {
             node: id,
             incarnation: found.incarnation,
         };
-        Ok(Found::Node(identity, host(&manifest, wal.set, node).into()))
+        Ok(Found::Node(
+            identity,
+            host(&manifest, wal.set, node).into(),
+            marks,
+        ))
+    }
+
+    /// Records the marks of the directory's node.
+    pub fn write_marks(&self, marks: Marks) -> io::Result<()> {
+        let bytes = atomic_file::read(&*self.disk, &self.path.join(VOLUME), VOLUME_BYTES_MAX)?;
+        let mut manifest = Manifest::decode(&bytes).map_err(io::Error::other)?;
+        let text = format!("{} {}", marks.wal_groups, marks.seen_version);
+        manifest.config.insert(MARKS_KEY.into(), text);
+        self.write_volume(&manifest)
+    }
+
+    fn write_volume(&self, manifest: &Manifest) -> io::Result<()> {
+        let names = (VOLUME_TEMP, VOLUME);
+        atomic_file::replace(&*self.disk, &self.path, names, &manifest.encode()).map(drop)
     }
 
     /// Erases the directory's node and creates an empty one. A crash on the way leaves the directory blank.
@@ -117,9 +167,7 @@ impl Directory {
         let store = NodeStore::create(self.disk.clone(), &dir, own, config)?;
         let mut node = Node::new(identity.node, Some(store));
         node.begin_empty(manifest)?;
-        let names = (VOLUME_TEMP, VOLUME);
-        atomic_file::replace(&*self.disk, &self.path, names, &manifest.encode())
-            .map_err(io_error(&self.path))?;
+        self.write_volume(manifest).map_err(io_error(&self.path))?;
         Ok(host(manifest, wal, node))
     }
 

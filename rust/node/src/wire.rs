@@ -92,6 +92,8 @@ pub struct Report {
     pub promised: u64,
     /// The version of the manifest that it has; 0 for none.
     pub manifest_version: u64,
+    /// The newest version that it has ever had, also before a restart.
+    pub seen_version: u64,
     /// Why it answers no messages for now, such as a full disk.
     pub failure: Option<String>,
     /// Whether it has found corruption in its files.

@@ -14,6 +14,7 @@ mod upkeep;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::{Builder, JoinHandle};
@@ -189,7 +190,11 @@ fn accept(state: &Arc<State>, listener: &TcpListener) {
             let state = state.clone();
             // Without a thread the socket closes, and the peer tries again.
             let thread = Builder::new().name("aurora-node".into());
-            let _ = thread.spawn(move || serve(&state, (socket, peer), stranger));
+            let _ = thread.spawn(move || {
+                let serving = AssertUnwindSafe(|| serve(&state, (socket, peer), stranger));
+                // A panic may have left the node half changed.
+                catch_unwind(serving).unwrap_or_else(|_| state.halt());
+            });
         }
     }
 }

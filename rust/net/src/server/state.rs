@@ -3,12 +3,13 @@
 //! Lock order: [`State::slot`], [`Served::background`], [`Served::wal`], [`Served::host`]. The other locks are leaves.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use aurora_node::wire::{Identity, Report};
-use aurora_node::{Directory, Found, Host, HostError, Out};
+use aurora_node::{Directory, Found, Host, HostError, Marks, Out};
 use aurora_proto::Manifest;
 use parking_lot::{Condvar, Mutex, RwLock};
 
@@ -23,7 +24,7 @@ const UNFLUSHED_BYTES_MAX: u64 = 128 << 20;
 
 /// See the module.
 pub(super) struct State {
-    directory: Directory,
+    pub(super) directory: Directory,
     zone: String,
     pub(super) dialer: Dialer,
     /// Requests and upkeep hold it for reading. It is written to replace the node.
@@ -61,10 +62,12 @@ pub(super) struct Served {
     pub(super) is_corrupt: AtomicBool,
     /// Its bytes and its layers, as of the last count.
     pub(super) size: Mutex<(u64, u64)>,
+    /// The marks that are on disk.
+    marks: Mutex<Marks>,
 }
 
 impl Served {
-    fn new(identity: Identity, host: Host) -> Box<Served> {
+    fn new(identity: Identity, host: Host, marks: Marks) -> Box<Served> {
         Box::new(Served {
             identity,
             background: Mutex::default(),
@@ -76,7 +79,31 @@ impl Served {
             promised: AtomicU64::new(0),
             is_corrupt: AtomicBool::new(false),
             size: Mutex::default(),
+            marks: Mutex::new(marks),
         })
+    }
+
+    /// Writes the marks if there is a new manifest or, `with_wal`, if the WAL has grown.
+    pub(super) fn mark(&self, directory: &Directory, with_wal: bool) -> io::Result<()> {
+        let before = *self.marks.lock();
+        let seen_version = before.seen_version.max(self.peers.lock().version());
+        if seen_version == before.seen_version && !with_wal {
+            return Ok(());
+        }
+        let wal_groups = {
+            let (_wal, host) = (self.wal.lock(), self.host.lock());
+            let log = host.log.as_ref();
+            log.map_or(before.wal_groups, |log| log.position().groups())
+        };
+        let marks = Marks {
+            wal_groups,
+            seen_version,
+        };
+        if marks != before {
+            directory.write_marks(marks)?;
+            *self.marks.lock() = marks;
+        }
+        Ok(())
     }
 
     /// Stops the node after a failure of its disk. What it has in memory may promise more than the disk has.
@@ -158,9 +185,9 @@ impl State {
                 ));
                 Slot::Blank
             }
-            Found::Node(identity, host) => {
+            Found::Node(identity, host, marks) => {
                 self.events.info(format!("opened {}", name(identity)));
-                Slot::Served(Served::new(identity, *host))
+                Slot::Served(Served::new(identity, *host, marks))
             }
         };
         Ok(())
@@ -190,7 +217,7 @@ impl State {
         match self.directory.create(identity, &manifest) {
             Ok(host) => {
                 self.events.info(format!("created {}", name(identity)));
-                *slot = Slot::Served(Served::new(identity, host));
+                *slot = Slot::Served(Served::new(identity, host, Marks::default()));
             }
             Err(error) => self.events.warn(format!("cannot create the node: {error}")),
         }
@@ -212,6 +239,7 @@ impl State {
             identity: Some(served.identity),
             promised,
             manifest_version,
+            seen_version: manifest_version.max(served.marks.lock().seen_version),
             failure: served.failure.lock().clone(),
             is_corrupt: served.is_corrupt.load(Ordering::Relaxed),
             bytes,
@@ -231,11 +259,22 @@ impl State {
         !*is_stopped
     }
 
-    /// Closes the node. When this returns, nothing is written to the directory any more.
-    pub(super) fn stop(&self) {
+    /// Tells every thread to end.
+    pub(super) fn halt(&self) {
         *self.is_stopped.lock() = true;
         self.stopping.notify_all();
-        *self.slot.write() = Slot::Blank;
+    }
+
+    /// Closes the node. When this returns, nothing is written to the directory any more.
+    pub(super) fn stop(&self) {
+        self.halt();
+        let mut slot = self.slot.write();
+        if let Slot::Served(served) = std::mem::replace(&mut *slot, Slot::Blank)
+            && let Err(error) = served.mark(&self.directory, true)
+        {
+            self.events
+                .warn(format!("cannot record the end of the WAL: {error}"));
+        }
     }
 }
 

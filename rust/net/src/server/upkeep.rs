@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aurora_node::{Caller, HostError, ToNode, compact};
-use aurora_proto::NodeId;
+use aurora_proto::{NodeId, VolumeState};
 use aurora_redo::PgId;
 use aurora_store::{NodeStore, Roots};
 
@@ -14,6 +14,8 @@ use crate::server::state::{Served, Slot, State};
 const TICK: Duration = Duration::from_millis(100);
 /// Slower work is done in one of so many rounds: counting bytes, and opening a node again after a failure.
 const SLOW_EVERY: u64 = 10;
+/// The end of the WAL is recorded, and a node that could not be read is tried again, in one of so many rounds.
+const RARE_EVERY: u64 = 100;
 /// Records are flushed when they take this much memory, or this much of the WAL.
 const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
 const FLUSH_AT_WAL_BYTES: u64 = 40 << 20;
@@ -39,10 +41,19 @@ pub(super) fn run(state: &State) {
     while state.sleep(TICK) {
         let is_slow = turn.round % SLOW_EVERY == 0;
         turn.round += 1;
+        let is_rare = turn.round % RARE_EVERY == 0;
+        if is_rare {
+            retry_lost(state);
+        }
         let failure = match &*state.slot.read() {
             Slot::Blank => None,
             Slot::Served(served) => {
-                if let Err(fault) = tend(served, &mut turn, is_slow) {
+                let mark = |()| {
+                    served
+                        .mark(&state.directory, is_rare)
+                        .map_err(|it| it.to_string())
+                };
+                if let Err(fault) = tend(served, &mut turn, is_slow).and_then(mark) {
                     served.fail(&mut served.host.lock(), fault);
                 }
                 served.failure.lock().clone()
@@ -50,6 +61,18 @@ pub(super) fn run(state: &State) {
         };
         if let Some(fault) = failure.filter(|_| is_slow) {
             reopen(state, &fault);
+        }
+    }
+}
+
+/// The read error that made a node count as lost may have passed.
+fn retry_lost(state: &State) {
+    if matches!(*state.slot.read(), Slot::Blank) && !state.directory.is_blank() {
+        let mut slot = state.slot.write();
+        if matches!(*slot, Slot::Blank) && !state.is_stopped() {
+            state
+                .load(&mut slot)
+                .unwrap_or_else(|it| state.events.warn(it));
         }
     }
 }
@@ -113,7 +136,9 @@ fn roots(served: &Served) -> Option<Roots> {
     let manifest = served.peers.lock().manifest.clone()?;
     let host = served.host.lock();
     let node = host.nodes.get(&served.identity.node)?;
-    let is_current = node.promised == manifest.epoch && *node.history == manifest.history;
+    let is_open = manifest.state != VolumeState::Recovering;
+    let is_current =
+        is_open && node.promised == manifest.epoch && *node.history == manifest.history;
     (is_current && node.installed == manifest.epoch && !host.has_pending_reference()).then(|| {
         Roots {
             histories: manifest.histories().cloned().map(Arc::new).collect(),

@@ -230,8 +230,11 @@ impl Host {
         outs: &mut Vec<Out>,
     ) -> Stored {
         let (pg, epoch) = (batch.pg, batch.epoch);
-        let begun = self.nodes.get(&id).and_then(|node| node.filling.get(&pg));
-        let begun = begun.filter(|it| it.epoch == epoch).copied();
+        // Records from another peer may have filled the range of a transfer meanwhile.
+        let begun = self.nodes.get(&id).and_then(|node| {
+            let is_needed = |it: &&Filling| it.epoch == epoch && it.gap.upto > node.scl(pg);
+            node.filling.get(&pg).filter(is_needed).copied()
+        });
         match (pages.map(|pages| (pages.resume, pages.next())), begun) {
             // Every round of gossip offers the first part again, which resumes a transfer that has stalled.
             (Some((None, Some(_))), Some(begun)) => return Stored::Partly(begun),

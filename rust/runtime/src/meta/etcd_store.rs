@@ -9,9 +9,15 @@ use parking_lot::Mutex;
 
 use crate::error::Error;
 
+/// The stored manifest names its author. Two processes that recover at once make the same edit, and each must be able
+/// to tell whether its own write won.
+const AUTHOR_KEY: &str = "author";
+
 /// See the module. A manifest must be read before it is changed.
 pub(crate) struct EtcdMetaStore {
     etcd: Arc<Etcd>,
+    /// The random number that names this process.
+    author: u64,
     known: Mutex<Known>,
 }
 
@@ -24,9 +30,13 @@ struct Known {
 }
 
 impl EtcdMetaStore {
-    pub(crate) fn new(etcd: Arc<Etcd>) -> EtcdMetaStore {
+    pub(crate) fn new(etcd: Arc<Etcd>, author: u64) -> EtcdMetaStore {
         let known = Mutex::default();
-        EtcdMetaStore { etcd, known }
+        EtcdMetaStore {
+            etcd,
+            author,
+            known,
+        }
     }
 
     /// Whether the next writer may find a change that failed.
@@ -53,7 +63,11 @@ impl EtcdMetaStore {
     }
 
     fn write(&self, next: &Manifest) -> Result<(), Error> {
-        let (mut known, bytes) = (self.known.lock(), next.encode());
+        let mut signed = next.clone();
+        signed
+            .config
+            .insert(AUTHOR_KEY.into(), self.author.to_string());
+        let (mut known, bytes) = (self.known.lock(), signed.encode());
         if !known.in_doubt.contains(&bytes) {
             known.in_doubt.push(bytes.clone());
         }
@@ -74,7 +88,7 @@ impl EtcdMetaStore {
                 None => {
                     let url = self.etcd.url();
                     let detail = format!(
-                        "{url}: the manifest is missing from etcd; restore etcd from a snapshot"
+                        "{url}: the manifest is missing from etcd; bring back etcd's data directory"
                     );
                     return Err(Error::Unreachable { detail });
                 }

@@ -39,13 +39,14 @@ use parking_lot::{Condvar, Mutex, RwLock};
 
 use crate::error::Error;
 use crate::io::permissions::{FileMode, ModeDisk};
+use crate::meta::etcd_store::EtcdMetaStore;
 use crate::options::{LEASE_DEFAULT, OpenOptions, RemoteOptions};
 use crate::remote::calls::Calls;
 use crate::remote::endpoint::Endpoint;
 use crate::remote::placement::Route;
 use crate::remote::writing::Watch;
 use crate::util::random::random_u64;
-use crate::volume::EmbeddedVolume;
+use crate::volume::{EmbeddedVolume, Failure};
 
 /// The interval between two heartbeats.
 const TICK: Duration = Duration::from_millis(100);
@@ -55,7 +56,7 @@ pub(crate) const PROBE_EVERY: u64 = 64;
 /// See the module.
 pub(crate) struct Remote {
     this: Weak<Remote>,
-    pub(crate) etcd: Arc<Etcd>,
+    etcd: Arc<Etcd>,
     dialer: Dialer,
     /// Names this process to the nodes.
     instance: u64,
@@ -156,6 +157,10 @@ impl Remote {
         self.etcd.url().to_string()
     }
 
+    pub(crate) fn manifest_store(&self) -> EtcdMetaStore {
+        EtcdMetaStore::new(self.etcd.clone(), self.instance)
+    }
+
     /// Whether etcd answered lately. Background work does not wait for it otherwise.
     pub(crate) fn etcd_answers(&self) -> bool {
         self.etcd_answers.load(Ordering::Relaxed)
@@ -167,6 +172,12 @@ impl Remote {
 
     fn is_closed(&self) -> bool {
         self.is_closed.load(Ordering::Acquire)
+    }
+
+    /// Whether the waits for nodes should end. A cluster that closes waits for its recovery before it closes this.
+    fn is_closing(&self) -> bool {
+        let failure = self.volume().and_then(|volume| volume.failure());
+        self.is_closed() || matches!(failure, Some(Failure::Closed))
     }
 
     fn unavailable(&self, detail: impl ToString) -> Error {

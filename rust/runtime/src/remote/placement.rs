@@ -13,7 +13,7 @@ use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
 
 use crate::error::Error;
 use crate::remote::endpoint::{Endpoint, Lane};
-use crate::remote::{Phase, Remote};
+use crate::remote::{Phase, Remote, TICK};
 use crate::util::clock::wall_us;
 
 /// How long a server may take to erase its directory and create a node.
@@ -132,7 +132,7 @@ impl Remote {
     pub(super) fn wait_for(&self, limit: Duration, is_done: impl Fn(&Phase) -> bool) -> bool {
         let (begun, mut phase) = (Instant::now(), self.phase.lock());
         while !is_done(&phase) {
-            if begun.elapsed() >= limit || self.is_closed() {
+            if begun.elapsed() >= limit || self.is_closing() {
                 return false;
             }
             self.changed.wait_for(&mut phase, LOOK_EVERY.min(limit));
@@ -163,6 +163,20 @@ impl Remote {
         for route in members.iter() {
             let frames = frames.get(&route.identity.node).into_iter().flatten();
             route.endpoint.link(Lane::Log).send(frames);
+        }
+    }
+
+    /// Sends a manifest to the nodes that have not reported it yet.
+    pub(super) fn configure(&self, manifest: &Manifest) {
+        for route in self.members().1.iter() {
+            let lacks = |it: Report| {
+                it.identity == Some(route.identity) && it.manifest_version < manifest.version
+            };
+            if route.endpoint.report(TICK * 5).is_some_and(lacks) {
+                route
+                    .endpoint
+                    .request(&Request::Configure(manifest.clone().into()));
+            }
         }
     }
 

@@ -153,7 +153,6 @@ impl Remote {
         }
         roster.retire(nodes);
         self.route(roster);
-        volume.update_lost();
         true
     }
 

@@ -1,13 +1,14 @@
 //! Creates a volume on storage servers, and recovers it [11].
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 use aurora_coordinator::{Opener, Patience, Progress};
 use aurora_node::wire::Request;
 use aurora_node::{Caller, Reply, ToInstance};
-use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Replacement, WriterStart};
+use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo, NodeSet, Replacement, WriterStart};
 
 use crate::error::Error;
 use crate::meta::manifest_store::Meta;
@@ -25,6 +26,8 @@ const REPEAT_EVERY: Duration = Duration::from_millis(50);
 /// How long the fence may take, and the copying of the first attempt. Each further attempt may copy twice as long.
 const ATTEMPT_LIMIT: Duration = Duration::from_secs(30);
 const ATTEMPTS_MAX: u32 = 10;
+/// A recovery gives up after so many attempts in which no node has stored anything.
+const FRUITLESS_ATTEMPTS_MAX: u32 = 2;
 
 impl Remote {
     /// Gives a volume its six nodes, unless it has them. `new` makes the first manifest.
@@ -97,7 +100,7 @@ impl Remote {
         let holders = reports.filter(|report| report.identity.is_some()).count();
         if holders > 0 {
             return self.unavailable(format!(
-                "etcd has no manifest of this cluster, but {holders} of its nodes hold data; restore etcd from a snapshot, \
+                "etcd has no manifest of this cluster, but {holders} of its nodes hold data; bring back etcd's data directory, \
                  or empty the nodes' directories to start a new cluster"
             ));
         }
@@ -116,7 +119,7 @@ impl Remote {
 
     /// Waits for a report of every server. Once `is_enough`, it waits for the others only briefly.
     fn probe(&self, is_enough: impl Fn(&Remote) -> bool) {
-        let is_silent = |it: &std::sync::Arc<super::Endpoint>| {
+        let is_silent = |it: &Arc<super::Endpoint>| {
             it.report(self.silent_after).is_none() && it.fault().is_none()
         };
         let is_complete = |_: &Phase| {
@@ -137,6 +140,7 @@ impl Remote {
         in_flight_max: u64,
     ) -> Result<WriterStart, Error> {
         *self.phase.lock() = Phase::Idle;
+        let mut fruitless = 0;
         for attempt in 0..ATTEMPTS_MAX {
             self.list_servers()?;
             let (replace, spares) = self.survey(&meta.manifest)?;
@@ -159,16 +163,64 @@ impl Remote {
             };
             let opener =
                 Opener::new(&meta.manifest, &replace, patience, 0).map_err(Error::corrupt)?;
-            if let Some(opener) = self.drive(opener, &opening)?
+            let stored = self.stored_bytes();
+            let peers = self.addressed(opening, meta.manifest.version);
+            if let Some(opener) = self.drive(opener, &peers)?
                 && let Some(plan) = opener.plan()
             {
                 meta.advance(plan.opened().map_err(Error::corrupt)?)?;
                 return Ok(plan.writer_start(&meta.manifest, in_flight_max));
             }
+            fruitless += u32::from(self.stored_bytes() == stored);
+            if fruitless == FRUITLESS_ATTEMPTS_MAX {
+                break;
+            }
         }
         Err(self.unavailable(
             "the nodes cannot copy records to each other; check the network between them",
         ))
+    }
+
+    fn stored_bytes(&self) -> u64 {
+        let members = self.members().1;
+        let reports = members
+            .iter()
+            .filter_map(|it| it.endpoint.report(Duration::MAX));
+        reports.map(|report| report.bytes).sum()
+    }
+
+    /// What the nodes need to reach each other during a recovery: their new incarnations and present addresses.
+    ///
+    /// It has the `version` that etcd has, so that the manifest which ends the recovery replaces it.
+    fn addressed(&self, mut opening: Manifest, version: u64) -> Manifest {
+        for (info, route) in opening.nodes.iter_mut().zip(self.members().1.iter()) {
+            info.path.clone_from(&route.endpoint.address);
+        }
+        Manifest { version, ..opening }
+    }
+
+    /// Refuses a manifest that is older than one which a node has seen. It would hide commits, and reuse their LSNs.
+    fn check_is_newest(&self, manifest: &Manifest) -> Result<(), Error> {
+        let endpoints = self.all_endpoints();
+        let reports = endpoints
+            .iter()
+            .filter_map(|it| it.report(self.silent_after));
+        let own = reports.filter(|it| it.identity.is_some_and(|it| it.cluster == manifest.cluster));
+        let seen = own.fold((0, 0), |(epoch, version), it| {
+            (it.promised.max(epoch), it.seen_version.max(version))
+        });
+        let is_behind = |it: &Manifest| it.epoch < seen.0 || it.version < seen.1;
+        if !is_behind(manifest) {
+            return Ok(());
+        }
+        match self.manifest_store().read_latest()? {
+            Some(stored) if !is_behind(&stored) => Err(Error::Fenced { by: stored.epoch }),
+            _ => Err(Error::corrupt(format!(
+                "{}: etcd has an older manifest than the storage nodes have seen, as after a restore from a snapshot; \
+                 nothing was changed; bring back etcd's current data directory",
+                self.url()
+            ))),
+        }
     }
 
     /// Finds the nodes, and the spares to rebuild those that are missing. Nothing is changed if they are too few.
@@ -183,6 +235,7 @@ impl Remote {
         };
         serving(self);
         self.probe(|remote| is_quorum(serving(remote)));
+        self.check_is_newest(manifest)?;
         let alive = serving(self);
         let (mut spares, mut members) = (self.spares_of(manifest), alive);
         let (mut replace, mut chosen) = (Vec::new(), Vec::new());
@@ -248,7 +301,7 @@ impl Remote {
         let outcome = loop {
             let (mut phase, mut sends) = (self.phase.lock(), Vec::new());
             let opener = match &mut *phase {
-                Phase::Recovering(opener, None) if !self.is_closed() => opener,
+                Phase::Recovering(opener, None) if !self.is_closing() => opener,
                 Phase::Recovering(_, Some(by)) => break Err(Error::Fenced { by: *by }),
                 _ => break Err(Error::Closed),
             };
@@ -264,6 +317,7 @@ impl Remote {
                 Err(error) => break Err(Error::corrupt(error)),
             }
             drop(phase);
+            self.configure(manifest);
             self.remind(sends);
             self.wait_for(REPEAT_EVERY, |phase| match phase {
                 Phase::Recovering(it, None) => it

@@ -107,13 +107,17 @@ impl Remote {
         let members = self.routes_of(&roster.manifest);
         let serving = Remote::serving(&members, self.silent_after);
         let all = roster.manifest.members().iter();
-        *self.routes.write() = Routes {
+        let mute = all.filter(|id| !serving.contains(*id) || roster.is_retired(*id));
+        let mute = mute.collect();
+        let routes = Routes {
             caller: roster.caller(self.instance),
-            mute: all
-                .filter(|id| !serving.contains(*id) || roster.is_retired(*id))
-                .collect(),
+            mute,
             members: members.into(),
         };
+        let before = std::mem::replace(&mut *self.routes.write(), routes);
+        if let Some(volume) = self.volume().filter(|_| before.mute != mute) {
+            volume.update_lost();
+        }
     }
 
     /// Runs in the thread of a link.
@@ -190,11 +194,8 @@ impl Remote {
         let (Phase::Writing(roster), None) = (&*phase, volume.failure()) else {
             return None;
         };
-        let was_mute = self.mute();
         self.route(roster);
-        if was_mute != self.mute() {
-            volume.update_lost();
-        }
+        self.configure(&roster.manifest);
         let (manifest, mut sends) = (&roster.manifest, Vec::new());
         let points = (volume.vdl(), volume.numbered());
         let (vdl, numbered) = std::mem::replace(&mut watch.points, points);
@@ -206,10 +207,6 @@ impl Remote {
             };
             if report.promised > manifest.epoch {
                 volume.fenced(report.promised);
-            } else if report.manifest_version < manifest.version {
-                route
-                    .endpoint
-                    .request(&Request::Configure(manifest.clone().into()));
             }
             // What gossip has brought a node is acknowledged only with the group's next batch, or on request.
             let (node, writer) = (route.identity.node, volume.writer.lock());
@@ -295,6 +292,8 @@ impl Remote {
 
     /// What the writer knows of a node, for the status.
     pub(crate) fn node(&self, id: NodeId) -> Option<RemoteNode> {
+        // A node that the status shows as unreachable must be so for the next commit too.
+        self.with_roster(|roster| self.route(roster));
         let members = self.members().1;
         let route = members.iter().find(|route| route.identity.node == id)?;
         let report = route.endpoint.report(self.silent_after);

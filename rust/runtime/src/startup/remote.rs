@@ -6,7 +6,6 @@ use aurora_proto::MetaStore;
 
 use crate::error::Error;
 use crate::io::permissions::{FileMode, ModeDisk};
-use crate::meta::etcd_store::EtcdMetaStore;
 use crate::meta::manifest_store::{ManifestStore, Meta};
 use crate::options::OpenOptions;
 use crate::remote::Remote;
@@ -16,7 +15,7 @@ use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
 
 /// Opens the cluster, and creates it on empty nodes if there is none and the options allow it.
 pub(crate) fn open(remote: &Arc<Remote>, options: &OpenOptions) -> Result<Opened, Error> {
-    let store = EtcdMetaStore::new(remote.etcd.clone());
+    let store = remote.manifest_store();
     let found = store.read_latest()?;
     match &found {
         Some(manifest) => check_against(manifest, options)?,

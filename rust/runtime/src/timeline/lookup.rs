@@ -2,7 +2,7 @@
 
 use aurora_node::CommitQuery;
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, Membership, NodeId, NodeSet, Volume};
+use aurora_proto::{Manifest, Membership, NodeId, Volume};
 use aurora_redo::History;
 use aurora_store::CommitPoint;
 use serde::{Deserialize, Serialize};
@@ -166,16 +166,11 @@ impl Timeline {
                 .nodes
                 .iter()
                 .filter(|it| complete.contains(&(it.id, it.incarnation)));
-            let known = same
+            let mute = self.volume.mute();
+            return same
                 .map(|it| it.id)
-                .collect::<NodeSet>()
-                .difference(self.volume.mute());
-            // The recovery that follows must find one of them, whichever nodes fail meanwhile.
-            let is_quorum = manifest
-                .pgs
-                .iter()
-                .all(|pg| pg.write_quorum().satisfied(known));
-            return known.iter().filter(|_| is_quorum).collect();
+                .filter(|id| !mute.contains(*id))
+                .collect();
         }
         let same = |node: &Node| complete.contains(&(node.id(), node.info.incarnation));
         let nodes = self.volume.nodes();
