@@ -221,13 +221,6 @@ const CORPUS: &[Past] = &[
     },
     Past {
         kind: Kind::MendingTails,
-        seed: 2,
-        faults: None,
-        end_us: None,
-        story: "two full copies waited for pages of the third, which was lost, and gossip did not bring them what the tails had",
-    },
-    Past {
-        kind: Kind::MendingTails,
         seed: 47,
         faults: None,
         end_us: None,

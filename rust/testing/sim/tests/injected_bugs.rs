@@ -24,7 +24,25 @@ const fn known(bug: InjectedBug, kind: Kind, seed: u64, says: &'static str) -> K
 
 /// One world for each mistake, found by `aurora-sim --mutations --planted NAME --kind KIND`. What a seed means changes with whatever
 /// changes a history: then another is looked for, and the checker that finds it is compared with the one that did.
-const KNOWN: [Known; 113] = [
+const KNOWN: [Known; 116] = [
+    known(
+        InjectedBug::In(Bug::LateAckOfLostNode),
+        Kind::Mending,
+        0,
+        "renewal: a node counts for what it lacks",
+    ),
+    known(
+        InjectedBug::In(Bug::LateAckOfMovedCopy),
+        Kind::Managed,
+        0,
+        "renewal: a node counts for what it lacks",
+    ),
+    known(
+        InjectedBug::In(Bug::IncompleteCopyServes),
+        Kind::Database(Workload::Append),
+        15,
+        "[5] record # of page # follows",
+    ),
     known(
         InjectedBug::In(Bug::UnknownSlotReused),
         Kind::Shared,
@@ -280,8 +298,8 @@ const KNOWN: [Known; 113] = [
     known(
         InjectedBug::FenceIgnored,
         Kind::Database(Workload::Ring),
-        0,
-        "[12] i# of e# acknowledges Numbered {",
+        3,
+        "[10] Numbered {",
     ),
     known(
         InjectedBug::HistoryIgnored,
@@ -298,8 +316,8 @@ const KNOWN: [Known; 113] = [
     known(
         InjectedBug::RecoveryFromTwo,
         Kind::Pages,
-        18,
-        "[10] i# cannot recover: pg#: the records after LSN # up to LSN # are on none of the copies",
+        50,
+        "page # at # of n#: expected",
     ),
     known(
         InjectedBug::NoReplication,
@@ -412,8 +430,8 @@ const KNOWN: [Known; 113] = [
     known(
         InjectedBug::SplitInTwoParts,
         Kind::Database(Workload::Indexes),
-        15,
-        "indexes: at # by_tag has # rows and the table #: it lacks",
+        33,
+        "indexes: at # by_owner has # rows and the table #: it lacks",
     ),
     known(
         InjectedBug::PanicAtStart,
@@ -676,7 +694,7 @@ const KNOWN: [Known; 113] = [
     known(
         InjectedBug::In(Bug::ForkWithoutBlobs),
         Kind::Branches,
-        0,
+        3,
         "[clone] clone # in memory at m# cannot",
     ),
     known(

@@ -1,6 +1,7 @@
 //! The decoders, each with valid inputs to begin from.
 
 mod changes;
+mod node;
 mod page;
 mod proto;
 mod redo;
@@ -75,6 +76,7 @@ pub fn all() -> Vec<Target> {
     all.extend(scan::targets());
     all.extend(shared::targets());
     all.extend(changes::targets());
+    all.extend(node::targets());
     all
 }
 

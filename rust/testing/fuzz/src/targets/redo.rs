@@ -8,7 +8,7 @@ use super::Target;
 use super::samples::{ID, PAGE_BYTES, leaf, row, schema};
 
 #[path = "../../../../redo/tests/samples/mod.rs"]
-mod samples;
+pub(super) mod samples;
 
 pub fn targets() -> Vec<Target> {
     let lists = samples::Lists::new();

@@ -66,11 +66,6 @@ impl<E> Queue<E> {
         Some(entry.event)
     }
 
-    /// These events do not happen after all.
-    pub fn cancel(&mut self, is_meant: impl Fn(&E) -> bool) {
-        self.heap.retain(|Reverse(entry)| !is_meant(&entry.event));
-    }
-
     /// Nothing is to come any more.
     pub fn clear(&mut self) {
         self.heap.clear();
