@@ -17,6 +17,9 @@ FORMAT_4 = FORMAT_2.with_name("4")
 # tests/changes/test_stored_log.py. The fuzzer starts from the files `*.reply`, which that log sends to a replica.
 # "mysql" is `create_sample` of tests/mysql/test_stored_tables.py.
 FORMAT_5 = FORMAT_2.with_name("5")
+# The directory of `aurora-engine up`, without its certificates and logs, of format version 6, which has storage
+# servers: `create_sample` of tests/distributed/test_stored_nodes.py.
+FORMAT_6 = FORMAT_2.with_name("6")
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 
 

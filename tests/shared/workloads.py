@@ -45,12 +45,12 @@ def prepare(db: au.Cluster) -> None:
 class Client:
     """Threads that run transactions. Any error but a retryable one ends them, ``CommitUnknown`` included."""
 
-    def __init__(self, db: au.Cluster, workload: str, journal: Path) -> None:
+    def __init__(self, db: au.Cluster, workload: str, journal: Path, term: int = 0) -> None:
         self.db, self.work = db, getattr(self, workload)
         self.accounts, self.ledger = db.table("accounts", Account), db.table("ledger", Entry)
         self.lists, self.first_list = db.table("lists", Numbers), 0
         self.journal = journal.open("ab", buffering=0)
-        self.numbers, self.committed = itertools.count(os.getpid() << 32), 0
+        self.numbers, self.committed = itertools.count(os.getpid() << 32 | term << 20), 0
         self.done, pool = threading.Event(), ThreadPoolExecutor(THREADS)
         self.threads = [pool.submit(self.keep_working, random.Random(f"{journal.name} {n}")) for n in range(THREADS)]
 

@@ -45,7 +45,7 @@ class Member:
         return self.process.pid if self.process and self.process.poll() is None else None
 
     def start(self) -> None:
-        """Starts it in a session of its own, so that Ctrl-C reaches only the parent, which stops the members in order."""
+        """Starts it in its own session, so that Ctrl-C reaches only the parent, which stops the members in order."""
         self.stop()
         with self.log.open("ab") as log, self._output.open("wb") as output:
             self.process = subprocess.Popen(

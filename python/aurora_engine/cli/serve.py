@@ -178,7 +178,7 @@ def _run_instance(
 
 
 def _run_distributed(options: argparse.Namespace, server: ServerOptions) -> NoReturn:
-    """Serves whenever this process is the writer. A standby keeps its ports closed, so that clients try the next host."""
+    """Serves whenever this process is the writer. A standby keeps its ports closed, so clients try the next host."""
     prepare_process(options.log_level)
     tls = tls_directory(options.tls)
     while True:

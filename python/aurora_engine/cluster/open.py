@@ -196,8 +196,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     cluster_class = None if instance_class is None else instance(instance_class)
     if parallel_query not in ("off", "auto", "force"):
         raise invalid_option("parallel_query", '"off", "auto" or "force"', parallel_query)
-    if cache_bytes is None and cluster_class is not None:
-        cache_bytes = cluster_class.cache_bytes
+    cache_bytes = cluster_class.cache_bytes if cache_bytes is None and cluster_class is not None else cache_bytes
     for option, size in (
         ("cache_bytes", cache_bytes), ("page_bytes", page_bytes), ("segment_bytes", segment_bytes),
         ("background_bytes_per_s", background_bytes_per_s), ("conflict_bytes", conflict_bytes),
@@ -217,8 +216,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         raise invalid_option("window", "a datetime.timedelta", window)
     check_flag("shared", shared)
     _check_replicas(replicas, detection, shared=shared)
-    lease = None if remote else lease
-    sharing = shared_options(shared=shared, role=role, name=name, tier=tier, writers=writers, lease=lease)
+    sharing = shared_options(
+        shared=shared, role=role, name=name, tier=tier, writers=writers, lease=None if remote else lease
+    )
     _check_drill(backup_drill)
     drill_directory = check_drill_directory(backup_drill_directory)
     placed = None if nodes is None else _placements(directory, nodes)

@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Self
 
 from aurora_engine._util.arguments import check_flag, check_number, cluster_path, invalid_option, path_of, seconds_of
+from aurora_engine._util.urls import is_url
 from aurora_engine.change_log import POSITION_MAX
 from aurora_engine.cluster.change_log import ChangeLogging
-from aurora_engine._util.urls import is_url
 from aurora_engine.exceptions import (
     ChangeLogOff,
     ChangeLogRewound,

@@ -13,7 +13,7 @@ def survey(url: str, tls: str) -> dict[str, Any]:
     """The writer, the epoch and the servers, with a rendering under ``text``."""
     writer, epoch, servers = _engine.survey(url, tls)
     names = ("address", "zone", "node", "state", "bytes", "detail")
-    nodes = [dict(zip(names, server, strict=True)) for server in servers]
+    nodes: list[dict[str, Any]] = [dict(zip(names, server, strict=True)) for server in servers]
     nodes.sort(key=lambda node: (node["node"] is None, node["node"], node["address"]))
     made = "not created yet" if epoch is None else f"epoch {epoch}"
     lines = [f"{url}: {made}, {f'the writer is {writer}' if writer else 'no writer'}"]

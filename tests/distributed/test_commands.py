@@ -1,0 +1,90 @@
+"""The commands ``up``, ``node``, ``certs`` and ``status``."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import stat
+import subprocess
+from pathlib import Path
+
+import psycopg
+import pytest
+
+from aurora_engine.cli import main
+from tests.cli.serving import ask, has_exited
+from tests.distributed.deployment import Deployment, up
+from tests.support import PATIENCE_S, eventually
+
+
+def answers(url: str) -> bool:
+    try:
+        return ask(url, "SELECT 1") == 1
+    except psycopg.OperationalError:
+        return False
+
+
+@pytest.mark.crash
+def test_up_restarts_its_members_and_keeps_its_data(tmp_path: Path, capsys) -> None:
+    directory = tmp_path / "shop"
+    with up(directory, "--trust") as (process, first):
+        ask(first["url"], "CREATE TABLE t AS SELECT 1 AS n")
+        assert main(["up", str(directory)]) == 2
+        assert "is up already" in capsys.readouterr().err
+        for name in ("az1-a", "writer"):
+            os.kill(first["pids"][name], signal.SIGKILL)
+            assert eventually(lambda name=name: has_exited(first["pids"][name]))
+        assert eventually(lambda: answers(first["url"]), every_s=0.1)
+        ask(first["url"], "INSERT INTO t VALUES (2)")
+
+        def states() -> list[str]:
+            assert main(["status", first["cluster_url"], "--tls", first["tls"], "--json"]) == 0
+            return [node["state"] for node in json.loads(capsys.readouterr().out)["nodes"]]
+
+        assert eventually(lambda: states() == ["up"] * 6, every_s=0.1)
+        pids = json.loads((directory / "up.json").read_text())["pids"].values()
+        process.kill()
+        assert eventually(lambda: all(map(has_exited, pids)))
+    with up(directory, "--trust") as (process, second):
+        assert ask(second["url"], "SELECT sum(n) FROM t") == 3
+        process.send_signal(signal.SIGINT)
+        assert process.wait(PATIENCE_S) == 0
+        assert all(map(has_exited, second["pids"].values()))
+
+
+def test_a_directory_with_other_files_is_left_alone(bare: Deployment, capsys) -> None:
+    (bare.directory / "az1-a" / "store").mkdir(parents=True)
+    assert main(["up", str(bare.directory / "az1-a")]) == 2
+    done = subprocess.run(bare.node_command("az1-a", 0), capture_output=True, text=True, check=False)
+    for message in (capsys.readouterr().err, done.stderr):
+        assert "it is a directory with other files (store)" in message
+    assert [path.name for path in (bare.directory / "az1-a").iterdir()] == ["store"]
+
+
+def test_a_node_refuses_what_is_taken_or_unreachable(bare: Deployment) -> None:
+    bare.start("az1-a")
+    port = bare.addresses["az1-a"].rpartition(":")[2]
+    for command, fault in (
+        (bare.node_command("az1-a", 0), "is already open in process"),
+        (bare.node_command("az1-b", port), "--listen: expected a free HOST:PORT"),
+        ([*bare.node_command("az1-b", 0), "--advertise", "0.0.0.0:7400"], "--advertise: expected the HOST:PORT"),
+        ([*bare.node_command("az1-b", 0), "--etcd", "127.0.0.1:1"], "--etcd: expected a URL such as"),
+    ):
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        assert (done.returncode, fault in done.stderr) == (2, True), done.stderr
+
+
+def test_certificates_are_private_and_never_replaced(tls: Path, capsys) -> None:
+    before = {path.name: path.read_bytes() for path in tls.iterdir()}
+    assert main(["certs", str(tls)]) == 2
+    assert "a directory without certificates" in capsys.readouterr().err
+    assert {path.name: path.read_bytes() for path in tls.iterdir()} == before
+    assert {stat.S_IMODE(path.stat().st_mode) for path in tls.iterdir()} == {0o600}
+
+
+def test_serve_refuses_flags_of_the_other_kind_of_cluster(tmp_path: Path, capsys) -> None:
+    assert main(["serve", "aurora://127.0.0.1:1/shop", "--replicas", "2"]) == 2
+    assert "--replicas applies only to a cluster in a directory" in capsys.readouterr().err
+    assert main(["serve", str(tmp_path / "shop"), "--lease", "2"]) == 2
+    assert "--lease applies only to an aurora:// URL" in capsys.readouterr().err

@@ -1,0 +1,150 @@
+"""What an embedded cluster does, a distributed one does too, or refuses with a reason."""
+
+from __future__ import annotations
+
+import asyncio
+import datetime as dt
+
+import pyarrow as pa
+import pytest
+
+import aurora_engine as au
+from aurora_engine import col
+from aurora_engine import exceptions as ex
+from tests.distributed.deployment import Deployment, insert, keys, wait_for_event, wait_until_whole
+from tests.support import eventually
+
+
+def test_commits_loads_and_queries_outlive_every_process(cluster: Deployment) -> None:
+    rows = 40_000
+    db = cluster.open(segment_bytes=1 << 20, page_bytes=16 << 10, replicas=1)
+    db.enable_change_log()
+    stream = db.change_stream(timeout=0.5)
+    insert(db, range(20))
+    assert [len(list(commit)) for commit in stream][-20:] == [1] * 20
+    db.disable_change_log()
+    db.load("big", pa.table({"id": range(rows), "text": [f"{n * n:040}" for n in range(rows)]}), key="id")
+    db.sql("UPDATE big SET text = 'changed' WHERE id % 10000 = 0")
+    assert db.status().segments > 2
+
+    async def commit_together() -> None:
+        await asyncio.gather(*(db.aio.sql("INSERT INTO t VALUES ($1, $2)", [n, f"row {n}"]) for n in range(20, 40)))
+
+    asyncio.run(commit_together())
+    db.failover()
+    insert(db, range(40, 50))
+    db.close()
+    cluster.kill(*cluster.nodes)
+    cluster.start(*cluster.nodes)
+
+    db = cluster.open(create=False, parallel_query="force")
+    assert keys(db) == list(range(50))
+    assert db.sql("SELECT count(*), sum(id) FROM big").to_list() == [(rows, rows * (rows - 1) // 2)]
+    changed = db.scan("big").filter(col("text") == "changed").to_dicts()
+    assert sorted(row["id"] for row in changed) == [0, 10_000, 20_000, 30_000]
+    wait_until_whole(db)
+    assert db.status().fault_domains == "6 storage nodes in 3 zones on 1 host"
+
+
+def test_backtrack_goes_back_and_forward_and_to_a_snapshot(cluster: Deployment) -> None:
+    db = cluster.open()
+    insert(db, range(5))
+    db.snapshot("five")
+    insert(db, range(5, 10))
+    ten, time_of_ten = db.vdl, dt.datetime.now(dt.UTC)
+    insert(db, range(10, 15))
+    fifteen = db.vdl
+    with db.view(at=time_of_ten) as view:
+        assert view.sql("SELECT count(*) FROM t").to_list() == [(10,)]
+    wait_until_whole(db)
+    cluster.kill("az1-a")
+    for target, count in ((ten, 10), (fifteen, 15), ("five", 5)):
+        db.backtrack(to=target)
+        assert keys(db) == list(range(count))
+    insert(db, range(100, 102))
+    # This node has missed three timelines.
+    cluster.start("az1-a")
+    wait_until_whole(db)
+    db.close()
+    cluster.kill("az2-a", "az3-a")
+    assert keys(cluster.open()) == [0, 1, 2, 3, 4, 100, 101]
+
+
+def test_a_snapshot_on_an_abandoned_timeline_outlives_three_rebuilds(cluster: Deployment) -> None:
+    db = cluster.open()
+    insert(db, range(3))
+    db.snapshot("three")
+    insert(db, range(3, 6))
+    db.snapshot("six")
+    wait_until_whole(db)
+    db.backtrack(to="three")
+    for count, name in enumerate(("az1-a", "az2-a", "az3-a"), 1):
+        cluster.wipe(name)
+        wait_for_event(db, "node replaced", count)
+        wait_until_whole(db)
+    db.backtrack(to="six")
+    assert keys(db) == list(range(6))
+
+
+def test_an_injected_crash_of_the_writer_goes_through_a_recovery(cluster: Deployment) -> None:
+    db = cluster.open(detection=dt.timedelta(milliseconds=50))
+    insert(db, range(3))
+    epoch = db.status().epoch
+    db.faults.crash_writer()
+    assert eventually(lambda: any(event.what == "failover" for event in db.events()))
+    insert(db, range(3, 6))
+    assert (keys(db), db.status().epoch > epoch) == (list(range(6)), True)
+
+
+def test_what_needs_the_nodes_in_this_process_is_refused(cluster: Deployment, tmp_path) -> None:
+    with pytest.raises(ex.NotACluster, match="a name that etcd does not know"):
+        cluster.open(create=False)
+    unsupported = {"shared": True, "read_only": True, "tails": True, "wal": "zone", "backup": tmp_path / "backup"}
+    for option, value in unsupported.items():
+        with pytest.raises(ex.InvalidOption, match=f"option {option}: .*does not support"):
+            cluster.open(**{option: value})
+    db = cluster.open(region="north")
+    insert(db, range(1))
+    calls = [
+        lambda: db.clone(memory=True),
+        lambda: db.add_node("az1", tmp_path / "more"),
+        lambda: db.faults.az_down("az1").__enter__(),
+        lambda: db.create_region_replica(tmp_path / "replica", region="south"),
+    ]
+    for call in calls:
+        with pytest.raises(ex.InvalidOption, match="distributed cluster"):
+            call()
+    db.close()
+    with pytest.raises(ex.RegionMismatch):
+        cluster.open(region="south")
+    assert keys(cluster.open()) == [0]
+
+
+@pytest.mark.parametrize(
+    ("url", "fault"),
+    [
+        ("aurora://", "a URL such as"),
+        ("aurora://127.0.0.1:1", "a URL such as"),
+        ("aurora://127.0.0.1:port/shop", "a URL such as"),
+        ("aurora://me@127.0.0.1/shop", "a URL such as"),
+        ("aurora://127.0.0.1:1/a/b", "cluster name"),
+        ("aurora://127.0.0.1:1/shop?tls=off", "no parameter but"),
+    ],
+)
+def test_a_bad_url_is_refused(url: str, fault: str, tls) -> None:
+    with pytest.raises(ex.InvalidOption, match=fault):
+        au.open(url, tls=tls)
+
+
+def test_bad_certificates_are_refused_before_anything_is_reached(tmp_path, monkeypatch) -> None:
+    monkeypatch.delenv("AURORA_TLS", raising=False)
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(ex.InvalidOption, match="pass tls= or set AURORA_TLS"):
+        au.open("aurora://127.0.0.1:1/shop")
+    with pytest.raises(ex.InvalidOption, match=r"ca\.pem"):
+        au.open("aurora://127.0.0.1:1/shop", tls=tmp_path)
+    with pytest.raises(ex.InvalidOption, match="applies to a distributed cluster"):
+        au.open("shop", tls=tmp_path)
+    with pytest.raises(ex.InvalidOption, match="takes the URL"):
+        au.restore(tmp_path, "aurora://127.0.0.1:1/shop")
+    assert list(tmp_path.iterdir()) == []

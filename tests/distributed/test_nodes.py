@@ -1,0 +1,174 @@
+"""Storage nodes that die, hang, move, and lose or corrupt their files."""
+
+from __future__ import annotations
+
+import datetime as dt
+import signal
+
+import pyarrow as pa
+import pytest
+
+from aurora_engine import exceptions as ex
+from tests.distributed.deployment import (
+    NAMES,
+    Deployment,
+    check_wide,
+    fill_wide,
+    insert,
+    keys,
+    wait_for_event,
+    wait_until_whole,
+)
+from tests.support import eventually, remove
+
+pytestmark = pytest.mark.crash
+
+
+def test_a_zone_may_fail_and_one_more_node_loses_nothing(cluster: Deployment) -> None:
+    db = cluster.open()
+    insert(db, range(10))
+    cluster.kill("az1-a", "az1-b")
+    insert(db, range(10, 20))
+    cluster.kill("az2-a")
+    assert eventually(lambda: sum(node.state == "unreachable" for node in db.status().nodes) == 3)
+    with pytest.raises(ex.QuorumLost, match="3 of 6 copies left"):
+        insert(db, range(20, 21))
+    assert keys(db) == list(range(20))
+    db.close()
+
+    epoch = cluster.survey()["epoch"]
+    with pytest.raises(ex.QuorumLost, match=cluster.addresses["az2-a"]):
+        cluster.open()
+    assert cluster.survey()["epoch"] == epoch
+    # The three that are left fill a spare, and the four are a write quorum.
+    cluster.start("az2-c")
+    db = cluster.open()
+    insert(db, range(20, 25))
+    assert keys(db) == list(range(25))
+
+
+def test_stopped_nodes_delay_neither_commits_nor_reads(cluster: Deployment) -> None:
+    with cluster.open() as db:
+        insert(db, range(10))
+    # Whichever copy a read prefers, one of these pairs has it.
+    for first, zone in ((10, "az1"), (20, "az2"), (30, "az3")):
+        with cluster.open() as db:
+            wait_until_whole(db)
+            cluster.signal(signal.SIGSTOP, f"{zone}-a", f"{zone}-b")
+            insert(db, range(first, first + 10))
+            assert keys(db) == list(range(first + 10))
+        cluster.signal(signal.SIGCONT, *NAMES)
+
+
+def test_nodes_restart_one_by_one_at_new_addresses(cluster: Deployment) -> None:
+    db = cluster.open()
+    for number, name in enumerate(NAMES):
+        cluster.signal(signal.SIGTERM, name)
+        assert cluster.nodes[name].wait() == 0
+        insert(db, range(5 * number, 5 * number + 5))
+        cluster.start(name, moved=True)
+        wait_until_whole(db)
+    assert {node.path for node in db.status().nodes} == set(cluster.addresses.values())
+    assert not [event for event in db.events() if event.what == "node replaced"]
+    db.close()
+    assert keys(cluster.open()) == list(range(30))
+
+
+def test_every_node_is_rebuilt_from_pages_after_its_records_were_collected(cluster: Deployment) -> None:
+    db = cluster.open(window=dt.timedelta(0))
+    db.load("big", pa.table({"id": range(20_000), "twice": range(0, 40_000, 2)}), key="id")
+    insert(db, range(10))
+    fill_wide(db)
+    end = db.vdl
+    assert eventually(lambda: db.status().points.floor >= end)
+    for zone in ("az1", "az2", "az3"):
+        wait_until_whole(db)
+        replaced = sum(event.what == "node replaced" for event in db.events())
+        # One loses its directory while it runs.
+        remove(cluster.directory / f"{zone}-a" / "store")
+        cluster.wipe(f"{zone}-b")
+        wait_for_event(db, "node replaced", replaced + 2)
+    wait_until_whole(db)
+    db.close()
+    db = cluster.open()
+    assert keys(db) == list(range(10))
+    assert db.sql("SELECT count(*) FROM big WHERE twice = 2 * id").to_list() == [(20_000,)]
+    check_wide(db)
+
+
+def test_a_spare_of_the_same_zone_replaces_a_dead_node(cluster: Deployment) -> None:
+    db = cluster.open(replace_after=0.2)
+    insert(db, range(10))
+    cluster.start("az1-c", "az2-c")
+    cluster.kill("az2-a")
+    wait_for_event(db, "node replaced")
+    wait_until_whole(db)
+    assert cluster.addresses["az2-c"] in {node.path for node in db.status().nodes}
+    # The old node no longer counts.
+    cluster.start("az2-a")
+    spares = {node["address"] for node in cluster.survey()["nodes"] if node["state"] == "spare"}
+    assert spares == {cluster.addresses["az1-c"], cluster.addresses["az2-a"]}
+    cluster.kill("az3-a", "az3-b")
+    insert(db, range(10, 20))
+    assert keys(db) == list(range(20))
+
+
+def test_three_lost_disks_are_rebuilt_under_a_running_writer(cluster: Deployment) -> None:
+    db = cluster.open(detection=dt.timedelta(milliseconds=50))
+    insert(db, range(10))
+    cluster.wipe("az1-a", "az1-b", "az3-a")
+    wait_for_event(db, "node replaced", 2)
+    wait_until_whole(db)
+    insert(db, range(10, 20))
+    assert keys(db) == list(range(20))
+
+
+def test_a_recovery_copies_records_between_nodes_that_have_all_moved(cluster: Deployment) -> None:
+    with cluster.open() as db:
+        insert(db, range(3))
+        cluster.kill("az1-a", "az1-b")
+        insert(db, range(3, 6))
+    cluster.kill(*NAMES[2:])
+    # Three of these five have the last rows, and a write quorum must have them before the cluster opens.
+    cluster.start(*NAMES[:5], moved=True)
+    assert keys(cluster.open()) == list(range(6))
+
+
+def test_a_wal_whose_end_was_zeroed_does_not_count(cluster: Deployment) -> None:
+    with cluster.open() as db:
+        insert(db, range(50))
+        wait_until_whole(db)
+    cluster.signal(signal.SIGTERM, "az1-a")
+    assert cluster.nodes["az1-a"].wait() == 0
+    for segment in (cluster.directory / "az1-a" / "wal").iterdir():
+        data = segment.read_bytes()
+        assert any(data[4096:8192])
+        segment.write_bytes(data[:4096].ljust(len(data), b"\0"))
+    cluster.start("az1-a")
+    assert sorted(node["state"] for node in cluster.survey()["nodes"]) == ["lost"] + ["up"] * 5
+
+
+def test_four_lost_disks_are_reported_and_the_rest_is_kept(cluster: Deployment) -> None:
+    with cluster.open() as db:
+        insert(db, range(3))
+    cluster.wipe(*NAMES[:4])
+    with pytest.raises(ex.QuorumLost, match="2 of 6 copies left"):
+        cluster.open()
+    assert sorted(node["state"] for node in cluster.survey()["nodes"]) == ["lost"] * 4 + ["up"] * 2
+
+
+def test_a_node_with_a_corrupt_layer_is_rebuilt(cluster: Deployment) -> None:
+    db = cluster.open()
+    fill_wide(db)
+    layers = cluster.directory / "az1-a" / "store" / "layers"
+    assert eventually(lambda: any(layers.glob("layer-*")))
+    cluster.signal(signal.SIGSTOP, "az1-a")
+    for layer in layers.glob("layer-*"):
+        with layer.open("r+b") as file:
+            file.seek(layer.stat().st_size // 3)
+            file.write(b"\xa5" * 512)
+    cluster.signal(signal.SIGCONT, "az1-a")
+    wait_for_event(db, "node replaced")
+    wait_until_whole(db)
+    assert "had corrupt files" in next(event.detail for event in db.events() if event.what == "node replaced")
+    check_wide(db)

@@ -1,0 +1,83 @@
+"""A node lets in only members of its cluster, and survives whatever they send."""
+
+from __future__ import annotations
+
+import contextlib
+import random
+import socket
+import ssl
+import struct
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+import aurora_engine as au
+from aurora_engine import exceptions as ex
+from aurora_engine.cli import main
+from tests.distributed.deployment import Deployment
+from tests.support import PATIENCE_S, damaged, eventually
+
+HEARTBEAT = b"\x01\x00"
+
+
+def frame(body: bytes) -> bytes:
+    return struct.pack("<I", len(body)) + body
+
+
+def hello(cluster: str, version: int = 1) -> bytes:
+    return frame(bytes([version, len(cluster)]) + cluster.encode() + b"\x00")
+
+
+@contextlib.contextmanager
+def connected(bare: Deployment, certificates: Path | None) -> Iterator[ssl.SSLSocket]:
+    context = ssl.create_default_context(cafile=bare.tls / "ca.pem")
+    if certificates:
+        context.load_cert_chain(certificates / "member.pem", certificates / "member.key")
+    host, _, port = bare.addresses["az1-a"].rpartition(":")
+    with (
+        socket.create_connection((host, int(port)), timeout=PATIENCE_S) as plain,
+        context.wrap_socket(plain, server_hostname="aurora-member") as secure,
+    ):
+        yield secure
+
+
+def is_answered(bare: Deployment, certificates: Path | None, data: bytes) -> bool:
+    """Whether the node sends a report, which has its zone, before it ends the connection."""
+    received = b""
+    with contextlib.suppress(ssl.SSLError, ConnectionError), connected(bare, certificates) as peer:
+        peer.sendall(data)
+        while b"az1" not in received and (more := peer.recv(4096)):
+            received += more
+    return b"az1" in received
+
+
+def test_only_a_member_of_the_cluster_is_answered(bare: Deployment, tmp_path: Path) -> None:
+    bare.start("az1-a")
+    other = tmp_path / "other"
+    assert main(["certs", str(other)]) == 0
+    request = hello(bare.name) + frame(HEARTBEAT)
+    refused = [
+        (None, request, "no certificates"),
+        (other, request, "invalid peer certificate"),
+        (bare.tls, hello("another") + frame(HEARTBEAT), 'belongs to cluster "another"'),
+        (bare.tls, hello(bare.name, version=2) + frame(HEARTBEAT), "protocol version 2"),
+        (bare.tls, struct.pack("<I", 2000), "exceeds the limit of 1024"),
+        (bare.tls, hello(bare.name) + b"\xff" * 4, "a frame of 4294967295 bytes"),
+        (bare.tls, hello(bare.name) + frame(b"\x63") + frame(HEARTBEAT), "invalid frame"),
+    ]
+    for certificates, data, reason in refused:
+        assert not is_answered(bare, certificates, data)
+        assert eventually(lambda reason=reason: reason in bare.log("az1-a")), bare.log("az1-a")
+    assert is_answered(bare, bare.tls, request)
+    with pytest.raises(ex.ClusterUnreachable, match="invalid peer certificate"):
+        au.open(bare.url, tls=other)
+
+
+def test_damaged_frames_do_not_harm_a_node(bare: Deployment) -> None:
+    bare.start("az1-a")
+    dice = random.Random(35)
+    for _ in range(60):
+        with contextlib.suppress(ssl.SSLError, ConnectionError), connected(bare, bare.tls) as peer:
+            peer.sendall(damaged(hello(bare.name) + frame(HEARTBEAT) + frame(dice.randbytes(40)), dice))
+    assert is_answered(bare, bare.tls, hello(bare.name) + frame(HEARTBEAT))
