@@ -64,7 +64,7 @@ PROBE := benches/peers/probe
 PROBE_SOURCES := $(wildcard $(PROBE)/src/*.rs) $(PROBE)/Cargo.toml $(PROBE)/Cargo.lock $(PROBE)/pyproject.toml
 PYTHON_PATHS := $(wildcard python tests tools examples benches)
 # Crates that run under AddressSanitizer: all that hold or parse raw bytes, without the Python binding.
-ASAN_CRATES := page redo proto control store scan files engine backup runtime session datum
+ASAN_CRATES := page redo proto control store node coordinator net scan files engine backup runtime session datum
 
 ##@ Use it
 .PHONY: help
@@ -80,6 +80,11 @@ demo: $(VENV)/.package ## Load TPC-H data, commit from threads, lose an AZ, kill
 	$(PIP_INSTALL) -c requirements/dev.txt polars pyarrow tpchgen-cli
 	@if test -e $(VENV)/.engine; then $(MAKE) $(VENV)/.engine; else $(MAKE) demo-engine; fi
 	$(PY) examples/demo.py $(DEMO_ARGS)
+
+.PHONY: demo-cluster
+demo-cluster: $(VENV)/.package postgres ## pgbench on six storage processes and a writer: kill a zone, then the writer, and lose nothing
+	@if test -e $(VENV)/.engine; then $(MAKE) $(VENV)/.engine; else $(MAKE) demo-engine; fi
+	$(PY) examples/distributed.py
 
 ##@ Check it
 # Each kind of test leaves cores idle while it waits for disks, timers or its last case, so they run side by side.
@@ -234,8 +239,12 @@ mariadb: ## Install Debian's MariaDB, the peer of the MySQL benchmarks, and sysb
 	@PATH="$$PATH:/usr/sbin" command -v mariadbd >/dev/null || $(call APT_INSTALL,mariadb-server-core)
 	@command -v sysbench >/dev/null || $(call APT_INSTALL,sysbench)
 
+.PHONY: etcd
+etcd: ## Install Debian's etcd, which holds the manifest of a distributed cluster, if there is none
+	@command -v etcd >/dev/null || $(call APT_INSTALL,etcd-server)
+
 .PHONY: clients
-clients: postgres $(VENV)/.mysqlclient ## Install the clients that the server's tests run, where they are missing; JDBC_JAR=path names the driver
+clients: postgres etcd $(VENV)/.mysqlclient ## Install the clients that the server's tests run, where they are missing; JDBC_JAR=path names the driver
 	@command -v javac >/dev/null || $(call APT_INSTALL,default-jdk-headless)
 	@test -f "$${JDBC_JAR:-/usr/share/java/postgresql.jar}" || $(call APT_INSTALL,libpostgresql-jdbc-java)
 	@command -v sysbench >/dev/null || $(call APT_INSTALL,sysbench)

@@ -51,6 +51,7 @@ nav:
       - how-to/change-data-capture.md
       - how-to/disaster-recovery.md
       - how-to/operate-nodes.md
+      - how-to/run-on-several-machines.md
       - how-to/test-with-faults.md
   - Reference:
       - reference/guarantees.md
@@ -98,6 +99,7 @@ nav:
       - design/repair-and-membership.md
       - design/replicas-and-failover.md
       - design/shared-mode.md
+      - design/distributed.md
       - design/timelines.md
       - design/backup.md
       - design/change-log.md

@@ -29,6 +29,7 @@ def test_every_example_is_run_here() -> None:
         "fastapi_service.py",
         "dashboard.py",
         "demo.py",
+        "distributed.py",
         "failover.py",
         "undo.py",
         "backup.py",
@@ -58,6 +59,10 @@ def test_backup(tmp_path: Path) -> None:
     assert "accounts: 1,000 rows, matches the source: True" in out
     assert "rows: 1000" in out
     assert "rows after the mistake: 500" in out
+
+
+def test_distributed(tmp_path: Path) -> None:
+    assert "commits acknowledged, 0 lost" in run("distributed.py", "1", cwd=tmp_path)
 
 
 def test_lose_a_region(tmp_path: Path) -> None:

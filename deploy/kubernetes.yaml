@@ -1,0 +1,135 @@
+# Six storage nodes in three zones, and a writer with a standby. See docs/how-to/run-on-several-machines.md.
+#
+# Before you apply it:
+# - Replace zone-a, zone-b and zone-c with values of your label topology.kubernetes.io/zone.
+# - Replace the image with one that has aurora-engine installed, and set the URL of your etcd.
+# - kubectl create secret generic aurora-tls --from-file=certs
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: aurora}
+data:
+  AURORA_URL: aurora://etcd-0.etcd:2379,etcd-1.etcd:2379,etcd-2.etcd:2379/shop
+  AURORA_TLS: /etc/aurora/certs
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: aurora-node}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: aurora-node}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: aurora-zone-a}
+spec:
+  replicas: 2
+  serviceName: aurora-node
+  selector: {matchLabels: {app: aurora-node, zone: zone-a}}
+  template:
+    metadata: {labels: {app: aurora-node, zone: zone-a}}
+    spec:
+      nodeSelector: {topology.kubernetes.io/zone: zone-a}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: aurora-node}}}
+      containers:
+        - name: node
+          image: aurora-engine
+          command: [aurora-engine, node, /data/node, --zone=zone-a, --etcd=$(AURORA_URL), "--listen=$(POD_IP):7400"]
+          envFrom: [configMapRef: {name: aurora}]
+          env: [{name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}]
+          readinessProbe: {tcpSocket: {port: 7400}}
+          volumeMounts: [{name: data, mountPath: /data}, {name: tls, mountPath: /etc/aurora/certs, readOnly: true}]
+      volumes: [{name: tls, secret: {secretName: aurora-tls}}]
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 100Gi}}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: aurora-zone-b}
+spec:
+  replicas: 2
+  serviceName: aurora-node
+  selector: {matchLabels: {app: aurora-node, zone: zone-b}}
+  template:
+    metadata: {labels: {app: aurora-node, zone: zone-b}}
+    spec:
+      nodeSelector: {topology.kubernetes.io/zone: zone-b}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: aurora-node}}}
+      containers:
+        - name: node
+          image: aurora-engine
+          command: [aurora-engine, node, /data/node, --zone=zone-b, --etcd=$(AURORA_URL), "--listen=$(POD_IP):7400"]
+          envFrom: [configMapRef: {name: aurora}]
+          env: [{name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}]
+          readinessProbe: {tcpSocket: {port: 7400}}
+          volumeMounts: [{name: data, mountPath: /data}, {name: tls, mountPath: /etc/aurora/certs, readOnly: true}]
+      volumes: [{name: tls, secret: {secretName: aurora-tls}}]
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 100Gi}}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: aurora-zone-c}
+spec:
+  replicas: 2
+  serviceName: aurora-node
+  selector: {matchLabels: {app: aurora-node, zone: zone-c}}
+  template:
+    metadata: {labels: {app: aurora-node, zone: zone-c}}
+    spec:
+      nodeSelector: {topology.kubernetes.io/zone: zone-c}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: aurora-node}}}
+      containers:
+        - name: node
+          image: aurora-engine
+          command: [aurora-engine, node, /data/node, --zone=zone-c, --etcd=$(AURORA_URL), "--listen=$(POD_IP):7400"]
+          envFrom: [configMapRef: {name: aurora}]
+          env: [{name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}]
+          readinessProbe: {tcpSocket: {port: 7400}}
+          volumeMounts: [{name: data, mountPath: /data}, {name: tls, mountPath: /etc/aurora/certs, readOnly: true}]
+      volumes: [{name: tls, secret: {secretName: aurora-tls}}]
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 100Gi}}}
+---
+# A standby keeps its port closed, so only the writer is ready and gets the service's connections. A rolling update
+# would wait for the standby for ever.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: aurora-writer}
+spec:
+  replicas: 2
+  strategy: {type: Recreate}
+  selector: {matchLabels: {app: aurora-writer}}
+  template:
+    metadata: {labels: {app: aurora-writer}}
+    spec:
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: topology.kubernetes.io/zone, labelSelector: {matchLabels: {app: aurora-writer}}}
+      containers:
+        - name: writer
+          image: aurora-engine
+          command: [aurora-engine, serve, $(AURORA_URL), --host=0.0.0.0]
+          envFrom: [configMapRef: {name: aurora}]
+          readinessProbe: {tcpSocket: {port: 5432}, periodSeconds: 1}
+          volumeMounts: [{name: tls, mountPath: /etc/aurora/certs, readOnly: true}]
+      volumes: [{name: tls, secret: {secretName: aurora-tls}}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: aurora}
+spec:
+  selector: {app: aurora-writer}
+  ports: [{name: postgresql, port: 5432}]
