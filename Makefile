@@ -245,6 +245,7 @@ etcd: ## Install Debian's etcd, which holds the manifest of a distributed cluste
 
 .PHONY: clients
 clients: postgres etcd $(VENV)/.mysqlclient ## Install the clients that the server's tests run, where they are missing; JDBC_JAR=path names the driver
+	@PATH="$$PATH:/usr/sbin" command -v ip >/dev/null || $(call APT_INSTALL,iproute2)
 	@command -v javac >/dev/null || $(call APT_INSTALL,default-jdk-headless)
 	@test -f "$${JDBC_JAR:-/usr/share/java/postgresql.jar}" || $(call APT_INSTALL,libpostgresql-jdbc-java)
 	@command -v sysbench >/dev/null || $(call APT_INSTALL,sysbench)

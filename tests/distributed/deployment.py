@@ -100,8 +100,12 @@ class Deployment:
         self.stack.callback(lambda: process.stdout.closed or kill(process))
         return process
 
+    def host(self, _name: str) -> str:
+        return "127.0.0.1"
+
     def node_command(self, name: str, port: int | str) -> list[str]:
-        where = ["--zone", name[:3], "--etcd", self.url, "--tls", str(self.tls), "--listen", f"127.0.0.1:{port}"]
+        host = self.host(name)
+        where = ["--zone", name[:3], "--etcd", self.url, "--tls", str(self.tls), "--listen", f"{host}:{port}"]
         return [*COMMAND, "node", str(self.directory / name), *where, "--json"]
 
     def start(self, *names: str, moved: bool = False) -> None:

@@ -35,10 +35,7 @@ class Faults:
     def add_contender(self) -> None:
         name, cluster = next(self.names), self.cluster
         arguments = [cluster.url, str(cluster.tls), self.workload, str(self.journals / name)]
-        self.contenders[name] = cluster.run(name, *self.python(name), "-m", "tests.distributed.contender", *arguments)
-
-    def python(self, _name: str) -> list[str]:
-        return [sys.executable]
+        self.contenders[name] = cluster.run(name, sys.executable, "-m", "tests.distributed.contender", *arguments)
 
     def commits(self, name: str) -> int:
         assert self.contenders[name].poll() is None, self.cluster.log(name)
