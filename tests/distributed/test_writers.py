@@ -6,6 +6,7 @@ import contextlib
 import shutil
 import signal
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
@@ -37,6 +38,20 @@ def test_a_second_writer_is_refused_until_it_takes_over(cluster: Deployment) -> 
     insert(second, range(10, 15))
     second.close()
     assert keys(cluster.open()) == list(range(15))
+
+
+def test_a_takeover_starts_over_if_the_writer_changes_the_manifest_meanwhile(cluster: Deployment) -> None:
+    first = cluster.open()
+    insert(first, range(3))
+    # An open waits a moment for this node, between reading the manifest and changing it.
+    cluster.signal(signal.SIGSTOP, "az1-a")
+    with ThreadPoolExecutor(1) as pool:
+        second = pool.submit(cluster.open, takeover=True)
+        with contextlib.suppress(ex.Fenced):
+            for number in range(20):
+                first.snapshot(f"before-{number}")
+                time.sleep(0.01)
+    assert keys(second.result()) == list(range(3))
 
 
 def test_writers_that_open_at_the_same_moment_never_share_an_epoch(cluster: Deployment) -> None:

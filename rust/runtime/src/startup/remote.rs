@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use aurora_proto::MetaStore;
+use aurora_proto::{Manifest, MetaStore};
 
 use crate::error::Error;
 use crate::io::permissions::{FileMode, ModeDisk};
+use crate::meta::etcd_store::EtcdMetaStore;
 use crate::meta::manifest_store::{ManifestStore, Meta};
 use crate::options::OpenOptions;
 use crate::remote::Remote;
@@ -13,10 +14,29 @@ use crate::startup::create::new_manifest;
 use crate::startup::open::{Opened, check_against};
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
 
+/// How often an open starts over because the writer that it replaces has changed the manifest meanwhile.
+const RETRIES_MAX: u32 = 10;
+
 /// Opens the cluster, and creates it on empty nodes if there is none and the options allow it.
-pub(crate) fn open(remote: &Arc<Remote>, options: &OpenOptions) -> Result<Opened, Error> {
-    let store = remote.manifest_store();
-    let found = store.read_latest()?;
+pub(crate) fn open(remote: &Remote, options: &OpenOptions) -> Result<Opened, Error> {
+    let mut retries = 0..RETRIES_MAX;
+    loop {
+        let store = remote.manifest_store();
+        let found = store.read_latest()?;
+        let epoch = found.as_ref().map(|manifest| manifest.epoch);
+        match open_from(remote, options, store, found) {
+            Err(Error::Fenced { by }) if Some(by) == epoch && retries.next().is_some() => {}
+            opened => return opened,
+        }
+    }
+}
+
+fn open_from(
+    remote: &Remote,
+    options: &OpenOptions,
+    store: EtcdMetaStore,
+    found: Option<Manifest>,
+) -> Result<Opened, Error> {
     match &found {
         Some(manifest) => check_against(manifest, options)?,
         None if options.create => {}
