@@ -5,6 +5,8 @@ from __future__ import annotations
 import datetime as dt
 import multiprocessing
 import pickle
+import subprocess
+import sys
 import threading
 import time
 import uuid
@@ -326,3 +328,9 @@ def test_an_error_is_the_same_one_whatever_is_read(read: str) -> None:
         db.insert_many(table, [(1, 0)])
         with pytest.raises(ex.ValueOutOfRange, match="division by zero"):
             getattr(db.scan(table).select(x=10 // col("n")), read)()
+
+
+def test_partitions_that_are_left_open_end_quietly(tmp_path) -> None:
+    code = "db = au.open(memory=True); db.sql('CREATE TABLE t AS SELECT 1 AS n'); db.scan('t').partitions(2)"
+    command = [sys.executable, "-c", f"import aurora_engine as au; {code}"]
+    assert subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True).stderr == ""

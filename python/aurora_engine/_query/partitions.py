@@ -7,6 +7,7 @@ and its number. The owner streams its record batches in Arrow IPC format, with o
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import io
 import os
@@ -117,6 +118,8 @@ class Partitions(Sequence[Partition]):
         self._listener = Listener(address, family="AF_UNIX", authkey=self._key)
         self._thread = threading.Thread(target=self._serve, name="aurora-partitions", daemon=True)
         self._thread.start()
+        # The directory and the listener also clean up at exit, but the listener fails if it comes second.
+        atexit.register(self.close)
 
     def __len__(self) -> int:
         return len(self._parts)
@@ -138,6 +141,7 @@ class Partitions(Sequence[Partition]):
         if self._closed.is_set() or os.getpid() != self._pid:
             return
         self._closed.set()
+        atexit.unregister(self.close)
         # Whoever accepts is woken by one more caller, who waits for no answer: the thread may have seen the end by now.
         with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as caller:
             caller.connect(self._parts[0]._address)  # noqa: SLF001 - one module
