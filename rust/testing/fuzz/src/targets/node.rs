@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use aurora_node::wire::{self, Hello, Identity, Report, Request, Response};
 use aurora_node::{Blob, Caller, Pages, ReadPoint, Reply, ToInstance, ToNode};
-use aurora_page::{BlobId, Lsn, VolumeId};
+use aurora_page::{Lsn, VolumeId};
 use aurora_proto::{ClusterId, Job, NodeId};
-use aurora_redo::{History, PgId};
+use aurora_redo::{BlobId, History, PgId};
 
 use super::Target;
 use super::redo::samples::sample_batch;
