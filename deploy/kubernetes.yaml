@@ -4,6 +4,9 @@
 # - Replace zone-a, zone-b and zone-c with values of your label topology.kubernetes.io/zone.
 # - Replace the image with one that has aurora-engine installed, and set the URL of your etcd.
 # - kubectl create secret generic aurora-tls --from-file=certs
+# - kubectl create secret generic aurora-sql --from-file=server.crt --from-file=server.key --from-file=password
+#
+# Raise a StatefulSet's replicas to 3 to give its zone a spare.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: aurora}
@@ -122,10 +125,12 @@ spec:
         - name: writer
           image: aurora-engine
           command: [aurora-engine, serve, $(AURORA_URL), --host=0.0.0.0]
+          args: [--tls-cert=/etc/aurora/sql/server.crt, --tls-key=/etc/aurora/sql/server.key]
           envFrom: [configMapRef: {name: aurora}]
+          env: [{name: AURORA_PASSWORD, valueFrom: {secretKeyRef: {name: aurora-sql, key: password}}}]
           readinessProbe: {tcpSocket: {port: 5432}, periodSeconds: 1}
-          volumeMounts: [{name: tls, mountPath: /etc/aurora/certs, readOnly: true}]
-      volumes: [{name: tls, secret: {secretName: aurora-tls}}]
+          volumeMounts: [{name: tls, mountPath: /etc/aurora/certs}, {name: sql, mountPath: /etc/aurora/sql}]
+      volumes: [{name: tls, secret: {secretName: aurora-tls}}, {name: sql, secret: {secretName: aurora-sql}}]
 ---
 apiVersion: v1
 kind: Service

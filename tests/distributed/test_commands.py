@@ -14,7 +14,7 @@ import pytest
 
 from aurora_engine.cli import main
 from tests.cli.serving import ask, has_exited
-from tests.distributed.deployment import Deployment, up
+from tests.distributed.deployment import COMMAND, Deployment, announced, up
 from tests.support import PATIENCE_S, eventually
 
 
@@ -42,6 +42,8 @@ def test_up_restarts_its_members_and_keeps_its_data(tmp_path: Path, capsys) -> N
             assert main(["status", first["cluster_url"], "--tls", first["tls"], "--json"]) == 0
             return [node["state"] for node in json.loads(capsys.readouterr().out)["nodes"]]
 
+        assert main(["status", str(directory)]) == 2
+        assert "up.json" in capsys.readouterr().err
         assert eventually(lambda: states() == ["up"] * 6, every_s=0.1)
         pids = json.loads((directory / "up.json").read_text())["pids"].values()
         process.kill()
@@ -88,3 +90,36 @@ def test_serve_refuses_flags_of_the_other_kind_of_cluster(tmp_path: Path, capsys
     assert "--replicas applies only to a cluster in a directory" in capsys.readouterr().err
     assert main(["serve", str(tmp_path / "shop"), "--lease", "2"]) == 2
     assert "--lease applies only to an aurora:// URL" in capsys.readouterr().err
+
+
+def test_a_server_logs_what_happens_to_its_nodes(cluster: Deployment) -> None:
+    server = cluster.run(
+        "server", *COMMAND, "serve", cluster.url, "--tls", str(cluster.tls), "--pg-port", "0", "--json"
+    )
+    announced(server)
+    cluster.wipe("az1-a")
+    for line in ("node replaced", "node caught up"):
+        assert eventually(lambda line=line: f"{line}: {cluster.addresses['az1-a']}" in cluster.log("server"))
+
+
+def test_sql_and_load_take_a_url_and_a_node_keeps_its_zone(cluster: Deployment, monkeypatch, capsys) -> None:
+    monkeypatch.setenv("AURORA_TLS", str(cluster.tls))
+    rows = cluster.directory / "rows.csv"
+    rows.write_text("id\n20\n22\n")
+    assert main(["sql", cluster.url, "--create", "-c", "CREATE TABLE t (id int PRIMARY KEY)"]) == 0
+    assert main(["load", cluster.url, "t", str(rows)]) == 0
+    assert main(["sql", cluster.url, "-c", "SELECT sum(id) * 1000 FROM t"]) == 0
+    assert "42000" in capsys.readouterr().out
+    cluster.kill("az1-a")
+    command = [*cluster.node_command("az1-a", 0), "--zone", "az2"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert (done.returncode, "--zone: expected az1" in done.stderr) == (2, True), done.stderr
+
+
+@pytest.mark.parametrize("url", ["https://127.0.0.1:1/shop", "aurora:/127.0.0.1:1/shop", "localhost:2379/shop"])
+def test_a_mistyped_url_creates_no_directory(url: str, tmp_path: Path, monkeypatch, capsys) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert main(["sql", url, "--create", "-c", "SELECT 1"]) == 2
+    assert "a URL such as aurora://" in capsys.readouterr().err
+    assert list(tmp_path.iterdir()) == []
+    assert main(["sql", f"./{url}", "--create", "-c", "SELECT 1"]) == 0

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, SupportsFloat
 
 from aurora_engine._util.paths import holds_data, location
-from aurora_engine._util.urls import is_url
+from aurora_engine._util.urls import is_mistyped_url, is_url
 from aurora_engine.exceptions import InvalidOption
 
 MIB = 1 << 20
@@ -41,6 +41,10 @@ def cluster_path(path: str | os.PathLike[str] | None) -> str | None:
         raise invalid_option("path", "a directory", "an empty string")
     if is_url(text):
         raise invalid_option("path", "a directory (only au.open takes the URL of a distributed cluster)", repr(text))
+    if is_mistyped_url(text):
+        raise invalid_option(
+            "path", "a URL such as aurora://HOST:PORT/NAME, or a directory (write ./ first)", repr(text)
+        )
     if text == ":memory:" and not holds_data(Path(text)):
         raise invalid_option("path", "a directory (pass memory=True for a cluster in memory)", repr(text))
     return text

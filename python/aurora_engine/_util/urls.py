@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from pathlib import Path
 from typing import TypeGuard
 
@@ -11,6 +12,13 @@ from aurora_engine.exceptions import InvalidOption
 
 TLS_VARIABLE = "AURORA_TLS"
 """The environment variable that names the directory of the certificates."""
+
+_MISTYPED = re.compile(r"(aurora|https?):/|[\w.-]+:\d{4,5}[/,]")
+
+
+def is_mistyped_url(path: str) -> bool:
+    """Whether a path was probably meant as a URL. Two servers would otherwise each create a cluster of their own."""
+    return _MISTYPED.match(path) is not None and not holds_data(Path(path))
 
 
 def is_url(path: object) -> TypeGuard[str]:

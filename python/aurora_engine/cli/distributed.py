@@ -15,6 +15,7 @@ from aurora_engine._supervisor.instance import prepare_process
 from aurora_engine._util.arguments import seconds_of
 from aurora_engine._util.urls import tls_directory
 from aurora_engine.cli.common import Commands, add_command, add_directory, add_log_level, add_output, add_tls, show
+from aurora_engine.exceptions import AlreadyOpen
 from aurora_engine.server.options import PORT
 from aurora_engine.server.password import announcement
 from aurora_engine.status.survey import survey
@@ -78,6 +79,9 @@ def _node(options: argparse.Namespace) -> int:
             while not node.failed:
                 for is_warning, line in node.events():
                     _log.log(logging.WARNING if is_warning else logging.INFO, "%s", line)
+    except AlreadyOpen as error:
+        message = f"{error.path} is already open in process {error.pid}; give each node a directory of its own"
+        raise AlreadyOpen(message, path=error.path, pid=error.pid) from None
     except KeyboardInterrupt:
         _log.info("stopped")
         return 0

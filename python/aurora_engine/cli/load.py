@@ -8,6 +8,7 @@ from typing import Any
 
 from aurora_engine._files.options import FileOptions
 from aurora_engine._schema.types import annotation_of
+from aurora_engine._util.urls import is_url
 from aurora_engine.cli.common import (
     Commands,
     add_command,
@@ -60,9 +61,11 @@ def _load(options: argparse.Namespace) -> int:
     described: Any = {name: given[name] for name in FileOptions.__annotations__ if name in given}
     if "columns" in described:
         described["columns"] = {name: column or None for name, column in described["columns"]}
-    if not options.key and not Path(options.directory).is_dir():
+    if not (options.key or is_url(options.directory) or Path(options.directory).is_dir()):
         raise NotADirectoryError(f"{options.directory} is not a directory; pass --key to create a cluster and a table")
-    with join_or_open(options.directory, create=True, shared=options.shared) as db:
+    with join_or_open(
+        options.directory, create=bool(options.key) or not is_url(options.directory), shared=options.shared
+    ) as db:
         rows = db.load(
             _target(db, options), options.files, key=tuple(options.key) if options.key else None,
             types=dict(options.types), on_conflict=options.on_conflict, show_progress=shows_progress(options),

@@ -57,5 +57,6 @@ class ServerOptions:
             message = f"trust lets anybody log in, and {host} is not a loopback address; use passwords and TLS"
             raise InvalidOption(message, option="trust", expected="a loopback address", got=host)
         if self.tls_cert is None:
-            message = f"{host} is not a loopback address, so it needs TLS; pass a certificate and its key"
+            remedy = "pass a certificate for SQL clients and its key, with --tls-cert and --tls-key"
+            message = f"{host} is not a loopback address, so it needs TLS; {remedy}"
             raise InvalidOption(message, option="tls_cert", expected="a certificate", got="none")

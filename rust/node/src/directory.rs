@@ -87,6 +87,14 @@ impl Directory {
         !self.disk.exists(&self.path.join(VOLUME))
     }
 
+    /// The zone that the volume has its node in, if that can be read.
+    pub fn zone(&self) -> Option<String> {
+        let node = NodeIdentity::read(&*self.disk, &self.path.join(STORE))
+            .ok()?
+            .node;
+        Some(self.read_volume().ok()?.node(node)?.az.clone())
+    }
+
     /// Opens the node and replays its WAL.
     ///
     /// # Errors
@@ -142,11 +150,15 @@ impl Directory {
 
     /// Records the marks of the directory's node.
     pub fn write_marks(&self, marks: Marks) -> io::Result<()> {
-        let bytes = atomic_file::read(&*self.disk, &self.path.join(VOLUME), VOLUME_BYTES_MAX)?;
-        let mut manifest = Manifest::decode(&bytes).map_err(io::Error::other)?;
+        let mut manifest = self.read_volume()?;
         let text = format!("{} {}", marks.wal_groups, marks.seen_version);
         manifest.config.insert(MARKS_KEY.into(), text);
         self.write_volume(&manifest)
+    }
+
+    fn read_volume(&self) -> io::Result<Manifest> {
+        let bytes = atomic_file::read(&*self.disk, &self.path.join(VOLUME), VOLUME_BYTES_MAX)?;
+        Manifest::decode(&bytes).map_err(io::Error::other)
     }
 
     fn write_volume(&self, manifest: &Manifest) -> io::Result<()> {

@@ -246,7 +246,9 @@ pub enum Error {
         detail: String,
     },
     /// Another process holds the writer's lease of a distributed cluster.
-    #[error("{url} is already open in {holder}; close it there, or wait for its lease to end")]
+    #[error(
+        "{url} is already open in {holder}; connect to that server with a SQL client, or stop that process; the lease of a dead one ends within seconds"
+    )]
     WriterExists {
         /// The cluster.
         url: String,

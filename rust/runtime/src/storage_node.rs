@@ -74,8 +74,15 @@ impl StorageNode {
         let dir = dir.canonicalize().map_err(io)?;
         crate::meta::layout::sync_name(&disk, &dir).map_err(io)?;
         let lock = DirectoryLock::take(&dir, false, FileMode::PRIVATE)?;
+        let directory = Directory::new(Arc::new(disk), dir);
+        // The writer would go on counting it for its old zone [10].
+        if let Some(zone) = directory.zone().filter(|zone| *zone != options.zone) {
+            let expected =
+                format!("{zone}, the zone of the node in this directory, or an empty directory");
+            return Err(Error::invalid("zone", expected, options.zone));
+        }
         Ok(StorageNode {
-            server: Server::start(Directory::new(Arc::new(disk), dir), options)?,
+            server: Server::start(directory, options)?,
             _lock: lock,
         })
     }

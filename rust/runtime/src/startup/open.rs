@@ -220,6 +220,13 @@ pub(crate) fn check_empty(
         .is_some();
     let ours = |name: &str| [crate::io::dir_lock::LOCK_FILE, create_cleanup::TEMP].contains(&name);
     let foreign: Vec<String> = names.into_iter().filter(|name| !ours(name)).collect();
+    if foreign.iter().any(|name| name == "up.lock") {
+        return Err(Error::NotACluster {
+            path: dir.into(),
+            expected: "the cluster's URL, which is in up.json while that command runs".into(),
+            got: "the directory of `aurora-engine up`".into(),
+        });
+    }
     if !foreign.is_empty() && !unfinished {
         let shown = foreign[..foreign.len().min(3)].join(", ");
         let files = plural(foreign.len(), "other file");
