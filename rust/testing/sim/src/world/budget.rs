@@ -110,7 +110,6 @@ mod tests {
     use aurora_store::{Export, PageChain};
 
     use super::*;
-    use crate::env::net::InstanceId;
 
     #[test]
     fn one_event_too_many_is_told_with_what_there_was_most_of() {
