@@ -303,7 +303,14 @@ fn damage_at_the_source_does_not_go_up() {
 /// Damages three nodes and takes a base; whether that has found the damage. What it has is sound in any case.
 fn the_base_was_first() -> bool {
     let (dir, objects) = (TempDir::new(), Arc::new(Objects::default()));
-    let (cluster, table) = with_backup(&dir, &objects);
+    let options = OpenOptions {
+        backup: Some(from(objects.clone())),
+        // On a busy machine the scrubber would otherwise find the damage first, every time.
+        background_bytes_per_s: 1,
+        ..small(&dir)
+    };
+    let cluster = Cluster::open(options).unwrap();
+    let table = accounts(&cluster);
     cluster.backup_wait(None, WITHIN, &never).unwrap();
     fill(&cluster, &table);
     put(&cluster, &table, &[(1, 100)]).unwrap();
