@@ -77,6 +77,10 @@ class Etcd:
         assert eventually(lambda: self.process.poll() is not None or b"serving " in log.read_bytes(), every_s=0.02)
         return self.process.poll() is None
 
+    def restart(self) -> None:
+        """Starts it on its old ports, which another test may have for a while."""
+        assert eventually(self.start, every_s=0.2), (self.directory / "log").read_text()
+
     def stop(self) -> None:
         kill(self.process)
 

@@ -100,8 +100,7 @@ def test_a_writer_keeps_committing_without_etcd(cluster: Deployment, own_etcd: E
     with pytest.raises(ex.ClusterUnreachable, match=f"etcd at 127.0.0.1:{own_etcd.port} does not answer"):
         db.snapshot("never")
     insert(db, range(10, 15))
-    if not own_etcd.start():
-        pytest.skip("another test has taken etcd's port")
+    own_etcd.restart()
     db.snapshot("later")
     db.close()
     db = cluster.open(timeout=60)
@@ -114,14 +113,14 @@ def test_an_etcd_that_has_lost_the_manifest_erases_no_node(cluster: Deployment, 
         insert(db, range(5))
     own_etcd.stop()
     kept = (own_etcd.directory / "data").rename(own_etcd.directory / "kept")
-    assert own_etcd.start()
+    own_etcd.restart()
     assert eventually(lambda: [node["state"] for node in cluster.survey()["nodes"]] == ["foreign"] * 6, every_s=0.1)
     with pytest.raises(ex.ClusterUnreachable, match="6 of its nodes hold data; bring back etcd"):
         cluster.open()
     own_etcd.stop()
     remove(own_etcd.directory / "data")
     kept.rename(own_etcd.directory / "data")
-    assert own_etcd.start()
+    own_etcd.restart()
     assert keys(cluster.open()) == list(range(5))
 
 
@@ -136,7 +135,7 @@ def test_an_etcd_that_is_older_than_the_nodes_is_refused(cluster: Deployment, ow
     own_etcd.stop()
     data.rename(current)
     old.rename(data)
-    assert own_etcd.start()
+    own_etcd.restart()
     cluster.start(*NAMES)
     # An attempt that raised the epoch would let a later one pass.
     for _ in range(3):
@@ -145,5 +144,5 @@ def test_an_etcd_that_is_older_than_the_nodes_is_refused(cluster: Deployment, ow
     own_etcd.stop()
     remove(data)
     current.rename(data)
-    assert own_etcd.start()
+    own_etcd.restart()
     assert keys(cluster.open()) == list(range(6))
