@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import json
-import os
 import signal
 import subprocess
-import sys
 import time
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from aurora_engine._supervisor.instance import EXIT_WITH_PARENT
+from aurora_engine._util.interpreter import module_command
 from aurora_engine.exceptions import ClusterUnreachable
 
 _STOP_S = 10
@@ -47,11 +46,12 @@ class Member:
     def start(self) -> None:
         """Starts it in its own session, so that Ctrl-C reaches only the parent, which stops the members in order."""
         self.stop()
+        command, environment = module_command("aurora_engine")
         with self.log.open("ab") as log, self._output.open("wb") as output:
             self.process = subprocess.Popen(
-                [sys.executable, "-m", "aurora_engine", *self.arguments, "--json"],
+                [*command, *self.arguments, "--json"],
                 stdin=subprocess.PIPE, stdout=output, stderr=log, start_new_session=True,
-                env={**os.environ, EXIT_WITH_PARENT: "1"},
+                env={**environment, EXIT_WITH_PARENT: "1"},
             )  # fmt: skip
         self.died_at = None
 

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import json
-import os
 import socket
 import subprocess
-import sys
 from collections import deque
 from contextlib import suppress
 from dataclasses import asdict, dataclass
@@ -14,6 +12,7 @@ from typing import Any
 
 from aurora_engine._supervisor.channel import Channel
 from aurora_engine._supervisor.instance import InstanceOptions
+from aurora_engine._util.interpreter import module_command
 from aurora_engine.server.options import ServerOptions
 from aurora_engine.server.password import VARIABLE
 
@@ -41,16 +40,15 @@ class Child:
         self.unanswered_pings = 0
         self.offered: deque[Client] = deque()
         """The clients that were sent to it. They go to another member unless this one answers that it took them."""
-        environment = {name: value for name, value in os.environ.items() if name != VARIABLE}
-        # The member must import the same package, whatever is in its working directory.
-        environment["PYTHONPATH"] = os.pathsep.join(sys.path)
+        command, environment = module_command("aurora_engine._supervisor")
+        environment.pop(VARIABLE, None)
         ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         self.channel = Channel(ours)
         with theirs:
             try:
                 # In a session of its own, it misses the terminal's Ctrl-C. The supervisor stops the members in order.
                 self.process = subprocess.Popen(
-                    [sys.executable, "-P", "-m", "aurora_engine._supervisor", str(theirs.fileno())],
+                    [*command, str(theirs.fileno())],
                     stdin=subprocess.DEVNULL, pass_fds=[theirs.fileno()], env=environment, start_new_session=True,
                 )  # fmt: skip
             except OSError:

@@ -53,7 +53,7 @@ class _EventLog:
 def wait_until_replaced(db: Cluster) -> None:
     """Returns when this process can never commit again, as after another one has taken over."""
     events = _EventLog(db)
-    while (state := db._status()["state"]) == "open":  # noqa: SLF001 - the full status is not needed
+    while (state := db._status()["state"]) == "open":  # noqa: SLF001 - it is not converted to a Status
         events.write()
         time.sleep(_WATCH_S)
     _log.warning("no longer the writer: %s", state.removeprefix("failed: "))
