@@ -1,4 +1,4 @@
-# Six storage nodes in three zones, and a writer with a standby. See docs/how-to/run-on-several-machines.md.
+# Six storage nodes in three zones, a writer and two replicas. See docs/how-to/run-on-several-machines.md.
 #
 # Before you apply it:
 # - Replace zone-a, zone-b and zone-c with values of your label topology.kubernetes.io/zone.
@@ -105,30 +105,30 @@ spec:
     - metadata: {name: data}
       spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 100Gi}}}
 ---
-# A standby keeps its port closed, so only the writer is ready and gets the service's connections. A rolling update
-# would wait for the standby for ever.
+# Only the writer is ready, so it gets the connections of the service aurora. A rolling update would wait for a replica
+# for ever.
 apiVersion: apps/v1
 kind: Deployment
-metadata: {name: aurora-writer}
+metadata: {name: aurora-instance}
 spec:
-  replicas: 2
+  replicas: 3
   strategy: {type: Recreate}
-  selector: {matchLabels: {app: aurora-writer}}
+  selector: {matchLabels: {app: aurora-instance}}
   template:
-    metadata: {labels: {app: aurora-writer}}
+    metadata: {labels: {app: aurora-instance}}
     spec:
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - {topologyKey: topology.kubernetes.io/zone, labelSelector: {matchLabels: {app: aurora-writer}}}
+            - {topologyKey: topology.kubernetes.io/zone, labelSelector: {matchLabels: {app: aurora-instance}}}
       containers:
-        - name: writer
+        - name: instance
           image: aurora-engine
-          command: [aurora-engine, serve, $(AURORA_URL), --host=0.0.0.0]
+          command: [aurora-engine, serve, $(AURORA_URL), --host=0.0.0.0, --http-host=0.0.0.0, --http-port=9187]
           args: [--tls-cert=/etc/aurora/sql/server.crt, --tls-key=/etc/aurora/sql/server.key]
           envFrom: [configMapRef: {name: aurora}]
           env: [{name: AURORA_PASSWORD, valueFrom: {secretKeyRef: {name: aurora-sql, key: password}}}]
-          readinessProbe: {tcpSocket: {port: 5432}, periodSeconds: 1}
+          readinessProbe: {httpGet: {path: /health/writer, port: 9187}, periodSeconds: 1}
           volumeMounts: [{name: tls, mountPath: /etc/aurora/certs}, {name: sql, mountPath: /etc/aurora/sql}]
       volumes: [{name: tls, secret: {secretName: aurora-tls}}, {name: sql, secret: {secretName: aurora-sql}}]
 ---
@@ -136,5 +136,14 @@ apiVersion: v1
 kind: Service
 metadata: {name: aurora}
 spec:
-  selector: {app: aurora-writer}
+  selector: {app: aurora-instance}
+  ports: [{name: postgresql, port: 5432}]
+---
+# Any instance, for reads.
+apiVersion: v1
+kind: Service
+metadata: {name: aurora-reader}
+spec:
+  selector: {app: aurora-instance}
+  publishNotReadyAddresses: true
   ports: [{name: postgresql, port: 5432}]

@@ -80,7 +80,7 @@ def demonstrate(directory: Path, pause_s: float) -> int:
 
 
 def main() -> int:
-    """Starts the cluster. Its dead nodes stay dead, and only the writer is started again."""
+    """Starts the cluster. Its dead nodes stay dead, and a replica takes over from the writer."""
     pause_s = float(sys.argv[1]) if len(sys.argv) > 1 else 4.0
     with tempfile.TemporaryDirectory() as name:
         command = [sys.executable, "-m", "aurora_engine", "up", f"{name}/cluster", "--trust", "--pg-port", "0"]
@@ -88,7 +88,10 @@ def main() -> int:
             try:
                 if not up.stdout or not up.stdout.readline():
                     return 1
-                print("Six storage nodes and a writer are up. Running pgbench with four clients.", flush=True)
+                print(
+                    "Six storage nodes, a writer and two replicas are up. Running pgbench with four clients.",
+                    flush=True,
+                )
                 return min(1, demonstrate(Path(name), pause_s))
             finally:
                 up.terminate()

@@ -14,7 +14,8 @@ import pytest
 import aurora_engine as au
 from aurora_engine.cluster.backups import BackupControl
 from tests import deadlines
-from tests.follower import opening_followers, runs_through_a_follower
+from tests.distributed.in_process import Storage
+from tests.follower import opening_followers, ways_to_open
 from tests.s3 import S3, MetadataService, isolate_from_aws, moto_server
 from tests.support import PATIENCE_S, QUICK
 
@@ -97,11 +98,12 @@ def cluster_dir(tmp_path: Path) -> Path:
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    if runs_through_a_follower(metafunc.definition.nodeid) and "module_db" not in metafunc.fixturenames:
-        metafunc.parametrize("opened_as", ["exclusive", "follower"], indirect=True)
+    ways = ways_to_open(metafunc.definition.nodeid)
+    if len(ways) > 1 and "module_db" not in metafunc.fixturenames:
+        metafunc.parametrize("opened_as", ways, indirect=True)
 
 
-@pytest.fixture(scope="module", params=["exclusive"] if QUICK else ["exclusive", "follower"])
+@pytest.fixture(scope="module", params=["exclusive"] if QUICK else ["exclusive", "follower", "distributed"])
 def module_db(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[au.Cluster]:
     """A cluster for all tests of a module. It outlives ``opened_as``, so it becomes a follower by itself."""
     if request.param == "exclusive":
@@ -109,15 +111,22 @@ def module_db(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
             yield db
         return
     path = tmp_path_factory.mktemp("followed")
-    with au.open(path, shared=True, lease=PATIENCE_S), au.open(path, shared=True) as db:
-        yield db
+    with Storage(path) as storage:
+        where = {"path": path} if request.param == "follower" else {"path": storage.url_for(path), "tls": storage.tls}
+        with au.open(**where, shared=True, lease=PATIENCE_S), au.open(**where, shared=True) as db:
+            yield db
 
 
 @pytest.fixture(autouse=True)
 def opened_as(request: pytest.FixtureRequest) -> Iterator[None]:
-    if getattr(request, "param", None) != "follower":
+    way = getattr(request, "param", "exclusive")
+    if way == "exclusive":
         yield
         return
     scratch = request.getfixturevalue("tmp_path_factory").mktemp("followed")
-    with pytest.MonkeyPatch.context() as patch, opening_followers(patch, scratch):
+    with (
+        Storage(scratch) as storage,
+        pytest.MonkeyPatch.context() as patch,
+        opening_followers(patch, scratch, storage if way == "distributed" else None),
+    ):
         yield

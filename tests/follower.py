@@ -1,4 +1,4 @@
-"""Runs tests that were written for an exclusive open through a follower of a shared cluster."""
+"""Runs tests that were written for an exclusive open through a follower of a shared or distributed cluster."""
 
 import contextlib
 import itertools
@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 import aurora_engine as au
+from tests.distributed.in_process import Storage
 from tests.support import PATIENCE_S, QUICK
 
 QUICK_MODULES = ("transactions/test_transaction.py", "transactions/test_locks.py", "transactions/test_isolation.py")
@@ -37,14 +38,22 @@ EXCLUSIVE_ONLY = {
     "test_an_error_that_nobody_awaits_keeps_the_transaction_from_committing",
 }
 
+QUICK_DISTRIBUTED = ("transactions/test_transaction.py",)
+FULL_DISTRIBUTED = (*FULL_MODULES, "query/test_scan_query.py", "query/test_scan_computed.py", "query/test_scan_join.py")
+EMBEDDED_ONLY: set[str] = set()
 
-def runs_through_a_follower(test_id: str) -> bool:
-    is_listed = test_id.removeprefix("tests/").startswith(QUICK_MODULES if QUICK else FULL_MODULES)
-    return is_listed and test_id.rpartition("::")[2] not in EXCLUSIVE_ONLY
+
+def ways_to_open(test_id: str) -> list[str]:
+    """The kinds of cluster that a test runs on."""
+    path, name = test_id.removeprefix("tests/"), test_id.rpartition("::")[2]
+    is_follower = path.startswith(QUICK_MODULES if QUICK else FULL_MODULES)
+    is_distributed = path.startswith(QUICK_DISTRIBUTED if QUICK else FULL_DISTRIBUTED) and name not in EMBEDDED_ONLY
+    others = ["follower"] * is_follower + ["distributed"] * is_distributed
+    return ["exclusive"] if name in EXCLUSIVE_ONLY else ["exclusive", *others]
 
 
 @contextlib.contextmanager
-def opening_followers(patch: pytest.MonkeyPatch, scratch: Path):
+def opening_followers(patch: pytest.MonkeyPatch, scratch: Path, storage: Storage | None = None):
     """Makes ``au.open`` return a second member of a shared cluster. The first one owns it, and closes with it."""
     real_open, numbers, opened = au.open, itertools.count(), []
 
@@ -52,6 +61,8 @@ def opening_followers(patch: pytest.MonkeyPatch, scratch: Path):
         if options.get("read_only") or (path is None) != memory:
             return real_open(path, memory=memory, **options)
         path = scratch / f"memory-{next(numbers)}" if memory else path
+        if storage is not None:
+            path, options["tls"] = storage.url_for(path), storage.tls
         # No lease ends, however busy the machine is.
         options.setdefault("lease", PATIENCE_S)
         owner = real_open(path, shared=True, **options)

@@ -3,6 +3,7 @@
 
 import datetime as dt
 import os
+import pathlib
 import uuid
 from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator, Sequence
 from decimal import Decimal
@@ -813,12 +814,17 @@ class Scan(Generic[_R_co]):
         """The result as dictionaries."""
     def batches(self) -> Iterator[Any]:
         """Streams the result as ``pyarrow.RecordBatch`` objects, so it can be larger than memory."""
+    def _encode_part(self) -> tuple[str, int, bytes]:
+        """A part for another machine: its table, its LSN, and the bytes for ``_with_part``."""
+    def _with_part(self, encoded: bytes) -> Scan:
+        """Turns a scan of that table at that LSN into the part."""
     def partitions(self, n: int) -> Partitions:
         """Splits the scan into at most ``n`` key ranges of similar size, which other processes can read.
 
-        A partition can be pickled and passed to ``multiprocessing``, Dask or Ray on this machine. All partitions read
-        the same LSN, which stays readable until the result is closed: ``with scan.partitions(8) as parts``. The data
-        flows through this process, because a cluster has one owner.
+        A partition can be pickled and passed to ``multiprocessing``, Dask or Ray. All partitions read the same LSN,
+        which stays readable until the result is closed: ``with scan.partitions(8) as parts``. From an embedded cluster
+        the data flows through this process, so the readers must be on this machine. In a distributed cluster they read
+        from the storage nodes, on any machine that has the certificates at the same path or in ``AURORA_TLS``.
 
         Raises:
             InvalidOption: The scan uses grouping, ``sort`` or ``limit``, which need all rows. Or it reads an index, or
@@ -1639,7 +1645,7 @@ class Cluster:
         shared: tuple[str, str | None, int | None, int | None, float | None] | None = None,
         timeout_s: float | None = None,
         repack: bool = True,
-        remote: tuple[str, float | None] | None = None,
+        remote: tuple[str, float | None, str | None] | None = None,
         replace_after_s: float | None = None,
     ) -> Self: ...
     def close(self) -> None:
@@ -1647,6 +1653,9 @@ class Cluster:
     @property
     def closed(self) -> bool:
         """Whether the cluster is closed."""
+    @property
+    def _tls(self) -> pathlib.Path | None:
+        """The directory with the certificates of a distributed cluster."""
     @property
     def _is_member(self) -> bool:
         """Whether the cluster is shared, or this process reads it beside its owner."""
@@ -1848,7 +1857,17 @@ class Cluster:
 class StorageNode:
     """A running storage node of a distributed cluster."""
 
-    def __new__(cls, directory: str, *, zone: str, listen: str, advertise: str | None, url: str, tls: str) -> Self: ...
+    def __new__(
+        cls,
+        directory: str,
+        *,
+        zone: str,
+        listen: str,
+        advertise: str | None,
+        url: str,
+        tls: str,
+        cache_bytes: int | None = None,
+    ) -> Self: ...
     @property
     def address(self) -> str:
         """The address at which others reach the node."""

@@ -90,6 +90,15 @@ class DiskCongestion(Spec):
 
 
 @dataclass(frozen=True, slots=True)
+class Network(Spec):
+    """A bad link from the writer of a distributed cluster to a node: it is slow, or loses messages."""
+
+    kind: ClassVar[str] = "network"
+    delay_ms: float = 0.0
+    loss_percent: int = 0
+
+
+@dataclass(frozen=True, slots=True)
 class DiskFailure(Spec):
     """A failing disk: ``percent`` percent of its I/Os fail."""
 
@@ -235,6 +244,17 @@ class Faults:
     ) -> Fault:
         """Slows down one node's disk, or all disks. Like Aurora's ``SIMULATE ... DISK CONGESTION``."""
         return self.start(DiskCongestion(node, min_ms, max_ms), interval=interval)
+
+    def network(
+        self,
+        node: str | None = None,
+        *,
+        delay_ms: float = 0.0,
+        loss_percent: int = 0,
+        interval: dt.timedelta | None = None,
+    ) -> Fault:
+        """Delays and loses what the writer of a distributed cluster sends to one node, to a zone, or to all nodes."""
+        return self.start(Network(node, delay_ms, loss_percent), interval=interval)
 
     def disk_failure(self, percent: int, *, node: str | None = None, interval: dt.timedelta | None = None) -> Fault:
         """Fails ``percent`` percent of the I/Os on one node's disk, or on all. Like ``SIMULATE ... DISK FAILURE``."""
@@ -524,10 +544,16 @@ def _values(spec: Spec) -> tuple[int, float, float]:
             raise _refused("node", "None (the writer is not a storage node)", spec.node)
         if spec.during_commit not in (None, "lost", "kept"):
             raise _refused("during_commit", '"lost", "kept" or None', spec.during_commit)
-    if isinstance(spec, DiskFailure):
-        percent = spec.percent
+    if isinstance(spec, DiskFailure | Network):
+        option, percent = (
+            ("loss_percent", spec.loss_percent) if isinstance(spec, Network) else ("percent", spec.percent)
+        )
         if not isinstance(percent, int) or isinstance(percent, bool) or not 0 <= percent <= 100:
-            raise _refused("percent", "an integer from 0 to 100", percent)
+            raise _refused(option, "an integer from 0 to 100", percent)
+    if isinstance(spec, Network):
+        least = most = spec.delay_ms
+        if not _is_number(least):
+            raise _refused("delay_ms", "a number of milliseconds", least)
     if isinstance(spec, DiskCongestion):
         least, most = spec.min_ms, spec.max_ms
         for option, got in (("min_ms", least), ("max_ms", most)):
@@ -563,6 +589,7 @@ __all__ = [
     "DiskFull",
     "Fault",
     "Faults",
+    "Network",
     "NodeDown",
     "Partition",
     "Pause",

@@ -45,3 +45,12 @@ def cluster(bare: Deployment) -> Deployment:
     """Six empty nodes."""
     bare.start(*NAMES)
     return bare
+
+
+@pytest.fixture
+def second(bare: Deployment, etcd: Etcd, tls: Path) -> Iterator[Deployment]:
+    """Six empty nodes of another cluster."""
+    (bare.directory / "second").mkdir()
+    with closing(Deployment(bare.directory / "second", etcd, tls)) as deployment:
+        deployment.start(*NAMES)
+        yield deployment

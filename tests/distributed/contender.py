@@ -1,4 +1,7 @@
-"""A process that runs a workload whenever it is the writer: ``contender URL TLS WORKLOAD JOURNAL``."""
+"""A process that runs a workload: ``contender URL TLS WORKLOAD JOURNAL MODE``.
+
+In the mode ``exclusive`` it does so whenever it is the only writer, and in the mode ``shared`` all the time.
+"""
 
 from __future__ import annotations
 
@@ -8,17 +11,20 @@ import sys
 import time
 from pathlib import Path
 
+import aurora_engine as au
 from aurora_engine import exceptions as ex
-from aurora_engine._supervisor.standby import become_writer
 from tests.shared.processes import Account
 from tests.shared.workloads import Client, prepare
 
-LOST_THE_ROLE = (ex.Fenced, ex.QuorumLost, ex.CommitUnknown, ex.ClusterUnreachable, ex.LogFailed)
+LOST_THE_ROLE = (ex.AlreadyOpen, ex.Fenced, ex.QuorumLost, ex.CommitUnknown, ex.ClusterUnreachable, ex.LogFailed)
 
 
-def main(url: str, tls: str, workload: str, journal: str) -> None:
+def main(url: str, tls: str, workload: str, journal: str, mode: str) -> None:
     for term in itertools.count():
-        with contextlib.suppress(*LOST_THE_ROLE), become_writer(url, tls=tls, lease_s=1, cache_bytes=None) as db:
+        with (
+            contextlib.suppress(*LOST_THE_ROLE, ex.Retryable),
+            au.open(url, tls=tls, lease=1, shared=mode == "shared") as db,
+        ):
             db.create_table("accounts", Account, exist_ok=True)
             prepare(db)
             client = Client(db, workload, Path(journal), term=term)
@@ -28,6 +34,7 @@ def main(url: str, tls: str, workload: str, journal: str) -> None:
                     time.sleep(0.02)
             finally:
                 client.stop()
+        time.sleep(0.1)
 
 
 if __name__ == "__main__":

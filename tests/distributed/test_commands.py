@@ -37,6 +37,7 @@ def test_up_restarts_its_members_and_keeps_its_data(tmp_path: Path, capsys) -> N
             assert eventually(lambda name=name: has_exited(first["pids"][name]))
         assert eventually(lambda: answers(first["url"]), every_s=0.1)
         ask(first["url"], "INSERT INTO t VALUES (2)")
+        assert eventually(lambda: ask(first["reader_url"], "SELECT sum(n) FROM t WHERE pg_is_in_recovery()") == 3)
 
         def states() -> list[str]:
             assert main(["status", first["cluster_url"], "--tls", first["tls"], "--json"]) == 0
@@ -45,10 +46,15 @@ def test_up_restarts_its_members_and_keeps_its_data(tmp_path: Path, capsys) -> N
         assert main(["status", str(directory)]) == 2
         assert "up.json" in capsys.readouterr().err
         assert eventually(lambda: states() == ["up"] * 6, every_s=0.1)
-        pids = json.loads((directory / "up.json").read_text())["pids"].values()
+
+        def running() -> list[int]:
+            return list(json.loads((directory / "up.json").read_text())["pids"].values())
+
+        assert eventually(lambda: None not in running() and not any(map(has_exited, running())), every_s=0.1)
+        pids = running()
         process.kill()
         assert eventually(lambda: all(map(has_exited, pids)))
-    with up(directory, "--trust") as (process, second):
+    with up(directory, "--trust", "--replicas", "0") as (process, second):
         assert ask(second["url"], "SELECT sum(n) FROM t") == 3
         process.send_signal(signal.SIGINT)
         assert process.wait(PATIENCE_S) == 0
@@ -85,9 +91,9 @@ def test_certificates_are_private_and_never_replaced(tls: Path, capsys) -> None:
     assert {stat.S_IMODE(path.stat().st_mode) for path in tls.iterdir()} == {0o600}
 
 
-def test_serve_refuses_flags_of_the_other_kind_of_cluster(tmp_path: Path, capsys) -> None:
-    assert main(["serve", "aurora://127.0.0.1:1/shop", "--replicas", "2"]) == 2
-    assert "--replicas applies only to a cluster in a directory" in capsys.readouterr().err
+def test_serve_refuses_flags_that_do_not_fit(tmp_path: Path, capsys) -> None:
+    assert main(["serve", "aurora://127.0.0.1:1/shop", "--replicas", "2", "--listen", "127.0.0.1:7401"]) == 2
+    assert "cannot share a port" in capsys.readouterr().err
     assert main(["serve", str(tmp_path / "shop"), "--lease", "2"]) == 2
     assert "--lease applies only to an aurora:// URL" in capsys.readouterr().err
 

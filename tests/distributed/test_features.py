@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import datetime as dt
+import time
 
 import pyarrow as pa
 import pytest
@@ -96,18 +97,33 @@ def test_an_injected_crash_of_the_writer_goes_through_a_recovery(cluster: Deploy
     assert (keys(db), db.status().epoch > epoch) == (list(range(6)), True)
 
 
+def test_commits_and_reads_survive_slow_and_lossy_links(cluster: Deployment) -> None:
+    db = cluster.open()
+    insert(db, range(1))
+    with db.faults.network(delay_ms=30):
+        began = time.monotonic()
+        insert(db, range(1, 4))
+        assert time.monotonic() - began >= 0.09
+    with db.faults.network(loss_percent=20), db.faults.network("az1", loss_percent=100):
+        insert(db, range(4, 15))
+        assert keys(db) == list(range(15))
+    wait_until_whole(db)
+    with pytest.raises(ex.InvalidOption, match="loss_percent"):
+        db.faults.network(loss_percent=101)
+    with au.open(memory=True) as embedded, pytest.raises(ex.InvalidOption, match="has no network"):
+        embedded.faults.network(delay_ms=1)
+
+
 def test_what_needs_the_nodes_in_this_process_is_refused(cluster: Deployment, tmp_path) -> None:
     with pytest.raises(ex.NotACluster, match="a name that etcd does not know"):
         cluster.open(create=False)
-    unsupported = {"shared": True, "read_only": True, "tails": True, "wal": "zone", "backup": tmp_path / "backup"}
+    unsupported = {"tails": True, "wal": "zone", "salvage": True}
     for option, value in unsupported.items():
         with pytest.raises(ex.InvalidOption, match=f"option {option}: .*does not support"):
             cluster.open(**{option: value})
     db = cluster.open(region="north")
     insert(db, range(1))
     calls = [
-        lambda: db.clone(memory=True),
-        lambda: db.add_node("az1", tmp_path / "more"),
         lambda: db.faults.az_down("az1").__enter__(),
         lambda: db.create_region_replica(tmp_path / "replica", region="south"),
     ]
@@ -145,6 +161,6 @@ def test_bad_certificates_are_refused_before_anything_is_reached(tmp_path, monke
         au.open("aurora://127.0.0.1:1/shop", tls=tmp_path)
     with pytest.raises(ex.InvalidOption, match="applies to a distributed cluster"):
         au.open("shop", tls=tmp_path)
-    with pytest.raises(ex.InvalidOption, match="takes the URL"):
-        au.restore(tmp_path, "aurora://127.0.0.1:1/shop")
+    with pytest.raises(ex.InvalidOption, match="option listen applies to a distributed cluster"):
+        au.open("shop", listen="127.0.0.1:0")
     assert list(tmp_path.iterdir()) == []

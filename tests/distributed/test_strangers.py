@@ -1,4 +1,4 @@
-"""A node lets in only members of its cluster, and survives whatever they send."""
+"""A node and a writer let in only members of their cluster, and survive whatever they send."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine.cli import main
-from tests.distributed.deployment import Deployment
+from tests.distributed.deployment import Deployment, free_ports, insert, keys
 from tests.support import PATIENCE_S, damaged, eventually
 
 HEARTBEAT = b"\x01\x00"
@@ -25,16 +25,16 @@ def frame(body: bytes) -> bytes:
     return struct.pack("<I", len(body)) + body
 
 
-def hello(cluster: str, version: int = 1) -> bytes:
+def hello(cluster: str, version: int = 2) -> bytes:
     return frame(bytes([version, len(cluster)]) + cluster.encode() + b"\x00")
 
 
 @contextlib.contextmanager
-def connected(bare: Deployment, certificates: Path | None) -> Iterator[ssl.SSLSocket]:
+def connected(bare: Deployment, certificates: Path | None, name: str = "az1-a") -> Iterator[ssl.SSLSocket]:
     context = ssl.create_default_context(cafile=bare.tls / "ca.pem")
     if certificates:
         context.load_cert_chain(certificates / "member.pem", certificates / "member.key")
-    host, _, port = bare.addresses["az1-a"].rpartition(":")
+    host, _, port = bare.addresses[name].rpartition(":")
     with (
         socket.create_connection((host, int(port)), timeout=PATIENCE_S) as plain,
         context.wrap_socket(plain, server_hostname="aurora-member") as secure,
@@ -61,7 +61,7 @@ def test_only_a_member_of_the_cluster_is_answered(bare: Deployment, tmp_path: Pa
         (None, request, "no certificates"),
         (other, request, "invalid peer certificate"),
         (bare.tls, hello("another") + frame(HEARTBEAT), 'belongs to cluster "another"'),
-        (bare.tls, hello(bare.name, version=2) + frame(HEARTBEAT), "protocol version 2"),
+        (bare.tls, hello(bare.name, version=1) + frame(HEARTBEAT), "protocol version 1"),
         (bare.tls, struct.pack("<I", 2000), "exceeds the limit of 1024"),
         (bare.tls, hello(bare.name) + b"\xff" * 4, "a frame of 4294967295 bytes"),
         (bare.tls, hello(bare.name) + frame(b"\x63") + frame(HEARTBEAT), "invalid frame"),
@@ -81,3 +81,26 @@ def test_damaged_frames_do_not_harm_a_node(bare: Deployment) -> None:
         with contextlib.suppress(ssl.SSLError, ConnectionError), connected(bare, bare.tls) as peer:
             peer.sendall(damaged(hello(bare.name) + frame(HEARTBEAT) + frame(dice.randbytes(40)), dice))
     assert is_answered(bare, bare.tls, hello(bare.name) + frame(HEARTBEAT))
+
+
+def test_a_writer_answers_only_members_and_survives_damaged_messages(cluster: Deployment, tmp_path: Path) -> None:
+    other, dice = tmp_path / "other", random.Random(35)
+    assert main(["certs", str(other)]) == 0
+    cluster.addresses["writer"] = f"127.0.0.1:{free_ports(1)[0]}"
+    db = cluster.open(shared=True, listen=cluster.addresses["writer"])
+
+    def is_greeted(certificates: Path | None, data: bytes) -> bool:
+        received = b""
+        with contextlib.suppress(ssl.SSLError, ConnectionError), connected(cluster, certificates, "writer") as peer:
+            peer.sendall(data)
+            while b"AURS" not in received and (more := peer.recv(4096)):
+                received += more
+        return b"AURS" in received
+
+    own = hello(cluster.name)
+    for certificates, data in ((None, own), (other, own), (cluster.tls, hello("another"))):
+        assert not is_greeted(certificates, data)
+    for _ in range(30):
+        assert is_greeted(cluster.tls, own + b"AURS\x05\0\0\0" + frame(dice.randbytes(40)))
+    insert(cluster.open(shared=True), range(3))
+    assert keys(db) == list(range(3))

@@ -1,6 +1,7 @@
 """Bank transfers and list appends, while writers and nodes are killed, stopped and wiped.
 
-Two processes contend for the writer's role. Their journals are compared with the database at the end.
+Two processes contend for the writer's role, or both write in shared mode. Their journals are
+compared with the database at the end.
 """
 
 from __future__ import annotations
@@ -24,7 +25,8 @@ COMMITS_BETWEEN_FAULTS = 10
 class Faults:
     """Each method is one fault. It returns once commits have gone on despite it, and it is over."""
 
-    def __init__(self, cluster: Deployment, workload: str) -> None:
+    def __init__(self, cluster: Deployment, workload: str, mode: str = "exclusive") -> None:
+        self.mode = mode
         self.cluster, self.workload, self.dice = cluster, workload, random.Random(workload)
         self.journals = cluster.directory / "journals"
         self.journals.mkdir()
@@ -34,7 +36,7 @@ class Faults:
 
     def add_contender(self) -> None:
         name, cluster = next(self.names), self.cluster
-        arguments = [cluster.url, str(cluster.tls), self.workload, str(self.journals / name)]
+        arguments = [cluster.url, str(cluster.tls), self.workload, str(self.journals / name), self.mode]
         self.contenders[name] = cluster.run(name, sys.executable, "-m", "tests.distributed.contender", *arguments)
 
     def commits(self, name: str) -> int:
@@ -46,7 +48,9 @@ class Faults:
         """Waits until a contender has made some more commits, and returns its name."""
         goals = {name: self.commits(name) + COMMITS_BETWEEN_FAULTS for name in self.contenders if name != other_than}
         assert eventually(lambda: any(self.commits(name) >= goal for name, goal in goals.items()), every_s=0.05)
-        return next(name for name, goal in goals.items() if self.commits(name) >= goal)
+        able = [name for name, goal in goals.items() if self.commits(name) >= goal]
+        holder = str(self.cluster.survey()["writer"]) if self.mode == "shared" else ""
+        return next((name for name in goals if f"process {self.contenders[name].pid} " in holder), able[0])
 
     def kill_writer(self) -> None:
         kill(self.contenders.pop(self.writer()))
@@ -99,10 +103,11 @@ class Faults:
 
 @pytest.mark.crash
 @pytest.mark.timeout(900)
+@pytest.mark.parametrize("mode", ["exclusive", "shared"])
 @pytest.mark.parametrize("workload", ["bank", "append"])
-def test_no_acknowledged_commit_is_lost(cluster: Deployment, workload: str, monkeypatch) -> None:
+def test_no_acknowledged_commit_is_lost(cluster: Deployment, workload: str, mode: str, monkeypatch) -> None:
     monkeypatch.chdir(Path(__file__).parents[2])
-    faults = Faults(cluster, workload)
+    faults = Faults(cluster, workload, mode)
     kinds = ["stop_writer", "kill_zone_and_writer", "stop_nodes", "wipe_node", "kill_all_nodes"]
     faults.run(kinds, int(count(quick=1, full=5)))
     faults.check()

@@ -73,23 +73,35 @@ def test_writers_that_open_at_the_same_moment_never_share_an_epoch(cluster: Depl
     assert set(keys(cluster.open(takeover=True))) >= {key for _, key in committed}
 
 
-def test_a_standby_replaces_a_stopped_server_which_then_commits_nothing(cluster: Deployment) -> None:
-    command = [*COMMAND, "serve", cluster.url, "--tls", str(cluster.tls), "--pg-port", "0", "--lease", "2", "--trust"]
+def test_a_replica_replaces_a_stopped_server_which_then_commits_nothing(cluster: Deployment) -> None:
+    command = [*COMMAND, "serve", cluster.url, "--tls", str(cluster.tls), "--pg-port", "0", "--lease", "3", "--trust"]
     first = cluster.run("first", *command, "--json")
-    with connect(announced(first)["url"]) as old:
+    urls = [announced(first)["url"]]
+    second = cluster.run("second", *command, "--json")
+    urls.append(announced(second)["url"])
+
+    def is_writer(url: str) -> bool:
+        with contextlib.suppress(psycopg.Error):
+            return not ask(url, "SELECT pg_is_in_recovery()")
+        return False
+
+    with connect(urls[0]) as old:
         old.execute("CREATE TABLE t AS SELECT 1 AS n")
         old.execute("BEGIN")
         old.execute("INSERT INTO t VALUES (666)")
         first.send_signal(signal.SIGSTOP)
-        second = cluster.run("second", *command, "--json")
-        url = announced(second)["url"]
-        ask(url, "INSERT INTO t VALUES (2)")
-        first.send_signal(signal.SIGCONT)
+        try:
+            # The login needs pages, and so a map from an owner: that wait must not keep the replica from taking over.
+            assert eventually(lambda: is_writer(urls[1]), every_s=0.1)
+            ask(urls[1], "INSERT INTO t VALUES (2)")
+        finally:
+            first.send_signal(signal.SIGCONT)
         with pytest.raises(psycopg.Error):
             old.execute("COMMIT")
-    assert eventually(lambda: "no longer the writer: fenced" in cluster.log("first"))
+    assert eventually(lambda: "serves as a replica" in cluster.log("first"))
     second.kill()
-    assert ask(announced(first)["url"], "SELECT string_agg(n::text, ' ' ORDER BY n) FROM t") == "1 2"
+    assert eventually(lambda: is_writer(urls[0]), every_s=0.1)
+    assert ask(urls[0], "SELECT string_agg(n::text, ' ' ORDER BY n) FROM t") == "1 2"
 
 
 def test_a_writer_keeps_committing_without_etcd(cluster: Deployment, own_etcd: Etcd) -> None:

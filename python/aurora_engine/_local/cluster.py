@@ -1,12 +1,14 @@
-"""Starts and supervises six storage nodes and a writer in one directory."""
+"""Starts and supervises six storage nodes and a SQL server in one directory."""
 
 from __future__ import annotations
 
 import fcntl
 import json
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
+from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any, Self
+from urllib.parse import urlsplit
 
 from aurora_engine._engine import make_certificates
 from aurora_engine._local.metadata import Store, serving
@@ -16,27 +18,36 @@ from aurora_engine.exceptions import AlreadyOpen, NotACluster
 _NAME = "local"
 _LOCK = "up.lock"
 _NODES = [(zone, f"{zone}-{letter}") for zone in ("az1", "az2", "az3") for letter in "ab"]
+_NODE_CACHE = ["--cache-bytes", str(256 << 20)]
+"""A node's default assumes that it has a machine to itself."""
+_PORTS = {
+    "url": "--pg-port", "reader_url": "--reader-port", "mysql_url": "--mysql-port",
+    "mysql_reader_url": "--mysql-reader-port", "http_url": "--http-port",
+}  # fmt: skip
+_HEALTH_S = 1.0
 
 
 class LocalCluster:
-    """The processes of a cluster. ``serve`` has further arguments for the writer, or is ``None`` for no writer."""
+    """The processes of a cluster. ``serve`` has the arguments of its server, or is ``None`` for no server."""
 
     def __init__(self, directory: Path, serve: list[str] | None) -> None:
         self.directory = directory.absolute()
         self.tls = self.directory / "tls"
         self._logs = self.directory / "logs"
         self.nodes: list[Member] = []
-        self.writer: Member | None = None
+        self.server: Member | None = None
+        """It supervises the writer and the replicas."""
+        self.instances: list[dict[str, Any]] = []
         self.served: dict[str, Any] = {}
-        """What the writer announced at its first start."""
+        """What the server announced at its first start."""
         with ExitStack() as stack:
             self._own_directory(stack)
-            self._store = Store(self.directory / "metadata.json")
-            self.url = f"aurora://127.0.0.1:{stack.enter_context(serving(self._store, self.tls))}/{_NAME}"
+            store = Store(self.directory / "metadata.json")
+            self.url = f"aurora://127.0.0.1:{stack.enter_context(serving(store, self.tls))}/{_NAME}"
             stack.callback(self._stop_members)
             self._start_nodes()
             if serve is not None:
-                self._start_writer(serve)
+                self._start_server(serve)
             self._publish()
             self._running = stack.pop_all()
 
@@ -61,35 +72,63 @@ class LocalCluster:
 
     def _start_nodes(self) -> None:
         for zone, name in _NODES:
-            where = ["--zone", zone, "--etcd", self.url, "--tls", str(self.tls), "--listen", "127.0.0.1:0"]
+            where = [
+                "--zone",
+                zone,
+                "--etcd",
+                self.url,
+                "--tls",
+                str(self.tls),
+                *_NODE_CACHE,
+                "--listen",
+                "127.0.0.1:0",
+            ]
             self.nodes.append(Member(name, ["node", str(self.directory / name), *where], self._logs))
             self.nodes[-1].start()
         for node in self.nodes:
             # A restart keeps the port.
             node.arguments[-1] = node.wait_until_ready()["address"]
 
-    def _start_writer(self, serve: list[str]) -> None:
-        self.writer = Member("writer", ["serve", self.url, "--tls", str(self.tls), *serve], self._logs)
-        self.writer.start()
-        self.served = self.writer.wait_until_ready()
-        for flag, key in (("--pg-port", "url"), ("--mysql-port", "mysql_url")):
-            if key in self.served:
-                self.writer.arguments += [flag, self.served[key].rpartition(":")[2].partition("/")[0]]
+    def _start_server(self, serve: list[str]) -> None:
+        self.server = Member(
+            "server", ["serve", self.url, "--tls", str(self.tls), "--http-port", "0", *serve], self._logs
+        )
+        self.server.start()
+        self.served = self.server.wait_until_ready()
+        self.instances = self.served["instances"]
+        for key in _PORTS.keys() & self.served.keys():
+            self.server.arguments += [_PORTS[key], str(urlsplit(self.served[key]).port)]
 
     @property
     def members(self) -> list[Member]:
-        """The nodes, and then the writer."""
-        return [*self.nodes, *filter(None, [self.writer])]
+        """The nodes, and then the server."""
+        return [*self.nodes, *filter(None, [self.server])]
 
     def describe(self) -> dict[str, Any]:
         """Where the cluster is, and its processes. The file ``up.json`` in the directory has the same."""
+        pids = {member.name: member.pid for member in self.members} | {
+            one["name"]: one["pid"] for one in self.instances
+        }
         return {
             "cluster_url": self.url,
             "tls": str(self.tls),
-            "url": self.served.get("url"),
-            "mysql_url": self.served.get("mysql_url"),
-            "pids": {member.name: member.pid for member in self.members},
+            **{key: self.served.get(key) for key in _PORTS},
+            "pids": pids | {"writer": next((one["pid"] for one in self.instances if one["role"] == "writer"), None)},
         }
+
+    def refresh(self) -> None:
+        """Asks the server for its instances. They stay as they were if it does not answer."""
+        if self.server is None:
+            return
+        with closing(HTTPConnection(urlsplit(self.served["http_url"]).netloc, timeout=_HEALTH_S)) as connection:
+            try:
+                connection.request("GET", "/health")
+                instances = json.load(connection.getresponse())["instances"]
+            except (OSError, HTTPException):
+                return
+        if instances != self.instances:
+            self.instances = instances
+            self._publish()
 
     def _publish(self) -> None:
         temporary = self.directory / "up.tmp"
@@ -97,17 +136,15 @@ class LocalCluster:
         temporary.replace(self.directory / "up.json")
 
     def restart_dead(self, delay_s: float) -> None:
-        """Starts the members again that have been dead for ``delay_s``. The writer is not kept waiting."""
+        """Starts the members again that have been dead for ``delay_s``. The server is not kept waiting."""
         for member in self.members:
-            if member.is_due(0 if member is self.writer else delay_s):
-                if member is self.writer:
-                    self._store.end_lease_of(f"/aurora/{_NAME}/writer")
+            if member.is_due(0 if member is self.server else delay_s):
                 member.start()
                 self._publish()
 
     def _stop_members(self) -> None:
-        if self.writer is not None:
-            self.writer.stop()
+        if self.server is not None:
+            self.server.stop()
         for node in self.nodes:
             node.ask_to_stop()
         for node in self.nodes:

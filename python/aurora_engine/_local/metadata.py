@@ -58,12 +58,6 @@ class Store:
             self._entries = {key: it for key, it in self._entries.items() if not it.lease or it.lease in self._leases}
             return handlers[method](request)
 
-    def end_lease_of(self, key: str) -> None:
-        """Ends the lease of a key whose holder is known to be dead."""
-        with self._lock:
-            if entry := self._entries.get(base64.b64encode(key.encode()).decode()):
-                self._leases.pop(entry.lease, None)
-
     def _range(self, request: Json) -> Json:
         first = base64.b64decode(request["key"])
         end = base64.b64decode(request["range_end"]) if "range_end" in request else first + b"\0"

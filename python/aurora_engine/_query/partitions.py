@@ -1,6 +1,8 @@
-"""Partitions of a scan that other processes on the same machine can read, all at one LSN.
+"""Partitions of a scan that other processes can read, all at one LSN. ``Partitions`` pins that snapshot.
 
-A cluster's directory has one owner, so partitions are read through that process. ``Partitions`` pins the snapshot and
+A partition of a distributed cluster carries its plan. Its reader attaches to the cluster, and reads from the nodes.
+
+A cluster's directory has one owner, so its partitions are read through the process that made them. That process
 listens on a Unix socket that only the owner's user can open. A pickled ``Partition`` carries the address, a secret key
 and its number. The owner streams its record batches in Arrow IPC format, with one thread per active reader.
 """
@@ -18,7 +20,9 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
 
+from aurora_engine import _engine
 from aurora_engine._query.pandas import to_pandas
+from aurora_engine._util.urls import tls_directory
 from aurora_engine.exceptions import AuroraError, ClusterClosed
 
 # Importing the package must not load `multiprocessing`.
@@ -27,10 +31,12 @@ if TYPE_CHECKING:
 
 _BATCH, _END, _FAILED = b"B", b"E", b"F"
 _KEY_BYTES = 32
+_CACHE_BYTES = 32 << 20
+"""The buffer pool of a process that reads a partition from the nodes. It reads each page once."""
 
 
 class Partition:
-    """One partition of a scan. Pickle it, and read it any number of times from any process on this machine.
+    """One partition of a scan. Pickle it, and read it any number of times from any process.
 
     It is an Arrow stream: ``polars.DataFrame(part)``, ``pyarrow.table(part)``, ``duckdb.from_arrow(part.to_arrow())``.
     """
@@ -99,16 +105,39 @@ class Partition:
         return to_pandas(self.to_arrow(), nullable_integers)
 
 
+class _DistributedPartition(Partition):
+    """Its address is the cluster's URL, and its key is its plan."""
+
+    def __init__(self, remote: tuple[str, Path], scan: Any, number: int) -> None:
+        self._table, self._lsn, plan = scan._encode_part()  # noqa: SLF001 - made for this
+        self._tls = str(remote[1].absolute())
+        super().__init__(remote[0], plan, number)
+
+    def _received(self) -> Iterator[Any]:
+        import pyarrow as pa  # noqa: PLC0415
+
+        remote = (self._tls if Path(self._tls).is_dir() else tls_directory(None), None, None)
+        db = _engine.Cluster(self._address, remote=remote, read_only=True, cache_bytes=_CACHE_BYTES)
+        with contextlib.closing(db), db.view(at=self._lsn) as view:
+            reader = pa.RecordBatchReader.from_stream(view.scan(self._table)._with_part(self._key))  # noqa: SLF001
+            yield reader.schema
+            yield from reader
+
+
 class Partitions(Sequence[Partition]):
     """The partitions of a scan. Every row is in exactly one of them.
 
     They pin their LSN, so close them after reading. A small table may have fewer partitions than you requested.
     """
 
-    def __init__(self, scans: list[Any]) -> None:
+    def __init__(self, scans: list[Any], remote: tuple[str, Path] | None = None) -> None:
         from multiprocessing.connection import Listener  # noqa: PLC0415
 
-        self._scans = scans
+        self._scans, self._is_served = scans, remote is None
+        self._parts: list[Partition]
+        if remote is not None:
+            self._parts = [_DistributedPartition(remote, scan, number) for number, scan in enumerate(scans)]
+            return
         self._dir = tempfile.TemporaryDirectory(prefix="aurora-parts-")
         self._key = os.urandom(_KEY_BYTES)
         address = str(Path(self._dir.name) / "parts")
@@ -137,7 +166,10 @@ class Partitions(Sequence[Partition]):
         return f"<Partitions: {len(self)}>"
 
     def close(self) -> None:
-        """Releases the snapshot. Reads in progress finish, and new reads fail."""
+        """Releases the snapshot. Reads in progress finish, and new reads may fail."""
+        if not self._is_served:
+            self._scans = []
+            return
         if self._closed.is_set() or os.getpid() != self._pid:
             return
         self._closed.set()

@@ -2,26 +2,29 @@
 
 from __future__ import annotations
 
-import itertools
 import logging
 import os
 import re
 import resource
 import signal
 import threading
+import time
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Literal
 
+from aurora_engine._supervisor.events import log_events
 from aurora_engine._util.paths import file_path
+from aurora_engine._util.urls import is_url
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
-from aurora_engine.exceptions import AuroraError, InvalidOption
+from aurora_engine.exceptions import AlreadyOpen, AuroraError, ClusterUnreachable, InvalidOption, QuorumLost
 
 NAME = "instance"
 """The stem of the default names."""
 EXIT_WITH_PARENT = "AURORA_EXIT_WITH_PARENT"
 """If this variable is set, the process stops when its standard input ends."""
+_RETRY_S = 0.2
 _log = logging.getLogger("aurora_engine.server")
 
 
@@ -37,6 +40,8 @@ class InstanceOptions:
     cache_bytes: int | None
     backup: str | None
     backup_key_file: str | None
+    lease: float | None = None
+    listen: str | None = None
     create: bool = True
 
 
@@ -61,6 +66,8 @@ def _stop_with_parent() -> None:
 def open_instance(options: InstanceOptions) -> Cluster:
     """Joins or creates the cluster."""
     db, name = _join(options)
+    if is_url(options.directory):
+        log_events(db)
     try:
         # A script or an application that came first would otherwise leave the servers without a writer.
         if options.role is None and re.fullmatch(r"worker-\d+", db.instances[0]):
@@ -72,15 +79,23 @@ def open_instance(options: InstanceOptions) -> Cluster:
 
 def _join(options: InstanceOptions) -> tuple[Cluster, str]:
     key = file_path(options.backup_key_file).read_bytes() if options.backup_key_file else None
-    numbers = itertools.count(1)
+    number, logged = 1, None
     while True:
-        name = f"{NAME}-{next(numbers)}" if options.name is None else options.name
+        name = f"{NAME}-{number}" if options.name is None else options.name
         try:
             return open_cluster(
                 options.directory, create=options.create, shared=True, role=options.role or "replica", name=name,
                 tier=options.tier, writers=options.writers, cache_bytes=options.cache_bytes, backup=options.backup,
-                backup_key=key,
+                backup_key=key, lease=options.lease, listen=options.listen,
             ), name  # fmt: skip
         except InvalidOption as error:
             if error.option != "name" or options.name is not None:
                 raise
+            number += 1
+        except (AlreadyOpen, ClusterUnreachable, QuorumLost) as error:
+            # The members of a distributed cluster start in any order.
+            if not is_url(options.directory):
+                raise
+            if str(error) != logged:
+                _log.warning("waiting: %s", logged := str(error))
+            time.sleep(_RETRY_S)

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, SupportsFloat
 
 from aurora_engine._util.paths import holds_data, location
-from aurora_engine._util.urls import is_mistyped_url, is_url
+from aurora_engine._util.urls import is_mistyped_url, is_url, tls_directory
 from aurora_engine.exceptions import InvalidOption
 
 MIB = 1 << 20
@@ -32,6 +32,28 @@ def invalid_option(option: str, expected: str, got: object) -> InvalidOption:
     return InvalidOption(f"option {option}: expected {expected}, got {said}", option=option, expected=expected, got=got)
 
 
+Remote = tuple[str, float | None, str | None]
+"""The certificates, the lease and the listening address of a process of a distributed cluster."""
+
+
+def cluster_place(
+    path: str | os.PathLike[str] | None,
+    tls: str | os.PathLike[str] | None,
+    lease: dt.timedelta | float | None = None,
+    listen: str | None = None,
+) -> tuple[str | None, Remote | None]:
+    """The directory or URL of a cluster, and how to reach it if it is distributed."""
+    if is_url(path):
+        if listen is not None and not isinstance(listen, str):
+            raise invalid_option("listen", "a string such as 10.0.1.7:7401", listen)
+        return path, (tls_directory(tls), None if lease is None else seconds_of("lease", lease), listen)
+    for option, given in (("tls", tls), ("listen", listen)):
+        if given is not None:
+            message = f"option {option} applies to a distributed cluster; pass its aurora:// URL as a string"
+            raise InvalidOption(message, option=option, expected="an aurora:// URL", got=str(path))
+    return cluster_path(path), None
+
+
 def cluster_path(path: str | os.PathLike[str] | None) -> str | None:
     """The directory of a cluster, or ``None`` for one in memory."""
     if path is None:
@@ -40,7 +62,7 @@ def cluster_path(path: str | os.PathLike[str] | None) -> str | None:
     if text == "":
         raise invalid_option("path", "a directory", "an empty string")
     if is_url(text):
-        raise invalid_option("path", "a directory (only au.open takes the URL of a distributed cluster)", repr(text))
+        raise invalid_option("path", "a directory, not the URL of a distributed cluster", repr(text))
     if is_mistyped_url(text):
         raise invalid_option(
             "path", "a URL such as aurora://HOST:PORT/NAME, or a directory (write ./ first)", repr(text)

@@ -10,7 +10,17 @@ from pathlib import Path
 from aurora_engine._util.paths import location
 from aurora_engine.backup import backups
 from aurora_engine.backup.verify import verify
-from aurora_engine.cli.common import POINT, Commands, add_command, add_output, point, read_key, show, shows_progress
+from aurora_engine.cli.common import (
+    POINT,
+    Commands,
+    add_command,
+    add_output,
+    add_tls,
+    point,
+    read_key,
+    show,
+    shows_progress,
+)
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.cluster.restore import restore
 from aurora_engine.exceptions import AuroraError
@@ -25,7 +35,8 @@ def add_commands(commands: Commands) -> None:
         "s3://bucket/shop data/restored", "backups/shop data/restored --at before-migration",
     )  # fmt: skip
     command.add_argument("url", help="the backup: a path or s3://bucket/prefix")
-    command.add_argument("target", type=location, help="a new or empty directory")
+    command.add_argument("target", type=location, help="a new or empty directory, or the URL of empty storage nodes")
+    add_tls(command)
     _add_source(command)
 
     command = add_command(
@@ -60,7 +71,7 @@ def _restore(options: argparse.Namespace) -> int:
     at = point(options.at, lambda: _snapshots(options))
     with restore(
         options.url, options.target, at=at, key=read_key(options.key_file), cluster=options.cluster, wait=True,
-        progress=shows_progress(options),
+        progress=shows_progress(options), tls=options.tls,
     ) as db:  # fmt: skip
         plan, holds = db.plan, db.proof.holds
         result = {"path": db.path, "lsn": plan.lsn, "time": plan.time, "source": plan.cluster, "matches_source": holds}

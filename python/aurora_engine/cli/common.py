@@ -12,7 +12,7 @@ from typing import TypeAlias
 
 from aurora_engine._util.paths import file_path, location
 from aurora_engine._util.progress import time_progress
-from aurora_engine._util.urls import TLS_VARIABLE
+from aurora_engine._util.urls import TLS_VARIABLE, is_url
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AlreadyOpen, InvalidOption
@@ -38,7 +38,7 @@ def add_command(
     return command
 
 
-def add_directory(command: argparse.ArgumentParser, text: str = "the cluster's directory") -> None:
+def add_directory(command: argparse.ArgumentParser, text: str = "the cluster's directory or URL") -> None:
     """Adds the argument that names the cluster."""
     command.add_argument("directory", type=location, help=text)
 
@@ -76,7 +76,8 @@ def operating(options: argparse.Namespace, title: str) -> Iterator[Cluster]:
 
 def join_or_open(directory: str, *, create: bool = False, shared: bool = False) -> Cluster:
     """Opens a closed cluster for this process alone, and joins one that others share."""
-    if not shared:
+    # An exclusive open during a failover would keep the instances of a distributed cluster out.
+    if not shared and not is_url(directory):
         try:
             return open_cluster(directory, create=create)
         except AlreadyOpen:

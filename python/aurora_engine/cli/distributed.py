@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING
 
 from aurora_engine._engine import StorageNode, make_certificates
 from aurora_engine._supervisor.instance import prepare_process
-from aurora_engine._util.arguments import seconds_of
+from aurora_engine._util.arguments import REPLICAS_MAX, check_number, check_size, seconds_of
 from aurora_engine._util.urls import tls_directory
 from aurora_engine.cli.common import Commands, add_command, add_directory, add_log_level, add_output, add_tls, show
+from aurora_engine.cluster.shared import WRITERS_MAX
 from aurora_engine.exceptions import AlreadyOpen
 from aurora_engine.server.options import PORT
 from aurora_engine.server.password import announcement
@@ -30,11 +31,14 @@ _STATUS_S = 1.0
 
 def add_commands(commands: Commands) -> None:
     """Adds ``up``, ``node`` and ``certs``."""
-    summary = "run a distributed cluster on this machine: six storage nodes and a writer, each a process"
+    summary = "run a distributed cluster on this machine: six storage nodes, a writer and replicas, each a process"
     up = add_command(commands, "up", _up, summary, "data/shop", "data/shop --trust --pg-port 5440")
     add_directory(up, "the directory of the cluster's nodes, certificates and logs")
     up.add_argument("--pg-port", type=int, default=PORT, metavar="PORT", help="for PostgreSQL (default: %(default)s)")
     up.add_argument("--mysql-port", type=int, metavar="PORT", help="also serve MySQL clients, on this port")
+    up.add_argument("--replicas", type=int, default=2, metavar="N", help="default: %(default)s")
+    up.add_argument("--writers", type=int, default=1, metavar="N", help="up to 4 (default: %(default)s)")
+    up.add_argument("--backup", metavar="URL", help="back up continuously to a directory or s3://bucket/prefix")
     up.add_argument("--trust", action="store_true", help="ask for no password")
     up.add_argument("--no-writer", action="store_true", help="run only the storage, for a program that opens the URL")
     up.add_argument(
@@ -51,6 +55,7 @@ def add_commands(commands: Commands) -> None:
     node.add_argument("--listen", required=True, metavar="HOST:PORT", help="the address to listen on")
     node.add_argument("--advertise", metavar="HOST:PORT", help="how other machines reach it (default: --listen)")
     node.add_argument("--etcd", required=True, metavar="URL", help="the cluster's URL, aurora://ETCD_HOST:PORT/NAME")
+    node.add_argument("--cache-bytes", type=int, metavar="N", help="for queries (default: a quarter of the memory)")
     add_tls(node)
     add_log_level(node)
     add_output(node)
@@ -72,8 +77,10 @@ def _certs(options: argparse.Namespace) -> int:
 def _node(options: argparse.Namespace) -> int:
     prepare_process(options.log_level)
     where = {"zone": options.zone, "listen": options.listen, "advertise": options.advertise, "url": options.etcd}
+    check_size("cache_bytes", options.cache_bytes)
+    tls = tls_directory(options.tls)
     try:
-        with closing(StorageNode(options.directory, **where, tls=tls_directory(options.tls))) as node:
+        with closing(StorageNode(options.directory, **where, tls=tls, cache_bytes=options.cache_bytes)) as node:
             text = f"Storage node in {options.zone} at {node.address}. Press Ctrl-C to stop."
             show(options, {"address": node.address, "zone": options.zone}, text)
             while not node.failed:
@@ -94,16 +101,20 @@ def _up(options: argparse.Namespace) -> int:
 
     prepare_process("warning")
     delay_s = seconds_of("restart_after", options.restart_after)
-    serve = ["--pg-port", str(options.pg_port), *(["--trust"] if options.trust else [])]
-    if options.mysql_port is not None:
-        serve += ["--mysql-port", str(options.mysql_port)]
+    check_number("replicas", options.replicas, 0, REPLICAS_MAX)
+    check_number("writers", options.writers, 1, WRITERS_MAX)
+    serve = ["--trust"] if options.trust else []
+    for flag in ("pg_port", "mysql_port", "replicas", "writers", "backup"):
+        if (value := getattr(options, flag)) is not None:
+            serve += [f"--{flag.replace('_', '-')}", str(value)]
     with suppress(KeyboardInterrupt), LocalCluster(Path(options.directory), None if options.no_writer else serve) as up:
         _announce(options, up)
         shown, due = "", 0.0
         while True:
             up.restart_dead(delay_s)
-            if not options.json and time.monotonic() >= due:
-                shown, due = _show_status(up, shown), time.monotonic() + _STATUS_S
+            if time.monotonic() >= due:
+                up.refresh()
+                shown, due = shown if options.json else _show_status(up, shown), time.monotonic() + _STATUS_S
             time.sleep(_SUPERVISE_S)
     return 0
 
@@ -113,6 +124,7 @@ def _announce(options: argparse.Namespace, up: LocalCluster) -> None:
     if options.no_writer:
         lines.append(f'  open     au.open("{up.url}", tls="{up.tls}")')
     lines += [f"  connect  {up.served[key]}" for key in ("url", "mysql_url") if key in up.served]
+    lines += [f"  read     {up.served[key]}" for key in ("reader_url", "mysql_reader_url") if key in up.served]
     if password := up.served.get("password"):
         lines.append(announcement(password))
     show(options, {**up.describe(), "password": password}, "\n".join(lines))
@@ -121,7 +133,8 @@ def _announce(options: argparse.Namespace, up: LocalCluster) -> None:
 def _show_status(up: LocalCluster, shown: str) -> str:
     """Prints the status if it has changed. On a terminal it replaces the last one."""
     pids = ", ".join(f"{member.name} {member.pid or 'dead'}" for member in up.members)
-    text = f"{survey(up.url, str(up.tls))['text']}\nprocesses: {pids}"
+    instances = [f"{one['name']}: {one['role']}, process {one['pid']}" for one in up.instances]
+    text = "\n".join([survey(up.url, str(up.tls))["text"], *instances, f"processes: {pids}"])
     if text != shown and sys.stdout.isatty():
         # Lines are cut at the edge instead of wrapping, so that their number is known.
         erase = f"\x1b[{shown.count(chr(10)) + 1}F\x1b[J" if shown else ""

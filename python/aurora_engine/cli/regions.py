@@ -45,7 +45,7 @@ def add_commands(commands: Commands) -> None:
         "data/shop /mnt/eu/shop --region eu-west-1 --source postgresql://admin@db.example.com/aurora",
     )  # fmt: skip
     add_directory(command, "the source's directory")
-    command.add_argument("place", type=location, help="a new or empty directory")
+    command.add_argument("place", type=location, help="a new or empty directory, or the URL of empty storage nodes")
     command.add_argument("--region", required=True, help="the replica's region")
     command.add_argument("--source", metavar="URL", help="the source's server, for a replica on another machine")
     add_output(command, progress=True)

@@ -8,13 +8,12 @@ import os
 import time
 from contextlib import ExitStack
 from dataclasses import fields, replace
-from typing import Any, NoReturn
+from typing import Any
 
 from aurora_engine._supervisor.instance import NAME, InstanceOptions, open_instance, prepare_process
-from aurora_engine._supervisor.standby import become_writer, wait_until_replaced
 from aurora_engine._supervisor.supervisor import Supervisor
 from aurora_engine._util.arguments import REPLICAS_MAX, check_number
-from aurora_engine._util.urls import is_url, tls_directory
+from aurora_engine._util.urls import TLS_VARIABLE, is_url, tls_directory
 from aurora_engine.cli.common import Commands, add_command, add_directory, add_log_level, add_output, add_tls, show
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
@@ -61,7 +60,8 @@ def add_commands(commands: Commands) -> None:
     add("--backup-key-file", metavar="FILE", help="a file that contains the backup's 32-byte encryption key")
 
     add_tls(command)
-    add("--lease", type=float, metavar="SECONDS", help="with a URL: a standby takes over after this (default: 5)")
+    add("--lease", type=float, metavar="SECONDS", help="with a URL: a replica takes over after this (default: 5)")
+    add("--listen", metavar="HOST:PORT", help="with a URL: where other instances reach this one (default: a free port)")
 
     about = f"The password of admin comes from {VARIABLE}, or is generated and shown once."
     add = command.add_argument_group("security and limits", about).add_argument
@@ -83,15 +83,15 @@ def _serve(options: argparse.Namespace) -> int:
     if options.role is None and (options.writers or 1) > 1:
         instance = replace(instance, role="writer")
     server.read_tls()
-    if options.replicas is not None:
+    if is_url(options.directory):
+        # The instances that this process starts inherit it.
+        os.environ[TLS_VARIABLE] = tls_directory(options.tls)
+    elif options.replicas is not None:
         _check_not_served(options)
     try:
         with ExitStack() as stack:
             # The ports come first, so that a mistake there neither creates a cluster nor disturbs one.
             endpoint, http = _bind_writer(stack, options, server)
-            if is_url(options.directory):
-                stack.close()
-                _run_distributed(options, server)
             start = _run_instance if options.replicas is None else _run_supervisor
             start(options, server, instance, endpoint, http)
     except KeyboardInterrupt:
@@ -122,13 +122,13 @@ def _given(kind: type[ServerOptions | InstanceOptions], options: argparse.Namesp
 
 
 def _check_flags(options: argparse.Namespace) -> None:
-    is_distributed = is_url(options.directory)
-    embedded = ("replicas", "name", "role", "writers", "tier", "backup", "backup_key_file")
-    for flag in embedded if is_distributed else ("tls", "lease"):
+    for flag in () if is_url(options.directory) else ("tls", "lease", "listen"):
         if getattr(options, flag) is not None:
-            expected = "a cluster in a directory" if is_distributed else "an aurora:// URL"
-            message = f"--{flag.replace('_', '-')} applies only to {expected}; leave it out"
-            raise InvalidOption(message, option=flag, expected=expected, got=options.directory)
+            message = f"--{flag} applies only to an aurora:// URL; leave it out"
+            raise InvalidOption(message, option=flag, expected="an aurora:// URL", got=options.directory)
+    if options.replicas and options.listen and not options.listen.endswith(":0"):
+        message = "the instances of --replicas cannot share a port; pass --listen HOST:0"
+        raise InvalidOption(message, option="listen", expected="HOST:0", got=options.listen)
     for flag in ("pg_port", "reader_port", "mysql_port", "mysql_reader_port", "http_port"):
         if (port := getattr(options, flag)) is not None:
             check_number(flag, port, 0, PORT_MAX)
@@ -175,20 +175,6 @@ def _run_instance(
         _announce_own(options, db, endpoint, http)
         while True:
             time.sleep(1)
-
-
-def _run_distributed(options: argparse.Namespace, server: ServerOptions) -> NoReturn:
-    """Serves whenever this process is the writer. A standby keeps its ports closed, so clients try the next host."""
-    prepare_process(options.log_level)
-    tls = tls_directory(options.tls)
-    while True:
-        with ExitStack() as stack:
-            db = become_writer(options.directory, tls=tls, lease_s=options.lease, cache_bytes=options.cache_bytes)
-            stack.enter_context(db)
-            endpoint, http = _bind_writer(stack, options, server)
-            stack.enter_context(Server(db, server, endpoint[0], http, *endpoint[1:]))
-            _announce_own(options, db, endpoint, http)
-            wait_until_replaced(db)
 
 
 def _announce_own(options: argparse.Namespace, db: Cluster, endpoint: list[Binding], http: Binding | None) -> None:

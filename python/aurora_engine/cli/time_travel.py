@@ -43,7 +43,7 @@ def add_commands(commands: Commands) -> None:
         "data/shop data/staging", "data/shop data/yesterday --at 2026-01-30T18:00:00+00:00",
     )  # fmt: skip
     add_directory(command)
-    command.add_argument("target", type=location, help="a new or empty directory")
+    command.add_argument("target", type=location, help="a new or empty directory, or the URL of empty storage nodes")
     command.add_argument("--at", metavar="POINT", help=f"{POINT} (default: now)")
     add_output(command, progress=True)
 

@@ -184,7 +184,7 @@ class Cluster(Writing, Tables, Definitions, Objects, Indexing, TimeTravel, Backu
         Args:
             az: One of the cluster's three Availability Zones.
             path: An empty or new directory, preferably on its own disk. A relative path is resolved against the
-                cluster's directory.
+                cluster's directory. In a distributed cluster, the ``HOST:PORT`` of a spare in that zone.
 
         Raises:
             InvalidOption: The zone does not exist, the directory is in use, or the cluster already has 60 nodes.

@@ -6,11 +6,13 @@ import contextlib
 import errno
 import os
 import shutil
+import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
 from aurora_engine._util.arguments import invalid_option
+from aurora_engine._util.urls import is_url
 
 PREFIX = "aurora-drill-"
 """The start of the name of a drill's temporary directory."""
@@ -28,6 +30,8 @@ class DrillSpace:
         """Defaults to the cluster's own storage, because the system's temporary directory is often memory."""
         if chosen is not None or cluster is None:
             return cls(chosen)
+        if is_url(cluster):
+            return cls(Path(tempfile.gettempdir()))
         home = Path(cluster).absolute()
         return cls(home.parent if read_only else home)
 

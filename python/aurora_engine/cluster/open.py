@@ -18,13 +18,12 @@ from aurora_engine._util.arguments import (
     check_number,
     check_path_or_memory,
     check_size,
-    cluster_path,
+    cluster_place,
     describe,
     invalid_option,
     seconds_of,
 )
 from aurora_engine._util.paths import node_path
-from aurora_engine._util.urls import is_url, tls_directory
 from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, Place, place_of, rest_of
 from aurora_engine.backup import Key as BackupKey
 from aurora_engine.cluster import Cluster
@@ -55,6 +54,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     lease: dt.timedelta | float | None = None,
     timeout: dt.timedelta | float | None = None,
     tls: str | os.PathLike[str] | None = None,
+    listen: str | None = None,
     takeover: bool = False,
     private: bool = True,
     salvage: bool = False,
@@ -94,11 +94,11 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
 
     Args:
         path: The cluster's directory. It contains the six node directories, unless ``nodes`` places them elsewhere.
-            A URL such as ``aurora://etcd-host:2379/shop`` opens a distributed cluster as its only writer.
+            A URL such as ``aurora://etcd-host:2379/shop`` opens a distributed cluster.
         memory: Keep the cluster in memory instead. It runs the same code, and its data is lost at ``close()``.
         create: Create the cluster if the directory is missing or empty. If false, raise ``NotACluster`` instead.
         read_only: Do not take ownership of the volume, and reject writes. If another process has the cluster open,
-            attach to it and see its commits.
+            attach to it and see its commits. A distributed cluster must be open in another process.
         shared: Share the cluster with other processes that also pass ``shared=True``. One of them owns the storage, and
             another takes over when it exits or dies. The handle also works in the child of a fork.
         role: In a shared cluster: a ``"worker"`` reads and writes, and has no name. A ``"writer"`` does the same as a
@@ -113,9 +113,11 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         timeout: How long to wait for a cluster that another process has open. Without it, only a shared open waits,
             up to 30 seconds for an owner that is starting.
         tls: The directory with a distributed cluster's certificates. Defaults to the variable ``AURORA_TLS``.
+        listen: The ``HOST:PORT`` at which the other processes of a distributed cluster reach this one while it is the
+            owner. Defaults to any free port of the address from which it reaches etcd.
         takeover: Terminate the process that has the directory open, wait for it to exit, then open the cluster. In a
             shared cluster: terminate an owner whenever it has been silent for a ``lease``. In a distributed cluster:
-            fence the writer without waiting for its lease.
+            fence that process instead of terminating it.
         private: Let only this user read a new cluster and a new backup directory (modes 0700 and 0600). If false, the
             umask decides. Existing clusters and backups keep their modes.
         salvage: Open a cluster that has lost too many nodes or WAL files to be sure of its newest commits. It opens
@@ -174,8 +176,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             compares every row with the cluster; see ``drill``. Each drill is logged as an event, and the latest report
             is in ``status().backup.drill``.
         backup_drill_directory: Where those temporary directories go. Defaults to the cluster's directory, to its parent
-            with ``read_only``, and to memory for a cluster in memory. A drill fails instead of using more than half of
-            the free disk space.
+            with ``read_only``, to memory for a cluster in memory, and to the temporary directory for a distributed
+            one. A drill fails instead of using more than half of the free disk space.
         restore_key: For an unfinished restore into this directory (see ``status().restore``): the encryption key of the
             source backup, or a function that returns it.
         restore_url: For an unfinished restore: the new location of the source backup, if it has moved.
@@ -191,8 +193,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         QuorumLost, ReadOnlyCluster, DiskFull, Corrupt: The storage is not usable. The message has the details.
     """
     check_path_or_memory("open", path, memory=memory)
-    remote = _remote_options(path, tls, lease)
-    directory = None if remote else cluster_path(path)
+    where, remote = cluster_place(path, tls, lease, listen)
+    directory = None if remote else where
     cluster_class = None if instance_class is None else instance(instance_class)
     if parallel_query not in ("off", "auto", "force"):
         raise invalid_option("parallel_query", '"off", "auto" or "force"', parallel_query)
@@ -225,7 +227,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     url = None if backup is False else backup
     place = place_of(url, backup_retention_days, backup_key, backup_bytes_per_s, backup_interval)
     cluster = Cluster(
-        str(path) if remote else directory,
+        where,
         remote=remote,
         replace_after_s=None if replace_after is None else seconds_of("replace_after", replace_after),
         create=create,
@@ -268,7 +270,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         # Another process of a shared cluster may be running its drill.
         if directory is not None and not read_only and (not shared or len(cluster.instances) == 1):
             remove_killed_drills(Path(directory))
-        space = DrillSpace.choose(drill_directory, directory, read_only=read_only)
+        space = DrillSpace.choose(drill_directory, where, read_only=read_only)
         _start_drills(cluster, place, backup_drill, space)
         cluster._watch_backup()  # noqa: SLF001
         if not read_only:
@@ -285,18 +287,6 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         with contextlib.suppress(OSError):
             cluster._status_server = StatusServer(cluster, Path(directory))  # noqa: SLF001
     return cluster
-
-
-def _remote_options(
-    path: object, tls: str | os.PathLike[str] | None, lease: dt.timedelta | float | None
-) -> tuple[str, float | None] | None:
-    """The certificates and the lease of a distributed cluster. Returns ``None`` for an embedded one."""
-    if is_url(path):
-        return tls_directory(tls), None if lease is None else seconds_of("lease", lease)
-    if tls is not None:
-        message = "option tls applies to a distributed cluster; pass its aurora:// URL as a string"
-        raise InvalidOption(message, option="tls", expected="an aurora:// URL", got=str(path))
-    return None
 
 
 def _check_replicas(replicas: int, detection: dt.timedelta, *, shared: bool) -> None:

@@ -11,7 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Self
 
-from aurora_engine._util.arguments import check_flag, check_number, cluster_path, invalid_option, path_of, seconds_of
+from aurora_engine._util.arguments import check_flag, check_number, cluster_place, invalid_option, path_of, seconds_of
 from aurora_engine._util.urls import is_url
 from aurora_engine.change_log import POSITION_MAX
 from aurora_engine.cluster.change_log import ChangeLogging
@@ -64,8 +64,8 @@ class Regions(ChangeLogging):
             message = "a cluster in memory cannot have a region replica; open it in a directory"
             raise InvalidOption(message, option="memory", expected="a cluster in a directory", got="one in memory")
         if is_url(self.path):
-            message = "a distributed cluster cannot have a region replica; replicate its binlog instead"
-            raise InvalidOption(message, option="path", expected="a cluster in a directory", got=self.path)
+            message = "a replica follows a distributed cluster at its server's postgresql:// URL; pass that as source"
+            raise InvalidOption(message, option="source", expected="a postgresql:// URL", got=self.path)
         return source_of(self.path)
 
     def replication(self) -> ReplicationStatus | None:
@@ -98,6 +98,7 @@ class Regions(ChangeLogging):
         region: str,
         source: str | None = None,
         private: bool = True,
+        tls: str | os.PathLike[str] | None = None,
     ) -> Self:
         """Creates a read-only cluster in another region that follows this one, and returns it open.
 
@@ -105,19 +106,22 @@ class Regions(ChangeLogging):
         whenever a process has it open. If it stays closed for longer than the log's retention, create it again.
 
         Args:
-            place: A new or empty directory.
+            place: A new or empty directory, or the ``aurora://`` URL of a cluster that has only empty nodes so far.
             region: The replica's region.
             source: The ``postgresql://`` URL at which the replica reaches this cluster's server. By default it reads
-                through the process that has this cluster's directory open, which must be on the same machine.
+                through the process that has this cluster's directory open, which must be on the same machine. A
+                distributed cluster has no default.
             private: Let only this user read the replica. If false, the umask decides.
+            tls: For a URL as ``place``, as in ``clone``.
 
         Raises:
             RegionMismatch: ``region`` is this cluster's own.
             InvalidOption: The cluster is in memory, or already has five region replicas.
             NotACluster: The directory is not empty.
         """
-        own, link = self._directory(), None if source is None else source_of(source)
-        directory = Path(cluster_path(path_of("place", place)) or "").absolute()
+        link = self._directory() if source is None or self.path is None else source_of(source)
+        where, remote = cluster_place(path_of("place", place), self._tls if tls is None and is_url(place) else tls)
+        directory = Path(where or "").absolute()
         check_flag("private", private)
         if not isinstance(region, str) or not region.strip():
             raise invalid_option("region", "a name", repr(region))
@@ -125,17 +129,19 @@ class Regions(ChangeLogging):
             message = f"a region replica must be in another region than its source's, {self._region!r}"
             raise RegionMismatch(message, expected=f"a region other than {self._region}", got=region)
         # The entry holds a place among the five until the replica has its id.
-        entry, existed = RegionReplica(uuid.uuid4().hex, region, str(directory)), directory.exists()
+        entry = RegionReplica(uuid.uuid4().hex, region, str(where if remote else directory))
+        existed = directory.exists()
         self._register(entry.cluster, entry)
         replica = None
         try:
             self.enable_change_log()
-            replica = type(self)(str(directory), private=private, region=region, clone_of=self)
-            replica._become_replica(link or own)  # noqa: SLF001
+            replica = type(self)(entry.place, remote=remote, private=private, region=region, clone_of=self)
+            replica._become_replica(link)  # noqa: SLF001
             self._register(entry.cluster, replace(entry, cluster=replica._id))  # noqa: SLF001
         except BaseException:
             if replica is not None:
                 replica.close()
+            if replica is not None and remote is None:
                 shutil.rmtree(directory, ignore_errors=True)
                 if existed:
                     directory.mkdir(exist_ok=True)

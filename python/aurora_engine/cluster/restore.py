@@ -7,10 +7,10 @@ import os
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from tempfile import TemporaryDirectory, gettempdir
 
 from aurora_engine._engine import Commit
-from aurora_engine._util.arguments import MIB, check_flag, check_path_or_memory, cluster_path, path_of
+from aurora_engine._util.arguments import MIB, Remote, check_flag, check_path_or_memory, cluster_place, path_of
 from aurora_engine._util.progress import byte_progress
 from aurora_engine.backup import (
     BYTES_PER_S,
@@ -89,6 +89,7 @@ def restore(
     bytes_per_s: int | None = None,
     progress: bool | None = None,
     private: bool = True,
+    tls: str | os.PathLike[str] | None = None,
 ) -> RestoredCluster:
     """Creates a new cluster from a backup, as of a point in time. The source cluster is not needed.
 
@@ -96,14 +97,14 @@ def restore(
     the background, which resumes after a crash and a reopen. The backup must stay available until the download
     finishes: a read of data that cannot be fetched raises ``RestoreIncomplete``. Writes are durable as usual. Clones,
     backtracks, repairs and the new cluster's own backup need a complete restore. ``wait()`` waits for it, and
-    ``status().restore`` shows the progress. A cluster in memory is restored completely before it opens.
+    ``status().restore`` shows the progress. A cluster in memory or at a URL is restored completely first.
 
     Ctrl-C cancels the restore at any time before the cluster opens. A cancelled or failed restore leaves nothing at
     ``path``, so you can repeat it.
 
     Args:
         url: The backup's location: a directory or ``s3://bucket/prefix``.
-        path: A new directory for the cluster.
+        path: A new or empty directory, or the ``aurora://`` URL of a cluster that has only empty nodes so far.
         memory: Restore into memory instead.
         at: A commit, an LSN, a timezone-aware datetime, a snapshot or a snapshot name. Defaults to the latest commit.
         token: Instead of ``at``, the token of a commit from the last 24 hours. To find that commit, the latest state is
@@ -118,6 +119,7 @@ def restore(
         bytes_per_s: The background download rate limit. Unlimited by default. Fetches for reads are never limited.
         progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
         private: Let only this user read the new cluster and a new backup directory. If false, the umask decides.
+        tls: For a URL, the directory with the cluster's certificates. Defaults to the variable ``AURORA_TLS``.
 
     Raises:
         BackupFailed: There is no backup, or an object is missing or corrupt. The message names the object.
@@ -130,10 +132,12 @@ def restore(
         message = "restore: at and token cannot be combined; pass only one"
         raise InvalidOption(message, option="token", expected="at or token", got="both")
     place, secret = path_of("url", url), key_of(key)
-    directory = cluster_path(path)
+    directory, remote = cluster_place(path, tls)
     with byte_progress("restore", shown=progress) as report:
         if token is not None:
-            at = _time_of(token, (place, secret, cluster), directory, report)
+            at = _time_of(
+                token, (place, secret, cluster), str(Path(gettempdir(), "restored")) if remote else directory, report
+            )
         restored = restore_watched(
             place,
             directory,
@@ -146,6 +150,7 @@ def restore(
             bytes_per_s=bytes_per_s,
             private=private,
             source_cluster=cluster,
+            remote=remote,
         )
     try:
         warn_of_doubts(restored.plan)
@@ -170,6 +175,7 @@ def restore_watched(
     bytes_per_s: int | None = None,
     private: bool = True,
     source_cluster: str | None = None,
+    remote: Remote | None = None,
 ) -> RestoredCluster:
     """Restores a cluster and calls ``report`` with the progress. An exception from ``report`` cancels the restore."""
     cluster = RestoredCluster(
@@ -182,6 +188,7 @@ def restore_watched(
         restore_bytes_per_s=bytes_per_s,
         backup=backup,
         private=private,
+        remote=remote,
     )
     raw = cluster._restored()  # noqa: SLF001 - made for this
     if raw is None:

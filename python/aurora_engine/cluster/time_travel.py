@@ -8,7 +8,8 @@ import os
 from typing import Any, Self
 
 from aurora_engine import _engine
-from aurora_engine._util.arguments import MIB, check_flag, check_path_or_memory, cluster_path, invalid_option
+from aurora_engine._util.arguments import MIB, check_flag, check_path_or_memory, cluster_place, invalid_option
+from aurora_engine._util.urls import is_url
 from aurora_engine.backup import status_of
 from aurora_engine.backup.digest import digests
 from aurora_engine.cluster.tables import table_name
@@ -96,20 +97,23 @@ class TimeTravel(_engine.Cluster):
         at: Moment | None = None,
         cache_bytes: int = 64 * MIB,
         private: bool = True,
+        tls: str | os.PathLike[str] | None = None,
     ) -> Self:
         """Creates an independent copy-on-write clone of the cluster, as it is now or as it was at ``at``.
 
         A clone on disk hard-links the source's files, and a clone in memory reads them. Only files on another file
-        system are copied. You can change, clone or delete the source and the clone in any order.
+        system are copied. You can change, clone or delete the source and the clone in any order. A clone from or to
+        a distributed cluster is a full copy.
 
         Args:
-            path: A new or empty directory.
+            path: A new or empty directory, or the ``aurora://`` URL of a cluster that has only empty nodes so far.
             memory: Create the clone in memory instead. The source may be on disk.
             at: A commit, an LSN, a timezone-aware datetime, a snapshot or a snapshot name. It may be on a timeline that
                 a backtrack abandoned.
             cache_bytes: The size of the clone's buffer pool.
             private: Let only this user read the clone. If false, the umask decides. The hard-linked files keep the
                 source's modes.
+            tls: For a URL, the directory with its certificates. Defaults to the source's, or else to ``AURORA_TLS``.
 
         Raises:
             OutsideWindow, UnknownSnapshot: The point in time is not available.
@@ -118,8 +122,10 @@ class TimeTravel(_engine.Cluster):
         """
         check_path_or_memory("clone", path, memory=memory)
         check_flag("private", private)
+        where, remote = cluster_place(path, self._tls if tls is None and is_url(path) else tls)
         return type(self)(
-            cluster_path(path),
+            where,
+            remote=remote,
             cache_bytes=cache_bytes,
             private=private,
             clone_of=self,

@@ -1,4 +1,4 @@
-"""The HTTP endpoints ``/health`` and ``/metrics``."""
+"""The HTTP endpoints ``/health``, ``/health/writer`` and ``/metrics``."""
 
 from __future__ import annotations
 
@@ -46,9 +46,10 @@ class _Monitor(ThreadingTCPServer):
 
     def answer(self, path: str) -> tuple[HTTPStatus, str, bytes]:
         """Returns the status, the content type and the body for a path."""
-        if path == "/health":
+        if path in ("/health", "/health/writer"):
             health = self._health()
-            status = HTTPStatus.OK if health["status"] == "ok" else HTTPStatus.SERVICE_UNAVAILABLE
+            has_role = path == "/health" or health.get("role") != "replica"
+            status = HTTPStatus.OK if health["status"] == "ok" and has_role else HTTPStatus.SERVICE_UNAVAILABLE
             return status, "application/json", f"{json.dumps(health)}\n".encode()
         if path != "/metrics":
             return HTTPStatus.NOT_FOUND, _TEXT, b"not found; use /health or /metrics\n"

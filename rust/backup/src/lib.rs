@@ -42,7 +42,7 @@ pub use options::{BackupKey, BackupOptions};
 pub use redact::redact;
 pub use restore::catalog::{BackupList, BackupSnapshot, PlannedObject, RestoreAt, RestorePlan};
 pub use restore::copy::copy_snapshot;
-pub use restore::job::{Restore, explain_restore, list_backup, restore};
+pub use restore::job::{PutPiece, Restore, explain_restore, list_backup, restore};
 pub use setting::{BackupSetup, Opening, record_backup_status};
 pub use task::RestoreProgress;
 pub use upload::claim::{record_clone, record_restore};

@@ -219,6 +219,12 @@ impl Connection {
         Ok((connection, input, peer))
     }
 
+    /// Takes a new connection apart. Returns what has arrived after the greeting too.
+    pub(crate) fn into_parts(self, mut input: Input) -> (TcpStream, rustls::Connection, Vec<u8>) {
+        let received = input.bytes.split_off(input.taken);
+        (self.socket, self.output.into_inner().tls, received)
+    }
+
     /// Sends frames with as few writes as possible, or drops them if the queue is full.
     pub(crate) fn send_all<'f>(&self, frames: impl IntoIterator<Item = &'f Frame>) {
         let mut output = self.output.lock();
@@ -290,7 +296,8 @@ impl Connection {
         } else {
             read.and(flushed)?;
         }
-        if input.pinged.elapsed() >= PING_EVERY {
+        // A tunnel has no frames after the greeting, and the greeting has its own deadline.
+        if input.frame_bytes_max > HELLO_BYTES_MAX && input.pinged.elapsed() >= PING_EVERY {
             (input.pinged, input.silent_pings) = (Instant::now(), input.silent_pings + 1);
             if input.silent_pings > SILENT_PINGS_MAX {
                 return Err(io::Error::new(ErrorKind::TimedOut, "the peer is silent"));
@@ -302,7 +309,7 @@ impl Connection {
 }
 
 /// Decrypts what the socket has, up to about [`READ_BYTES_MAX`].
-fn read_available(
+pub(crate) fn read_available(
     tls: &mut rustls::Connection,
     mut socket: &TcpStream,
     bytes: &mut Vec<u8>,

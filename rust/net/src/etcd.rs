@@ -21,7 +21,7 @@ use crate::url::ClusterUrl;
 
 /// The key of the manifest.
 pub const MANIFEST_KEY: &str = "manifest";
-/// The key that the writer holds. The first line of its value names the process.
+/// The key that the writer holds. Its value is a [`WriterEntry`].
 pub const WRITER_KEY: &str = "writer";
 /// Each running storage server holds a key that consists of this and its address.
 pub const NODES_KEY: &str = "nodes/";
@@ -41,10 +41,34 @@ pub struct Entry {
     pub revision: i64,
 }
 
-/// The process that the entry of [`WRITER_KEY`] names.
-pub fn holder(entry: &Entry) -> String {
-    let text = String::from_utf8_lossy(&entry.value);
-    text.lines().next().unwrap_or_default().into()
+/// The holder of [`WRITER_KEY`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WriterEntry {
+    /// Its process and host, for messages.
+    pub process: String,
+    /// A random number, which differs each time that a process takes the key.
+    pub instance: u64,
+    /// The `HOST:PORT` at which other instances reach it.
+    pub address: String,
+}
+
+impl WriterEntry {
+    /// Reads the value, which has a line for each field.
+    pub fn of(entry: &Entry) -> WriterEntry {
+        let text = String::from_utf8_lossy(&entry.value);
+        let mut lines = text.lines();
+        let mut next = || lines.next().unwrap_or_default().to_owned();
+        WriterEntry {
+            process: next(),
+            instance: next().parse().unwrap_or(0),
+            address: next(),
+        }
+    }
+
+    /// The value.
+    pub fn encode(&self) -> Vec<u8> {
+        format!("{}\n{}\n{}", self.process, self.instance, self.address).into()
+    }
 }
 
 /// A client for the keys of one cluster. Calls block, and try each member once.
@@ -76,6 +100,11 @@ impl Etcd {
     /// The entry of a key.
     pub fn get(&self, key: &str) -> Result<Option<Entry>, NetError> {
         Ok(self.range(&json!({ "key": self.key(key) }))?.pop())
+    }
+
+    /// The holder of the writer's lease.
+    pub fn writer(&self) -> Result<Option<WriterEntry>, NetError> {
+        Ok(self.get(WRITER_KEY)?.as_ref().map(WriterEntry::of))
     }
 
     /// The entries whose keys begin with `prefix`, which ends with a slash.
@@ -231,8 +260,11 @@ impl Claim {
         }
     }
 
-    /// Takes the key or renews it. Returns the entry of another holder, unless `force` takes the key from that one.
-    pub fn hold(&mut self, force: bool) -> Result<Option<Entry>, NetError> {
+    /// Takes the key or renews it. Returns the entry of another holder, unless `may_replace` it.
+    pub fn hold(
+        &mut self,
+        may_replace: impl Fn(&Entry) -> bool,
+    ) -> Result<Option<Entry>, NetError> {
         let renew = json!({ "ID": self.lease.to_string() });
         if self.lease != 0
             && number(&self.etcd.call("lease/keepalive", &renew)?["result"]["TTL"]) <= 0
@@ -242,7 +274,9 @@ impl Claim {
         loop {
             let revision = match self.etcd.get(&self.key)? {
                 Some(own) if own.value == self.value && self.lease != 0 => return Ok(None),
-                Some(other) if other.value != self.value && !force => return Ok(Some(other)),
+                Some(other) if other.value != self.value && !may_replace(&other) => {
+                    return Ok(Some(other));
+                }
                 found => found.map_or(0, |entry| entry.revision),
             };
             if self.lease == 0 {

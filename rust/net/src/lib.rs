@@ -13,7 +13,10 @@
 //! | `url` | `aurora://` URLs |
 //! | `tls` | a cluster's certificates: making them, and loading them |
 //! | `connection` | frames over TLS, with size limits, deadlines and a bounded queue |
+//! | `fault` | injected delay and loss of a link |
 //! | `link` | a client's connection, which reconnects by itself |
+//! | `listener` | accepts connections, and admits only members |
+//! | `tunnel` | byte streams between instances |
 //! | `etcd` | keys and leases in etcd |
 //! | `server` | the storage server |
 //! | `survey` | a look at a cluster from outside |
@@ -21,17 +24,22 @@
 mod connection;
 mod error;
 mod etcd;
+mod fault;
 mod link;
+mod listener;
 mod server;
 mod survey;
 mod tls;
+mod tunnel;
 mod url;
 
 pub use connection::{Body, Frame};
 pub use error::NetError;
-pub use etcd::{Claim, Entry, Etcd, MANIFEST_KEY, NODES_KEY, WRITER_KEY, holder};
+pub use etcd::{Claim, Entry, Etcd, MANIFEST_KEY, NODES_KEY, WRITER_KEY, WriterEntry};
+pub use fault::LinkFault;
 pub use link::{Dialer, Link, LinkState};
-pub use server::{Server, ServerOptions};
+pub use server::{LocalNode, NodeView, Server, ServerOptions, Worker};
 pub use survey::{Survey, survey};
 pub use tls::{Tls, make_certificates};
+pub use tunnel::{Inlet, Tunnel};
 pub use url::ClusterUrl;

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use rustls::ClientConnection;
 
 use crate::connection::{Connection, Frame, Input};
+use crate::fault::{ActiveFault, LinkFault};
 use crate::tls::{MEMBER_NAME, Tls};
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(2);
@@ -44,6 +45,7 @@ pub struct Link(Arc<Shared>);
 struct Shared {
     /// Without a connection: why the last one failed.
     connection: Mutex<Result<Arc<Connection>, Option<String>>>,
+    fault: Mutex<Option<ActiveFault>>,
     is_closed: AtomicBool,
 }
 
@@ -67,6 +69,7 @@ impl Dialer {
     ) -> Link {
         let shared = Arc::new(Shared {
             connection: Mutex::new(Err(None)),
+            fault: Mutex::default(),
             is_closed: AtomicBool::new(false),
         });
         let (link, dialer, address) = (shared.clone(), self.clone(), address.to_owned());
@@ -86,7 +89,11 @@ impl Dialer {
         Link(shared)
     }
 
-    fn connect(&self, address: &str, instance: Option<u64>) -> io::Result<(Connection, Input)> {
+    pub(crate) fn connect(
+        &self,
+        address: &str,
+        instance: Option<u64>,
+    ) -> io::Result<(Connection, Input)> {
         let mut socket = Err(io::Error::other("the host name has no address"));
         for resolved in address.to_socket_addrs()? {
             socket = socket.or_else(|_| TcpStream::connect_timeout(&resolved, CONNECT_LIMIT));
@@ -117,6 +124,12 @@ impl Shared {
         Ok(())
     }
 
+    fn send<'f>(&self, frames: impl IntoIterator<Item = &'f Frame>) {
+        if let Some(connection) = self.connection() {
+            connection.send_all(frames);
+        }
+    }
+
     fn connection(&self) -> Option<Arc<Connection>> {
         self.connection.lock().as_ref().ok().cloned()
     }
@@ -125,9 +138,23 @@ impl Shared {
 impl Link {
     /// Sends frames without waiting. They are dropped while the link is down or its queue is full.
     pub fn send<'f>(&self, frames: impl IntoIterator<Item = &'f Frame>) {
-        if let Some(connection) = self.0.connection() {
-            connection.send_all(frames);
+        if let Some(fault) = &mut *self.0.fault.lock() {
+            return fault.send(frames);
         }
+        self.0.send(frames);
+    }
+
+    /// Delays and loses what is sent from now on.
+    pub fn set_fault(&self, fault: LinkFault) -> io::Result<()> {
+        let (mut active, link) = (self.0.fault.lock(), Arc::downgrade(&self.0));
+        if active.as_ref().map(|it| it.fault).unwrap_or_default() != fault {
+            let deliver = move |frames: &[Frame]| _ = link.upgrade().map(|it| it.send(frames));
+            let is_on = fault != LinkFault::default();
+            *active = is_on
+                .then(|| ActiveFault::start(fault, deliver))
+                .transpose()?;
+        }
+        Ok(())
     }
 
     /// Whether it is connected and nothing waits in its queue. A frame that is repeated should wait for that.

@@ -9,7 +9,7 @@ use aurora_proto::Manifest;
 
 use crate::connection::Frame;
 use crate::error::NetError;
-use crate::etcd::{Etcd, MANIFEST_KEY, NODES_KEY, WRITER_KEY, holder};
+use crate::etcd::{Etcd, MANIFEST_KEY, NODES_KEY};
 use crate::link::{Dialer, LinkState};
 use crate::tls::Tls;
 use crate::url::ClusterUrl;
@@ -71,7 +71,7 @@ pub fn survey(url: ClusterUrl, tls: Tls) -> Result<Survey, NetError> {
         }
     }
     Ok(Survey {
-        writer: etcd.get(WRITER_KEY)?.as_ref().map(holder),
+        writer: etcd.writer()?.map(|it| it.process),
         manifest,
         servers,
     })

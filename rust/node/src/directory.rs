@@ -5,17 +5,21 @@
 //!            written last and removed first
 //!   wal/     the node's WAL
 //!   store/   its identity, layers and blobs
+//!   seed/    the layers and blobs of a restore or a clone, until they become the store
 //! ```
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aurora_page::Lsn;
 use aurora_proto::{Manifest, ManifestError, NodeId, NodeSet};
 use aurora_store::{
-    Disk, KnownEnd, LogConfig, NodeConfig, NodeIdentity, NodeStore, StoreError, WalLayout,
-    WalPlace, WalSet, atomic_file, is_refusal, one_by_one,
+    CommitPoint, Disk, ForkTarget, KnownEnd, LogConfig, NodeConfig, NodeFile, NodeIdentity,
+    NodeStore, StoreError, WalLayout, WalPlace, WalSet, atomic_file, is_refusal, one_by_one,
 };
+use serde::{Deserialize, Serialize};
 
 use crate::host::{Host, HostConfig, HostError};
 use crate::node::Node;
@@ -25,6 +29,7 @@ const VOLUME: &str = "volume";
 const VOLUME_TEMP: &str = "volume.tmp";
 const WAL: &str = "wal";
 const STORE: &str = "store";
+const SEED: &str = "seed";
 const VOLUME_BYTES_MAX: u64 = 64 << 20;
 /// The size of one message from node to node. Reading it delays the sender's acknowledgements.
 const PART_BYTES: u64 = 4 << 20;
@@ -50,6 +55,19 @@ impl Marks {
     }
 }
 
+/// What a node of a restored or cloned volume begins with.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Seed {
+    /// The last LSN of the source that counts.
+    pub at: Lsn,
+    /// The numbers of its layers.
+    pub layers: BTreeSet<u64>,
+    /// Their GC horizon.
+    pub floor: Lsn,
+    /// The newest commit at or below it.
+    pub floor_commit: Option<CommitPoint>,
+}
+
 /// What a storage server's directory holds.
 #[derive(Debug)]
 pub enum Found {
@@ -70,7 +88,7 @@ pub struct Directory {
 
 impl Directory {
     /// The names that the directory may contain.
-    pub const NAMES: [&str; 4] = [VOLUME, VOLUME_TEMP, WAL, STORE];
+    pub const NAMES: [&str; 5] = [VOLUME, VOLUME_TEMP, WAL, STORE, SEED];
 
     /// A directory on a disk.
     pub fn new(disk: Arc<dyn Disk>, path: PathBuf) -> Directory {
@@ -168,31 +186,65 @@ impl Directory {
 
     /// Erases the directory's node and creates an empty one. A crash on the way leaves the directory blank.
     pub fn create(&self, identity: Identity, manifest: &Manifest) -> Result<Host, HostError> {
-        self.erase().map_err(io_error(&self.path))?;
+        self.erase(&[WAL, STORE, SEED])?;
         let wal = WalSet::create(self.wal(manifest, identity.node))?;
-        let own = NodeIdentity {
-            cluster: identity.cluster,
-            node: identity.node,
-            incarnation: identity.incarnation,
-        };
         let (dir, config) = (self.path.join(STORE), node_config(manifest));
-        let store = NodeStore::create(self.disk.clone(), &dir, own, config)?;
+        let store = NodeStore::create(self.disk.clone(), &dir, stored(identity), config)?;
         let mut node = Node::new(identity.node, Some(store));
         node.begin_empty(manifest)?;
         self.write_volume(manifest).map_err(io_error(&self.path))?;
         Ok(host(manifest, wal, node))
     }
 
-    fn erase(&self) -> io::Result<()> {
-        self.disk.create_dir_all(&self.path)?;
-        let volume = self.path.join(VOLUME);
-        if self.disk.exists(&volume) {
-            self.disk.remove_file(&volume)?;
-            self.disk.sync_dir(&self.path)?;
-        }
-        let dirs = [WAL, STORE].map(|name| self.path.join(name));
-        let mut dirs = dirs.iter().filter(|dir| self.disk.exists(dir));
-        dirs.try_for_each(|dir| self.disk.remove_dir_all(dir))
+    /// Durably writes a piece of a file that [`Directory::adopt`] will use.
+    pub fn receive(&self, file: NodeFile, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        file.write(&*self.disk, &self.path.join(SEED), offset, bytes)
+    }
+
+    /// Replaces the directory's empty node with one of the files that were received. A crash on the way leaves it blank.
+    pub fn adopt(&self, identity: Identity, seed: &Seed) -> Result<Host, HostError> {
+        let manifest = self.read_volume().map_err(io_error(&self.path))?;
+        self.erase(&[WAL, STORE])?;
+        let (received, dir) = (self.path.join(SEED), self.path.join(STORE));
+        let renamed = self.disk.rename(&received, &dir);
+        renamed.map_err(io_error(&received))?;
+        let target = ForkTarget {
+            disk: self.disk.clone(),
+            dir,
+            identity: stored(identity),
+            config: node_config(&manifest),
+            blobs: None,
+        };
+        let tails = vec![seed.at; manifest.pgs.len()];
+        let states = manifest.branch_states(identity.node, seed.at, &tails);
+        let store = NodeStore::adopt(
+            &target,
+            &seed.layers,
+            seed.floor,
+            seed.floor_commit,
+            &states,
+        )?;
+        let wal = WalSet::create(self.wal(&manifest, identity.node))?;
+        let mut node = Node::new(identity.node, Some(store));
+        node.restore(&[])?;
+        self.write_volume(&manifest).map_err(io_error(&self.path))?;
+        Ok(host(&manifest, wal, node))
+    }
+
+    /// Makes the directory blank, and then removes these folders.
+    fn erase(&self, folders: &[&str]) -> Result<(), StoreError> {
+        let erase = || {
+            self.disk.create_dir_all(&self.path)?;
+            let volume = self.path.join(VOLUME);
+            if self.disk.exists(&volume) {
+                self.disk.remove_file(&volume)?;
+                self.disk.sync_dir(&self.path)?;
+            }
+            let dirs = folders.iter().map(|name| self.path.join(name));
+            let mut dirs = dirs.filter(|dir| self.disk.exists(dir));
+            dirs.try_for_each(|dir| self.disk.remove_dir_all(&dir))
+        };
+        erase().map_err(io_error(&self.path))
     }
 
     fn wal(&self, manifest: &Manifest, id: NodeId) -> WalLayout {
@@ -213,7 +265,7 @@ impl Directory {
 fn host(manifest: &Manifest, wal: WalSet, node: Node) -> Host {
     let mut host = Host::new(HostConfig {
         segment_pages: manifest.segment_pages,
-        nodes: manifest.nodes.len().max(2) as u16,
+        nodes: HostConfig::id_limit(manifest),
         give_bytes: PART_BYTES,
         part_bytes: PART_BYTES,
         export_bytes: PART_BYTES,
@@ -222,6 +274,14 @@ fn host(manifest: &Manifest, wal: WalSet, node: Node) -> Host {
     host.log = Some(Arc::new(wal));
     host.insert(node);
     host
+}
+
+fn stored(identity: Identity) -> NodeIdentity {
+    NodeIdentity {
+        cluster: identity.cluster,
+        node: identity.node,
+        incarnation: identity.incarnation,
+    }
 }
 
 fn node_config(manifest: &Manifest) -> NodeConfig {

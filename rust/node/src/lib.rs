@@ -28,7 +28,7 @@ mod message;
 mod node;
 pub mod wire;
 
-pub use directory::{Directory, Found, Marks};
+pub use directory::{Directory, Found, Marks, Seed};
 pub use host::blobs::{reference, referred_to};
 pub use host::log::Group;
 pub use host::upkeep::{Checkpoint, compact};

@@ -135,6 +135,25 @@ impl Node {
         copy.is_some()
     }
 
+    /// Drops the copies that a manifest puts on other nodes, and returns whether there were any. The states must then be
+    /// written before any garbage collection, or a restart would take such a copy for complete.
+    pub fn leave_groups(&mut self, manifest: &Manifest) -> bool {
+        if manifest.receiving().contains(self.id) {
+            return false;
+        }
+        let groups = (0..).map(PgId).zip(&manifest.pgs);
+        let elsewhere = groups.filter(|(_, members)| !members.holds(self.id));
+        let (held, absent): (Vec<PgId>, Vec<PgId>) = elsewhere
+            .map(|(pg, _)| pg)
+            .partition(|pg| self.copies.contains_key(pg));
+        // After a restart the store does not know which of its pages are garbage.
+        self.store.iter().for_each(|it| it.leave(absent.clone()));
+        for pg in &held {
+            self.leave(*pg);
+        }
+        !held.is_empty()
+    }
+
     fn blank(&self, pg: PgId) -> CopyState {
         CopyState {
             pg,

@@ -3,6 +3,12 @@
 //! With six nodes each is a member of every group, and versions before this one take that for granted: to those, a node without a copy of a
 //! group would have lost it. So such a volume says what it is, and its manifest has a format that they refuse.
 
+use std::sync::Arc;
+
+use aurora_page::Lsn;
+use aurora_redo::PgId;
+
+use crate::answer::CopyState;
 use crate::manifest::Manifest;
 use crate::quorum::{NodeId, NodeSet};
 
@@ -10,6 +16,7 @@ use crate::quorum::{NodeId, NodeSet};
 const SPREAD_KEY: &str = "spread";
 /// The setting that lists the ids of the nodes that are to go.
 const DRAINING_KEY: &str = "draining";
+const RECEIVING_KEY: &str = "receiving";
 
 impl Manifest {
     /// Whether a node may be a member of some groups and not of others.
@@ -33,6 +40,32 @@ impl Manifest {
     #[must_use]
     pub fn with_draining(self, nodes: NodeSet) -> Manifest {
         self.with_listed(DRAINING_KEY, nodes)
+    }
+
+    /// The storage servers that drop no copy, because the writer may count one that no manifest names yet.
+    pub fn receiving(&self) -> NodeSet {
+        self.listed(RECEIVING_KEY)
+    }
+
+    /// Sets those nodes.
+    #[must_use]
+    pub fn with_receiving(self, nodes: NodeSet) -> Manifest {
+        self.with_listed(RECEIVING_KEY, nodes)
+    }
+
+    /// The states of a node's copies in a volume that begins as a branch at `at`. Each copy is complete up to its group's tail.
+    pub fn branch_states(&self, node: NodeId, at: Lsn, tails: &[Lsn]) -> Vec<CopyState> {
+        let history = Arc::new(self.history.clone());
+        let state = |(pg, scl): (u32, &Lsn)| CopyState {
+            pg: PgId(pg),
+            node,
+            epoch: self.epoch,
+            installed: self.epoch,
+            history: history.clone(),
+            scl: *scl,
+            vdl_hint: at,
+        };
+        (0..).zip(tails).map(state).collect()
     }
     /// The nodes whose ids a setting lists.
     pub(crate) fn listed(&self, key: &str) -> NodeSet {

@@ -18,7 +18,11 @@ pub struct StorageNode(aurora_runtime::StorageNode);
 #[pymethods]
 impl StorageNode {
     #[new]
-    #[pyo3(signature = (directory, *, zone, listen, advertise, url, tls))]
+    #[pyo3(signature = (directory, *, zone, listen, advertise, url, tls, cache_bytes=None))]
+    #[expect(
+        clippy::too_many_arguments,
+        reason = "each is a keyword argument of Python's"
+    )]
     fn new(
         py: Python<'_>,
         directory: PathBuf,
@@ -27,6 +31,7 @@ impl StorageNode {
         advertise: Option<&str>,
         url: &str,
         tls: PathBuf,
+        cache_bytes: Option<u64>,
     ) -> PyResult<StorageNode> {
         let tls = &tls;
         let options = NodeOptions {
@@ -35,6 +40,7 @@ impl StorageNode {
             advertise,
             url,
             tls,
+            cache_bytes,
         };
         let started = py.detach(|| aurora_runtime::StorageNode::start(&directory, &options));
         started.map(StorageNode).map_err(|error| raise(py, error))

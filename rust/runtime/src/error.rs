@@ -247,7 +247,7 @@ pub enum Error {
     },
     /// Another process holds the writer's lease of a distributed cluster.
     #[error(
-        "{url} is already open in {holder}; connect to that server with a SQL client, or stop that process; the lease of a dead one ends within seconds"
+        "{url} is already open in {holder}; pass shared=True in every process or read_only=True here, or stop that process; the lease of a dead one ends within seconds"
     )]
     WriterExists {
         /// The cluster.

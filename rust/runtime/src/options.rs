@@ -144,6 +144,11 @@ pub struct RemoteOptions {
     pub tls: PathBuf,
     /// Another process may take over once the writer has been silent for so long; [`LEASE_DEFAULT`] by default.
     pub lease: Option<Duration>,
+    /// The `HOST:PORT` at which other instances reach this process while it is the writer. By default, any port of the
+    /// address from which it reaches etcd.
+    pub listen: Option<String>,
+    /// The instance whose lease need not be waited for, because it is known to be dead.
+    pub replaces: Option<u64>,
 }
 
 /// What a process is in a shared cluster. The order is that of promotion.
@@ -367,23 +372,27 @@ impl OpenOptions {
         }
     }
 
+    /// The lease that was given, for a shared or a distributed cluster.
+    pub(crate) fn given_lease(&self) -> Option<Duration> {
+        let shared = self.shared.as_ref().and_then(|it| it.lease);
+        shared.or(self.remote.as_ref().and_then(|it| it.lease))
+    }
+
+    pub(crate) fn lease(&self) -> Duration {
+        self.given_lease().unwrap_or(LEASE_DEFAULT)
+    }
+
     /// Refuses the options that a distributed cluster does not have.
     fn check_remote(&self) -> Result<(), Error> {
         let Some(remote) = &self.remote else {
             return Ok(());
         };
         let given = [
-            ("shared", self.shared.is_some()),
-            ("read_only", self.read_only),
             ("salvage", self.salvage),
             ("wal", self.wal.is_some()),
             ("tails", self.tails == Some(true)),
             ("nodes", self.nodes.is_some()),
             ("repair_across_zones", self.repair_across_zones),
-            (
-                "backup",
-                self.backup.as_ref().is_some_and(|it| !it.url.is_empty()),
-            ),
         ];
         match given.into_iter().find(|(_, is_given)| *is_given) {
             Some((option, _)) => Err(Error::invalid(

@@ -28,7 +28,7 @@
 //! | `eval` | filters, semi-joins and vectorized expressions on a page |
 //! | `plan` | what a scan computes, bound to a schema |
 //! | `aggregate` | groups and aggregate states |
-//! | `execute` | jobs and partial results: fold, merge, spill, finish |
+//! | `execute` | jobs and partial results: fold, merge, spill, send, finish |
 
 mod aggregate;
 mod arrow;
@@ -55,6 +55,7 @@ pub use eval::semi_join::{KeySet, KeySetBuilder, SemiJoin, join_key};
 pub use execute::fold::{Counters, Job, Partial, RowOrder, sort_rows};
 pub use execute::page_rows::{PageReader, PageRows, PageRowsError};
 pub use execute::spill::{decode_row, encode_row, sort_key};
+pub use execute::wire::WirePartial;
 pub use execute::zone_map::ZoneMap;
 pub use expr::{Aggregate, AggregateFunction, Interpolation, Share};
 pub use plan::{BoundPlan, Output, Plan};

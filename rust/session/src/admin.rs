@@ -69,6 +69,13 @@ owner_calls! {
         let options = OpenOptions { private, region, ..OpenOptions::at(path) };
         at.cluster.clone_to(options, target.as_ref())?.close()?
     };
+    /// The same on storage servers. The owner of a distributed cluster uses its own certificates.
+    Act CloneToUrl { url: String, tls: std::path::PathBuf, target: Option<Target>, region: Option<String> } -> () = |at| {
+        let tls = at.cluster.remote_options().map_or(tls, |own| own.tls.clone());
+        let remote = Some(runtime::RemoteOptions { url: url.clone(), tls, lease: None, listen: None, replaces: None });
+        let options = OpenOptions { remote, region, ..OpenOptions::at(url) };
+        at.cluster.clone_unless(options, target.as_ref(), at.interrupt)?.close()?
+    };
 
     /// Adds a storage node.
     Write AddNode { place: NodePlacement } -> u16 = |at| at.cluster.add_node(&place)?.0;

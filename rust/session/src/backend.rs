@@ -6,7 +6,8 @@ use std::time::Duration;
 use aurora_engine::{Attempt, LockWait, OverflowReader, Stop};
 use aurora_page::{Lsn, OverflowRef};
 use aurora_runtime::{
-    Cluster, CompletionQueue, Error, Instance, Member, Owner, RowSort, Spill, wall_us,
+    Cluster, CompletionQueue, Error, Instance, Member, Owner, RemoteOptions, RowSort, Spill,
+    wall_us,
 };
 use aurora_scan::Job;
 
@@ -73,6 +74,10 @@ impl Backend {
     #[inline]
     pub fn engine(&self) -> Arc<Instance> {
         either!(self, it => it.engine())
+    }
+
+    pub fn remote_options(&self) -> Option<&RemoteOptions> {
+        either!(self, it => it.remote_options())
     }
 
     pub fn vdl(&self) -> Lsn {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use aurora_runtime::{Cluster, Error, Member, OpenOptions, Owner, Served, Target};
 
-use crate::admin::CloneTo;
+use crate::admin::{CloneTo, CloneToUrl};
 use crate::backend::Backend;
 use crate::database::Database;
 use crate::error::Result;
@@ -43,7 +43,12 @@ impl Database {
         waiter.block(|interrupt| {
             let begun = Instant::now();
             loop {
-                let opened = match options.shared.is_some() && !options.read_only {
+                let joins = match options.read_only {
+                    // The nodes of a distributed cluster can be read only under a writer's epoch.
+                    true => options.remote.is_some(),
+                    false => options.shared.is_some(),
+                };
+                let opened = match joins {
                     true => join(interrupt),
                     false => match Cluster::open(OpenOptions {
                         shared: None,
@@ -101,6 +106,12 @@ impl Database {
             Backend::Local(cluster, _) => return clone_here(waiter, cluster, options, at),
             Backend::Member(member) => member,
         };
+        if let Some(cluster) = member.own_cluster().filter(|_| member.is_distributed()) {
+            return clone_here(waiter, &cluster, options, at);
+        }
+        if member.is_distributed() || options.remote.is_some() {
+            return self.clone_to_url(waiter, options, at);
+        }
         let (private, target) = (options.private, at);
         if let Some(path) = &options.path {
             let path = std::path::absolute(path).map_err(|source| Error::io(path, source))?;
@@ -137,6 +148,36 @@ impl Database {
         let on_disk = waiter.block(|_| Cluster::open(OpenOptions::at(&scratch.0)))?;
         clone_here(waiter, &on_disk, options, None)
     }
+
+    /// Has the owner make a distributed clone, and opens it.
+    fn clone_to_url(
+        &self,
+        waiter: impl Waiter,
+        options: OpenOptions,
+        target: Option<Target>,
+    ) -> Result<Database> {
+        let Some(remote) = &options.remote else {
+            return Err(Error::Unavailable {
+                option: "path",
+                fault: "only the writer of a distributed cluster can clone it into a directory or into memory; clone it to an aurora:// URL, or restore a backup",
+                expected: "an aurora:// URL",
+                got: "a directory, or memory",
+            }.into());
+        };
+        let tls = std::path::absolute(&remote.tls).map_err(|it| Error::io(&remote.tls, it))?;
+        let (url, region) = (remote.url.clone(), options.region.clone());
+        self.call(
+            waiter,
+            CloneToUrl {
+                url,
+                tls,
+                target,
+                region,
+            },
+        )?;
+        let create = false;
+        Database::open(waiter, OpenOptions { create, ..options }, None)
+    }
 }
 
 fn clone_here(
@@ -145,7 +186,7 @@ fn clone_here(
     options: OpenOptions,
     at: Option<Target>,
 ) -> Result<Database> {
-    let clone = waiter.block(|_| source.clone_to(options, at.as_ref()))?;
+    let clone = waiter.block(|interrupt| source.clone_unless(options, at.as_ref(), interrupt))?;
     Ok(Database::serving(clone))
 }
 

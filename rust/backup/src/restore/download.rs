@@ -29,12 +29,21 @@ pub(super) struct Copies {
     pub(super) files: Vec<PathBuf>,
 }
 
-/// Brings every object into its files, several at a time. The first failure ends all.
+/// Brings every object into its files.
 pub(super) fn download(
     disk: &Arc<dyn Disk>,
     catalog: &Catalog,
     all: &[Copies],
     task: &Task,
+) -> Result<(), Error> {
+    for_each(all, task, &|one| one.bring(disk, catalog, task))
+}
+
+/// Runs `work` for several items at a time. The first failure ends all.
+pub(super) fn for_each<T: Sync>(
+    all: &[T],
+    task: &Task,
+    work: &(dyn Fn(&T) -> Result<(), Error> + Sync),
 ) -> Result<(), Error> {
     let (next, failed) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let some = || -> Result<(), Error> {
@@ -43,7 +52,7 @@ pub(super) fn download(
                 break;
             }
             task.check()?;
-            one.bring(disk, catalog, task).inspect_err(|_| {
+            work(one).inspect_err(|_| {
                 failed.fetch_add(1, Ordering::Relaxed);
             })?;
         }

@@ -2,16 +2,16 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, VolumeId};
 use aurora_proto::{ClusterId, Manifest, NewCluster};
 use aurora_redo::{BlobId, History};
-use aurora_store::{CommitPoint, blob_path, layer_path};
+use aurora_store::{CommitPoint, NodeFile};
 
 use super::catalog::{BackupList, Catalog, RestoreAt, RestorePlan, Wanted};
-use super::download::{Copies, download};
+use super::download::{Content, Copies, download, for_each};
 use super::histories;
 use crate::error::Error;
 use crate::lazy_restore::{Destination, LazyRestore, Needed};
@@ -82,6 +82,9 @@ fn as_task<T: Send>(
     watched(&[&place], watch, |task| work(&from, task))
 }
 
+/// Takes a piece of a file, and its offset.
+pub type PutPiece<'p> = &'p (dyn Fn(NodeFile, u64, &[u8]) -> Result<(), Error> + Sync);
+
 /// One attempt to restore a point in a backup.
 pub struct Restore<'a> {
     /// The timeline of the point.
@@ -147,15 +150,12 @@ impl Restore<'_> {
     pub fn download(&self, to: &Destination, hard_links: bool) -> Result<(), Error> {
         let (parts, dirs) = (self.prepare(to)?, to.page_dirs());
         let own = if hard_links { 1 } else { dirs.len() };
-        let copies = |(part, name): &(Part, String)| Copies {
+        let copies = |(part, name): &(NodeFile, String)| Copies {
             object: name.clone(),
             files: dirs[..own].iter().map(|dir| part.path(dir)).collect(),
         };
         let copies: Vec<Copies> = parts.iter().map(copies).collect();
-        let bytes = copies
-            .iter()
-            .map(|one| Ok(self.catalog.entry(&one.object)?.bytes));
-        self.task.expect(bytes.sum::<Result<u64, Error>>()?);
+        self.expect(&parts)?;
         download(&to.disk, self.catalog, &copies, self.task)?;
         for (part, _) in &parts {
             for dir in &dirs[own..] {
@@ -164,6 +164,30 @@ impl Restore<'_> {
                 linked.map_err(|source| Error::io(&link, source))?;
             }
         }
+        Ok(())
+    }
+
+    /// Downloads everything, and passes it to `put` in pieces, each with its offset. Several files are under way at a time.
+    pub fn stream(&self, put: PutPiece<'_>) -> Result<(), Error> {
+        let (parts, options) = (self.files()?, &self.catalog.options);
+        self.expect(&parts)?;
+        for_each(&parts, self.task, &|(file, object)| {
+            let content = Content::open(self.catalog, object, self.task);
+            let (mut content, mut offset) = (content.map_err(|it| it.of(options))?, 0);
+            while let Some(piece) = content.next().map_err(|it| it.of(options))? {
+                put(*file, offset, &piece)?;
+                offset += piece.len() as u64;
+            }
+            Ok(())
+        })
+    }
+
+    /// Sets the total of the progress.
+    fn expect(&self, parts: &[(NodeFile, String)]) -> Result<(), Error> {
+        let bytes = parts
+            .iter()
+            .map(|(_, object)| Ok(self.catalog.entry(object)?.bytes));
+        self.task.expect(bytes.sum::<Result<u64, Error>>()?);
         Ok(())
     }
 
@@ -187,24 +211,30 @@ impl Restore<'_> {
         Ok(Arc::new(restore))
     }
 
-    /// Creates the directories for layers and blobs. Returns each file with its object.
-    fn prepare(&self, to: &Destination) -> Result<Vec<(Part, String)>, Error> {
+    /// Each file with its object.
+    fn files(&self) -> Result<Vec<(NodeFile, String)>, Error> {
         let (catalog, wanted) = (self.catalog, &self.wanted);
         let layers = self.layers()?.into_iter();
-        let layers = layers.map(|(number, name)| Ok((Part::Layer(number), name)));
+        let layers = layers.map(|(number, name)| Ok((NodeFile::Layer(number), name)));
         let blobs = wanted.blobs().into_iter().map(|name| {
             let id = name
                 .strip_prefix("blob/")
                 .and_then(|id| u128::from_str_radix(id, 16).ok());
             let wrong = || format!("invalid blob name {name:?} in the manifest");
             let id = id.ok_or_else(|| catalog.options.failed(wrong()))?;
-            Ok((Part::Blob(BlobId(id)), name))
+            Ok((NodeFile::Blob(BlobId(id)), name))
         });
         let mut parts: Vec<_> = layers.chain(blobs).collect::<Result<_, Error>>()?;
         // The newest log first: the source merges its ranges soon and deletes them, while older ones and a base stay for long.
-        let range = |(_, name): &(Part, String)| name.starts_with("log/").then(|| name.clone());
+        let range = |(_, name): &(NodeFile, String)| name.starts_with("log/").then(|| name.clone());
         parts.sort_by_cached_key(|part| Reverse(range(part)));
-        let kinds = [Part::Layer(0), Part::Blob(BlobId(0))];
+        Ok(parts)
+    }
+
+    /// Creates the directories for layers and blobs. Returns each file with its object.
+    fn prepare(&self, to: &Destination) -> Result<Vec<(NodeFile, String)>, Error> {
+        let parts = self.files()?;
+        let kinds = [NodeFile::Layer(0), NodeFile::Blob(BlobId(0))];
         let dirs = to.page_dirs();
         for path in dirs.iter().flat_map(|dir| kinds.map(|kind| kind.path(dir))) {
             if let Some(dir) = path.parent() {
@@ -213,21 +243,5 @@ impl Restore<'_> {
             }
         }
         Ok(parts)
-    }
-}
-
-/// The file that an object becomes in a node's directory.
-#[derive(Clone, Copy, Debug)]
-enum Part {
-    Layer(u64),
-    Blob(BlobId),
-}
-
-impl Part {
-    fn path(self, dir: &Path) -> PathBuf {
-        match self {
-            Part::Layer(number) => layer_path(dir, number),
-            Part::Blob(id) => blob_path(dir, id),
-        }
     }
 }

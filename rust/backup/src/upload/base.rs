@@ -377,7 +377,7 @@ impl Upload {
     ) -> Result<Packed, StepError> {
         uploaded.fetch_add(pieces.sent, Ordering::Relaxed);
         if let Some(error) = pieces.damage {
-            node.store().report(&error);
+            node.report(&error);
             let node = node.info().id.0;
             return Err(StepError::Source { node, error });
         }

@@ -61,7 +61,7 @@ impl Uploader<'_> {
         let histories: Vec<History> = cluster.manifest.histories().cloned().collect();
         let (mut all, each) = (Vec::new(), max_bytes / nodes.len().max(1) as u64);
         for node in nodes {
-            let (records, to) = node.store().records_in(from, end, &histories, each)?;
+            let (records, to) = node.records_in((from, end), &histories, each)?;
             (all, end) = (together(all, records, to), to);
         }
         // The floor is on record before anything is collected, so it is looked at after the records.
@@ -133,7 +133,7 @@ impl Uploader<'_> {
     ) -> Result<Vec<String>, StepError> {
         let mut names = Vec::with_capacity(blobs.len());
         let holder = |blob| {
-            let has_it = |node: &&Arc<dyn SourceNode>| node.store().has_blob(blob);
+            let has_it = |node: &&Arc<dyn SourceNode>| node.may_have_blob(blob);
             nodes.iter().find(has_it).or(nodes.first())
         };
         for blob in blobs {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use aurora_control::backup::KnownAs;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeInfo, Snapshot};
-use aurora_redo::{BlobId, History};
-use aurora_store::{CommitPoint, NodeStore, Sealed, SealedFile};
+use aurora_redo::{BlobId, History, Record};
+use aurora_store::{CommitPoint, Sealed, SealedFile, StoreError};
 
 use super::state::BackupState;
 use crate::error::Error;
@@ -58,10 +58,21 @@ pub trait BackupSource: Send + Sync {
 pub trait SourceNode: Send + Sync {
     /// The node's entry in the manifest.
     fn info(&self) -> &NodeInfo;
-    /// The node's directory, for error messages.
+    /// The node's directory or address, for error messages.
     fn dir(&self) -> &Path;
-    /// The node's layers, records and blobs.
-    fn store(&self) -> &NodeStore;
+    /// See [`aurora_store::NodeStore::records_in`].
+    fn records_in(
+        &self,
+        range: (Lsn, Lsn),
+        histories: &[History],
+        max_bytes: u64,
+    ) -> Result<(Vec<Record>, Lsn), Error>;
+    /// The layers as they are now. They hold everything that the node has acknowledged and flushed.
+    fn sealed(&self) -> Result<Sealed, Error>;
+    /// False if the node is known to lack a blob.
+    fn may_have_blob(&self, blob: BlobId) -> bool;
+    /// Tells the node of corruption that was found in one of its files.
+    fn report(&self, error: &StoreError);
     /// A verified copy of a blob, from another node if this node's copy is corrupt.
     fn verified_blob(&self, blob: BlobId) -> Result<SealedFile, Error>;
 }

@@ -55,6 +55,12 @@ impl MtrUpdate {
     pub fn time_us(&self) -> i64 {
         self.mtr.time_us
     }
+
+    /// The page and the LSN of each record.
+    pub fn pages(&self) -> impl Iterator<Item = (PageId, Lsn)> {
+        let records = self.mtr.records.iter().zip(self.numbered.base.0..);
+        records.map(|(record, lsn)| (record.page, Lsn(lsn)))
+    }
 }
 
 /// The arguments of [`Engine::rebranch`].

@@ -259,8 +259,16 @@ impl OverflowReader {
             at: self.at,
             vdl,
         };
+        self.read_from(|page| view.page(page))
+    }
+
+    /// Reads on, from pages that the caller finds. After an error it goes on with the same page.
+    pub fn read_from(
+        &mut self,
+        mut page_of: impl FnMut(PageId) -> Attempt<Arc<Page>>,
+    ) -> Attempt<Vec<u8>> {
         while (self.bytes.len() as u64) < self.reference.len {
-            let page: Arc<Page> = view.page(self.next)?;
+            let page = page_of(self.next)?;
             let piece = OverflowView::new(&page)?;
             let left = self.reference.len - self.bytes.len() as u64;
             if piece.chunk().is_empty() || piece.chunk().len() as u64 > left {

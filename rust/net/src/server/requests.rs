@@ -3,11 +3,12 @@
 use std::io;
 use std::sync::Arc;
 
-use aurora_node::wire::{Request, Response};
+use aurora_node::wire::{Call, Called, Identity, Request, Response};
 use aurora_node::{Caller, Out, ToInstance, ToNode};
 
 use crate::connection::{Connection, Frame, Input};
 use crate::server::state::{Served, Slot, State};
+use crate::server::work::Work;
 
 /// Serves a connection until it ends.
 pub(super) fn serve(
@@ -63,9 +64,14 @@ impl Session<'_> {
                 return self.on_message(served, from, message);
             }
             (Request::Message { .. }, _) => return false,
+            (Request::Call { to, id, call }, slot) => {
+                self.on_call(slot, (to, id), call);
+                return false;
+            }
             (Request::Configure(manifest), Slot::Served(served))
                 if manifest.cluster == served.identity.cluster =>
             {
+                served.host.lock().set_peers(&manifest);
                 let mut peers = served.peers.lock();
                 peers.configure(manifest, served.identity.node, &self.state.dialer);
             }
@@ -87,6 +93,24 @@ impl Session<'_> {
         let report = Response::Report(self.state.report(&slot));
         self.connection.send_all(&Frame::new(&report));
         false
+    }
+
+    fn on_call(&self, slot: &Slot, (to, id): (Identity, u64), call: Call) {
+        let called = match (call, slot) {
+            (Call::Work(request), _) => {
+                return self.state.work.push(Work {
+                    connection: self.connection.clone(),
+                    to,
+                    id,
+                    request,
+                });
+            }
+            (Call::Promised, Slot::Served(served)) if served.identity == to => {
+                Called::Promised(served.promised(&served.host.lock()))
+            }
+            (Call::Promised, _) => Called::Refused,
+        };
+        (self.connection).send_all(&Frame::new(&Response::Called(id, called)));
     }
 
     fn on_message(&self, served: &Served, from: Caller, message: ToNode) -> bool {

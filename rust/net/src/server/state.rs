@@ -9,13 +9,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use aurora_node::wire::{Identity, Report};
-use aurora_node::{Directory, Found, Host, HostError, Marks, Out};
+use aurora_node::{Checkpoint, Directory, Found, Host, HostError, Marks, Out, Seed};
 use aurora_proto::Manifest;
 use parking_lot::{Condvar, Mutex, RwLock};
 
 use crate::connection::Connection;
 use crate::link::Dialer;
 use crate::server::peers::Peers;
+use crate::server::work::Queue;
 
 /// Lines for the log that nobody has taken. Older ones are dropped.
 const EVENTS_MAX: usize = 256;
@@ -32,6 +33,7 @@ pub(super) struct State {
     /// The connection of each instance that has named itself.
     pub(super) instances: Mutex<BTreeMap<u64, Arc<Connection>>>,
     pub(super) events: Events,
+    pub(super) work: Queue,
     is_stopped: Mutex<bool>,
     stopping: Condvar,
 }
@@ -131,6 +133,19 @@ impl Served {
         self.promised.fetch_max(now, Ordering::Relaxed).max(now)
     }
 
+    /// Whether it has never installed an epoch, and so has no data.
+    pub(super) fn is_unused(&self) -> bool {
+        let host = self.host.lock();
+        let node = host.nodes.get(&self.identity.node);
+        node.is_some_and(|node| node.installed == 0)
+    }
+
+    /// Writes the records in memory to layers, and trims the WAL. Commits go on meanwhile.
+    pub(super) fn flush(&self) -> Result<(), HostError> {
+        let checkpoint = (self.wal.lock(), self.host.lock().checkpoint()).1;
+        checkpoint.map_or(Ok(()), Checkpoint::write)
+    }
+
     /// Writes what was accepted to the WAL, and returns the answers that waited for it.
     pub(super) fn sync(&self) -> Vec<Out> {
         let _wal = self.wal.lock();
@@ -165,6 +180,7 @@ impl State {
             slot: RwLock::new(Slot::Blank),
             instances: Mutex::default(),
             events: Events::default(),
+            work: Queue::default(),
             is_stopped: Mutex::new(false),
             stopping: Condvar::new(),
         };
@@ -223,6 +239,20 @@ impl State {
         }
     }
 
+    /// See [`super::LocalNode::adopt`].
+    pub(super) fn adopt(&self, identity: Identity, seed: &Seed) -> Option<Result<(), HostError>> {
+        let mut slot = self.slot.write();
+        let may =
+            matches!(&*slot, Slot::Served(old) if old.identity == identity && old.is_unused());
+        (may && !self.is_stopped()).then(|| {
+            *slot = Slot::Blank;
+            let host = self.directory.adopt(identity, seed)?;
+            self.events.info(format!("restored {}", name(identity)));
+            *slot = Slot::Served(Served::new(identity, host, Marks::default()));
+            Ok(())
+        })
+    }
+
     pub(super) fn report(&self, slot: &Slot) -> Report {
         let zone = self.zone.clone();
         let Slot::Served(served) = slot else {
@@ -263,6 +293,7 @@ impl State {
     pub(super) fn halt(&self) {
         *self.is_stopped.lock() = true;
         self.stopping.notify_all();
+        self.work.wake();
     }
 
     /// Closes the node. When this returns, nothing is written to the directory any more.

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use aurora_node::{Caller, HostError, ToNode, compact};
-use aurora_proto::{NodeId, VolumeState};
+use aurora_node::{Caller, HostError, Node, ToNode, compact};
+use aurora_proto::{Manifest, VolumeState};
 use aurora_redo::PgId;
 use aurora_store::{NodeStore, Roots};
 
@@ -113,10 +113,12 @@ fn tend(served: &Served, turn: &mut Turn, is_slow: bool) -> Result<(), String> {
         if store.unflushed_bytes() >= FLUSH_AT_MEMORY_BYTES
             || wal.used_bytes() >= FLUSH_AT_WAL_BYTES
         {
-            let checkpoint = (served.wal.lock(), served.host.lock().checkpoint()).1;
-            checkpoint.map_or(Ok(()), |checkpoint| checkpoint.write())?;
+            served.flush()?;
         }
         let _background = served.background.lock();
+        if is_slow && leave_groups(served) {
+            served.flush()?;
+        }
         if let Some(roots) = roots(served) {
             compact(&store, [], &roots, COMPACT_BYTES)?;
         }
@@ -131,20 +133,33 @@ fn tend(served: &Served, turn: &mut Turn, is_slow: bool) -> Result<(), String> {
     Ok(())
 }
 
-/// What must be kept. `None` unless the manifest is of the node's epoch, because another epoch has another timeline.
+/// The manifest, if it is of the node's epoch. Another epoch has another timeline.
+fn current_manifest(served: &Served, node: &Node) -> Option<Arc<Manifest>> {
+    served.peers.lock().manifest.clone().filter(|manifest| {
+        manifest.state != VolumeState::Recovering
+            && (node.promised, node.installed) == (manifest.epoch, manifest.epoch)
+            && *node.history == manifest.history
+    })
+}
+
+/// Drops the copies that have moved to other nodes. Returns whether there were any.
+fn leave_groups(served: &Served) -> bool {
+    // The host stays locked, so nothing is acknowledged under a later manifest before this has ended.
+    let mut host = served.host.lock();
+    host.nodes.values_mut().any(|node| {
+        current_manifest(served, node).is_some_and(|it| it.is_spread() && node.leave_groups(&it))
+    })
+}
+
+/// What must be kept.
 fn roots(served: &Served) -> Option<Roots> {
-    let manifest = served.peers.lock().manifest.clone()?;
     let host = served.host.lock();
     let node = host.nodes.get(&served.identity.node)?;
-    let is_open = manifest.state != VolumeState::Recovering;
-    let is_current =
-        is_open && node.promised == manifest.epoch && *node.history == manifest.history;
-    (is_current && node.installed == manifest.epoch && !host.has_pending_reference()).then(|| {
-        Roots {
-            histories: manifest.histories().cloned().map(Arc::new).collect(),
-            vdl: node.vdl_hint(),
-            floor: manifest.collection_floor,
-        }
+    let manifest = current_manifest(served, node).filter(|_| !host.has_pending_reference())?;
+    Some(Roots {
+        histories: manifest.histories().cloned().map(Arc::new).collect(),
+        vdl: node.vdl_hint(),
+        floor: manifest.collection_floor,
     })
 }
 
@@ -160,12 +175,22 @@ fn scrub(served: &Served, store: &NodeStore) -> Result<(), HostError> {
 /// Tells one peer what the node has of the next groups. The peer asks for what it lacks.
 fn gossip(served: &Served, turn: &mut Turn) {
     let id = served.identity.node;
-    let route = {
-        let peers = served.peers.lock();
-        let count = peers.manifest.as_ref().map_or(0, |it| it.nodes.len());
-        let step = 1 + turn.passes % count.saturating_sub(1).max(1);
-        peers.route(NodeId(((usize::from(id.0) + step) % count.max(1)) as u16))
+    let Some(manifest) = served.peers.lock().manifest.clone() else {
+        return;
     };
+    // Each node starts with its successor, so that a peer hears from one node at a time.
+    let (earlier, later): (Vec<_>, Vec<_>) = (manifest.nodes.iter().map(|info| info.id))
+        .filter(|other| *other != id)
+        .partition(|other| *other < id);
+    let others = [later, earlier].concat();
+    let Some(peer) = others.get(turn.passes % others.len().max(1)).copied() else {
+        return;
+    };
+    let is_shared = |pg: &PgId| {
+        let members = manifest.membership(*pg);
+        members.map_or(!manifest.is_spread(), |it| it.holds(id) && it.holds(peer))
+    };
+    let route = served.peers.lock().route(peer);
     let summaries: Vec<_> = {
         let host = served.host.lock();
         let copies = host
@@ -173,7 +198,7 @@ fn gossip(served: &Served, turn: &mut Turn) {
             .get(&id)
             .map(|it| it.copies.range(turn.next_group..));
         let mut groups = copies.into_iter().flatten().map(|(pg, _)| *pg);
-        let due = groups.by_ref().take(GOSSIP_GROUPS);
+        let due = groups.by_ref().filter(is_shared).take(GOSSIP_GROUPS);
         let summaries = due.filter_map(|pg| host.summary(id, pg)).collect();
         turn.next_group = groups.next().unwrap_or_default();
         summaries

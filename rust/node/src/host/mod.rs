@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aurora_page::inject_bug;
-use aurora_proto::{NodeId, NodeSet};
+use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_store::{LogError, StoreError, WalSet};
 use parking_lot::Mutex;
 use thiserror::Error;
@@ -55,6 +55,13 @@ pub struct HostConfig {
     pub export_bytes: u64,
     /// How many missing blobs are requested at a time.
     pub blobs_at_once: usize,
+}
+
+impl HostConfig {
+    pub(crate) fn id_limit(manifest: &Manifest) -> u16 {
+        let ids = manifest.nodes.iter().map(|info| info.id.0);
+        ids.fold(1, u16::max).saturating_add(1)
+    }
 }
 
 /// Work that needs only a node's page store. A driver may run it while the host handles other messages.
@@ -106,6 +113,11 @@ impl Host {
     pub fn insert(&mut self, node: Node) {
         self.pending.retain(|accepted| !accepted.is_for(node.id));
         self.nodes.insert(node.id, node);
+    }
+
+    /// Learns which nodes the volume has now.
+    pub fn set_peers(&mut self, manifest: &Manifest) {
+        self.config.nodes = HostConfig::id_limit(manifest);
     }
 
     /// A node that may answer.

@@ -53,12 +53,18 @@ impl Host {
         }))
     }
 
+    /// Whether a node may answer a read of a group [21].
+    pub fn serves_group(&self, id: NodeId, pg: PgId, point: ReadPoint) -> bool {
+        self.nodes.get(&id).is_some_and(|node| {
+            let is_complete = node.scl(pg) >= point.need;
+            inject_bug!(IncompleteCopyServes => let is_complete = true);
+            is_complete && node.installed == point.epoch
+        })
+    }
+
     fn serves(&self, id: NodeId, page: PageId, point: ReadPoint) -> Result<(), NoPage> {
-        let node = self.nodes.get(&id).ok_or(NoPage::NotReady)?;
         let pg = u32::try_from(page.0 / self.config.segment_pages);
-        let is_complete = pg.is_ok_and(|pg| node.scl(PgId(pg)) >= point.need);
-        inject_bug!(IncompleteCopyServes => let is_complete = true);
-        match is_complete && node.installed == point.epoch {
+        match pg.is_ok_and(|pg| self.serves_group(id, PgId(pg), point)) {
             true => Ok(()),
             false => Err(NoPage::NotReady),
         }

@@ -151,6 +151,11 @@ fn described(
             most: milliseconds(py, "max_ms", delays_ms.1)?,
             percent,
         },
+        "network" => Fault::Network {
+            node,
+            delay: milliseconds(py, "delay_ms", delays_ms.0)?,
+            percent,
+        },
         "disk_failure" => Fault::DiskFailure { node, percent },
         "disk_full" => Fault::DiskFull { node },
         "replica_failure" => Fault::ReplicaFailure { to: node },

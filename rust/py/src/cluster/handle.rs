@@ -109,16 +109,22 @@ impl Cluster {
         shared: Option<shared::Options>,
         timeout_s: Option<f64>,
         repack: bool,
-        remote: Option<(PathBuf, Option<f64>)>,
+        remote: Option<(PathBuf, Option<f64>, Option<String>)>,
         replace_after_s: Option<f64>,
     ) -> PyResult<Cluster> {
         let mut options = match &path {
             Some(path) => OpenOptions::at(path),
             None => OpenOptions::memory(),
         };
-        if let Some(((tls, lease_s), url)) = remote.zip(path.clone()) {
+        if let Some(((tls, lease_s, listen), url)) = remote.zip(path.clone()) {
             let lease = lease_s.map(|it| duration(py, "lease", it)).transpose()?;
-            options.remote = Some(RemoteOptions { url, tls, lease });
+            options.remote = Some(RemoteOptions {
+                url,
+                tls,
+                lease,
+                listen,
+                replaces: None,
+            });
         }
         if let Some(seconds) = replace_after_s {
             options.replace_after = duration(py, "replace_after", seconds)?;
@@ -234,6 +240,16 @@ impl Cluster {
     #[getter]
     fn _is_member(&self) -> bool {
         self.db.is_member()
+    }
+
+    /// The directory with the certificates of a distributed cluster.
+    #[getter]
+    fn _tls(&self, py: Python<'_>) -> PyResult<Option<PathBuf>> {
+        Ok(self
+            .db
+            .cluster(py)?
+            .remote_options()
+            .map(|it| it.tls.clone()))
     }
 
     /// This process's instance: its name, whether it takes writes, and whether it owns the storage.

@@ -7,7 +7,7 @@ use aurora_scan::expr::{ColumnName, Expr as Tree};
 use aurora_session::{Answer, Grouped, JoinOn, Named, Order, ScanProgress};
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyCapsule, PyDict, PyList, PyString, PyTuple};
+use pyo3::types::{PyBytes, PyCapsule, PyDict, PyList, PyString, PyTuple};
 use pyo3_arrow::input::AnyArray;
 
 use crate::convert::arrow_stream::stream_capsule;
@@ -346,7 +346,22 @@ impl Scan {
         let parts = self.scan.split(Gil(py), n).or_raise(py)?.into_iter();
         let parts = parts.map(|part| Scan::wrap(self.table.bind(py), Ok(part)));
         let parts: Vec<Scan> = parts.collect::<PyResult<_>>()?;
-        hooks(py)?.partitions.bind(py).call1((parts,))
+        let cluster = self.scan.transaction().database().cluster().or_raise(py)?;
+        let remote = cluster
+            .remote_options()
+            .map(|it| (it.url.clone(), it.tls.clone()));
+        hooks(py)?.partitions.bind(py).call1((parts, remote))
+    }
+
+    /// A part for another machine: its table, its LSN, and the bytes for `_with_part`.
+    fn _encode_part<'py>(&self, py: Python<'py>) -> PyResult<(&str, u64, Bound<'py, PyBytes>)> {
+        let (lsn, bytes) = self.scan.encode_part(Gil(py)).or_raise(py)?;
+        Ok((self.scan.table_name(), lsn.0, PyBytes::new(py, &bytes)))
+    }
+
+    /// Turns a scan of that table at that LSN into the part.
+    fn _with_part(&self, py: Python<'_>, encoded: &[u8]) -> PyResult<Scan> {
+        Scan::wrap(self.table.bind(py), self.scan.clone().with_part(encoded))
     }
 
     /// The result as a list of dictionaries.

@@ -1,7 +1,9 @@
 //! Connects the cluster to the `aurora-backup` crate: the backup thread, the uploader's view of
-//! the cluster, and the creation of a cluster from a restore.
+//! the cluster, and the creation of a cluster from a restore or from the files of another.
 
 mod error;
+pub(crate) mod image;
+mod remote_node;
 pub(crate) mod restore;
 mod source;
 

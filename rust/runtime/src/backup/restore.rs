@@ -1,4 +1,4 @@
-//! Creates a cluster from a backup: a clone whose layers come from the object store [3].
+//! Creates a cluster from an [`Image`], in a directory or on storage servers. It is a branch of the image's volume [3].
 
 use std::collections::BTreeSet;
 use std::io;
@@ -6,19 +6,24 @@ use std::path::Path;
 use std::sync::Arc;
 
 use aurora_backup::Restore;
-use aurora_proto::Manifest;
+use aurora_proto::{Manifest, MetaStore};
 use aurora_store::{Disk, NodeStore};
 
+use crate::backup::image::Image;
 use crate::error::Error;
 use crate::io::dir_lock::LOCK_FILE;
 use crate::meta::create_cleanup;
 use crate::node::Node;
 use crate::options::OpenOptions;
+use crate::remote::Remote;
+use crate::remote::create::{Files, is_finished};
+use crate::startup;
 use crate::startup::create::announce;
 use crate::startup::open::{Opened, prepare_site, site_on};
 use crate::storage::site::Site;
-use crate::timeline::clone::{Branch, Seed, begin_branch, check_new, clone_manifest, expects_new};
-use crate::util::clock::wall_us;
+use crate::timeline::clone::{
+    Branch, Seed, begin_branch, branch_manifest, check_new, clone_manifest, expects_new,
+};
 
 /// Whether the download ends before the cluster opens, or after.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -27,12 +32,97 @@ pub(crate) enum Mode {
     Lazy,
 }
 
-/// Creates the new cluster, and removes its files again on failure.
-pub(crate) fn create(
+/// Puts the files of an image into the directories of a manifest's nodes.
+type Fill<'f> = &'f dyn Fn(&mut Site, &Manifest) -> Result<(), Error>;
+
+/// Restores a backup into a directory, or into memory.
+pub(crate) fn download(
     options: &OpenOptions,
     disk: Option<Arc<dyn Disk>>,
     restore: &Restore<'_>,
     mode: Mode,
+) -> Result<Opened, Error> {
+    create(options, disk, restore, &|site, manifest| {
+        let to = site.restore_destination(manifest);
+        match mode {
+            Mode::Full => restore.download(&to, options.path.is_none())?,
+            Mode::Lazy => {
+                let lazy = restore.download_lazily(&to, options.restore_bytes_per_s)?;
+                site.disk = lazy.disk();
+                site.lazy_restore = Some(lazy);
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Copies an image into a directory, or into memory, where the nodes share the files.
+pub(crate) fn copy(options: &OpenOptions, image: &dyn Image) -> Result<Opened, Error> {
+    create(options, None, image, &|site, manifest| {
+        let (nodes, disk) = (site.restore_destination(manifest).nodes, &*site.disk);
+        let dirs: Vec<_> = nodes.iter().filter(|it| !it.log_only).collect();
+        image.stream(&|file, offset, bytes| {
+            for (place, node) in dirs.iter().enumerate() {
+                let path = file.path(&node.dir);
+                let written = match options.path.is_none() && place > 0 {
+                    true if offset > 0 => Ok(()),
+                    true => (path.parent().map_or(Ok(()), |dir| disk.create_dir_all(dir)))
+                        .and_then(|()| disk.link(&file.path(&dirs[0].dir), &path)),
+                    false => file.write(disk, &node.dir, offset, bytes),
+                };
+                written.map_err(|source| Error::io(&path, source))?;
+            }
+            Ok(())
+        })
+    })
+}
+
+/// Copies an image to six empty storage servers. After a failure the same URL can be used again.
+pub(crate) fn upload(
+    remote: &Remote,
+    options: &OpenOptions,
+    image: &dyn Image,
+) -> Result<Opened, Error> {
+    let store = remote.manifest_store();
+    let found = store.read_latest()?;
+    if found.as_ref().is_some_and(is_finished) {
+        return Err(Error::NotACluster {
+            path: remote.url().into(),
+            expected: "the URL of a new cluster".into(),
+            got: "the URL of a cluster that exists".into(),
+        });
+    }
+    let (parent, seed) = parent_of(image)?;
+    let new = |nodes| {
+        let mut manifest = branch_manifest(options, &parent, &seed, nodes)?;
+        image.record(&mut manifest);
+        Ok(manifest)
+    };
+    let files = Files {
+        seed: image.seed()?,
+        stream: &|put| image.stream(put).and_then(|()| image.commit()),
+    };
+    let manifest = remote.create((&store, found), new, Some(files))?;
+    startup::remote::recover(remote, store, manifest)
+}
+
+fn parent_of(image: &dyn Image) -> Result<(Manifest, Seed), Error> {
+    let (parent, at) = (image.parent()?, image.seed()?.at);
+    let seed = Seed {
+        history: image.history().clone(),
+        at,
+        tails: vec![at; parent.pgs.len()],
+        sources: Vec::new(),
+    };
+    Ok((parent, seed))
+}
+
+/// Creates the new cluster, and removes its files again on failure.
+fn create(
+    options: &OpenOptions,
+    disk: Option<Arc<dyn Disk>>,
+    image: &dyn Image,
+    fill: Fill<'_>,
 ) -> Result<Opened, Error> {
     let there = |path: &Path| match &disk {
         Some(disk) => disk.exists(path),
@@ -51,7 +141,7 @@ pub(crate) fn create(
         made,
         names: names.into_iter().collect(),
     };
-    match create_nodes(&mut site, options, restore, mode) {
+    match create_nodes(&mut site, options, image, fill) {
         Ok((manifest, nodes, seed)) => begin_branch(site, manifest, nodes, &seed, None),
         Err(error) => {
             // The first error is the one to report. A marker file identifies any leftovers.
@@ -65,43 +155,34 @@ pub(crate) fn create(
 fn create_nodes(
     site: &mut Site,
     options: &OpenOptions,
-    restore: &Restore<'_>,
-    mode: Mode,
+    image: &dyn Image,
+    fill: Fill<'_>,
 ) -> Result<(Manifest, Vec<Arc<Node>>, Seed), Error> {
     announce(site, options)?;
-    let parent = restore.parent_manifest()?;
-    let seed = Seed {
-        history: restore.history.clone(),
-        at: restore.lsn,
-        tails: vec![restore.lsn; parent.pgs.len()],
-        sources: Vec::new(),
-    };
+    let (parent, seed) = parent_of(image)?;
     let mut manifest = clone_manifest(site, options, &parent, &seed)?;
-    aurora_backup::record_restore(&mut manifest, wall_us());
-    let to = site.restore_destination(&manifest);
-    match mode {
-        Mode::Full => restore.download(&to, options.path.is_none())?,
-        Mode::Lazy => {
-            let lazy = restore.download_lazily(&to, options.restore_bytes_per_s)?;
-            site.disk = lazy.disk();
-            site.lazy_restore = Some(lazy);
-        }
-    }
-    let layers: BTreeSet<u64> = restore.layers()?.into_keys().collect();
-    let floor = restore.gc_horizon();
+    image.record(&mut manifest);
+    fill(site, &manifest)?;
+    let files = image.seed()?;
     let tails = manifest.tails();
     let mut nodes = Vec::with_capacity(manifest.nodes.len());
     for info in &manifest.nodes {
-        restore.check()?;
+        image.check()?;
         let branch = Branch::new(site, &manifest, info, &seed, None);
         let (target, states) = (&branch.target, &branch.states);
         let store = match tails.contains(info.id) {
             true => NodeStore::create_released(target, states)?,
-            false => NodeStore::adopt(target, &layers, floor.0, floor.1, states)?,
+            false => NodeStore::adopt(
+                target,
+                &files.layers,
+                files.floor,
+                files.floor_commit,
+                states,
+            )?,
         };
         nodes.push(Arc::new(branch.node(store)));
     }
-    restore.commit()?;
+    image.commit()?;
     Ok((manifest, nodes, seed))
 }
 

@@ -7,10 +7,10 @@ use aurora_backup::{BackupSource, BackupState, Error, SealedBase, SourceNode, kn
 use aurora_control::backup::knows_left;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeInfo, Snapshot, Volume};
-use aurora_redo::{BlobId, History, PgId};
-use aurora_store::{CommitPoint, NodeStore, SealedFile};
+use aurora_redo::{BlobId, History, PgId, Record};
+use aurora_store::{CommitPoint, Sealed, SealedFile, StoreError};
 
-use crate::backup::Backups;
+use crate::backup::{Backups, remote_node};
 use crate::node::Node;
 use crate::repair::Repair;
 use crate::util::clock::{aged_us, wall_us};
@@ -64,22 +64,10 @@ impl BackupSource for Backups {
         vdl: Lsn,
         from: Lsn,
     ) -> Result<Vec<Arc<dyn SourceNode>>, Error> {
-        let groups = manifest.pgs.len();
-        let pgs = (0..groups as u32).map(PgId);
-        let tails: Vec<Lsn> = pgs.map(|pg| self.volume.tail(pg).min(vdl)).collect();
-        let has = |node: &Arc<Node>, pg: PgId| {
-            let is_complete = self.storage.scl(node, pg) >= tails[pg.0 as usize];
-            is_complete && !self.repair.repairs_group(node.id(), pg)
+        let sets = match &self.storage.remote {
+            Some(remote) => remote_node::covers((remote, &self.volume), manifest, vdl),
+            None => self.local_covers(manifest, vdl),
         };
-        let mut living = self.storage.full();
-        living.retain(|node| node.acknowledges() && !self.repair.rebuilds.fills(node.id()));
-        // Nodes with known corruption come last.
-        living.sort_by_key(|node| !node.store.damage().is_empty());
-        let handle = |node| Arc::new(NodeHandle(self.repair.clone(), node)) as Arc<dyn SourceNode>;
-        let sets = self.storage.covers(&living, groups, has).into_iter();
-        let sets: Vec<Vec<_>> = sets
-            .map(|set| set.into_iter().map(handle).collect())
-            .collect();
         // If no set holds all abandoned timelines, they were lost with their nodes and the log omits them.
         let best = sets
             .iter()
@@ -91,25 +79,7 @@ impl BackupSource for Backups {
     fn seal(&self) -> Result<SealedBase, Error> {
         // Under this lock no layer is added or removed, and the volume neither branches nor grows.
         let _work = self.storage.lock_maintenance()?;
-        let (manifest, vdl) = self.manifest_and_vdl();
-        let nodes = self.covering_nodes(&manifest, vdl, Lsn::NONE)?;
-        for device in self.volume.devices().iter() {
-            if nodes
-                .iter()
-                .any(|node| device.nodes().contains(node.info().id))
-            {
-                self.storage.flush(device)?;
-            }
-        }
-        let time_us = self.timeline.time_of(vdl, &manifest.history)?;
-        let seal = |node: Arc<dyn SourceNode>| Ok((node.store().sealed()?, node));
-        let files = nodes.into_iter().map(seal).collect::<Result<_, Error>>()?;
-        Ok(SealedBase {
-            manifest,
-            vdl,
-            time_us,
-            files,
-        })
+        self.seal_files()
     }
 
     fn wake_repair(&self) {
@@ -131,6 +101,48 @@ impl BackupSource for Backups {
     }
 }
 
+impl Backups {
+    /// Sets of nodes in this process that each hold every record up to `vdl`.
+    fn local_covers(&self, manifest: &Manifest, vdl: Lsn) -> Vec<Vec<Arc<dyn SourceNode>>> {
+        let groups = manifest.pgs.len();
+        let pgs = (0..groups as u32).map(PgId);
+        let tails: Vec<Lsn> = pgs.map(|pg| self.volume.tail(pg).min(vdl)).collect();
+        let has = |node: &Arc<Node>, pg: PgId| {
+            let is_complete = self.storage.scl(node, pg) >= tails[pg.0 as usize];
+            is_complete && !self.repair.repairs_group(node.id(), pg)
+        };
+        let mut living = self.storage.full();
+        living.retain(|node| node.acknowledges() && !self.repair.rebuilds.fills(node.id()));
+        // Nodes with known corruption come last.
+        living.sort_by_key(|node| !node.store.damage().is_empty());
+        let handle = |node| Arc::new(NodeHandle(self.repair.clone(), node)) as Arc<dyn SourceNode>;
+        let sets = self.storage.covers(&living, groups, has).into_iter();
+        sets.map(|set| set.into_iter().map(handle).collect())
+            .collect()
+    }
+
+    /// [`BackupSource::seal`] for a caller that has paused maintenance.
+    pub(super) fn seal_files(&self) -> Result<SealedBase, Error> {
+        let (manifest, vdl) = self.manifest_and_vdl();
+        let nodes = self.covering_nodes(&manifest, vdl, Lsn::NONE)?;
+        for device in self.volume.devices().iter() {
+            let has_node = |node: &Arc<dyn SourceNode>| device.nodes().contains(node.info().id);
+            if nodes.iter().any(has_node) {
+                self.storage.flush(device)?;
+            }
+        }
+        let time_us = self.timeline.time_of(vdl, &manifest.history)?;
+        let seal = |node: Arc<dyn SourceNode>| Ok((node.sealed()?, node));
+        let files = nodes.into_iter().map(seal).collect::<Result<_, Error>>()?;
+        Ok(SealedBase {
+            manifest,
+            vdl,
+            time_us,
+            files,
+        })
+    }
+}
+
 struct NodeHandle(Arc<Repair>, Arc<Node>);
 
 impl SourceNode for NodeHandle {
@@ -142,8 +154,25 @@ impl SourceNode for NodeHandle {
         &self.1.dir
     }
 
-    fn store(&self) -> &NodeStore {
-        &self.1.store
+    fn records_in(
+        &self,
+        (after, upto): (Lsn, Lsn),
+        histories: &[History],
+        max_bytes: u64,
+    ) -> Result<(Vec<Record>, Lsn), Error> {
+        Ok(self.1.store.records_in(after, upto, histories, max_bytes)?)
+    }
+
+    fn sealed(&self) -> Result<Sealed, Error> {
+        Ok(self.1.store.sealed()?)
+    }
+
+    fn may_have_blob(&self, blob: BlobId) -> bool {
+        self.1.store.has_blob(blob)
+    }
+
+    fn report(&self, error: &StoreError) {
+        self.1.store.report(error);
     }
 
     fn verified_blob(&self, blob: BlobId) -> Result<SealedFile, Error> {

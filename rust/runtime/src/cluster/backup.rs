@@ -4,17 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_backup::{
-    BackupList, BackupOptions, BackupStatus, RestoreAt, RestorePlan, RestoreProgress,
+    BackupList, BackupOptions, BackupStatus, Restore, RestoreAt, RestorePlan, RestoreProgress,
     RestoreStatus, TableProof, redact,
 };
 use aurora_page::Lsn;
 use aurora_store::Disk;
 
 use crate::backup::copy_snapshot;
-use crate::backup::restore::{Mode, create};
+use crate::backup::restore::{Mode, download, upload};
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::options::OpenOptions;
+use crate::remote::Remote;
 use crate::util::clock::wall_us;
 
 impl Cluster {
@@ -273,8 +274,19 @@ fn restore(
     disk: Option<Arc<dyn Disk>>,
 ) -> Result<(Cluster, RestorePlan), Error> {
     options.check()?;
+    if let Some(at) = options.remote.clone() {
+        let mut plan = None;
+        let open = |remote: &Remote, options: &OpenOptions| {
+            let create = |restore: &Restore<'_>| Ok(upload(remote, options, restore)?);
+            let (opened, made) = aurora_backup::restore(from, to, wall_us(), watch, create)?;
+            plan = Some(made);
+            Ok(opened)
+        };
+        let cluster = Cluster::start_remote((at, options), open, |_, _| ())?;
+        return Ok((cluster, plan.ok_or(Error::Closed)?));
+    }
     let (opened, plan) = aurora_backup::restore(from, to, wall_us(), watch, |restore| {
-        Ok(create(&options, disk.clone(), restore, mode)?)
+        Ok(download(&options, disk.clone(), restore, mode)?)
     })?;
     let cluster = Cluster::start(options, opened)?;
     if let Some(lazy_restore) = &cluster.parts().storage.lazy_restore {

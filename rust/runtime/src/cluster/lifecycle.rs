@@ -47,18 +47,37 @@ impl Cluster {
         Cluster::start_with(options, opened, |_, _| ())
     }
 
-    pub(super) fn start_remote(
-        at: &RemoteOptions,
-        mut options: OpenOptions,
+    /// Takes the lease of a distributed cluster, and starts on what `open` makes of it.
+    pub(crate) fn start_remote(
+        (at, mut options): (RemoteOptions, OpenOptions),
+        open: impl FnOnce(&Remote, &OpenOptions) -> Result<open::Opened, Error>,
+        prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
     ) -> Result<Cluster, Error> {
         options.check()?;
-        let remote = Remote::connect(at, &options)?;
-        // Column runs help only where the nodes scan.
+        if options.read_only {
+            let fault = "a reader of a distributed cluster attaches to its writer";
+            return Err(Error::embedded_only("read_only", fault));
+        }
+        let remote = Remote::connect(&at, &options)?;
+        // Only a scan in the writer's process finds the rows to repack.
         (options.path, options.repack) = (Some(remote.scratch.clone()), false);
-        let opened = startup::remote::open(&remote, &options);
-        let started = opened
-            .and_then(|opened| Cluster::start_on(options, opened, Some(remote.clone()), |_, _| ()));
+        let started = open(&remote, &options)
+            .and_then(|opened| Cluster::start_on(options, opened, Some(remote.clone()), prepare));
         started.inspect_err(|_| remote.close())
+    }
+
+    /// Opens a cluster of either kind. `prepare` is as in [`Cluster::start_with`].
+    pub(crate) fn open_with(
+        options: OpenOptions,
+        prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
+    ) -> Result<Cluster, Error> {
+        match options.remote.clone() {
+            Some(at) => Cluster::start_remote((at, options), startup::remote::open, prepare),
+            None => {
+                let opened = open::open(&options)?;
+                Cluster::start_with(options, opened, prepare)
+            }
+        }
     }
 
     /// `prepare` gets the writer's engine before anything can commit.

@@ -78,11 +78,7 @@ impl Cluster {
     /// [`Error::InvalidOption`], [`Error::Corrupt`]: each says what was expected and what was found, and has changed nothing that
     /// a later open needs.
     pub fn open(options: OpenOptions) -> Result<Cluster, Error> {
-        if let Some(at) = &options.remote {
-            return Cluster::start_remote(&at.clone(), options);
-        }
-        let opened = open::open(&options)?;
-        Cluster::start(options, opened)
+        Cluster::open_with(options, |_, _| ())
     }
 
     /// The same on a disk that is handed in, for tests and simulators: faults can be injected below a whole cluster. No lock is

@@ -7,6 +7,7 @@ use aurora_proto::NodeId;
 use crate::cluster::{Cluster, threads};
 use crate::error::Error;
 use crate::meta::layout::NodePlacement;
+use crate::options::RemoteOptions;
 use crate::volume::log_device::Device;
 
 impl Cluster {
@@ -17,7 +18,7 @@ impl Cluster {
     /// # Errors
     /// [`Error::InvalidOption`] for a zone that the cluster does not have, and for a directory that is taken. What keeps the directory or the manifest from being written.
     pub fn add_node(&self, place: &NodePlacement) -> Result<NodeId, Error> {
-        self.check_nodes_change()?;
+        self.check_writable()?;
         let parts = self.parts();
         let _work = parts.storage.lock_maintenance()?;
         let mut meta = parts.repair.open_meta("add_node")?;
@@ -36,7 +37,7 @@ impl Cluster {
     /// # Errors
     /// [`Error::InvalidOption`] for a node that is not there, and for one of a zone that has no two others, or with tails no other one of its kind.
     pub fn drain_node(&self, node: &str, undo: bool) -> Result<(), Error> {
-        self.check_nodes_change()?;
+        self.check_writable()?;
         self.parts().repair.drain_node(node, undo)
     }
 
@@ -45,14 +46,13 @@ impl Cluster {
     /// # Errors
     /// [`Error::InvalidOption`] for a node that is not there, or still has copies: [`Cluster::drain_node`] comes first.
     pub fn remove_node(&self, node: &str) -> Result<(), Error> {
-        self.check_nodes_change()?;
+        self.check_writable()?;
         self.parts().repair.remove_node(node)
     }
 
-    fn check_nodes_change(&self) -> Result<(), Error> {
-        let fault = "a distributed cluster has six nodes; to replace one, start a spare in its zone and stop it";
-        self.parts().storage.check_embedded(fault)?;
-        self.check_writable()
+    /// How this process reaches the cluster, if that is distributed.
+    pub fn remote_options(&self) -> Option<&RemoteOptions> {
+        self.parts().storage.options.remote.as_ref()
     }
 
     /// Starts the thread of a log, where it has none.

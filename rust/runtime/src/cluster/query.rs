@@ -63,9 +63,7 @@ impl Cluster {
         returns: Returns,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Estimate, Error> {
-        self.parts()
-            .query
-            .estimate(instance, walk, returns, interrupt)
+        Estimate::of(&*self.parts().query, instance, walk, returns, interrupt)
     }
 
     /// At most `parts - 1` ascending keys that cut a table into about equal parts, as it was at `at`, which an open transaction or

@@ -1,14 +1,18 @@
 //! Backtrack, snapshots and clones.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_page::Lsn;
 use aurora_store::Disk;
 
+use crate::backup::restore::{copy, upload};
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::io::memory::available_bytes;
 use crate::options::OpenOptions;
+use crate::remote::Remote;
 use crate::startup::open::{prepare_site, site_on};
 use crate::storage::site::Site;
 use crate::timeline::backtrack::{Backtracked, SnapshotInfo, Window};
@@ -90,7 +94,7 @@ impl Cluster {
     /// # Errors
     /// As [`Cluster::open`] for the place of the clone, as [`Cluster::backtrack`] for the moment.
     pub fn clone_to(&self, options: OpenOptions, at: Option<&Target>) -> Result<Cluster, Error> {
-        self.clone_with(options, at, prepare_site)
+        self.clone_unless(options, at, &|| false)
     }
 
     /// The same on the disk that this cluster was given; see [`Cluster::open_on`].
@@ -106,21 +110,77 @@ impl Cluster {
         self.clone_with(options, at, |options| site_on(options, disk))
     }
 
+    /// [`Cluster::clone_to`], for a caller that may give up. A clone from or to a distributed cluster copies the data, and asks
+    /// `interrupt` meanwhile.
+    ///
+    /// # Errors
+    /// As [`Cluster::clone_to`]; [`Error::Interrupted`].
+    pub fn clone_unless(
+        &self,
+        options: OpenOptions,
+        at: Option<&Target>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Cluster, Error> {
+        let parts = self.parts();
+        if options.remote.is_none() && parts.storage.remote.is_none() {
+            return self.clone_with(options, at, prepare_site);
+        }
+        self.make_clone(options, at, |options| {
+            let image = parts.backups.image(at, interrupt)?;
+            match options.remote.clone() {
+                Some(to) => {
+                    let open =
+                        |remote: &Remote, options: &OpenOptions| upload(remote, options, &image);
+                    Cluster::start_remote((to, options), open, |_, _| ())
+                }
+                None => {
+                    self.check_fits(&options)?;
+                    let opened = copy(&options, &image)?;
+                    Cluster::start(options, opened)
+                }
+            }
+        })
+    }
+
+    /// Refuses to copy a distributed cluster into memory if it would take more than half of what is available.
+    fn check_fits(&self, options: &OpenOptions) -> Result<(), Error> {
+        let bytes = self.status().nodes.iter().map(|it| it.bytes).sum::<u64>() / 6;
+        match available_bytes(Path::new("/")) {
+            Some(available) if options.path.is_none() && bytes > available / 2 => {
+                Err(Error::invalid(
+                    "memory",
+                    "a directory or a URL, because a clone of a distributed cluster is a full copy",
+                    format!("memory for {bytes} bytes"),
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn clone_with(
         &self,
         options: OpenOptions,
         at: Option<&Target>,
         site: impl FnOnce(&OpenOptions) -> Result<Site, Error>,
     ) -> Result<Cluster, Error> {
+        self.make_clone(options, at, |options| {
+            let opened = self.parts().timeline.fork(&options, at, site)?;
+            Cluster::start(options, opened)
+        })
+    }
+
+    fn make_clone(
+        &self,
+        options: OpenOptions,
+        at: Option<&Target>,
+        make: impl FnOnce(OpenOptions) -> Result<Cluster, Error>,
+    ) -> Result<Cluster, Error> {
         self.check_open()?;
         options.check()?;
-        let fault = "a distributed cluster cannot be cloned; copy its tables with load()";
-        self.parts().storage.check_embedded(fault)?;
         self.parts().storage.check_restored("a clone")?;
         // Read before the fork, so the clone has at least these commits. The fork reports a bad target.
         let shared = at.map_or(Ok(self.vdl()), |at| self.find(at).map(|(lsn, _)| lsn));
-        let opened = self.parts().timeline.fork(&options, at, site)?;
-        let clone = Cluster::start(options, opened)?;
+        let clone = make(options)?;
         if let Ok(shared) = shared {
             clone.engine().continue_numbers_of(&self.engine(), shared);
         }

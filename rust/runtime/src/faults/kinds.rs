@@ -58,6 +58,15 @@ pub enum Fault {
         /// Which replica.
         to: Option<String>,
     },
+    /// The writer's link to a storage server is slow, or loses messages.
+    Network {
+        /// Which node or zone.
+        node: Option<String>,
+        /// Added to each round trip.
+        delay: Duration,
+        /// So many of a hundred messages are lost.
+        percent: u8,
+    },
 }
 
 impl Fault {
@@ -67,6 +76,7 @@ impl Fault {
             Fault::Pause { node }
             | Fault::DiskCongestion { node, .. }
             | Fault::DiskFailure { node, .. }
+            | Fault::Network { node, .. }
             | Fault::DiskFull { node } => node.as_deref(),
             Fault::ReplicaFailure { to } => to.as_deref(),
         }
@@ -82,6 +92,7 @@ impl Fault {
             Fault::DiskFailure { .. } => "disk failure",
             Fault::DiskFull { .. } => "disk full",
             Fault::ReplicaFailure { .. } => "replica failure",
+            Fault::Network { .. } => "network fault",
         }
     }
 
@@ -102,13 +113,18 @@ impl Fault {
                 format!("{share}disk congestion between {least} and {most} ms at {of}")
             }
             Fault::DiskFailure { percent, .. } => format!("{percent} percent disk failure at {of}"),
+            Fault::Network { delay, percent, .. } => {
+                format!("{delay:?} of delay and {percent} percent loss at {of}")
+            }
             other => format!("{} at {of}", other.name()),
         }
     }
 
     pub(super) fn check(&self) -> Result<(), Error> {
         match self {
-            Fault::DiskFailure { percent, .. } | Fault::DiskCongestion { percent, .. }
+            Fault::DiskFailure { percent, .. }
+            | Fault::DiskCongestion { percent, .. }
+            | Fault::Network { percent, .. }
                 if *percent > 100 =>
             {
                 Err(Error::invalid("percent", "0 to 100", percent))
@@ -116,6 +132,10 @@ impl Fault {
             Fault::DiskCongestion { least, most, .. } if least > most || *most > DELAY_MAX => {
                 let expected = format!("{} to {}", least.as_millis(), DELAY_MAX.as_millis());
                 Err(Error::invalid("max_ms", expected, most.as_millis()))
+            }
+            Fault::Network { delay, .. } if *delay > DELAY_MAX => {
+                let expected = format!("0 to {}", DELAY_MAX.as_millis());
+                Err(Error::invalid("delay_ms", expected, delay.as_millis()))
             }
             _ => Ok(()),
         }
@@ -143,7 +163,7 @@ impl Fault {
                 condition.percent = condition.percent.max(*percent);
             }
             Fault::DiskFull { .. } => condition.full = true,
-            Fault::ReplicaFailure { .. } => {}
+            Fault::ReplicaFailure { .. } | Fault::Network { .. } => {}
         }
     }
 }

@@ -13,12 +13,14 @@
 pub(crate) mod corrupt;
 mod kinds;
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use aurora_proto::NodeSet;
+use aurora_net::LinkFault;
+use aurora_proto::{NodeId, NodeSet};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -183,8 +185,12 @@ impl Faults {
 
     /// The nodes that a name stands for.
     pub(crate) fn nodes_of(&self, target: Option<&str>) -> Result<NodeSet, Error> {
-        let fault = "faults cannot be injected into the nodes of a distributed cluster; stop their processes instead";
+        let fault = "faults cannot be injected into the nodes of a distributed cluster; stop their processes, or use faults.network()";
         self.storage.check_embedded(fault)?;
+        self.nodes_named(target)
+    }
+
+    fn nodes_named(&self, target: Option<&str>) -> Result<NodeSet, Error> {
         let names = self.storage.names();
         let Some(target) = target else {
             return Ok(names.iter().map(|(id, _)| *id).collect());
@@ -237,6 +243,15 @@ impl Faults {
         fault.check()?;
         Ok(match fault {
             Fault::ReplicaFailure { to } => (NodeSet::EMPTY, self.replicas_of(to.as_deref())?),
+            Fault::Network { .. } if self.storage.remote.is_none() => {
+                return Err(Error::Unavailable {
+                    option: "path",
+                    fault: "an embedded cluster has no network; use faults.partition() or faults.disk_congestion()",
+                    expected: "a distributed cluster",
+                    got: "an embedded cluster",
+                });
+            }
+            Fault::Network { node, .. } => (self.nodes_named(node.as_deref())?, Vec::new()),
             other => (self.nodes_of(other.target())?, Vec::new()),
         })
     }
@@ -365,6 +380,9 @@ impl Faults {
             device.set_full(self.is_full(inner, device));
         }
         self.storage.disk_faults.set(rules);
+        if let Some(remote) = &self.storage.remote {
+            remote.set_link_faults(link_faults(&inner.active));
+        }
         for replica in self.instances.replicas() {
             let failing = |active: &Active| active.replicas.iter().any(|n| n == replica.name());
             replica.set_cut(inner.active.iter().any(failing));
@@ -399,6 +417,21 @@ impl Faults {
         self.volume.wake_waiters();
         self.storage.background.wake();
     }
+}
+
+/// The worst delay and loss of each node's link.
+fn link_faults(faults: &[Active]) -> BTreeMap<NodeId, LinkFault> {
+    let mut links = BTreeMap::<NodeId, LinkFault>::new();
+    for active in faults {
+        if let Fault::Network { delay, percent, .. } = active.fault {
+            for node in active.nodes {
+                let link = links.entry(node).or_default();
+                (link.delay, link.loss_percent) =
+                    (link.delay.max(delay), link.loss_percent.max(percent));
+            }
+        }
+    }
+    links
 }
 
 fn remote_replicas_of(names: Vec<String>, target: Option<&str>) -> Result<Vec<String>, Error> {

@@ -79,10 +79,9 @@ impl MembersFile {
             .wrapping_add(1)
     }
 
-    /// A number for a new member: 1 to 2^24 - 1, in rotation.
+    /// A number for a new member.
     pub(crate) fn next_member(&self) -> u32 {
-        let count = self.words()[MEMBERS].fetch_add(1, Ordering::AcqRel);
-        (count % ((1 << 24) - 1)) as u32 + 1
+        member_number(self.words()[MEMBERS].fetch_add(1, Ordering::AcqRel))
     }
 
     /// Tells newcomers how long the owner may be silent.
@@ -108,6 +107,11 @@ impl Drop for MembersFile {
         // SAFETY: this is the mapping of `open`, and no reference into it outlives `self`.
         let _ = unsafe { munmap(self.words.as_ptr().cast(), BYTES) };
     }
+}
+
+/// The number of the member that comes after `count` others: 1 to 2^24 - 1, in rotation.
+pub(crate) fn member_number(count: u64) -> u32 {
+    (count % ((1 << 24) - 1)) as u32 + 1
 }
 
 /// Takes or tests an open file description lock, and returns the kind that fcntl(2) reports. Unlike flock(2), such a

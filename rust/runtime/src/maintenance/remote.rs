@@ -29,6 +29,14 @@ impl Maintenance {
         if remote.etcd_answers() {
             self.storage.note_failure(self.storage.grow_ahead());
             self.storage.note_failure(self.change_nodes(remote, turn));
+            let absent = || {
+                (
+                    remote.wiped(),
+                    turn.absences.at_least(self.storage.options.replace_after),
+                )
+            };
+            self.storage
+                .note_failure(self.repair.rebalance_around(&absent));
             self.timeline.check_clock();
             if turn.gc_advanced.elapsed() >= self.gc_every() && !self.volume.lacks_quorum() {
                 turn.gc_advanced = Instant::now();

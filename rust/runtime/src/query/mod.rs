@@ -1,5 +1,8 @@
 //! Parallel query and ordered scans.
 
+pub(crate) mod fold;
+pub(crate) mod head;
+pub(crate) mod on_servers;
 pub(crate) mod ordered;
 pub(crate) mod ordered_pages;
 pub(crate) mod pace;

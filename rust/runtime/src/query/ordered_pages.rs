@@ -17,10 +17,10 @@ use rustc_hash::FxHashMap;
 
 use crate::error::Error;
 use crate::query::Query;
+use crate::query::head::used_of;
 use crate::query::ordered::Held;
 use crate::query::pace::Turn;
 use crate::query::routing::ScanReads;
-use crate::query::scan::used_of;
 use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
 
 /// See the module.
@@ -127,7 +127,7 @@ impl LeafPages {
 
     fn point(&self) -> ScanPoint<'_> {
         ScanPoint {
-            volume: &self.query.volume,
+            volume: &*self.query.volume,
             history: &self.reads.history,
             at: self.reads.at,
             scan: self.number,

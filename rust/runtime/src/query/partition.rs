@@ -7,7 +7,7 @@ use aurora_page::{KeyBuf, LeafRef, Lsn, PageId, PageKind};
 
 use crate::error::Error;
 use crate::query::Query;
-use crate::query::scan::used_pages;
+use crate::query::head::Head;
 
 /// Pages that are looked at for each part.
 const PAGES_PER_PART: usize = 8;
@@ -21,9 +21,7 @@ impl Query {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Vec<KeyBuf>, Error> {
         self.volume.wait(at, interrupt)?;
-        let runs = self.extent_runs(table, at, interrupt)?;
-        let extents = runs.iter().flat_map(|run| run.first..run.first + run.count);
-        let used = used_pages(self, table, at, extents)?.into_iter();
+        let used = self.used_pages((table, None), at, interrupt)?.into_iter();
         let pages: Vec<PageId> = used.flat_map(|used| used.among(u64::MAX)).collect();
         // Pages evenly far apart: what lies between two of them is about as much everywhere.
         let wanted = parts.saturating_mul(PAGES_PER_PART).min(pages.len());

@@ -7,12 +7,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use aurora_engine::LeafWalk;
-use aurora_proto::Volume;
 use aurora_scan::Job;
 
 use crate::error::Error;
 use crate::instance::Instance;
-use crate::query::Query;
+use crate::query::head::Head;
 use crate::query::ordered::Walk;
 use crate::util::text::plural;
 
@@ -164,15 +163,15 @@ impl fmt::Display for Estimate {
     }
 }
 
-impl Query {
-    pub(crate) fn estimate(
-        &self,
+impl Estimate {
+    pub(crate) fn of(
+        head: &impl Head,
         instance: &Instance,
         (mut walk, step): (LeafWalk, Walk<'_>),
         returns: Returns,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Estimate, Error> {
-        let geometry = self.volume.geometry();
+        let geometry = head.geometry();
         let first = step(&mut walk)?.unwrap_or_default();
         let sample = first.iter().step_by(first.len().div_ceil(SAMPLES).max(1));
         let asked = sample.len().max(1);
@@ -194,7 +193,8 @@ impl Query {
         } else if walk.is_done() {
             pages = first.len() as u64;
         } else {
-            pages = self.extents(walk.table(), walk.at(), interrupt)? * geometry.extent_pages;
+            let runs = head.extent_runs(walk.table(), walk.at(), interrupt)?;
+            pages = runs.iter().map(|run| run.count).sum::<u64>() * geometry.extent_pages;
         }
         Ok(Estimate {
             pages,

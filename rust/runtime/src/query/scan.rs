@@ -12,24 +12,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Instant;
 
-use aurora_engine::{Run, Table};
-use aurora_page::{ExtentRef, ExtentState, LeafRef, Lsn, OverflowRef, Page, PageId};
+use aurora_engine::{EngineError, Table};
+use aurora_page::{Lsn, OverflowRef};
 use aurora_proto::Volume;
 use aurora_redo::PgId;
-use aurora_scan::{Job, Partial, ReadLong, ScanError, prefetch_value};
-use aurora_store::ScanPage;
+use aurora_scan::{Job, Partial, ScanError};
 use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::query::Query;
+use crate::query::fold::{Failed, Folder};
+use crate::query::head::Head;
 use crate::query::pace::{Turn, micros};
 use crate::query::routing::ScanReads;
 use crate::query::spill::{Scanned, Spill, spill_share};
 use crate::query::stats::{NodeReport, PqRequest, ScanReport};
 use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
-use crate::scan_cache::runs::CachedRun;
 use crate::util::cores::cores;
-use crate::util::cpu_yield::yield_cpu;
 
 /// Most threads of one scan.
 const THREADS_MAX: usize = 16;
@@ -77,14 +76,6 @@ struct Scan<'s> {
     tell: &'s (dyn Fn(u64, u64) + Sync),
 }
 
-#[derive(Debug, thiserror::Error)]
-enum Failed {
-    #[error(transparent)]
-    Cluster(#[from] Error),
-    #[error(transparent)]
-    Scan(#[from] ScanError),
-}
-
 fn threads_for(parts: usize, uncached: usize) -> usize {
     // The threads of a cold scan wait for the disk most of the time.
     let per_core = if uncached > COLD_PARTS_MIN.max(parts / 2) {
@@ -94,46 +85,6 @@ fn threads_for(parts: usize, uncached: usize) -> usize {
     };
     // A thread for less than two extents would take longer to start than it saves.
     (cores() * per_core).min(THREADS_MAX).min(parts / 2).max(1)
-}
-
-/// Which pages of each extent of a table are in use, by the extent maps at a read point.
-pub(crate) fn used_pages(
-    query: &Query,
-    table: &Table,
-    at: Lsn,
-    extents: impl Iterator<Item = u64>,
-) -> Result<Vec<UsedPages>, Error> {
-    let geometry = query.volume.geometry();
-    let mut maps = BTreeMap::new();
-    let mut found = Vec::new();
-    for extent in extents {
-        let (map, index) = geometry.map_place(extent);
-        if let std::collections::btree_map::Entry::Vacant(place) = maps.entry(map) {
-            // By way of the buffer pool: the next scan asks for it again.
-            place.insert(query.instances.serve(|engine| engine.page_at(map, at))?);
-        }
-        if let Some(bits) = used_of(&maps[&map], index, table)? {
-            let first = PageId(geometry.page_range(extent).start);
-            found.push(UsedPages {
-                extent,
-                first,
-                bits,
-            });
-        }
-    }
-    Ok(found)
-}
-
-/// A bit for each page of an extent that is in use, by its place in a map page; `None` if it is not the table's.
-pub(crate) fn used_of(map: &Page, index: usize, table: &Table) -> Result<Option<u64>, Error> {
-    let entry = ExtentRef::new(map).and_then(|map| map.get(index));
-    let entry = entry.map_err(Error::corrupt)?;
-    let is_own = entry.owner == table.id && entry.state == ExtentState::Linked;
-    Ok(is_own.then_some(entry.used))
-}
-
-fn plain_leaf(page: &Page) -> Result<LeafRef<'_>, Error> {
-    LeafRef::new(page).map_err(Error::corrupt)
 }
 
 impl Scan<'_> {
@@ -207,37 +158,12 @@ impl Scan<'_> {
             let read = self.query.instances.read_long(reference, self.reads.at);
             read.map_err(|error| error.to_string())
         };
-        for columns in (extent.column_runs.iter()).filter(|run| run.head.object() == self.table.id)
-        {
-            yield_cpu();
-            match columns.refusing(self.job) {
-                Some(zones) => worker.partial.skip(zones),
-                None => {
-                    worker.bytes += columns.run.bytes() as u64;
-                    worker.partial.fold_run(&columns.run, &mut long)?;
-                }
-            }
-        }
-        let skipped = extent
-            .zones
-            .as_ref()
-            .filter(|zones| !self.job.may_pass(zones));
-        if let Some(zones) = skipped {
-            worker.partial.skip(zones);
-        }
-        if skipped.is_none() {
-            let cache = &self.query.instances.scans;
-            cache.make_columns(part.used.extent, &extent, self.job);
-            let is_own = |run: &&Arc<CachedRun>| run.table == self.table.id;
-            for run in extent.runs().iter().filter(is_own) {
-                yield_cpu();
-                worker.bytes += run.bytes as u64;
-                match run.serving(self.job) {
-                    Some(run) => worker.partial.fold_run(run, &mut long)?,
-                    None => self.fold_leaves(&run.leaves, &mut worker.partial, &mut long)?,
-                }
-            }
-        }
+        let folder = Folder {
+            cache: &self.query.instances.scans,
+            job: self.job,
+            table: self.table.id,
+        };
+        worker.bytes += folder.fold((part.used.extent, &extent), &mut worker.partial, &mut long)?;
         if worker.partial.is_over(self.share) {
             worker.given += worker.partial.bytes() as u64;
             let mut spill = self.spill.lock();
@@ -246,46 +172,6 @@ impl Scan<'_> {
         }
         worker.nodes[node].1 += micros(began.elapsed());
         Ok(())
-    }
-
-    fn fold_leaves(
-        &self,
-        leaves: &[Arc<ScanPage>],
-        partial: &mut Partial,
-        long: ReadLong<'_>,
-    ) -> Result<(), Failed> {
-        for (at, leaf) in leaves.iter().enumerate() {
-            self.look_ahead(&leaves[at + 1..]);
-            match &**leaf {
-                ScanPage::Sealed { leaf, .. } => partial.fold_sealed(leaf, &mut *long)?,
-                ScanPage::Patched(leaf) => {
-                    let patches = plain_leaf(leaf.patches())?;
-                    partial.fold_patched(leaf, &patches, &mut *long)?;
-                }
-                ScanPage::Plain(page) => {
-                    partial.fold_leaf(&plain_leaf(page)?, None, &mut *long)?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Asks for the memory of the pages that come next.
-    fn look_ahead(&self, next: &[Arc<ScanPage>]) {
-        if let Some(leaf) = next.get(3) {
-            prefetch_value(&**leaf);
-        }
-        let leaf = |at: usize| match next.get(at).map(|leaf| &**leaf) {
-            Some(ScanPage::Sealed { leaf, .. }) => Some(leaf),
-            Some(ScanPage::Patched(leaf)) => Some(leaf.sealed()),
-            _ => None,
-        };
-        if let Some(leaf) = leaf(1) {
-            self.job.prefetch_heads(leaf);
-        }
-        if let Some(leaf) = leaf(0) {
-            self.job.prefetch_columns(leaf);
-        }
     }
 
     /// All pages of a part, or an error: nothing of a part is folded before.
@@ -298,7 +184,7 @@ impl Scan<'_> {
     ) -> Result<Arc<CachedExtent>, Error> {
         let cache = &self.query.instances.scans;
         let point = ScanPoint {
-            volume: &self.query.volume,
+            volume: &*self.query.volume,
             history: &self.reads.history,
             at: self.reads.at,
             scan: self.number,
@@ -348,21 +234,7 @@ impl Query {
         if let Ok((_, report)) = &result {
             request.executed(report);
         }
-        match result {
-            Ok(done) => Ok(Ok(done)),
-            Err(Failed::Scan(error)) => Ok(Err(error)),
-            Err(Failed::Cluster(error)) => Err(error),
-        }
-    }
-
-    pub(crate) fn extents(
-        &self,
-        table: &Arc<Table>,
-        at: Lsn,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<u64, Error> {
-        let runs = self.extent_runs(table, at, interrupt)?;
-        Ok(runs.iter().map(|run| run.count).sum())
+        Failed::split(result)
     }
 
     fn scan_parts(
@@ -375,12 +247,21 @@ impl Query {
         self.volume.wait(at, interrupt)?;
         let began = Instant::now();
         self.instances.scans.redo.collect(&self.volume);
-        let runs = self.extent_runs(table, at, interrupt)?;
+        let history = self.volume.history();
+        let parts = self.used_pages((table, extents), at, interrupt)?;
+        let on_servers = self.scan_on_servers((table.id, &parts), job, at, (interrupt, tell))?;
+        if let Some(done) = on_servers {
+            // The nodes read on the timeline of their epoch.
+            return match history.common_prefix(&self.volume.history()) < at {
+                true => Err(Error::from(EngineError::Branched { at }).into()),
+                false => Ok(done),
+            };
+        }
         let mut scan = Scan {
             query: self,
             job,
             table,
-            reads: ScanReads::new(self, self.volume.history(), at),
+            reads: ScanReads::new(self, history, at),
             parts: Vec::new(),
             next: AtomicUsize::new(0),
             stop: AtomicBool::new(false),
@@ -390,11 +271,9 @@ impl Query {
             spill: Mutex::new(None),
             tell,
         };
-        let all = runs.iter().flat_map(|run| run.first..run.first + run.count);
-        let extents = all.filter(|extent| extents.is_none_or(|wanted| wanted.contains(extent)));
-        let parts = used_pages(self, table, at, extents)?.into_iter();
         let mut holders = BTreeMap::new();
         scan.parts = parts
+            .into_iter()
             .map(|used| {
                 let pg = PgId(self.volume.geometry().segment_of(used.first) as u32);
                 let holders = holders.entry(pg);
@@ -469,16 +348,5 @@ impl Query {
             let loose = workers.iter().flat_map(|worker| &worker.loose).copied();
             cache.loose.offer(loose.collect(), at, Instant::now());
         }
-    }
-
-    pub(super) fn extent_runs(
-        &self,
-        table: &Arc<Table>,
-        at: Lsn,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Vec<Run>, Error> {
-        self.storage.check_open()?;
-        self.instances
-            .run(interrupt, |engine| engine.extents_of(table, at))
     }
 }

@@ -1,21 +1,19 @@
-//! Requests that a thread waits for: reads, scans, commit times and blobs.
+//! The writer's requests that a thread waits for: reads, scans, commit times, blobs, and the check of its epoch.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 
 use aurora_coordinator::{next_copy, read_point};
 use aurora_net::Body;
-use aurora_node::{Blob, CommitQuery, NoPage, ReadPoint, Reply, Scanned, ToInstance, ToNode};
+use aurora_node::wire::{self, Called};
+use aurora_node::{Blob, CommitQuery, NoPage, ReadPoint, Scanned, ToInstance, ToNode};
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::{NodeId, NodeSet, Volume};
-use aurora_redo::{BlobId, History, PgId};
+use aurora_redo::{History, PgId};
 use aurora_store::{CommitPoint, ScanPage};
-use parking_lot::Mutex;
-use rustc_hash::FxHashMap;
 
 use crate::error::Error;
+use crate::remote::client::{Call, Key};
 use crate::remote::endpoint::Lane;
 use crate::remote::{Remote, TICK};
 use crate::volume::EmbeddedVolume;
@@ -26,33 +24,6 @@ const CALL_LIMIT: Duration = Duration::from_secs(60);
 const OUTAGE_LIMIT: Duration = Duration::from_secs(10);
 /// Large requests are repeated, or sent to another copy, after this long.
 const BULK_AGAIN: Duration = Duration::from_secs(2);
-
-/// What an answer belongs to.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-enum Key {
-    Read(u64),
-    Blob(BlobId),
-}
-
-/// The calls that wait for answers.
-#[derive(Default)]
-pub(super) struct Calls {
-    last: AtomicU64,
-    waiting: Mutex<FxHashMap<Key, Sender<(NodeId, ToInstance)>>>,
-}
-
-struct Call<'c> {
-    calls: &'c Calls,
-    key: Key,
-    answers: Receiver<(NodeId, ToInstance)>,
-    begun: Instant,
-}
-
-impl Drop for Call<'_> {
-    fn drop(&mut self) {
-        self.calls.waiting.lock().remove(&self.key);
-    }
-}
 
 impl Call<'_> {
     /// Fails once the call is past its deadline, or nothing can come of it.
@@ -75,51 +46,7 @@ impl Call<'_> {
     }
 }
 
-impl Calls {
-    fn begin(&self, key: Key) -> Call<'_> {
-        let (sender, answers) = channel();
-        self.waiting.lock().insert(key, sender);
-        Call {
-            calls: self,
-            key,
-            answers,
-            begun: Instant::now(),
-        }
-    }
-
-    fn begin_read(&self) -> (u64, Call<'_>) {
-        let read = self.last.fetch_add(1, Ordering::Relaxed);
-        (read, self.begin(Key::Read(read)))
-    }
-
-    /// Passes an answer to its call, if that still waits.
-    pub(super) fn deliver(&self, Reply { node, message, .. }: Reply) {
-        let key = match &message {
-            ToInstance::Page { read, .. }
-            | ToInstance::Scanned { read, .. }
-            | ToInstance::Commit { read, .. } => Key::Read(*read),
-            ToInstance::BlobStored { blob } => Key::Blob(*blob),
-            _ => return,
-        };
-        if let Some(call) = self.waiting.lock().get(&key) {
-            // The receiver lives as long as its entry.
-            let _ = call.send((node, message));
-        }
-    }
-}
-
 impl Remote {
-    /// Sends a message to some nodes. With `only_idle`, a link that is still busy gets none.
-    fn ask(&self, nodes: NodeSet, (lane, only_idle): (Lane, bool), body: &Body) {
-        let (caller, members) = self.members();
-        for route in members.iter().filter(|it| nodes.contains(it.identity.node)) {
-            let link = route.endpoint.link(lane);
-            if !only_idle || link.is_idle() {
-                link.send(&route.frame(caller, body));
-            }
-        }
-    }
-
     /// A page as of `at`.
     pub(crate) fn page(
         &self,
@@ -184,7 +111,7 @@ impl Remote {
         take: impl Fn(ToInstance) -> Result<T, NoPage>,
     ) -> Result<T, Error> {
         let pg = PgId(volume.geometry().segment_of(page) as u32);
-        let (read, call) = self.calls.begin_read();
+        let (read, call) = self.client.calls.begin_read();
         let (mut asked, mut unreadable, mut too_old) = (NodeSet::EMPTY, NodeSet::EMPTY, false);
         let mut sent: Vec<(NodeId, Instant)> = Vec::new();
         loop {
@@ -200,11 +127,12 @@ impl Remote {
                 });
             }
             call.check(volume, !candidates.is_empty(), || volume.unreadable(at))?;
-            let (node, hedge_us) = next_copy(&mut self.router.lock(), candidates, &mut asked);
+            let (node, hedge_us) =
+                next_copy(&mut self.client.router.lock(), candidates, &mut asked);
             if let Some(node) = node {
                 sent.push((node, Instant::now()));
                 let body = Body::new(&request(read, point)).map_err(Error::corrupt)?;
-                self.ask(NodeSet::one(node), (lane, false), &body);
+                self.client.ask(NodeSet::one(node), (lane, false), &body);
             }
             let patience = match (lane, node) {
                 (Lane::Bulk, Some(_)) => BULK_AGAIN,
@@ -215,7 +143,7 @@ impl Remote {
             };
             match take(answer) {
                 Ok(found) => {
-                    self.note_latency(lane, node, &sent);
+                    self.client.note_latency(lane, node, &sent);
                     volume.meter.read();
                     return Ok(found);
                 }
@@ -225,22 +153,7 @@ impl Remote {
                     unreadable.insert(node);
                 }
             }
-            self.router.lock().on_error(node);
-        }
-    }
-
-    /// Tells the router how long each copy took. One that was overtaken took at least as long as it was waited for.
-    fn note_latency(&self, lane: Lane, winner: NodeId, sent: &[(NodeId, Instant)]) {
-        let mut router = self.router.lock();
-        for (node, since) in sent {
-            match lane {
-                // The time of a scan says nothing about that of a page.
-                Lane::Bulk if *node == winner => {}
-                _ => router.on_reply(*node, since.elapsed().as_micros() as u64),
-            }
-            if *node == winner {
-                return;
-            }
+            self.client.router.lock().on_error(node);
         }
     }
 
@@ -251,7 +164,7 @@ impl Remote {
         query: CommitQuery,
         history: &History,
     ) -> Result<Option<CommitPoint>, Error> {
-        let (read, call) = self.calls.begin_read();
+        let (read, call) = self.client.calls.begin_read();
         let history = Arc::new(history.clone());
         let informed = self.informed_of(&history);
         let body = Body::new(&ToNode::FindCommit {
@@ -277,7 +190,7 @@ impl Remote {
             }
             call.check(volume, !due.is_empty(), || volume.unreadable(vdl))?;
             asked = asked.union(due);
-            self.ask(due, (Lane::Read, true), &body);
+            self.client.ask(due, (Lane::Read, true), &body);
             while let Some((node, answer)) = (!open.is_empty())
                 .then(|| call.answers.recv_timeout(TICK).ok())
                 .flatten()
@@ -294,9 +207,35 @@ impl Remote {
         Ok(query.best(found))
     }
 
+    /// Succeeds only if no other writer had acknowledged a commit when the call began [18]. That writer would have fenced
+    /// a write quorum, so it is enough to hear from nodes without which there is none.
+    pub(crate) fn confirm_epoch(&self, volume: &EmbeddedVolume) -> Result<(), Error> {
+        let (mut exchange, begun) = (self.client.exchange(), Instant::now());
+        let mut confirmed = NodeSet::EMPTY;
+        while begun.elapsed() < OUTAGE_LIMIT {
+            volume.check()?;
+            for route in self.client.members().1.iter() {
+                let node = route.identity.node;
+                if !confirmed.contains(node) && route.endpoint.link(Lane::Read).is_idle() {
+                    exchange.send(route, Lane::Read, wire::Call::Promised, node);
+                }
+            }
+            while let Some((node, called)) = exchange.next(TICK) {
+                // A backtrack of this writer raises the epoch too, so a higher one is left to the heartbeats.
+                if matches!(called, Called::Promised(epoch) if epoch <= volume.epoch()) {
+                    confirmed.insert(node);
+                }
+                if volume.is_blocked_without(confirmed) {
+                    return Ok(());
+                }
+            }
+        }
+        Err(volume.quorum_lost())
+    }
+
     /// Stores a blob on a write quorum of its group. The other copies get it from their peers if they miss it.
     pub(crate) fn store_blob(&self, volume: &EmbeddedVolume, blob: Blob) -> Result<(), Error> {
-        let (call, pg) = (self.calls.begin(Key::Blob(blob.id)), blob.pg);
+        let (call, pg) = (self.client.calls.begin(Key::Blob(blob.id)), blob.pg);
         let (blob, epoch) = (Arc::new(blob), volume.epoch());
         let body = Body::new(&ToNode::PutBlob { blob, epoch }).map_err(Error::corrupt)?;
         let (mut stored, mut sent) = (NodeSet::EMPTY, None::<Instant>);
@@ -304,7 +243,7 @@ impl Remote {
             call.check(volume, !volume.lacks_quorum(), || volume.quorum_lost())?;
             if sent.is_none_or(|sent| sent.elapsed() >= BULK_AGAIN) {
                 let is_repeat = sent.replace(Instant::now()).is_some();
-                self.ask(
+                self.client.ask(
                     volume.members_of(pg).difference(stored),
                     (Lane::Bulk, is_repeat),
                     &body,

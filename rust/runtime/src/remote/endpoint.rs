@@ -1,29 +1,32 @@
 //! The links to one storage server, and its last report.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_net::{Frame, Link, LinkState};
+use aurora_net::{Dialer, Frame, Link, LinkFault, LinkState};
 use aurora_node::wire::{Identity, Report, Request, Response};
+use aurora_node::{Reply, ToInstance};
 use parking_lot::Mutex;
 
 use crate::remote::Remote;
+use crate::remote::client::Calls;
 
 /// A server handles each connection in order, so work of different sizes gets different connections.
 #[derive(Clone, Copy)]
-pub(super) enum Lane {
-    /// Batches, recovery and heartbeats. A server whose WAL hangs therefore falls silent.
-    Log,
+pub(crate) enum Lane {
     /// Single pages.
     Read,
-    /// Blobs and scans.
+    /// Blobs, scans and work.
     Bulk,
+    /// Batches, recovery and heartbeats, which only the writer sends. A server whose WAL hangs therefore falls silent.
+    Log,
 }
 
 /// See the module.
-pub(super) struct Endpoint {
-    pub(super) address: String,
-    links: [Link; 3],
+pub(crate) struct Endpoint {
+    pub(crate) address: String,
+    /// By lane.
+    links: Vec<Link>,
     heard: Arc<Mutex<Heard>>,
 }
 
@@ -35,17 +38,35 @@ struct Heard {
 }
 
 impl Endpoint {
-    pub(super) fn new(remote: &Remote, address: &str) -> Endpoint {
+    /// The links of an instance that only reads.
+    pub(super) fn for_reads(dialer: &Dialer, address: &str, calls: &Arc<Calls>) -> Endpoint {
+        Endpoint::new((dialer, address), calls, &[None, None], drop)
+    }
+
+    /// One link for each of `names`. `on_replies` gets what no read waits for.
+    fn new(
+        (dialer, address): (&Dialer, &str),
+        calls: &Arc<Calls>,
+        names: &[Option<u64>],
+        on_replies: impl Fn(Vec<Reply>) + Clone + Send + 'static,
+    ) -> Endpoint {
         let heard = Arc::<Mutex<Heard>>::default();
-        let link = |instance| {
-            let (this, heard) = (remote.this.clone(), heard.clone());
-            let receive = move |responses| receive(&this, &heard, responses);
-            remote.dialer.link(address, instance, receive)
+        let link = |instance: &Option<u64>| {
+            let (calls, heard, on_replies) = (calls.clone(), heard.clone(), on_replies.clone());
+            let receive = move |responses| on_replies(receive(&calls, &heard, responses));
+            dialer.link(address, *instance, receive)
         };
         Endpoint {
             address: address.into(),
-            links: [link(Some(remote.instance)), link(None), link(None)],
+            links: names.iter().map(link).collect(),
             heard,
+        }
+    }
+
+    pub(super) fn set_fault(&self, fault: LinkFault) {
+        for link in &self.links {
+            // Without a thread for the delay the fault stays off until the next heartbeat.
+            let _ = link.set_fault(fault);
         }
     }
 
@@ -78,6 +99,11 @@ impl Endpoint {
         report.is_some_and(|it| it.identity == Some(identity) && it.failure.is_none())
     }
 
+    /// Whether it has reported corruption.
+    pub(crate) fn is_corrupt(&self) -> bool {
+        self.report(Duration::MAX).is_some_and(|it| it.is_corrupt)
+    }
+
     /// Why it cannot be reached, if an attempt has failed.
     pub(super) fn fault(&self) -> Option<String> {
         match self.link(Lane::Log).state() {
@@ -87,20 +113,24 @@ impl Endpoint {
     }
 }
 
-fn receive(remote: &Weak<Remote>, heard: &Mutex<Heard>, responses: Vec<Response>) {
+/// Passes on what a call waits for, and returns the other replies.
+fn receive(calls: &Calls, heard: &Mutex<Heard>, responses: Vec<Response>) -> Vec<Reply> {
     let mut replies = Vec::with_capacity(responses.len());
     for response in responses {
         match response {
-            Response::Reply(reply) => replies.push(reply),
+            Response::Reply(reply) => match reply.message {
+                // A node checks itself that it can serve a read [21].
+                ToInstance::Page { .. } | ToInstance::Scanned { .. } => calls.deliver(reply),
+                _ => replies.push(reply),
+            },
+            Response::Called(id, called) => calls.deliver_called(id, called),
             Response::Report(report) => {
                 let (report, silence) = (Some(report), Duration::ZERO);
                 *heard.lock() = Heard { report, silence };
             }
         }
     }
-    if let Some(remote) = remote.upgrade() {
-        remote.on_replies(replies);
-    }
+    replies
 }
 
 impl Remote {
@@ -112,6 +142,17 @@ impl Remote {
     pub(super) fn endpoint(&self, address: &str) -> Arc<Endpoint> {
         let mut endpoints = self.endpoints.write();
         let known = endpoints.entry(address.into());
-        (known.or_insert_with(|| Endpoint::new(self, address).into())).clone()
+        let connect = || {
+            let (this, names) = (self.this.clone(), [None, None, Some(self.instance)]);
+            let on_replies = move |replies| _ = this.upgrade().map(|it| it.on_replies(replies));
+            Endpoint::new(
+                (&self.dialer, address),
+                &self.client.calls,
+                &names,
+                on_replies,
+            )
+            .into()
+        };
+        known.or_insert_with(connect).clone()
     }
 }

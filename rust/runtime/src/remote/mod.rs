@@ -6,21 +6,31 @@
 //! | module | job |
 //! |---|---|
 //! | `endpoint` | the links to one storage server, and its last report |
+//! | `client` | routes to the nodes and the calls that wait for them, which every instance has |
+//! | `work` | requests for a node's worker threads |
+//! | `reader` | reads by an instance that is not the writer |
 //! | `placement` | which server is, or becomes, which node |
-//! | `calls` | requests that a thread waits for: reads, scans, commit times, blobs |
+//! | `calls` | the writer's reads, scans, commit times and blobs |
 //! | `writing` | acknowledgements, heartbeats and reminders |
-//! | `recover` | creating a volume, and recovery |
+//! | `create` | creating a volume, empty or from the files of another |
+//! | `recover` | recovery |
 //! | `rebuild` | replacing lost nodes beside the writer |
+//! | `moves` | adding nodes, and the writer's part in moving a copy |
 //! | `registry` | the writer's lease and the list of servers, in etcd |
 //!
 //! Lock order: `phase`, then the volume's writer. The other locks are leaves.
 
 mod calls;
+pub(crate) mod client;
+pub(crate) mod create;
 mod endpoint;
+mod moves;
 mod placement;
+pub(crate) mod reader;
 pub(crate) mod rebuild;
 mod recover;
-mod registry;
+pub(crate) mod registry;
+pub(crate) mod work;
 mod writing;
 
 use std::collections::BTreeMap;
@@ -31,19 +41,17 @@ use std::thread::Builder;
 use std::time::Duration;
 
 use aurora_coordinator::{Opener, Roster};
-use aurora_net::{Claim, ClusterUrl, Dialer, Etcd, Tls};
-use aurora_node::Caller;
-use aurora_proto::{NodeSet, ReadRouter};
+use aurora_net::{Claim, ClusterUrl, Dialer, Etcd, Inlet, LinkFault, Tls};
+use aurora_proto::NodeId;
 use aurora_store::Disk;
 use parking_lot::{Condvar, Mutex, RwLock};
 
 use crate::error::Error;
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::meta::etcd_store::EtcdMetaStore;
-use crate::options::{LEASE_DEFAULT, OpenOptions, RemoteOptions};
-use crate::remote::calls::Calls;
+use crate::options::{OpenOptions, RemoteOptions};
+use crate::remote::client::NodeClient;
 use crate::remote::endpoint::Endpoint;
-use crate::remote::placement::Route;
 use crate::remote::writing::Watch;
 use crate::util::random::random_u64;
 use crate::volume::{EmbeddedVolume, Failure};
@@ -59,7 +67,9 @@ pub(crate) struct Remote {
     etcd: Arc<Etcd>,
     dialer: Dialer,
     /// Names this process to the nodes.
-    instance: u64,
+    pub(crate) instance: u64,
+    /// Where other instances connect.
+    pub(crate) inlet: Arc<Inlet>,
     lease: Duration,
     silent_after: Duration,
     /// The local directory for sorts and caches, which goes with the process's handle.
@@ -69,23 +79,13 @@ pub(crate) struct Remote {
     etcd_answers: AtomicBool,
     /// By address: the servers that are registered or in the manifest.
     endpoints: RwLock<BTreeMap<String, Arc<Endpoint>>>,
-    routes: RwLock<Routes>,
+    pub(crate) client: NodeClient,
+    link_faults: Mutex<BTreeMap<NodeId, LinkFault>>,
     phase: Mutex<Phase>,
     /// Signalled when a report or an answer has changed what a waiter for `phase` sees.
     changed: Condvar,
     volume: OnceLock<Weak<EmbeddedVolume>>,
-    calls: Calls,
-    router: Mutex<ReadRouter>,
     is_closed: AtomicBool,
-}
-
-/// Where requests go now.
-#[derive(Default)]
-struct Routes {
-    caller: Caller,
-    members: Arc<[Route]>,
-    /// The members that do not answer, or are being replaced.
-    mute: NodeSet,
 }
 
 /// What the answers of nodes are used for.
@@ -96,31 +96,40 @@ enum Phase {
     Writing(Box<Roster>),
 }
 
+/// The clients of a cluster's etcd and of its members. Nothing is connected yet.
+pub(crate) fn reach(at: &RemoteOptions) -> Result<(Arc<Etcd>, Dialer), Error> {
+    let (url, tls) = (ClusterUrl::parse("path", &at.url)?, Tls::load(&at.tls)?);
+    let cluster = url.name.clone();
+    Ok((Etcd::new(url, tls.clone())?.into(), Dialer { tls, cluster }))
+}
+
 impl Remote {
     /// Takes the writer's lease, and starts the threads that keep it and that watch the nodes.
     pub(crate) fn connect(at: &RemoteOptions, options: &OpenOptions) -> Result<Arc<Remote>, Error> {
-        let (url, tls) = (ClusterUrl::parse("path", &at.url)?, Tls::load(&at.tls)?);
-        let cluster = url.name.clone();
-        let etcd = Arc::new(Etcd::new(url, tls.clone())?);
-        let (instance, lease) = (random_u64()?.max(1), at.lease.unwrap_or(LEASE_DEFAULT));
-        let claim = registry::take_lease(&etcd, instance, lease, options.takeover)?;
+        let (etcd, dialer) = reach(at)?;
+        let (instance, lease) = (random_u64()?.max(1), options.lease());
+        let inlet = Inlet::open(&dialer, etcd.url(), at.listen.as_deref())?;
+        let may_replace =
+            |other| options.takeover && options.shared.is_none() || at.replaces == Some(other);
+        let claim = registry::take_lease(&etcd, (instance, inlet.address()), lease, may_replace);
+        let claim = claim.inspect_err(|_| inlet.close())?;
         let remote = Arc::new_cyclic(|this| Remote {
             this: this.clone(),
             etcd,
-            dialer: Dialer { tls, cluster },
+            dialer,
             instance,
+            inlet,
             lease,
             silent_after: options.silent_after,
             scratch: std::env::temp_dir().join(format!("aurora-{instance:016x}")),
             claim: Mutex::new(claim),
             etcd_answers: AtomicBool::new(true),
             endpoints: RwLock::default(),
-            routes: RwLock::default(),
+            client: NodeClient::default(),
+            link_faults: Mutex::default(),
             phase: Mutex::new(Phase::Idle),
             changed: Condvar::new(),
             volume: OnceLock::new(),
-            calls: Calls::default(),
-            router: Mutex::new(ReadRouter::new(PROBE_EVERY)),
             is_closed: AtomicBool::new(false),
         });
         let made = ModeDisk::new(FileMode::PRIVATE).create_dir_all(&remote.scratch);
@@ -191,10 +200,12 @@ impl Remote {
             return;
         }
         self.endpoints.write().clear();
-        self.routes.write().members = Arc::default();
+        self.client.routes.write().members = Arc::default();
         if self.etcd_answers() {
             self.claim.lock().release();
         }
+        // After the lease: a closed port under a lease means that its holder has died.
+        self.inlet.close();
         // It holds only temporary files.
         let _ = std::fs::remove_dir_all(&self.scratch);
     }

@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_net::{Body, Frame};
+use aurora_node::ToNode;
 use aurora_node::wire::{Identity, Report, Request};
-use aurora_node::{Caller, ToNode};
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
 
 use crate::error::Error;
+use crate::remote::client::Route;
 use crate::remote::endpoint::{Endpoint, Lane};
 use crate::remote::{Phase, Remote, TICK};
 use crate::util::clock::wall_us;
@@ -20,19 +21,6 @@ use crate::util::clock::wall_us;
 const ASSIGN_LIMIT: Duration = Duration::from_secs(30);
 /// A thread that waits for reports looks at them at least this often.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-
-/// A node of the volume and the server that has it, or should have it.
-#[derive(Clone)]
-pub(super) struct Route {
-    pub(super) identity: Identity,
-    pub(super) endpoint: Arc<Endpoint>,
-}
-
-impl Route {
-    pub(super) fn frame(&self, from: Caller, body: &Body) -> Option<Frame> {
-        Frame::message(self.identity, from, body).ok()
-    }
-}
 
 /// A server that may be erased to become a node.
 #[derive(Clone)]
@@ -142,7 +130,7 @@ impl Remote {
 
     /// Sends messages that will be repeated, so a link that is still busy gets none.
     pub(super) fn remind(&self, sends: Vec<(NodeId, ToNode)>) {
-        let (caller, members) = self.members();
+        let (caller, members) = self.client.members();
         let mut frames: BTreeMap<NodeId, Vec<Frame>> = BTreeMap::new();
         for route in members
             .iter()
@@ -168,7 +156,7 @@ impl Remote {
 
     /// Sends a manifest to the nodes that have not reported it yet.
     pub(super) fn configure(&self, manifest: &Manifest) {
-        for route in self.members().1.iter() {
+        for route in self.client.members().1.iter() {
             let lacks = |it: Report| {
                 it.identity == Some(route.identity) && it.manifest_version < manifest.version
             };
@@ -178,10 +166,5 @@ impl Remote {
                     .request(&Request::Configure(manifest.clone().into()));
             }
         }
-    }
-
-    pub(super) fn members(&self) -> (Caller, Arc<[Route]>) {
-        let routes = self.routes.read();
-        (routes.caller, routes.members.clone())
     }
 }

@@ -9,11 +9,12 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
+use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet};
 
 use crate::error::Error;
 use crate::options::OpenOptions;
-use crate::remote::placement::{Route, Spare};
+use crate::remote::client::Route;
+use crate::remote::placement::Spare;
 use crate::remote::{Phase, Remote};
 use crate::volume::EmbeddedVolume;
 
@@ -35,6 +36,12 @@ impl Absences {
         self.0.get(&node).map(Instant::elapsed)
     }
 
+    /// The nodes that have been mute for so long.
+    pub(crate) fn at_least(&self, long: Duration) -> NodeSet {
+        let absent = self.0.iter().filter(|(_, since)| since.elapsed() >= long);
+        absent.map(|(node, _)| *node).collect()
+    }
+
     /// Notes who is mute now. Returns the nodes that have left, and those that are back.
     pub(crate) fn update(&mut self, mute: NodeSet) -> (NodeSet, NodeSet) {
         let before: NodeSet = self.0.keys().copied().collect();
@@ -54,7 +61,7 @@ impl Remote {
         absences: &Absences,
         options: &OpenOptions,
     ) -> Result<Option<NodeChange>, Error> {
-        for route in self.members().1.iter() {
+        for route in self.client.members().1.iter() {
             let Some(info) = manifest.node(route.identity.node) else {
                 continue;
             };
@@ -70,6 +77,8 @@ impl Remote {
                 }));
             }
             let found = match absences.of(info.id) {
+                // A move whose newcomer is gone is reverted, and any other ends without the node.
+                _ if !manifest.pgs.iter().all(Membership::settled) => None,
                 Some(absent) => self.successor((manifest, route), absent, options),
                 None => self.corrupt_server(volume, route),
             };
@@ -135,7 +144,7 @@ impl Remote {
                     .behind(&volume.writer.lock(), other.identity.node)
                     .is_empty()
         };
-        let members = self.members().1;
+        let members = self.client.members().1;
         let unsound = members.iter().filter(is_unsound).map(|it| it.identity.node);
         let endpoint = route.endpoint.clone();
         (!volume.is_blocked_without(unsound.collect()))
@@ -168,6 +177,8 @@ impl Remote {
             absent
                 .is_some_and(|absent| self.successor((manifest, route), absent, options).is_some())
         };
-        volume.lacks_quorum() && self.members().1.iter().any(is_due) && self.can_recover(manifest)
+        volume.lacks_quorum()
+            && self.client.members().1.iter().any(is_due)
+            && self.can_recover(manifest)
     }
 }

@@ -1,26 +1,23 @@
-//! Creates a volume on storage servers, and recovers it [11].
+//! Recovers a volume on storage servers [11].
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 use aurora_coordinator::{Opener, Patience, Progress};
 use aurora_node::wire::Request;
 use aurora_node::{Caller, Reply, ToInstance};
-use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo, NodeSet, Replacement, WriterStart};
+use aurora_proto::{Manifest, MetaStore, NodeInfo, NodeSet, Replacement, WriterStart};
 
 use crate::error::Error;
 use crate::meta::manifest_store::Meta;
+use crate::remote::client::Routes;
 use crate::remote::placement::Spare;
-use crate::remote::{Phase, Remote, Routes};
+use crate::remote::{Phase, Remote};
 
-/// The setting that a manifest has until all of its nodes exist. Such a volume has no data.
-const CREATING_KEY: &str = "creating";
 /// How long an open waits for the servers that it needs.
-const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+pub(super) const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 /// How long it waits for the others, once it has enough.
-const STRAGGLERS: Duration = Duration::from_millis(100);
+pub(super) const STRAGGLERS: Duration = Duration::from_millis(100);
 /// Unanswered messages of a recovery are repeated this often.
 const REPEAT_EVERY: Duration = Duration::from_millis(50);
 /// How long the fence may take, and the copying of the first attempt. Each further attempt may copy twice as long.
@@ -30,95 +27,8 @@ const ATTEMPTS_MAX: u32 = 10;
 const FRUITLESS_ATTEMPTS_MAX: u32 = 2;
 
 impl Remote {
-    /// Gives a volume its six nodes, unless it has them. `new` makes the first manifest.
-    ///
-    /// The manifest is written first. A process that dies on the way leaves one that the next process can finish.
-    pub(crate) fn create(
-        &self,
-        found: Option<Manifest>,
-        new: impl FnOnce(Vec<NodeInfo>) -> Result<Manifest, Error>,
-        write: impl Fn(u64, &Manifest) -> Result<(), Error>,
-    ) -> Result<Manifest, Error> {
-        let unfinished = match found {
-            Some(whole) if !whole.config.contains_key(CREATING_KEY) => return Ok(whole),
-            unfinished => unfinished,
-        };
-        let spares = self.six_spares(unfinished.as_ref())?;
-        let info = |(id, spare): (u16, &Spare)| {
-            spare.successor(&NodeInfo {
-                id: NodeId(id),
-                az: spare.report.zone.clone(),
-                path: String::new(),
-                device: id.into(),
-                incarnation: 0,
-            })
-        };
-        let nodes = (0..).zip(&spares).map(info).collect();
-        let (version, mut manifest) = match unfinished {
-            Some(old) => (old.version, old.recovering().with_nodes(nodes)),
-            None => (0, new(nodes)?),
-        };
-        manifest.config.insert(CREATING_KEY.into(), "1".into());
-        write(version, &manifest)?;
-        self.assign(&manifest, &spares)?;
-        let mut whole = manifest.with_nodes(manifest.nodes.clone());
-        whole.config.remove(CREATING_KEY);
-        write(manifest.version, &whole)?;
-        Ok(whole)
-    }
-
-    /// Two spares in each of three zones.
-    fn six_spares(&self, unfinished: Option<&Manifest>) -> Result<Vec<Spare>, Error> {
-        let begun = Instant::now();
-        loop {
-            self.list_servers()?;
-            self.probe(|_| false);
-            let mut zones: BTreeMap<String, Vec<Spare>> = BTreeMap::new();
-            for spare in self.spares(|it| unfinished.is_some_and(|own| own.cluster == it.cluster)) {
-                zones
-                    .entry(spare.report.zone.clone())
-                    .or_default()
-                    .push(spare);
-            }
-            let pairs = zones.values().filter_map(|it| it.get(..COPIES_PER_ZONE));
-            let six: Vec<Spare> = pairs.take(ZONES).flatten().cloned().collect();
-            if six.len() == ZONES * COPIES_PER_ZONE {
-                return Ok(six);
-            }
-            if begun.elapsed() >= ANSWER_LIMIT {
-                return Err(self.too_few_spares(&zones));
-            }
-            std::thread::sleep(STRAGGLERS);
-        }
-    }
-
-    fn too_few_spares(&self, zones: &BTreeMap<String, Vec<Spare>>) -> Error {
-        let endpoints = self.all_endpoints();
-        let reports = endpoints
-            .iter()
-            .filter_map(|it| it.report(self.silent_after));
-        let holders = reports.filter(|report| report.identity.is_some()).count();
-        if holders > 0 {
-            return self.unavailable(format!(
-                "etcd has no manifest of this cluster, but {holders} of its nodes hold data; bring back etcd's data directory, \
-                 or empty the nodes' directories to start a new cluster"
-            ));
-        }
-        let counts = zones
-            .iter()
-            .map(|(zone, it)| format!("{} in {zone}", it.len()));
-        let faults = endpoints
-            .iter()
-            .filter_map(|it| Some(format!("{}: {}", it.address, it.fault()?)));
-        let found = counts.chain(faults).collect::<Vec<_>>().join(", ");
-        self.unavailable(format!(
-            "a new cluster needs two storage nodes in each of three zones, and found {}; start them with `aurora-engine node`",
-            if found.is_empty() { "none" } else { &found }
-        ))
-    }
-
     /// Waits for a report of every server. Once `is_enough`, it waits for the others only briefly.
-    fn probe(&self, is_enough: impl Fn(&Remote) -> bool) {
+    pub(super) fn probe(&self, is_enough: impl Fn(&Remote) -> bool) {
         let is_silent = |it: &Arc<super::Endpoint>| {
             it.report(self.silent_after).is_none() && it.fault().is_none()
         };
@@ -148,7 +58,7 @@ impl Remote {
             let rebuilt: Vec<NodeInfo> = replace.iter().map(|it| it.with.clone()).collect();
             let opening = meta.manifest.renewed(&rebuilt);
             self.assign(&opening, &spares)?;
-            *self.routes.write() = Routes {
+            *self.client.routes.write() = Routes {
                 caller: Caller {
                     instance: self.instance,
                     stamp: 0,
@@ -182,7 +92,7 @@ impl Remote {
     }
 
     fn stored_bytes(&self) -> u64 {
-        let members = self.members().1;
+        let members = self.client.members().1;
         let reports = members
             .iter()
             .filter_map(|it| it.endpoint.report(Duration::MAX));
@@ -193,7 +103,7 @@ impl Remote {
     ///
     /// It has the `version` that etcd has, so that the manifest which ends the recovery replaces it.
     fn addressed(&self, mut opening: Manifest, version: u64) -> Manifest {
-        for (info, route) in opening.nodes.iter_mut().zip(self.members().1.iter()) {
+        for (info, route) in opening.nodes.iter_mut().zip(self.client.members().1.iter()) {
             info.path.clone_from(&route.endpoint.address);
         }
         Manifest { version, ..opening }

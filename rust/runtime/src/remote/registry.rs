@@ -7,33 +7,47 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use aurora_net::{Claim, Etcd, NODES_KEY, WRITER_KEY};
+use aurora_net::{Claim, Etcd, NODES_KEY, WRITER_KEY, WriterEntry};
 use aurora_proto::NodeSet;
 
 use crate::error::Error;
 use crate::remote::Remote;
 
-/// Takes the writer's lease, from its holder only with `takeover`.
+/// How this process is named in etcd and in messages.
+pub(crate) fn own_process() -> String {
+    format!("process {} on {}", std::process::id(), host_name())
+}
+
+/// Whether a writer runs on a machine of this one's name.
+pub(crate) fn is_on_this_host(writer: &WriterEntry) -> bool {
+    writer.process.ends_with(&format!(" on {}", host_name()))
+}
+
+fn host_name() -> String {
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname");
+    host.unwrap_or_default().trim().to_owned()
+}
+
+/// Takes the writer's lease, from another instance only if this one `may_replace` it.
 pub(super) fn take_lease(
     etcd: &Arc<Etcd>,
-    instance: u64,
+    (instance, address): (u64, &str),
     lease: Duration,
-    takeover: bool,
+    may_replace: impl Fn(u64) -> bool,
 ) -> Result<Claim, Error> {
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let holder = format!(
-        "process {} on {}\n{instance}",
-        std::process::id(),
-        host.trim()
-    );
-    let mut claim = Claim::new(etcd.clone(), WRITER_KEY.into(), holder.into(), lease);
-    let Some(other) = claim.hold(takeover)? else {
+    let own = WriterEntry {
+        process: own_process(),
+        instance,
+        address: address.into(),
+    };
+    let mut claim = Claim::new(etcd.clone(), WRITER_KEY.into(), own.encode(), lease);
+    let Some(other) = claim.hold(|other| may_replace(WriterEntry::of(other).instance))? else {
         return Ok(claim);
     };
     claim.release();
     Err(Error::WriterExists {
         url: etcd.url().to_string(),
-        holder: aurora_net::holder(&other),
+        holder: WriterEntry::of(&other).process,
     })
 }
 
@@ -66,13 +80,19 @@ impl Remote {
             return self.claim.lock().release();
         }
         let is_cut_off = volume.is_some_and(|volume| {
-            let members: NodeSet = self.members().1.iter().map(|it| it.identity.node).collect();
+            let members: NodeSet = self
+                .client
+                .members()
+                .1
+                .iter()
+                .map(|it| it.identity.node)
+                .collect();
             volume.is_blocked_without(members.difference(self.heard_within(self.lease)))
         });
         // `etcd_answers` has the outcome, and a process that has the lease instead fences this one.
         if self.list_servers().is_ok() && !is_cut_off {
             let mut claim = self.claim.lock();
-            let _ = (!self.is_closed()).then(|| claim.hold(false));
+            let _ = (!self.is_closed()).then(|| claim.hold(|_| false));
         }
     }
 }

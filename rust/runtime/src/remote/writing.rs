@@ -1,10 +1,11 @@
 //! Sends batches, takes the answers of the nodes, and repeats what was lost.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_coordinator::Roster;
-use aurora_net::{Body, Frame};
+use aurora_net::{Body, Frame, LinkFault};
 use aurora_node::wire::{Report, Request};
 use aurora_node::{Reply, ToInstance, ToNode};
 use aurora_page::Lsn;
@@ -12,8 +13,10 @@ use aurora_proto::{Ack, Manifest, NodeId, NodeSet, Volume};
 use aurora_redo::{History, PgBatch, PgId};
 
 use crate::error::Error;
+use crate::meta::placement::groups_of;
+use crate::remote::client::Routes;
 use crate::remote::endpoint::Lane;
-use crate::remote::{Phase, Remote, Routes, TICK};
+use crate::remote::{Phase, Remote, TICK};
 use crate::volume::EmbeddedVolume;
 use crate::volume::remote::RemoteNodes;
 
@@ -41,7 +44,7 @@ pub(crate) struct RemoteNode {
 
 impl RemoteNodes for Remote {
     fn send(&self, batches: Vec<(Arc<PgBatch>, NodeSet)>) {
-        let (caller, members) = self.members();
+        let (caller, members) = self.client.members();
         let encode = |(batch, to)| Some((Body::new(&ToNode::Batch(batch)).ok()?, to));
         let bodies: Vec<(Body, NodeSet)> = batches.into_iter().filter_map(encode).collect();
         for route in members.iter() {
@@ -54,7 +57,7 @@ impl RemoteNodes for Remote {
     }
 
     fn mute(&self) -> NodeSet {
-        self.routes.read().mute
+        self.client.routes.read().mute
     }
 }
 
@@ -66,7 +69,9 @@ impl Remote {
         manifest: Manifest,
     ) -> Result<(), Error> {
         self.volume.get_or_init(|| Arc::downgrade(volume));
-        let (roster, mut sends) = (Roster::new(manifest), Vec::new());
+        let (mut roster, mut sends) = (Roster::new(manifest), Vec::new());
+        // A node without copies needs the epoch too, or it would keep the data of those that it once had.
+        roster.uninstalled = roster.manifest.nodes.iter().map(|info| info.id).collect();
         // A node acknowledges its copies when it is sent an epoch that it has already.
         for _ in 0..2 {
             roster.remind_of_epoch(&volume.writer.lock(), &mut sends);
@@ -106,15 +111,20 @@ impl Remote {
     pub(super) fn route(&self, roster: &Roster) {
         let members = self.routes_of(&roster.manifest);
         let serving = Remote::serving(&members, self.silent_after);
-        let all = roster.manifest.members().iter();
+        let all = roster.manifest.nodes.iter().map(|info| info.id);
         let mute = all.filter(|id| !serving.contains(*id) || roster.is_retired(*id));
         let mute = mute.collect();
+        let faults = self.link_faults.lock().clone();
+        for route in &members {
+            let fault = faults.get(&route.identity.node).copied();
+            route.endpoint.set_fault(fault.unwrap_or_default());
+        }
         let routes = Routes {
             caller: roster.caller(self.instance),
             mute,
             members: members.into(),
         };
-        let before = std::mem::replace(&mut *self.routes.write(), routes);
+        let before = std::mem::replace(&mut *self.client.routes.write(), routes);
         if let Some(volume) = self.volume().filter(|_| before.mute != mute) {
             volume.update_lost();
         }
@@ -122,17 +132,6 @@ impl Remote {
 
     /// Runs in the thread of a link.
     pub(super) fn on_replies(&self, replies: Vec<Reply>) {
-        let is_page = |it: &Reply| {
-            matches!(
-                it.message,
-                ToInstance::Page { .. } | ToInstance::Scanned { .. }
-            )
-        };
-        // A node checks itself that it can serve a read [21].
-        let (pages, replies): (Vec<_>, Vec<_>) = replies.into_iter().partition(is_page);
-        pages
-            .into_iter()
-            .for_each(|reply| self.calls.deliver(reply));
         if replies.is_empty() {
             return;
         }
@@ -155,7 +154,7 @@ impl Remote {
                         ToInstance::Installed { .. } | ToInstance::NotInstalled => {
                             roster.on_install(reply.node, &reply.message);
                         }
-                        _ => self.calls.deliver(reply),
+                        _ => self.client.calls.deliver(reply),
                     }
                 }
                 _ => {}
@@ -200,7 +199,7 @@ impl Remote {
         let points = (volume.vdl(), volume.numbered());
         let (vdl, numbered) = std::mem::replace(&mut watch.points, points);
         let is_stalled = vdl == points.0 && vdl < numbered;
-        for route in self.members().1.iter() {
+        for route in self.client.members().1.iter() {
             let report = route.endpoint.report(TICK * 5);
             let Some(report) = report.filter(|it| it.identity == Some(route.identity)) else {
                 continue;
@@ -229,7 +228,7 @@ impl Remote {
         }
         let heartbeat = (manifest.cluster, manifest.epoch, points.0);
         drop(phase);
-        sends.retain(|(node, _)| self.heard_within(TICK * 5).contains(*node));
+        sends.retain(|(node, _)| self.responsive().contains(*node));
         self.remind(sends);
         volume.send_next();
         Some(heartbeat)
@@ -237,7 +236,18 @@ impl Remote {
 
     /// The nodes that have answered a heartbeat lately.
     pub(super) fn heard_within(&self, limit: Duration) -> NodeSet {
-        Remote::serving(&self.members().1, limit)
+        Remote::serving(&self.client.members().1, limit)
+    }
+
+    /// The nodes that have answered one of the last few heartbeats.
+    pub(crate) fn responsive(&self) -> NodeSet {
+        self.heard_within(TICK * 5)
+    }
+
+    /// Sets the injected faults of the links to the nodes.
+    pub(crate) fn set_link_faults(&self, faults: BTreeMap<NodeId, LinkFault>) {
+        *self.link_faults.lock() = faults;
+        self.with_roster(|roster| self.route(roster));
     }
 
     pub(super) fn with_roster<T>(&self, read: impl FnOnce(&Roster) -> T) -> Option<T> {
@@ -268,7 +278,14 @@ impl Remote {
             // If none of them is left, the others know what there is to know.
             Some(informed).filter(|it| !it.difference(self.mute()).is_empty())
         });
-        let all = || self.members().1.iter().map(|it| it.identity.node).collect();
+        let all = || {
+            self.client
+                .members()
+                .1
+                .iter()
+                .map(|it| it.identity.node)
+                .collect()
+        };
         informed.flatten().unwrap_or_else(all)
     }
 
@@ -276,7 +293,7 @@ impl Remote {
     pub(crate) fn complete(&self, volume: &EmbeddedVolume) -> Vec<(NodeId, u64)> {
         let has_all = |roster: &Roster, node| roster.behind(&volume.writer.lock(), node).is_empty();
         self.wait_for(CATCH_UP_LIMIT, |phase| {
-            let mut heard = self.heard_within(TICK * 5).iter();
+            let mut heard = self.responsive().iter();
             heard.all(|node| matches!(phase, Phase::Writing(roster) if has_all(roster, node)))
         });
         let complete = self.with_roster(|roster| {
@@ -294,12 +311,13 @@ impl Remote {
     pub(crate) fn node(&self, id: NodeId) -> Option<RemoteNode> {
         // A node that the status shows as unreachable must be so for the next commit too.
         self.with_roster(|roster| self.route(roster));
-        let members = self.members().1;
+        let members = self.client.members().1;
         let route = members.iter().find(|route| route.identity.node == id)?;
         let report = route.endpoint.report(self.silent_after);
         let scls = self.with_roster(|roster| {
-            let groups = (0..roster.manifest.pgs.len() as u32).map(PgId);
-            groups.map(|pg| (pg, roster.scl(pg, id))).collect()
+            groups_of(&roster.manifest, id)
+                .map(|pg| (pg, roster.scl(pg, id)))
+                .collect()
         });
         Some(RemoteNode {
             address: route.endpoint.address.clone(),

@@ -73,6 +73,10 @@ impl Repair {
 
     /// Whether a node takes part and has everything of a group that is durable.
     pub(crate) fn has_all(&self, pg: PgId, node: NodeId) -> bool {
+        if let Some(remote) = &self.storage.remote {
+            return !self.volume.mute().contains(node)
+                && remote.has_upto(pg, node, self.volume.pgcl(pg));
+        }
         let node = self.volume.node(node).filter(|node| node.acknowledges());
         node.is_some_and(|node| {
             !self.rebuilds.fills(node.id()) && node.has_upto(pg, self.volume.pgcl(pg))

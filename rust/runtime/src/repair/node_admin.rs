@@ -57,6 +57,23 @@ fn tails_with(manifest: &Manifest, new: &NodeInfo) -> NodeSet {
     }
 }
 
+/// The id of a node that is added.
+fn new_id(manifest: &Manifest, place: &NodePlacement) -> Result<NodeId, Error> {
+    let mut zones: Vec<&str> = manifest.nodes.iter().map(|info| info.az.as_str()).collect();
+    zones.sort_unstable();
+    zones.dedup();
+    if !zones.contains(&place.az.as_str()) {
+        let expected = format!("one of {}", zones.join(", "));
+        return Err(Error::invalid("az", &expected, place.az.clone()));
+    }
+    let id = wal_layout::free_id(manifest).filter(|_| manifest.nodes.len() < NODES_MAX);
+    let Some(id) = id else {
+        let expected = format!("at most {NODES_MAX} nodes");
+        return Err(Error::invalid("nodes", expected, manifest.nodes.len() + 1));
+    };
+    Ok(id)
+}
+
 impl Repair {
     /// The manifest, to be changed by a call of this name.
     pub(crate) fn open_meta(&self, call: &'static str) -> Result<MutexGuard<'_, Meta>, Error> {
@@ -86,6 +103,15 @@ impl Repair {
         place: &NodePlacement,
         run: &dyn Fn(&Arc<Device>) -> Result<(), Error>,
     ) -> Result<NodeId, Error> {
+        if let Some(remote) = &self.storage.remote {
+            let (id, address) = (new_id(&meta.manifest, place)?, place.path.to_string_lossy());
+            meta.advance(remote.add_node(&meta.manifest, id, (&place.az, &address))?)?;
+            *self.volume.members.write() = meta.manifest.nodes.clone().into();
+            remote.adopt(&meta.manifest);
+            self.storage
+                .note_event("node added", &address, format!("to {}", place.az));
+            return Ok(id);
+        }
         let site = self.storage.site();
         let info = self.new_info(&site, &meta.manifest, place)?;
         let dir = layout::node_dir(&site.dir, &info);
@@ -155,18 +181,7 @@ impl Repair {
         manifest: &Manifest,
         place: &NodePlacement,
     ) -> Result<NodeInfo, Error> {
-        let mut zones: Vec<&str> = manifest.nodes.iter().map(|info| info.az.as_str()).collect();
-        zones.sort_unstable();
-        zones.dedup();
-        if !zones.contains(&place.az.as_str()) {
-            let expected = format!("one of {}", zones.join(", "));
-            return Err(Error::invalid("az", &expected, place.az.clone()));
-        }
-        let id = wal_layout::free_id(manifest).filter(|_| manifest.nodes.len() < NODES_MAX);
-        let Some(id) = id else {
-            let expected = format!("at most {NODES_MAX} nodes");
-            return Err(Error::invalid("nodes", expected, manifest.nodes.len() + 1));
-        };
+        let id = new_id(manifest, place)?;
         let path = place
             .path
             .to_str()
@@ -227,8 +242,13 @@ impl Repair {
             past.complete.retain(|(node, _)| *node != id);
         }
         let next = wal_layout::without_node(next, &info);
-        let places = layout::places(&site.dir, &next.nodes);
-        meta.advance_to(next, places)?;
+        match &self.storage.remote {
+            Some(remote) => meta.advance(next).map(|()| remote.adopt(&meta.manifest))?,
+            None => {
+                let places = layout::places(&site.dir, &next.nodes);
+                meta.advance_to(next, places)?;
+            }
+        }
         self.volume.remove_member(id);
         *self.volume.tails.write() = tails;
         self.rebuilds.forget(id);
@@ -237,7 +257,9 @@ impl Repair {
             .events
             .note("node removed", &info.path, None, None);
         // Where it cannot be emptied, its device is not there, or refuses: nobody needs what is left.
-        let _ = layout::clear_node(&*site.disk, &layout::node_dir(&site.dir, &info));
+        if self.storage.remote.is_none() {
+            let _ = layout::clear_node(&*site.disk, &layout::node_dir(&site.dir, &info));
+        }
         Ok(())
     }
 

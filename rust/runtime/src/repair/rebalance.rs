@@ -16,10 +16,13 @@ use aurora_redo::PgId;
 use parking_lot::Mutex;
 
 use crate::error::Error;
+use crate::meta::manifest_store::Meta;
 use crate::repair::Repair;
 
 /// After so many looks a change that has not met its quorums is given up. Another one may.
 const LOOKS_MAX: u32 = 100;
+
+type Absent<'a> = &'a dyn Fn() -> (NodeSet, NodeSet);
 
 /// What is to move, and the changes of members that wait for their quorums.
 #[derive(Default)]
@@ -31,12 +34,24 @@ struct State {
     looks: u32,
     /// Whether a manifest with the steps was written is not known: both quorums are needed until one is.
     in_doubt: bool,
+    /// In a distributed cluster: the version of the manifest that the newcomers must have, and whether they count.
+    admission: (u64, bool),
     mover: Mover,
 }
 
 impl Repair {
     /// Takes the next steps. The caller does the background's work, so no branch begins meanwhile.
     pub(crate) fn rebalance(&self) -> Result<(), Error> {
+        self.rebalance_around(&|| {
+            (
+                self.volume.gone(),
+                self.away_for(self.storage.options.replace_after),
+            )
+        })
+    }
+
+    /// The same, where `absent` gives the nodes that are lost, and those whose copies should go to others.
+    pub(crate) fn rebalance_around(&self, absent: Absent<'_>) -> Result<(), Error> {
         if self.volume.failure().is_some() {
             return Ok(());
         }
@@ -49,13 +64,15 @@ impl Repair {
         self.fill_newcomers(manifest);
         let mut state = self.rebalancer.0.lock();
         let state = &mut *state;
-        self.plan_steps(manifest, state)?;
+        self.plan_steps(manifest, state, absent)?;
         if state.steps.is_empty() {
             return Ok(());
         }
+        let is_admitted = self.admit_newcomers(&mut meta, state)?;
+        let manifest = &meta.manifest;
         let pairs = |step: &Step| (step.pg, step.next.clone());
         let members: Vec<(PgId, Membership)> = state.steps.iter().map(pairs).collect();
-        if !self.volume.prepare_members(&members) {
+        if !is_admitted || !self.volume.prepare_members(&members) {
             state.looks += 1;
             if state.looks > LOOKS_MAX && !state.in_doubt {
                 self.abort_steps(manifest, std::mem::take(&mut state.steps));
@@ -63,7 +80,7 @@ impl Repair {
             return Ok(());
         }
         let next = manifest.with_members(&members);
-        let next = next.map_err(Error::corrupt)?;
+        let next = next.map_err(Error::corrupt)?.with_receiving(NodeSet::EMPTY);
         let holds = |manifest: &Manifest, id| manifest.pgs.iter().any(|pg| pg.holds(id));
         let draining = manifest.draining().iter();
         let drained: Vec<NodeId> = draining
@@ -98,6 +115,27 @@ impl Repair {
         Ok(())
     }
 
+    /// Whether the copies that the steps begin may count. A storage server drops a copy that its manifest does not name,
+    /// so it is first told to keep them.
+    fn admit_newcomers(&self, meta: &mut Meta, state: &mut State) -> Result<bool, Error> {
+        let begins = state.steps.iter().filter(|step| step.is_begin);
+        let copies: Vec<(PgId, NodeId)> = begins.map(|step| (step.pg, step.leaves)).collect();
+        let (Some(remote), (version, is_admitted @ false), false) = (
+            &self.storage.remote,
+            &mut state.admission,
+            copies.is_empty(),
+        ) else {
+            return Ok(true);
+        };
+        if *version == 0 {
+            let next = meta.manifest.with_nodes(meta.manifest.nodes.clone());
+            meta.advance(next.with_receiving(copies.iter().map(|(_, node)| *node).collect()))?;
+            *version = meta.manifest.version;
+        }
+        *is_admitted = remote.admit(&copies, *version);
+        Ok(*is_admitted)
+    }
+
     /// What the volume bears changes with the first copy that leaves its zone, and with the last that comes back.
     fn report_displaced(&self, before_and_after: [bool; 2]) {
         let (what, detail) = match before_and_after {
@@ -112,13 +150,18 @@ impl Repair {
     }
 
     /// Finds the next steps, if none is under way.
-    fn plan_steps(&self, manifest: &Manifest, state: &mut State) -> Result<(), Error> {
+    fn plan_steps(
+        &self,
+        manifest: &Manifest,
+        state: &mut State,
+        absent: Absent<'_>,
+    ) -> Result<(), Error> {
         if !state.steps.iter().all(|step| step.applies(manifest)) {
             self.abort_steps(manifest, std::mem::take(&mut state.steps));
         }
         if state.steps.is_empty() {
-            state.steps = self.next_steps(manifest, state)?;
-            (state.looks, state.in_doubt) = (0, false);
+            state.steps = self.next_steps(manifest, state, absent())?;
+            (state.looks, state.in_doubt, state.admission) = (0, false, (0, false));
         }
         Ok(())
     }
@@ -155,11 +198,16 @@ impl Repair {
     }
 
     /// The next steps. Each newcomer gets an empty copy, which takes part from then on and counts for nothing.
-    fn next_steps(&self, manifest: &Manifest, state: &mut State) -> Result<Vec<Step>, Error> {
+    fn next_steps(
+        &self,
+        manifest: &Manifest,
+        state: &mut State,
+        (lost, away): (NodeSet, NodeSet),
+    ) -> Result<Vec<Step>, Error> {
         let nodes = Presence {
             mute: self.volume.mute(),
-            lost: self.volume.gone(),
-            away: self.away_for(self.storage.options.replace_after),
+            lost,
+            away,
             across_zones: self.storage.options.repair_across_zones,
         };
         let has_all = |pg, id| self.has_all(pg, id);

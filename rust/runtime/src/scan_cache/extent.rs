@@ -15,9 +15,27 @@ use crate::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use crate::sync::planted;
 use crate::volume::EmbeddedVolume;
 
+/// What the cache must know of a volume to tell whether its pages are current.
+pub(crate) trait Changes {
+    /// No record between this LSN and the read point has changed the page.
+    fn newest(&self, page: PageId) -> Lsn;
+    /// The highest read point that there can be.
+    fn durable(&self) -> Lsn;
+}
+
+impl Changes for EmbeddedVolume {
+    fn newest(&self, page: PageId) -> Lsn {
+        self.changes.newest(page)
+    }
+
+    fn durable(&self) -> Lsn {
+        self.vdl()
+    }
+}
+
 /// What a scan looks at.
 pub(crate) struct ScanPoint<'a> {
-    pub(crate) volume: &'a EmbeddedVolume,
+    pub(crate) volume: &'a dyn Changes,
     pub(crate) history: &'a Arc<History>,
     pub(crate) at: Lsn,
     /// The scan's number in the cache.
@@ -174,7 +192,7 @@ impl CachedExtent {
             });
         }
         let good_to = match planted("what was read is good up to now") {
-            true => point.volume.vdl(),
+            true => point.volume.durable(),
             false => point.at,
         };
         let renewed = CachedExtent::new((point.history.clone(), used, good_to), pages, runs);
@@ -268,7 +286,7 @@ impl CachedExtent {
 
     /// Whether it has all that a parallel query needs at the read point.
     pub(crate) fn serves(&self, used: UsedPages, point: &ScanPoint<'_>) -> bool {
-        let (at, clock) = (point.at, &point.volume.changes);
+        let (at, clock) = (point.at, point.volume);
         let has_columns = |job: &Arc<Job>| self.column_runs.iter().all(|run| run.serves(job));
         let is_same =
             self.is_complete && self.used == used && Arc::ptr_eq(&self.history, point.history);
@@ -301,7 +319,7 @@ impl CachedExtent {
     /// Whether the version of a page that is here, of this LSN, is that of the read point.
     fn is_good(&self, page: PageId, lsn: Lsn, point: &ScanPoint<'_>) -> bool {
         let good_to = self.good_to();
-        lsn <= point.at && (point.at <= good_to || point.volume.changes.newest(page) <= good_to)
+        lsn <= point.at && (point.at <= good_to || point.volume.newest(page) <= good_to)
     }
 }
 

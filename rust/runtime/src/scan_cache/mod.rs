@@ -16,7 +16,6 @@ pub(crate) mod runs;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId};
-use aurora_proto::Volume;
 use aurora_scan::Job;
 use aurora_store::{ColumnChoice, Scanned};
 use rustc_hash::FxHashMap;
@@ -177,7 +176,7 @@ impl ScanCache {
             read,
         )?);
         // A look back must not take the place of what the present needs.
-        let is_wanted = point.at >= known.min(point.volume.vdl());
+        let is_wanted = point.at >= known.min(point.volume.durable());
         if is_wanted
             && !self.put(used.extent, renewed.clone(), point.scan)
             && let Some(job) = point.job.filter(|_| kept.is_some())

@@ -25,6 +25,8 @@ pub(super) enum Opening {
 pub(super) struct Hello {
     /// Random, and the same for all links of one member.
     pub session: u64,
+    /// Its process, on its own machine.
+    pub pid: u32,
     pub member: SharedOptions,
     /// The cluster-wide options that the caller of `open` gave.
     pub settings: Option<Settings>,
@@ -78,6 +80,8 @@ pub(super) enum ToOwner {
     Sync {
         ticket: u64,
         durable: Lsn,
+        /// Whether the owner must first make sure that it has not been replaced [18].
+        confirms: bool,
     },
     /// Renews the lease.
     Report(Report),
@@ -101,13 +105,15 @@ pub(super) enum ToMember {
     /// Also the owner's heartbeat.
     Durable {
         lsn: Lsn,
-        /// See `MembersFile::position`.
+        /// See `Presence::position`.
         position: u64,
         /// The newest [`ToOwner::Sync`] that this answers.
         ticket: u64,
     },
     /// Why the LSN of a [`ToOwner::Sync`] does not become durable.
     NotDurable(Error),
+    /// Why the owner cannot confirm its epoch for the [`ToOwner::Sync`] of this ticket.
+    Unconfirmed(u64, Error),
     Lock(LockReply),
     /// `None` answers a [`CommitRequest::Resolve`] of a commit that has not happened.
     Committed {
@@ -130,6 +136,8 @@ pub(super) enum Call {
         least: i64,
         count: i64,
     },
+    /// Where the copies of a distributed volume are.
+    Map,
     /// A request to the `Service`. Further messages for it may follow.
     Service(Bytes),
 }
@@ -220,6 +228,7 @@ mod tests {
         damage(&ToMember::Feed(update), &rng);
         let hello = Hello {
             session: 7,
+            pid: 1,
             member: SharedOptions::default(),
             settings: Some(Settings::of(&OpenOptions::memory())),
             returning: None,

@@ -10,9 +10,12 @@
 //! Every handle is a [`member::Member`], also in the process that holds the directory lock. That process runs an
 //! [`owner::Owner`] besides. So a change of owner never changes what a handle is: its link reconnects.
 //!
+//! In a distributed cluster the owner is the holder of the writer's lease, and each connection is a tunnel over TLS.
+//!
 //! | module | job |
 //! |---|---|
 //! | `socket` | the Unix socket, frames, and queues that never block a sender |
+//! | `presence` | what an owner publishes to its members outside their links |
 //! | `settings` | options of the whole cluster: conflicts, and inheritance by the next owner |
 //! | `message` | the protocol |
 //! | `owner` | serves members: the feed, locks, commits, calls, and the hand-over |
@@ -21,5 +24,6 @@
 pub(crate) mod member;
 mod message;
 pub(crate) mod owner;
+mod presence;
 mod settings;
 mod socket;

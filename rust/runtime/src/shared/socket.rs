@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use aurora_net::Inlet;
 use parking_lot::Mutex;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
@@ -29,7 +30,7 @@ use crate::util::fork::ClosedInFork;
 /// The socket's name in the cluster's directory.
 const SOCKET_FILE: &str = "owner.sock";
 /// `AURS`, and the protocol version. Raise the version with every change of a message.
-const GREETING: [u8; 8] = *b"AURS\x04\0\0\0";
+const GREETING: [u8; 8] = *b"AURS\x05\0\0\0";
 /// Above the largest transaction, with its index entries.
 const FRAME_BYTES_MAX: usize = 1 << 30;
 const READ_BYTES: usize = 16 << 10;
@@ -81,10 +82,12 @@ fn with_address<T>(dir: &Path, call: impl FnOnce(&Path) -> io::Result<T>) -> io:
     )))
 }
 
-/// The owner's listening socket.
-pub(super) struct Listener {
-    listener: ClosedInFork<UnixListener>,
-    path: PathBuf,
+/// Where an owner's connections come from.
+pub(super) enum Listener {
+    /// The socket in the cluster's directory, and its path.
+    Unix(ClosedInFork<UnixListener>, PathBuf),
+    /// The port of a distributed cluster's writer.
+    Tunnels(Arc<Inlet>),
 }
 
 impl Listener {
@@ -97,13 +100,17 @@ impl Listener {
         })?;
         listener.set_nonblocking(true)?;
         std::fs::set_permissions(&path, Permissions::from_mode(0o600))?;
-        Ok(Listener { listener, path })
+        Ok(Listener::Unix(listener, path))
     }
 
     /// The next connection. Fails for another user's, which may have come before the socket got its mode.
     pub fn accept(&self) -> io::Result<Socket> {
-        poll(&mut [PollFd::new(&*self.listener, PollFlags::IN)], None)?;
-        let socket = Socket::new(ClosedInFork::open(|| Ok(self.listener.accept()?.0))?)?;
+        let listener = match self {
+            Listener::Unix(listener, _) => listener,
+            Listener::Tunnels(inlet) => return Socket::of(inlet.accept()?),
+        };
+        poll(&mut [PollFd::new(&**listener, PollFlags::IN)], None)?;
+        let socket = Socket::new(ClosedInFork::open(|| Ok(listener.accept()?.0))?)?;
         let uid = socket.credentials()?.uid;
         match uid == 0 || uid == rustix::process::geteuid().as_raw() {
             true => Ok(socket),
@@ -112,12 +119,19 @@ impl Listener {
     }
 
     pub fn unlink(&self) {
-        let _ = std::fs::remove_file(&self.path);
+        if let Listener::Unix(_, path) = self {
+            let _ = std::fs::remove_file(path);
+        }
     }
 
     /// Refuses further connections, and ends a blocked [`Listener::accept`].
     pub fn close(&self) {
-        let _ = rustix::net::shutdown(&*self.listener, rustix::net::Shutdown::Both);
+        match self {
+            Listener::Unix(socket, _) => {
+                _ = rustix::net::shutdown(&**socket, rustix::net::Shutdown::Both)
+            }
+            Listener::Tunnels(inlet) => inlet.refuse(),
+        }
     }
 }
 
@@ -135,6 +149,11 @@ impl Socket {
         })?;
         stream.set_nonblocking(false)?;
         Socket::new(stream)
+    }
+
+    /// The end of a tunnel.
+    pub fn of(stream: UnixStream) -> io::Result<Socket> {
+        Socket::new(ClosedInFork::open(|| Ok(stream))?)
     }
 
     fn new(stream: ClosedInFork<UnixStream>) -> io::Result<Socket> {

@@ -10,6 +10,7 @@ use crate::meta::etcd_store::EtcdMetaStore;
 use crate::meta::manifest_store::{ManifestStore, Meta};
 use crate::options::OpenOptions;
 use crate::remote::Remote;
+use crate::remote::create::{is_finished, is_unfinished_copy};
 use crate::startup::create::new_manifest;
 use crate::startup::open::{Opened, check_against};
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
@@ -37,19 +38,39 @@ fn open_from(
     store: EtcdMetaStore,
     found: Option<Manifest>,
 ) -> Result<Opened, Error> {
-    match &found {
-        Some(manifest) => check_against(manifest, options)?,
-        None if options.create => {}
-        None => {
-            return Err(Error::NotACluster {
-                path: remote.url().into(),
-                expected: "the URL of a cluster that exists, or create=True".into(),
-                got: "a name that etcd does not know".into(),
-            });
+    let refused = |expected: &str, got: &str| Error::NotACluster {
+        path: remote.url().into(),
+        expected: expected.into(),
+        got: got.into(),
+    };
+    let manifest = match found {
+        Some(found) if is_finished(&found) => {
+            check_against(&found, options)?;
+            found
         }
-    }
-    let new = |nodes| new_manifest(options, nodes);
-    let manifest = remote.create(found, new, |version, next| Ok(store.cas(version, next)?))?;
+        // An empty cluster in its place would look like a loss of all data.
+        Some(found) if is_unfinished_copy(&found) => {
+            let got = "the target of a restore or clone that did not finish";
+            return Err(refused(
+                "the URL of a complete cluster (repeat the restore or clone)",
+                got,
+            ));
+        }
+        None if !options.create => {
+            let expected = "the URL of a cluster that exists, or create=True";
+            return Err(refused(expected, "a name that etcd does not know"));
+        }
+        found => remote.create((&store, found), |nodes| new_manifest(options, nodes), None)?,
+    };
+    recover(remote, store, manifest)
+}
+
+/// Takes the next epoch of a volume that exists.
+pub(crate) fn recover(
+    remote: &Remote,
+    store: EtcdMetaStore,
+    manifest: Manifest,
+) -> Result<Opened, Error> {
     let store = ManifestStore::Etcd(store);
     let mut meta = Meta { store, manifest };
     let writer = remote.recover(&mut meta, BYTES_IN_FLIGHT_MAX)?;

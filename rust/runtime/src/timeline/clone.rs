@@ -208,7 +208,23 @@ pub(crate) fn clone_manifest(
     parent: &Manifest,
     seed: &Seed,
 ) -> Result<Manifest, Error> {
-    let nodes = make_directories(site, options)?;
+    let mut manifest = branch_manifest(options, parent, seed, make_directories(site, options)?)?;
+    let wal = options.wal.or(wal_layout::chosen_mode(parent));
+    assign_wals(site, options, &mut manifest, wal)?;
+    mounts::note_all(&mut manifest, &*site.disk, &site.dir);
+    Ok(match options.tails.unwrap_or(!parent.tails().is_empty()) {
+        true => manifest.with_tails(),
+        false => manifest,
+    })
+}
+
+/// The part of that manifest which does not depend on where the nodes are.
+pub(crate) fn branch_manifest(
+    options: &OpenOptions,
+    parent: &Manifest,
+    seed: &Seed,
+    nodes: Vec<NodeInfo>,
+) -> Result<Manifest, Error> {
     let mut config = BTreeMap::new();
     for key in [
         WINDOW_KEY,
@@ -239,9 +255,6 @@ pub(crate) fn clone_manifest(
         config,
         created_us: parent.created_us,
     });
-    let wal = options.wal.or(wal_layout::chosen_mode(parent));
-    assign_wals(site, options, &mut manifest, wal)?;
-    mounts::note_all(&mut manifest, &*site.disk, &site.dir);
     // Blobs that a clone begins with are of earlier epochs than its own.
     manifest.epoch = parent.epoch + 1;
     // The parent may be a clone of a moment below the floor of its own nodes.
@@ -254,10 +267,7 @@ pub(crate) fn clone_manifest(
     manifest.history = branched(&seed.history, seed.at, floor, manifest.origin, window);
     manifest.pgs = vec![Membership::new(1, members); parent.pgs.len()];
     manifest.collection_floor = parent.collection_floor.min(seed.at);
-    Ok(match options.tails.unwrap_or(!parent.tails().is_empty()) {
-        true => manifest.with_tails(),
-        false => manifest,
-    })
+    Ok(manifest)
 }
 
 fn fork_nodes(
@@ -334,16 +344,6 @@ impl<'a> Branch<'a> {
         seed: &Seed,
         blobs: Option<PathBuf>,
     ) -> Branch<'a> {
-        let history = Arc::new(manifest.history.clone());
-        let state = |(pg, scl): (u32, &Lsn)| CopyState {
-            pg: PgId(pg),
-            node: info.id,
-            epoch: manifest.epoch,
-            installed: manifest.epoch,
-            history: history.clone(),
-            scl: *scl,
-            vdl_hint: seed.at,
-        };
         let target = ForkTarget {
             disk: site.disk.clone(),
             dir: layout::node_dir(&site.dir, info),
@@ -354,7 +354,7 @@ impl<'a> Branch<'a> {
         Branch {
             info,
             target,
-            states: (0..).zip(&seed.tails).map(state).collect(),
+            states: manifest.branch_states(info.id, seed.at, &seed.tails),
         }
     }
 

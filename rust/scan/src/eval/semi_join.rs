@@ -11,6 +11,7 @@ use std::hash::Hasher;
 
 use aurora_page::{Schema, ValueRef};
 use rustc_hash::{FxHashSet, FxHasher};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
 
 use crate::cpu::kernels::is_set;
@@ -32,7 +33,7 @@ const KEY_BYTES: usize = 64;
 type Encoded = SmallVec<[u8; 24]>;
 
 /// Rows whose values of `on` are among the keys; of an anti-join, those whose are not.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct SemiJoin {
     /// What is looked up, in the kinds of the set.
     pub on: Vec<Expr>,
@@ -64,7 +65,7 @@ pub fn join_key(left: &Expr, schema: &Schema, right: Kind) -> Result<(Expr, Kind
 }
 
 /// Different keys.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 enum Keys {
     /// One number, date or time: as a column of its kind has it.
     Numbers {
@@ -202,6 +203,26 @@ impl KeySetBuilder {
     }
 }
 
+/// A Bloom filter does not travel: a node in another process needs the keys themselves.
+impl Serialize for KeySet {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        (&self.kinds, &self.keys, self.bytes).serialize(to)
+    }
+}
+
+impl<'de> Deserialize<'de> for KeySet {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<KeySet, D::Error> {
+        let (kinds, keys, bytes): (Vec<Kind>, Keys, usize) = Deserialize::deserialize(from)?;
+        let builder = KeySetBuilder {
+            parts: kinds.into_iter().map(|kind| (kind, kind)).collect(),
+            keys,
+            bytes,
+            bytes_max: usize::MAX,
+        };
+        Ok(builder.finish(usize::MAX))
+    }
+}
+
 impl KeySet {
     /// No keys, of these kinds: what a plan is checked with before the other side is read.
     pub fn empty(kinds: Vec<Kind>) -> KeySet {
@@ -312,6 +333,15 @@ impl SemiJoin {
 }
 
 impl BoundSemi {
+    /// The join as it was before it was bound.
+    pub(crate) fn unbound(&self) -> SemiJoin {
+        SemiJoin {
+            on: self.on.iter().map(|on| on.expr().clone()).collect(),
+            anti: self.anti,
+            keys: self.keys.clone(),
+        }
+    }
+
     /// The column that is looked up, if it is one, and alone.
     fn only_column(&self) -> Option<usize> {
         match &self.on[..] {

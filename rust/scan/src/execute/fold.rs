@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_page::{DataType, LeafRef, PatchedLeaf, Schema, SealedRef, Value, ValueRef};
+use serde::{Deserialize, Serialize};
 
 use crate::aggregate::group::{Groups, value_of};
 use crate::aggregate::having::{CountRange, holds};
@@ -30,7 +31,7 @@ use crate::view::run::LeafRun;
 const ROWS_FOR_BAR: usize = 256;
 
 /// In what order the rows of a result are wanted, and how many of them.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct RowOrder {
     /// Indexes of the result's columns, and whether the largest come first.
     pub by: Vec<(usize, bool)>,
@@ -59,7 +60,7 @@ pub struct Job {
 }
 
 /// What was done to get a result.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct Counters {
     /// Pages looked at.
     pub pages: u64,
@@ -718,7 +719,7 @@ impl Partial {
         self.check_memory(&job)
     }
 
-    fn keep(&mut self, job: &Job, row: Vec<Value>) {
+    pub(crate) fn keep(&mut self, job: &Job, row: Vec<Value>) {
         self.row_bytes += row.iter().map(value_bytes).sum::<usize>();
         self.rows.push(row);
         if let Some((by, limit)) = job.first_rows()
@@ -790,7 +791,7 @@ impl Partial {
     }
 
     /// What can be given away is bounded by who does so.
-    fn check_memory(&self, job: &Job) -> Result<(), ScanError> {
+    pub(crate) fn check_memory(&self, job: &Job) -> Result<(), ScanError> {
         if job.can_spill() {
             return Ok(());
         }

@@ -7,4 +7,5 @@ pub(crate) mod page_rows;
 pub(crate) mod prefetch;
 pub(crate) mod prepare_run;
 pub(crate) mod spill;
+pub(crate) mod wire;
 pub(crate) mod zone_map;

@@ -11,7 +11,7 @@
 //!   distinct  numbers u32 | i64 ... | others u32 | (length u32 | bytes) ...
 //!   sketch, sizes   length u32 | bytes as their crates write them
 //! ```
-//! Little-endian; read back by the process that wrote it, and nobody else. Equal keys have equal hashes, so groups that are read
+//! Little-endian; read back by the same release, and never stored. Equal keys have equal hashes, so groups that are read
 //! in the order of their hashes are complete when the hash changes. Rows go by keys that sort as they do.
 
 use std::hash::Hasher;

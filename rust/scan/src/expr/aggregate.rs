@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use aurora_page::DataType;
 
+use serde::{Deserialize, Serialize};
+
 use super::Expr;
 use super::bound::BoundExpr;
 use super::datum::Kind;
 
 /// What is computed from the rows of a group, as Polars does. Nulls count as rows and as one different value; all else leaves them out.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum AggregateFunction {
     /// Rows.
     Len,
@@ -39,7 +41,7 @@ pub enum AggregateFunction {
 }
 
 /// A number from 0 to 1.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Share(u64);
 
 impl Share {
@@ -57,7 +59,7 @@ impl Share {
 }
 
 /// What a quantile is that lies between two values; as in Polars.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub enum Interpolation {
     /// The nearer of the two.
     #[default]

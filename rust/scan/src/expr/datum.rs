@@ -8,7 +8,7 @@ use aurora_page::{DATE_DAYS, DECIMAL_PRECISION_MAX, DataType, TIMESTAMP_US, Valu
 use super::error::EvalError;
 
 /// The type of an expression: coarser than that of a column, as arithmetic is.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
 pub enum Kind {
     /// A null that nothing has given a type.
     Null,

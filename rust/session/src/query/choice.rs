@@ -7,6 +7,7 @@ use aurora_engine::{Attempt, LeafWalk, RangeSpec};
 use aurora_runtime::{Estimate, NotChosen, PqMode, Returns};
 use aurora_scan::{BatchBuilder, Job};
 
+use crate::backend::Backend;
 use crate::error::{Error, Result};
 use crate::query::answer::{Answer, Rows};
 use crate::query::blocks::BlockSource;
@@ -77,9 +78,15 @@ impl Scan {
             (PqMode::Force, Some(NotChosen::InstanceClass(class))) => {
                 Err(Error::ParallelQueryRefused { class })
             }
-            (_, None) if db.is_member() => Ok((mode, Some(NotChosen::SharedMode))),
+            (_, None) if !self.reaches_nodes()? => Ok((mode, Some(NotChosen::SharedMode))),
             (_, ruled_out) => Ok((mode, ruled_out)),
         }
+    }
+
+    /// Whether this process can have the storage nodes run the scan. A member gets only groups and sorted rows from them.
+    fn reaches_nodes(&self) -> Result<bool> {
+        let member = self.txn.database().cluster()?.member();
+        Ok(member.is_none_or(|member| member.is_distributed() && self.query.is_collected()))
     }
 
     /// The scan's range. For a whole table, the key range that the filter implies.
@@ -152,12 +159,15 @@ impl Scan {
         waiter.block(|interrupt| {
             let mut step =
                 |walk: &mut LeafWalk| txn.scan_step(interrupt, |engine| walk.next_leaves(engine));
-            cluster.local()?.estimate(
-                &txn.instance(cluster),
-                (walk, &mut step),
-                returns,
-                interrupt,
-            )
+            match cluster {
+                Backend::Member(member) => member.estimate((walk, &mut step), returns, interrupt),
+                Backend::Local(local, _) => local.estimate(
+                    &txn.instance(cluster),
+                    (walk, &mut step),
+                    returns,
+                    interrupt,
+                ),
+            }
         })
     }
 
@@ -186,9 +196,15 @@ impl Scan {
         if self.query.is_collected() {
             let extents = choice.estimate.and_then(|estimate| estimate.extents);
             let table = (&self.table.table, extents.as_ref());
-            let collected = block(waiter, |interrupt| match is_pushed {
-                true => collect_pushed(cluster, table, &source, prepared, &progress, interrupt),
-                false => collect_here(cluster, &self.txn, source, prepared, &progress, interrupt),
+            let collected = block(waiter, |interrupt| {
+                let push =
+                    || collect_pushed(cluster, table, &source, prepared, &progress, interrupt);
+                match is_pushed.then(push).transpose()?.flatten() {
+                    Some(collected) => Ok(collected),
+                    None => {
+                        collect_here(cluster, &self.txn, source, prepared, &progress, interrupt)
+                    }
+                }
             })?;
             return Ok(Answer::new(schema, Rows::Collected(Box::new(collected))));
         }

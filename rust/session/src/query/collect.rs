@@ -21,7 +21,7 @@ use crate::transaction::Transaction;
 /// Rows per read from spill files.
 const ROWS_AT_ONCE: usize = 8 << 10;
 
-/// Runs the query on the storage nodes. `source` keeps the read point pinned.
+/// Runs the query on the storage nodes. `source` keeps the read point pinned. `None` if they cannot run it.
 pub(super) fn collect_pushed(
     cluster: &Backend,
     table: (&Arc<Table>, Option<&BTreeSet<u64>>),
@@ -29,17 +29,21 @@ pub(super) fn collect_pushed(
     prepared: &Arc<Prepared>,
     progress: &ScanProgress,
     interrupt: &dyn Fn() -> bool,
-) -> Result<Collected> {
+) -> Result<Option<Collected>> {
     // Other threads may take every part before this thread has reported any.
     progress(0, 0);
     if interrupt() {
         return Err(Interrupted.into());
     }
-    let (scanned, report) =
-        cluster
-            .local()?
-            .scan(table, &prepared.job, source.at(), (interrupt, progress))??;
-    Collected::new(cluster, prepared, scanned, report, interrupt)
+    let (job, at) = (&prepared.job, source.at());
+    let done = match cluster {
+        Backend::Local(cluster, _) => {
+            Some(cluster.scan(table, job, at, (interrupt, progress))??)
+        }
+        Backend::Member(member) => member.scan(table, job, at, (interrupt, progress))??,
+    };
+    let collect = |(scanned, report)| Collected::new(cluster, prepared, scanned, report, interrupt);
+    done.map(collect).transpose()
 }
 
 /// Runs the query at this instance, over the rows of `source`.

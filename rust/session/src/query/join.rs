@@ -320,6 +320,18 @@ impl Drop for Scan {
 }
 
 impl Join {
+    /// A join whose other side has been read.
+    pub fn of_keys(SemiJoin { on, anti, keys }: SemiJoin) -> Join {
+        Join {
+            on,
+            // Only the reading of the other side needs them.
+            kinds: Vec::new(),
+            anti,
+            other: Other::Keys(keys),
+            name: "the keys of a partition".into(),
+        }
+    }
+
     /// The joins of the other side.
     fn inner(&self) -> &[Arc<Join>] {
         match &self.other {

@@ -1,12 +1,18 @@
 //! Splits a scan into key ranges that can be read in parallel.
 
 use std::ops::Bound;
+use std::sync::Arc;
 
-use aurora_engine::RangeSpec;
-use aurora_page::KeyBuf;
+use aurora_engine::{RangeSpec, Txn};
+use aurora_page::{KeyBuf, Lsn};
+use aurora_scan::SemiJoin;
+use aurora_scan::expr::Expr;
+use serde::{Deserialize, Serialize};
 
 use crate::admin::SplitKeys;
 use crate::error::{Error, Result};
+use crate::query::join::Join;
+use crate::query::plan::Named;
 use crate::query::scan::{Order, Scan};
 use crate::step::Waiter;
 
@@ -59,6 +65,54 @@ impl Scan {
         }
         Ok(parts)
     }
+
+    /// A part of [`Scan::split`] for another process: its LSN, and the bytes for [`Scan::with_part`]. They include the
+    /// keys of its joins.
+    pub fn encode_part(&self, waiter: impl Waiter) -> Result<(Lsn, Vec<u8>)> {
+        let bytes = |bound: &Bound<KeyBuf>| bound.as_ref().map(|key| key.to_vec());
+        let part = Part {
+            range: (bytes(&self.range.low), bytes(&self.range.high)),
+            reverse: self.range.reverse,
+            filter: self.query.filter.clone(),
+            columns: self.query.current_columns(self.schema()),
+            joins: self.read_joins(waiter)?,
+        };
+        let encoded = postcard::to_stdvec(&part).map_err(Error::internal)?;
+        Ok((self.inspect(waiter, Txn::snapshot)?, encoded))
+    }
+
+    /// Turns a scan of a whole table at that LSN into the part.
+    pub fn with_part(mut self, encoded: &[u8]) -> Result<Scan> {
+        let malformed =
+            |_| Error::invalid("partition", "one that this release has made", "other bytes");
+        let part: Part = postcard::from_bytes(encoded).map_err(malformed)?;
+        self.range = RangeSpec {
+            low: part.range.0.map(KeyBuf::from_vec),
+            high: part.range.1.map(KeyBuf::from_vec),
+            reverse: part.reverse,
+            limit: None,
+        };
+        let is_plain = part.columns == self.query.current_columns(self.schema());
+        (self.query.filter, self.query.columns) =
+            (part.filter, (!is_plain).then_some(part.columns));
+        self.joins = part
+            .joins
+            .into_iter()
+            .map(Join::of_keys)
+            .map(Arc::new)
+            .collect();
+        Ok(self)
+    }
+}
+
+/// The steps of a part.
+#[derive(Serialize, Deserialize)]
+struct Part {
+    range: (Bound<Vec<u8>>, Bound<Vec<u8>>),
+    reverse: bool,
+    filter: Vec<Expr>,
+    columns: Vec<Named>,
+    joins: Vec<SemiJoin>,
 }
 
 /// Intersects a range with `low..high`. The bounds of `spec` may be key prefixes.

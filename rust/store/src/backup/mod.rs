@@ -19,7 +19,7 @@ use aurora_redo::{BlobId, History, Op, Record};
 
 use crate::backup::block_check::{BlockCheck, SealedKind};
 use crate::disk::mem_disk::MemDisk;
-use crate::disk::{DiskFile, OpenMode};
+use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::error::StoreError;
 use crate::layer::iter::{LayerRecords, Merge, Records};
 use crate::layer::memory::commit_of;
@@ -43,6 +43,18 @@ pub struct SealedFile {
 }
 
 impl SealedFile {
+    /// A file that is read from elsewhere. `path` names it in errors.
+    pub fn new(path: PathBuf, kind: SealedKind, file: Arc<dyn DiskFile>, bytes: u64) -> SealedFile {
+        let name = path.file_name().unwrap_or_default();
+        SealedFile {
+            name: name.to_string_lossy().into_owned(),
+            file,
+            bytes,
+            path,
+            kind,
+        }
+    }
+
     /// Checks what is read of it, from its beginning to its end.
     pub fn check(&self) -> BlockCheck {
         BlockCheck::new(&self.path, self.kind, self.bytes)
@@ -183,6 +195,44 @@ impl NodeStore {
             identity.node,
             target.config,
         )
+    }
+}
+
+/// A file in a node's directory that a restore or a clone brings.
+#[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
+pub enum NodeFile {
+    /// The layer of this number.
+    Layer(u64),
+    /// A blob.
+    Blob(BlobId),
+}
+
+impl NodeFile {
+    /// Its path in a node's directory.
+    pub fn path(self, dir: &Path) -> PathBuf {
+        match self {
+            NodeFile::Layer(number) => layer_path(dir, number),
+            NodeFile::Blob(id) => blob_path(dir, id),
+        }
+    }
+
+    /// Durably writes a piece of it. A piece may come twice.
+    pub fn write(
+        self,
+        disk: &dyn Disk,
+        dir: &Path,
+        offset: u64,
+        bytes: &[u8],
+    ) -> std::io::Result<()> {
+        let path = self.path(dir);
+        (path.parent()).map_or(Ok(()), |dir| disk.create_dir_all(dir))?;
+        let mode = match disk.exists(&path) {
+            true => OpenMode::ReadWrite,
+            false => OpenMode::Create,
+        };
+        let file = disk.open(&path, mode)?;
+        file.write_all_at(bytes, offset)?;
+        file.sync_data()
     }
 }
 

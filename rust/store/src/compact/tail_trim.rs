@@ -116,7 +116,8 @@ impl NodeStore {
         }
     }
 
-    pub(crate) fn group_of(&self, page: PageId) -> PgId {
+    /// The group of a page.
+    pub fn group_of(&self, page: PageId) -> PgId {
         let group = page.0 / self.config.segment_pages.max(1);
         PgId(u32::try_from(group).unwrap_or(u32::MAX))
     }

@@ -15,7 +15,6 @@ use serde::de::DeserializeOwned;
 
 use crate::error::Error;
 use crate::failover::Failover;
-use crate::shared::member::join::RETRY;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::{Bytes, Call, Opening, Reply};
 use crate::shared::owner::call::PAGES_MAX;
@@ -255,18 +254,25 @@ impl Core {
         drop(wanted);
         // Before the fetch: a page of another branch is dropped, and asked for again.
         let branch = self.instance.branch();
-        let call = Call::Pages {
-            pages: pages.clone(),
-            at,
-        };
-        let found: Vec<Bytes> = self.ask(&call, interrupt)?;
+        let mut found = self.read_directly(&pages, at, interrupt)?;
+        if found.is_empty() {
+            let call = Call::Pages {
+                pages: pages.clone(),
+                at,
+            };
+            let open = |(id, bytes): (&PageId, Bytes)| Page::from_disk(bytes.0.into(), *id);
+            let opened = pages
+                .iter()
+                .zip(self.ask::<Vec<Bytes>>(&call, interrupt)?)
+                .map(open);
+            found = opened.collect::<Result<_, _>>().map_err(Error::corrupt)?;
+        }
         let ahead = found.len().saturating_sub(1);
         self.hints
             .fetched
             .fetch_add(ahead as u64, Ordering::Relaxed);
         // The page that is needed goes in last, so that the others cannot evict it.
-        for (id, bytes) in pages.into_iter().zip(found).rev() {
-            let page = Page::from_disk(bytes.0.into(), id).map_err(Error::corrupt)?;
+        for (id, page) in pages.into_iter().zip(found).rev() {
             self.instance.install_of(branch, id, page, at)?;
         }
         Ok(())
@@ -292,7 +298,7 @@ impl Core {
     }
 
     /// Makes a call that can be repeated.
-    fn ask<T: DeserializeOwned>(
+    pub(super) fn ask<T: DeserializeOwned>(
         &self,
         call: &Call,
         interrupt: &dyn Fn() -> bool,
@@ -335,7 +341,7 @@ impl Core {
             if interrupt() {
                 return Err(Error::Interrupted);
             }
-            std::thread::sleep(RETRY);
+            std::thread::sleep(self.seeker.retry());
         }
     }
 
@@ -346,7 +352,10 @@ impl Core {
             return Ok(Some(idle));
         }
         let connect = || {
-            let socket = Socket::connect(&self.seeker.dir)?;
+            let socket = match &self.seeker.locator {
+                Some(locator) => locator.connect_again()?,
+                None => Socket::connect(&self.seeker.dir)?,
+            };
             socket.send_all(&frame_of(&Opening::Calls(self.volume.origin))?, &|| true)?;
             io::Result::Ok(socket)
         };
@@ -391,8 +400,12 @@ impl Core {
         interrupt: &dyn Fn() -> bool,
         io: impl FnOnce(&mut Channel, &dyn Fn() -> bool) -> io::Result<T>,
     ) -> Result<T, Failure> {
-        let reason = RefCell::new(None);
+        let (reason, generation) = (RefCell::new(None), channel.generation);
         let gives_up = || {
+            // A connection to an owner on another machine does not end when that machine is lost.
+            if self.seeker.locator.is_some() && self.link.lock().generation != generation {
+                return true;
+            }
             let goes_on = match interrupt() {
                 true => Err(Error::Interrupted),
                 false => self.check_owner(&self.link.lock()),

@@ -1,7 +1,7 @@
 //! Finds the cluster's owner or becomes it, and opens a link.
 
 use std::io::{self, ErrorKind};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -11,6 +11,7 @@ use crate::error::Error;
 use crate::io::dir_lock::{already_open, is_free, kill_owner};
 use crate::io::members_file::{has_members, lease_of_members};
 use crate::options::{MemberRole, OpenOptions, SharedOptions};
+use crate::shared::member::locator::Locator;
 use crate::shared::message::{Hello, Opening, Returning, Welcome};
 use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
@@ -20,13 +21,18 @@ use crate::util::random::random_u64;
 
 /// The pause between two attempts to find an owner.
 pub(super) const RETRY: Duration = Duration::from_millis(2);
+/// The same in a distributed cluster, where an attempt may cost a TLS handshake or a request to etcd.
+const RETRY_REMOTE: Duration = Duration::from_millis(20);
 /// How long a newcomer lets the members elect an owner. They know the cluster's options, and their caches are warm.
 const ELECTION: Duration = Duration::from_secs(3);
 
 /// What a member needs to find an owner.
 pub(super) struct Seeker {
     pub options: OpenOptions,
+    /// The cluster's directory, or its URL.
     pub dir: PathBuf,
+    /// Set in a distributed cluster.
+    pub locator: Option<Arc<Locator>>,
     pub service: Service,
     pub session: u64,
 }
@@ -36,6 +42,8 @@ pub(super) struct Joined {
     pub socket: Arc<Socket>,
     pub inbox: Inbox,
     pub welcome: Welcome,
+    /// Names the owner in errors.
+    pub process: String,
 }
 
 /// Why there is no link.
@@ -53,7 +61,13 @@ impl Seeker {
         let path = path
             .ok_or_else(|| Error::invalid("shared", "a cluster in a directory", "one in memory"))?;
         // The process may change its working directory later.
-        let dir = std::path::absolute(&path).map_err(|source| Error::io(&path, source))?;
+        let absolute = |path: &Path| std::path::absolute(path).map_err(|it| Error::io(path, it));
+        let dir = match &mut options.remote {
+            Some(remote) => absolute(&remote.tls)
+                .map(|tls| remote.tls = tls)
+                .map(|()| path)?,
+            None => absolute(&path)?,
+        };
         options.path = Some(dir.clone());
         if let Some(backup) = options
             .backup
@@ -66,7 +80,12 @@ impl Seeker {
         if options.read_only {
             shared.role = MemberRole::Reader;
         }
+        let locator = options
+            .remote
+            .as_ref()
+            .map(|at| Locator::start(at, options.lease()));
         Ok(Seeker {
+            locator: locator.transpose()?,
             options,
             dir,
             service,
@@ -80,6 +99,20 @@ impl Seeker {
 
     pub fn can_own(&self) -> bool {
         self.member().role != MemberRole::Reader
+    }
+
+    /// Whether no process owns the cluster.
+    pub fn is_free(&self) -> bool {
+        (self.locator.as_ref()).map_or_else(|| is_free(&self.dir), |it| it.is_free())
+    }
+
+    /// The pause between two attempts to reach an owner.
+    pub fn retry(&self) -> Duration {
+        self.locator.as_ref().map_or(RETRY, |_| RETRY_REMOTE)
+    }
+
+    fn no_owner(&self) -> Error {
+        (self.locator.as_ref()).map_or_else(|| already_open(&self.dir), |it| it.unreachable())
     }
 
     /// The member keeps its name under later owners, and never creates the cluster again.
@@ -110,8 +143,12 @@ impl Seeker {
                 }
                 Err(NotJoined::Silent(pid)) => return Err(silent(pid, lease).into()),
                 Err(NotJoined::NoOwner) => {
-                    let is_electing = has_members(&self.dir);
-                    let is_free = self.can_own() && is_free(&self.dir);
+                    // The writer of a distributed cluster holds its lease before it answers.
+                    let is_electing = match &self.locator {
+                        Some(locator) => !self.can_own() && !locator.is_free(),
+                        None => has_members(&self.dir),
+                    };
+                    let is_free = self.can_own() && self.is_free();
                     free_since = is_free.then(|| free_since.unwrap_or_else(Instant::now));
                     let is_due = match is_electing {
                         true => free_since.is_some_and(|since| since.elapsed() >= ELECTION),
@@ -125,7 +162,7 @@ impl Seeker {
                         }
                     }
                     if !self.can_own() && !is_electing {
-                        return Err(already_open(&self.dir));
+                        return Err(self.no_owner());
                     }
                     None
                 }
@@ -136,18 +173,29 @@ impl Seeker {
             if begun.elapsed() > timeout {
                 return Err(match silent_owner {
                     Some(pid) => silent(pid, lease).into(),
-                    None => already_open(&self.dir),
+                    None => self.no_owner(),
                 });
             }
-            std::thread::sleep(RETRY);
+            std::thread::sleep(self.retry());
         }
     }
 
-    /// Becomes the owner, unless another process holds the directory.
-    pub fn try_own(&self, options: OpenOptions) -> Result<Option<Owner>, Error> {
+    /// Becomes the owner, unless another process holds the directory or the lease.
+    pub fn try_own(&self, mut options: OpenOptions) -> Result<Option<Owner>, Error> {
+        if let Some((remote, locator)) = options.remote.as_mut().zip(self.locator.as_ref()) {
+            remote.replaces = locator.dead();
+        }
         match Owner::shared(options, self.service, self.session) {
-            Ok(owner) => Ok(Some(owner)),
-            Err(Error::AlreadyOpen { .. }) => Ok(None),
+            Ok(owner) => {
+                let remote = owner.cluster().parts().storage.remote.as_deref();
+                self.locator
+                    .iter()
+                    .zip(remote)
+                    .for_each(|(locator, remote)| locator.own(remote));
+                Ok(Some(owner))
+            }
+            Err(Error::AlreadyOpen { .. } | Error::WriterExists { .. }) => Ok(None),
+            Err(Error::Fenced { .. }) if self.locator.is_some() => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -166,9 +214,12 @@ impl Seeker {
             }
             _ => NotJoined::NoOwner,
         };
-        let socket = Arc::new(Socket::connect(&self.dir).map_err(failed)?);
+        let locator = self.locator.as_deref();
+        let socket = locator.map_or_else(|| Socket::connect(&self.dir), Locator::connect);
+        let socket = Arc::new(socket.map_err(failed)?);
         let hello = Opening::Join(Box::new(Hello {
             session: self.session,
+            pid: std::process::id(),
             member: self.member(),
             settings,
             returning,
@@ -178,21 +229,33 @@ impl Seeker {
         let gives_up = || {
             waits.set(waits.get() + 1);
             is_interrupted.set(interrupt());
-            is_interrupted.get() || POLL * waits.get() > lease
+            let is_replaced = locator.is_some_and(|it| it.has_lost_lease(!self.can_own()));
+            is_interrupted.get() || is_replaced || POLL * waits.get() > lease
         };
         let mut inbox = Inbox::default();
         let sent = frame_of(&hello).and_then(|frame| socket.send_all(&frame, &gives_up));
         match sent.and_then(|()| inbox.receive(&socket, &gives_up)) {
             Ok(Ok(welcome)) => Ok(Joined {
+                process: locator.map_or_else(
+                    || format!("process {}", socket.peer_pid()),
+                    Locator::note_answer,
+                ),
                 socket,
                 inbox,
                 welcome,
             }),
             Ok(Err(refusal)) => Err(NotJoined::Refused(refusal)),
             Err(_) if is_interrupted.get() => Err(NotJoined::Refused(Error::Interrupted)),
-            Err(error) if error.kind() == ErrorKind::TimedOut => {
-                Err(NotJoined::Silent(socket.peer_pid()))
-            }
+            Err(error) if error.kind() == ErrorKind::TimedOut => Err(match locator {
+                // Its lease decides, unless the user does not want to wait for that.
+                Some(locator) => {
+                    if self.options.takeover {
+                        locator.give_up();
+                    }
+                    NotJoined::NoOwner
+                }
+                None => NotJoined::Silent(socket.peer_pid()),
+            }),
             Err(error) => Err(failed(error)),
         }
     }

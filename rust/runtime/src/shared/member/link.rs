@@ -20,6 +20,8 @@ use crate::options::MemberRole;
 use crate::shared::member::join::{Joined, NotJoined, RETRY, silence};
 use crate::shared::member::{Core, Route};
 use crate::shared::message::{Report, Returning, ToMember, ToOwner};
+use crate::shared::owner::Owner;
+use crate::shared::presence::Presence;
 use crate::shared::socket::{Outbox, POLL, malformed};
 use crate::util::clock::wall_us;
 
@@ -67,6 +69,9 @@ impl Core {
                 self.report(is_replica);
                 reported = Some(Instant::now());
             }
+            if self.is_owner_replaced() {
+                return Err(io::ErrorKind::ConnectionAborted.into());
+            }
             if joined.inbox.fill(&joined.socket)? {
                 if POLL * std::mem::take(&mut silent_reads) >= lease {
                     self.link.lock().fault = None;
@@ -78,19 +83,34 @@ impl Core {
             if POLL * silent_reads < lease {
                 continue;
             }
-            if is_free(&self.seeker.dir) {
-                // A child of the dead owner has kept the connection open.
+            // A child of the dead owner may have kept the connection open. In a distributed cluster the connection may be
+            // broken, and waits go on until the lease has decided.
+            if self.seeker.locator.is_some() || is_free(&self.seeker.dir) {
                 return Err(io::ErrorKind::ConnectionAborted.into());
             }
             self.owner_is_silent(joined.socket.peer_pid(), lease);
         }
     }
 
+    /// Whether a member of a distributed cluster must look for another owner. If this process is the one that was
+    /// replaced, it closes its cluster in the background.
+    fn is_owner_replaced(self: &Arc<Self>) -> bool {
+        let Some(locator) = &self.seeker.locator else {
+            return false;
+        };
+        let mut owner = self.owner.lock();
+        if let Some(replaced) = owner.take_if(|it| it.is_replaced() || locator.has_lost_lease(true))
+        {
+            hand_over(replaced, None);
+        }
+        owner.is_none() && locator.has_lost_lease(!self.seeker.can_own())
+    }
+
     fn owner_is_silent(&self, pid: u32, lease: Duration) {
         if self.seeker.options.takeover && self.seeker.can_own() && self.end_owner(pid) {
             return;
         }
-        self.link.lock().owner_pid = pid;
+        self.link.lock().owner_process = format!("process {pid}");
         self.set_fault(silence(lease));
     }
 
@@ -128,6 +148,9 @@ impl Core {
         match message {
             ToMember::Feed(Update::Mtr(update)) => {
                 let (lsn, time_us) = (update.numbered.last, update.time_us());
+                self.direct
+                    .iter()
+                    .for_each(|it| it.follow(self.volume.geometry, &update));
                 self.volume.numbered.store(lsn.0, Ordering::Release);
                 let pages = self.instance.follow_mtr(*update).map_err(malformed)?;
                 if is_replica {
@@ -153,16 +176,23 @@ impl Core {
                 self.note_durable(ticket);
             }
             ToMember::NotDurable(error) => self.note_not_durable(&error),
+            ToMember::Unconfirmed(ticket, error) => self.note_unconfirmed(ticket, &error),
             ToMember::Lock(reply) => self.instance.receive_lock(reply),
             ToMember::Committed { slot, outcome } => self.note_outcome(slot, outcome),
             ToMember::Rank(new) => *rank = new,
-            ToMember::StepDown(successor) => self.step_down(successor),
+            ToMember::StepDown(successor) => {
+                let owner = self.owner.lock().take();
+                owner
+                    .into_iter()
+                    .for_each(|owner| hand_over(owner, Some(successor)));
+            }
         }
         Ok(())
     }
 
     /// Makes the volume continue after `at` in another History.
     fn switch(&self, history: &History, at: Lsn, durable: Lsn) {
+        self.direct.iter().for_each(|it| it.restart(at));
         let mut link = self.link.lock();
         let open = history
             .intervals()
@@ -197,19 +227,6 @@ impl Core {
         }));
     }
 
-    /// The hand-over needs this thread to keep following, so it runs in another.
-    fn step_down(self: &Arc<Self>, successor: u64) {
-        let core = self.clone();
-        let hand_over = move || {
-            let owner = core.owner.lock().take();
-            // The successor recovers whatever this close has left undone.
-            let _ = owner.map(|owner| owner.hand_over(Some(successor), &|| false));
-        };
-        let _ = std::thread::Builder::new()
-            .name("aurora-handover".into())
-            .spawn(hand_over);
-    }
-
     /// Returns the next link, or `None` once the member is closed.
     fn find_owner(&self, rank: u32, is_sound: bool) -> Option<Joined> {
         let (begun, seeker) = (Instant::now(), &self.seeker);
@@ -222,7 +239,8 @@ impl Core {
         // This process's new sequencer, which gets the member's cached pages [19].
         let mut cold_sequencer: Option<(Arc<Instance>, u64)> = None;
         let mut is_turn = || {
-            free_since = free_since.or_else(|| is_free(&seeker.dir).then(Instant::now));
+            let is_free = free_since.is_some() && seeker.locator.is_none() || seeker.is_free();
+            free_since = is_free.then(|| free_since.unwrap_or_else(Instant::now));
             free_since.is_some_and(|since| since.elapsed() >= head_start)
         };
         while !is_closed() {
@@ -257,7 +275,11 @@ impl Core {
                     self.owner_is_silent(pid, settings.lease());
                     None
                 }
-                Err(NotJoined::NoOwner) if !seeker.can_own() && !has_members(&seeker.dir) => {
+                Err(NotJoined::NoOwner)
+                    if !seeker.can_own()
+                        && seeker.locator.is_none()
+                        && !has_members(&seeker.dir) =>
+                {
                     Some("has gone, and no other process has the cluster open for writing".into())
                 }
                 Err(NotJoined::NoOwner)
@@ -294,7 +316,7 @@ impl Core {
             let pause = if fault.is_some() {
                 FAILURE_PAUSE
             } else {
-                RETRY
+                seeker.retry()
             };
             if let Some(fault) = fault.filter(|_| !is_closed()) {
                 self.set_fault(fault);
@@ -314,9 +336,20 @@ impl Core {
         let start = &welcome.start;
         // A reader does not count as a member: it would keep a plain open out, and never take over.
         let is_member = welcome.is_shared && self.seeker.can_own();
-        let members = is_member.then(|| MembersFile::open(dir, false)).transpose();
+        let members = match &self.seeker.locator {
+            Some(_) => self
+                .owner
+                .lock()
+                .as_ref()
+                .and_then(|owner| owner.presence()),
+            None if is_member => {
+                let file = MembersFile::open(dir, false).map_err(|it| Error::io(dir, it))?;
+                Some(Arc::new(Presence::File(file)))
+            }
+            None => None,
+        };
         self.position.store(0, Ordering::Release);
-        *self.members.write() = members.map_err(|source| Error::io(dir, source))?;
+        *self.members.write() = members;
         let mut commits = self.commits.lock();
         let switch = || self.switch(&start.history, start.at, start.durable);
         match told {
@@ -355,7 +388,7 @@ impl Core {
         drop(commits);
         let mut link = self.link.lock();
         (link.generation, link.is_up, link.fault) = (link.generation + 1, true, None);
-        (link.owner_name, link.owner_pid) = (welcome.owner.clone(), joined.socket.peer_pid());
+        (link.owner_name, link.owner_process) = (welcome.owner.clone(), joined.process.clone());
         link.settings = welcome.settings.clone();
         self.ask_for_awaited(&mut link);
         drop(link);
@@ -372,6 +405,10 @@ impl Core {
         if let Some(route) = route {
             route.outbox.close();
         }
+        if self.seeker.locator.is_some() {
+            // The next owner does not raise this process's position.
+            *self.members.write() = None;
+        }
         self.link.lock().is_up = false;
         self.channels.lock().clear();
         self.changed.notify_all();
@@ -380,4 +417,11 @@ impl Core {
     pub(super) fn vdl(&self) -> Lsn {
         self.instance.volume().vdl()
     }
+}
+
+/// The hand-over needs the member's thread to keep following, so it runs in another.
+fn hand_over(owner: Arc<Owner>, successor: Option<u64>) {
+    // The successor recovers whatever this close has left undone. Without a thread, the drop closes the cluster.
+    let close = move || drop(owner.hand_over(successor, &|| false));
+    let _ = (std::thread::Builder::new().name("aurora-handover".into())).spawn(close);
 }

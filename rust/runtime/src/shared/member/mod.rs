@@ -2,16 +2,20 @@
 //!
 //! | module | job |
 //! |---|---|
+//! | `locator` | finds the owner of a distributed cluster |
 //! | `join` | finds or becomes the owner, and opens a link |
 //! | `link` | the member's thread: applies the feed, and replaces an owner that is gone |
 //! | `wait` | waits for the feed, for durability and for locks |
 //! | `commit` | forwards commits, and wakes their callers |
 //! | `call` | calls to the owner, page fetches among them |
+//! | `storage` | reads and queries that go straight to the nodes of a distributed cluster |
 
 pub(crate) mod call;
 pub(crate) mod commit;
 mod join;
 mod link;
+mod locator;
+mod storage;
 mod wait;
 
 use std::path::PathBuf;
@@ -35,13 +39,14 @@ use crate::instance::lock_wait::{LOCK_TIMEOUT_DEFAULT, LockWaiters};
 use crate::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
 use crate::instance::volume::{FollowedVolume, InstanceVolume};
 use crate::instance::{Instance, InstanceSpec};
-use crate::io::members_file::MembersFile;
-use crate::options::{MemberRole, OpenOptions, SharedOptions};
+use crate::options::{MemberRole, OpenOptions, RemoteOptions, SharedOptions};
 use crate::shared::member::call::{Channel, Hints};
 use crate::shared::member::join::{Joined, Seeker};
+use crate::shared::member::storage::DirectReads;
 use crate::shared::message::ToOwner;
 use crate::shared::owner::call::Service;
 use crate::shared::owner::{OwnLocks, Owner};
+use crate::shared::presence::Presence;
 use crate::shared::settings::{Settings, for_reopening};
 use crate::shared::socket::Outbox;
 use crate::sync::Condvar;
@@ -64,9 +69,11 @@ struct Core {
     link: Mutex<Link>,
     /// Notified when `link` or the durable LSN changes.
     changed: Condvar,
-    /// `None` where the owner has the cluster for itself.
-    members: RwLock<Option<MembersFile>>,
-    /// How far the feed was followed; see [`MembersFile::position`].
+    /// `None` where the owner has the cluster for itself, or may be on another machine.
+    members: RwLock<Option<Arc<Presence>>>,
+    /// Set in a distributed cluster.
+    direct: Option<DirectReads>,
+    /// How far the feed was followed; see [`Presence::position`].
     position: AtomicU64,
     /// The member has not seen the schema changes up to here, so it must not read before they are durable.
     feed_start: AtomicU64,
@@ -88,7 +95,7 @@ struct Link {
     generation: u64,
     is_up: bool,
     owner_name: String,
-    owner_pid: u32,
+    owner_process: String,
     /// Why waits for the owner fail now.
     fault: Option<String>,
     history: History,
@@ -97,6 +104,8 @@ struct Link {
     tickets: (u64, u64),
     /// Why LSNs do not become durable, and the ticket whose answer said so.
     not_durable: Option<(u64, Vec<u8>)>,
+    /// The same for a request that the owner has left unanswered, because it could not confirm its epoch.
+    unconfirmed: Option<(u64, Vec<u8>)>,
     /// The LSNs that event loops wait for, with the ids of their completions.
     awaited: Vec<(Lsn, u64)>,
 }
@@ -225,16 +234,18 @@ impl Member {
                 generation: 0,
                 is_up: false,
                 owner_name: String::new(),
-                owner_pid: 0,
+                owner_process: String::new(),
                 fault: None,
                 history: welcome.start.history.clone(),
                 settings: welcome.settings.clone(),
                 tickets: (0, 0),
                 not_durable: None,
+                unconfirmed: None,
                 awaited: Vec::new(),
             }),
             changed: Condvar::new(),
             members: RwLock::default(),
+            direct: seeker.locator.as_ref().map(|_| DirectReads::new()),
             position: AtomicU64::new(0),
             feed_start: AtomicU64::new(0),
             open_from: AtomicU64::new(0),
@@ -280,6 +291,8 @@ impl Member {
         let owner = core.owner.lock().take();
         let closed = owner.map_or(Ok(()), |owner| owner.close_unless(interrupt));
         *core.members.write() = None;
+        core.direct.iter().for_each(|it| it.client.disconnect());
+        core.seeker.locator.iter().for_each(|it| it.stop());
         closed
     }
 
@@ -295,9 +308,14 @@ impl Member {
         owner.as_ref().map(|owner| owner.cluster().clone())
     }
 
-    /// The cluster's directory.
+    /// The cluster's directory, or its URL.
     pub fn dir(&self) -> PathBuf {
         self.core.seeker.dir.clone()
+    }
+
+    /// See [`Cluster::remote_options`].
+    pub fn remote_options(&self) -> Option<&RemoteOptions> {
+        self.core.seeker.options.remote.as_ref()
     }
 
     /// The newest LSN that the member knows to be durable.
@@ -404,7 +422,7 @@ impl Link {
     /// The error of a wait for an owner that is unavailable.
     fn unavailable(&self) -> Option<EngineError> {
         let fault = self.fault.clone()?;
-        let owner = format!("process {}", self.owner_pid);
+        let owner = self.owner_process.clone();
         Some(EngineError::OwnerUnavailable { owner, fault })
     }
 }

@@ -29,9 +29,17 @@ impl Member {
     /// # Errors
     /// `OwnerUnavailable`, [`Error::Closed`], [`Error::Interrupted`].
     pub fn sync(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        self.core.wait_synced(Lsn::NONE, interrupt, |link, ticket| {
-            (link.tickets.1 >= ticket).then_some(Ok(()))
-        })
+        let confirms = self.is_distributed() && self.core.instance.is_writer();
+        self.core
+            .wait_synced((Lsn::NONE, confirms), interrupt, |link, ticket| {
+                let failed = link
+                    .unconfirmed
+                    .as_ref()
+                    .filter(|(answered, _)| *answered >= ticket);
+                let failed = || failed.map(|(_, error)| Err(error_of(error)));
+                // In this order: the answer to a later request need not have been confirmed.
+                failed().or((link.tickets.1 >= ticket).then_some(Ok(())))
+            })
     }
 
     /// See [`crate::Cluster::is_there`].
@@ -50,14 +58,15 @@ impl Member {
         if self.is_there(lsn) {
             return Ok(());
         }
-        self.core.wait_synced(lsn, interrupt, |link, ticket| {
-            let failed = link
-                .not_durable
-                .as_ref()
-                .filter(|(answered, _)| *answered >= ticket);
-            let failed = || failed.map(|(_, error)| Err(error_of(error)));
-            link.outcome(lsn, self.core.vdl()).or_else(failed)
-        })
+        self.core
+            .wait_synced((lsn, false), interrupt, |link, ticket| {
+                let failed = link
+                    .not_durable
+                    .as_ref()
+                    .filter(|(answered, _)| *answered >= ticket);
+                let failed = || failed.map(|(_, error)| Err(error_of(error)));
+                link.outcome(lsn, self.core.vdl()).or_else(failed)
+            })
     }
 
     /// See [`crate::Cluster::notify_durable`].
@@ -69,7 +78,7 @@ impl Member {
             Some(outcome) => core.completions.push(vec![(id, outcome)]),
             None => {
                 link.awaited.push((lsn, id));
-                core.send_sync(&mut link, lsn);
+                core.send_sync(&mut link, (lsn, false));
             }
         }
     }
@@ -203,31 +212,35 @@ impl Core {
     /// The same after asking each owner for the feed. `look` also gets the ticket of that request.
     fn wait_synced(
         &self,
-        durable: Lsn,
+        request: (Lsn, bool),
         interrupt: &dyn Fn() -> bool,
         look: impl Fn(&Link, u64) -> Option<Result<(), Error>>,
     ) -> Result<(), Error> {
         let (mut generation, mut ticket) = (0, u64::MAX);
         self.wait_link(interrupt, |link| {
             if link.is_up && link.generation != generation {
-                (generation, ticket) = (link.generation, self.send_sync(link, durable));
+                (generation, ticket) = (link.generation, self.send_sync(link, request));
             }
             look(link, ticket)
         })
     }
 
-    fn send_sync(&self, link: &mut Link, durable: Lsn) -> u64 {
+    fn send_sync(&self, link: &mut Link, (durable, confirms): (Lsn, bool)) -> u64 {
         link.tickets.0 += 1;
         let ticket = link.tickets.0;
         let durable = durable.max(Lsn(self.feed_start.load(Ordering::Acquire)));
-        self.sender.send(&ToOwner::Sync { ticket, durable });
+        self.sender.send(&ToOwner::Sync {
+            ticket,
+            durable,
+            confirms,
+        });
         ticket
     }
 
     /// Asks a new owner for the LSNs that event loops wait for.
     pub(super) fn ask_for_awaited(&self, link: &mut Link) {
         if let Some(lsn) = link.awaited.iter().map(|(lsn, _)| *lsn).max() {
-            self.send_sync(link, lsn);
+            self.send_sync(link, (lsn, false));
         }
     }
 
@@ -253,6 +266,12 @@ impl Core {
         link.not_durable = Some((link.tickets.1, encoded.clone()));
         drop(link);
         self.fail_awaited(&|| error_of(&encoded));
+    }
+
+    pub(super) fn note_unconfirmed(&self, ticket: u64, error: &Error) {
+        let encoded = Bytes::of(error).map_or(Vec::new(), |bytes| bytes.0);
+        self.link.lock().unconfirmed = Some((ticket, encoded));
+        self.changed.notify_all();
     }
 
     fn fail_awaited(&self, error: &dyn Fn() -> Error) {

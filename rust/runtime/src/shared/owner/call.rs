@@ -154,9 +154,19 @@ impl Server {
                 } => self
                     .numbers(table, (least, count))
                     .and_then(|range| Bytes::of(&range)),
+                Call::Map => {
+                    let parts = self.cluster.parts();
+                    Bytes::of(
+                        &parts
+                            .storage
+                            .remote
+                            .as_ref()
+                            .and_then(|it| it.map(&parts.volume)),
+                    )
+                }
                 Call::Service(request) => self.run_service(socket, inbox, &request.0)?,
             };
-            if matches!(done, Err(Error::Interrupted)) {
+            if matches!(done, Err(Error::Interrupted)) || done.is_err() && self.is_replaced() {
                 return Ok(());
             }
             self.send(socket, &Reply::Done(done.map_err(sendable)))?;
@@ -224,7 +234,7 @@ impl Server {
         self.gate.pass();
         self.calls.fetch_add(1, Ordering::SeqCst);
         let _running = Running(self);
-        if self.stage() != Stage::Serving {
+        if self.stage() != Stage::Serving || self.is_replaced() {
             return Ok(Err(Error::Interrupted));
         }
         self.send(socket, &Reply::Accepted)?;

@@ -13,10 +13,10 @@ use aurora_redo::History;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use crate::faults::RemoteReplicas;
-use crate::io::members_file::MembersFile;
 use crate::options::MemberRole;
 use crate::shared::message::{FeedStart, Report, ToMember};
 use crate::shared::owner::Server;
+use crate::shared::presence::Presence;
 use crate::shared::socket::{Frame, Outbox, frame_of};
 
 /// A member with more than this in its queue, beside the largest message, is dropped. It rejoins with an empty cache.
@@ -97,11 +97,11 @@ pub(super) struct Hub {
     feed: Mutex<Feed>,
     /// Added to the engine's branch, so that no two owners name a branch alike.
     salt: u64,
-    pub members: Option<MembersFile>,
+    pub members: Option<Arc<Presence>>,
 }
 
 impl Hub {
-    pub fn new(salt: u64, members: Option<MembersFile>) -> Hub {
+    pub fn new(salt: u64, members: Option<Arc<Presence>>) -> Hub {
         let feed = Mutex::default();
         Hub {
             feed,
@@ -195,8 +195,8 @@ impl Hub {
     pub fn advance(&self, feed: &mut Feed) {
         feed.position = self
             .members
-            .as_ref()
-            .map_or(feed.position + 1, MembersFile::advance);
+            .as_deref()
+            .map_or(feed.position + 1, Presence::advance);
     }
 }
 

@@ -57,7 +57,14 @@ impl Server {
                 peer.guest.report(report.points);
                 *peer.report.lock() = Some(report);
             }
-            ToOwner::Sync { ticket, durable } => batch.add_sync((ticket, durable)),
+            ToOwner::Sync {
+                ticket,
+                durable,
+                confirms,
+            } => {
+                batch.add_sync((ticket, durable));
+                batch.confirms |= confirms;
+            }
             _ if peer.role == MemberRole::Reader => {
                 return Err(malformed("a reader tried to write"));
             }

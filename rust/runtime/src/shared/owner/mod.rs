@@ -1,4 +1,4 @@
-//! The owner: the process that holds the directory lock, and serves the others. Its threads never need the GIL.
+//! The owner: the process that holds the directory lock or the writer's lease, and serves the others. Its threads never need the GIL.
 
 pub(crate) mod call;
 mod gate;
@@ -10,24 +10,27 @@ mod roster;
 use std::io;
 use std::net::Shutdown;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use aurora_engine::DirectRequest;
+use aurora_engine::{DirectRequest, Engine};
 use aurora_page::Lsn;
 use aurora_proto::Volume;
+use aurora_redo::History;
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::instance::volume::InstanceVolume;
 use crate::io::members_file::{MembersFile, has_members};
 use crate::options::{MemberRole, OpenOptions};
 use crate::shared::message::{Opening, Welcome, sendable};
 use crate::shared::owner::call::Service;
 use crate::shared::owner::gate::Gate;
 use crate::shared::owner::hub::{GrantSender, Hub, Peer};
+use crate::shared::presence::Presence;
 use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, Listener, Outbox, Socket};
 use crate::startup::open;
@@ -99,38 +102,52 @@ impl Owner {
     /// read-only, or whose directory cannot hold a socket: the cluster works all the same.
     pub fn exclusive(cluster: &Cluster, service: Service) -> Option<Owner> {
         let storage = &cluster.parts().storage;
-        if storage.in_memory || storage.remote.is_some() || storage.read_only.is_some() {
+        if storage.in_memory || storage.read_only.is_some() {
             return None;
         }
-        let (hub, listener) = (
-            Arc::new(Hub::new(0, None)),
-            Listener::bind(&storage.dir).ok()?,
-        );
+        let (hub, listener) = (Arc::new(Hub::new(0, None)), listener_of(cluster).ok()?);
         Owner::start(cluster.clone(), hub, listener, (service, 0), None, false).ok()
     }
 
-    /// Opens a cluster for members, or fails with [`Error::AlreadyOpen`].
+    /// Opens a cluster for members, or fails with [`Error::AlreadyOpen`] or [`Error::WriterExists`].
     pub(super) fn shared(
         options: OpenOptions,
         service: Service,
         own_session: u64,
     ) -> Result<Owner, Error> {
-        let opened = open::open(&options)?;
-        let dir = opened.site.dir.clone();
-        let io = |source| Error::io(&dir, source);
-        let is_successor = has_members(&dir);
-        let members = MembersFile::open(&dir, true).map_err(io)?;
-        members.set_lease(Settings::of(&options).lease());
-        let hub = Arc::new(Hub::new(random_u64()?, Some(members)));
-        let mut grace = None;
-        let cluster = Cluster::start_with(options, opened, |engine, history| {
+        let (salt, mut grace) = (random_u64()?, None);
+        let mut subscribe = |hub: &Arc<Hub>, engine: &Engine<InstanceVolume>, history: &History| {
             engine.subscribe(Some(hub.clone()));
-            engine.set_guest_waker(Arc::new(GrantSender(Arc::downgrade(&hub))));
+            engine.set_guest_waker(Arc::new(GrantSender(Arc::downgrade(hub))));
             hub.set_history(history);
             hub.keep_backlog();
             grace = Some(engine.guest(0, ""));
-        })?;
-        let listener = Listener::bind(&dir).map_err(io)?;
+        };
+        let hub_of = |presence| Arc::new(Hub::new(salt, Some(Arc::new(presence))));
+        let (cluster, hub, is_successor) = if options.remote.is_some() {
+            let hub = hub_of(Presence::Local {
+                position: AtomicU64::new(0),
+                members: AtomicU64::new(salt >> 32),
+            });
+            // A member that takes over never creates the cluster.
+            let is_successor = !options.create;
+            let prepare = |engine: &_, history: &_| subscribe(&hub, engine, history);
+            (Cluster::open_with(options, prepare)?, hub, is_successor)
+        } else {
+            let opened = open::open(&options)?;
+            let (dir, lease) = (&opened.site.dir, options.lease());
+            let is_successor = has_members(dir);
+            let members = MembersFile::open(dir, true).map_err(|it| Error::io(dir, it))?;
+            members.set_lease(lease);
+            let hub = hub_of(Presence::File(members));
+            let prepare = |engine: &_, history: &_| subscribe(&hub, engine, history);
+            (
+                Cluster::start_with(options, opened, prepare)?,
+                hub,
+                is_successor,
+            )
+        };
+        let listener = listener_of(&cluster)?;
         Owner::start(
             cluster,
             hub,
@@ -187,6 +204,16 @@ impl Owner {
         &self.server.cluster
     }
 
+    /// What it publishes, if the cluster is shared.
+    pub(super) fn presence(&self) -> Option<Arc<Presence>> {
+        self.server.hub.members.clone()
+    }
+
+    /// See [`Server::is_replaced`].
+    pub(super) fn is_replaced(&self) -> bool {
+        self.server.is_replaced()
+    }
+
     /// The locks of the member in this process, for as long as its present link lasts.
     pub(super) fn own_locks(&self) -> Option<OwnLocks> {
         let peers = self.server.hub.peers();
@@ -223,6 +250,10 @@ impl Owner {
             let holders = peers.iter().filter(|peer| peer.guest.has_locks());
             members.swap_holders(&holders.map(|peer| peer.number).collect::<Vec<_>>());
         }
+        if server.cluster.parts().storage.remote.is_some() {
+            // Members leave their links as soon as the close has released the lease.
+            server.send_ranks(successor);
+        }
         let closed = server.cluster.close_unless(interrupt);
         server.send_ranks(successor);
         server.stop_ticker();
@@ -242,6 +273,14 @@ impl Drop for Owner {
     fn drop(&mut self) {
         // Nobody is left to hear of an error, and the next open recovers.
         let _ = self.close_unless(&|| false);
+    }
+}
+
+fn listener_of(cluster: &Cluster) -> Result<Listener, Error> {
+    let storage = &cluster.parts().storage;
+    match &storage.remote {
+        Some(remote) => Ok(Listener::Tunnels(remote.inlet.clone())),
+        None => Listener::bind(&storage.dir).map_err(|it| Error::io(&storage.dir, it)),
     }
 }
 
@@ -268,6 +307,13 @@ impl Server {
             (None, Some(())) => Stage::Draining,
             (None, None) => Stage::Serving,
         }
+    }
+
+    /// Whether this owner of a distributed cluster can never commit again. It then leaves its members' requests to the
+    /// next one, which knows their outcome [17].
+    fn is_replaced(&self) -> bool {
+        let parts = self.cluster.parts();
+        parts.storage.remote.is_some() && parts.volume.failure().is_some()
     }
 
     /// Whether a closing owner has waited long enough for a commit.

@@ -23,6 +23,8 @@ pub(super) struct Batch {
     pub commits: Vec<(u32, Result<Option<Commit>, Error>)>,
     /// The newest ticket, and the highest LSN that was asked for.
     sync: Option<(u64, Lsn)>,
+    /// Whether the answer to it needs a check of the epoch. One check serves all requests that have arrived.
+    pub confirms: bool,
 }
 
 impl Batch {
@@ -66,6 +68,7 @@ impl<'scope, 'env> Replies<'scope, 'env> {
                 Batch {
                     commits: Vec::new(),
                     sync: Some(sync),
+                    confirms: std::mem::take(&mut batch.confirms),
                 },
             );
         }
@@ -109,6 +112,7 @@ impl Server {
             for later in batches.try_iter() {
                 batch.commits.extend(later.commits);
                 later.sync.into_iter().for_each(|sync| batch.add_sync(sync));
+                batch.confirms |= later.confirms;
                 count += 1;
             }
             self.reply(peer, batch);
@@ -123,6 +127,7 @@ impl Server {
             match outcome.and_then(|commit| commit.map(confirmed).transpose()) {
                 // The member asks the next owner.
                 Err(Error::Interrupted) => None,
+                Err(_) if self.is_replaced() => None,
                 outcome => Some(ToMember::Committed {
                     slot,
                     outcome: outcome.map_err(sendable),
@@ -130,7 +135,19 @@ impl Server {
             }
         };
         let replies: Vec<ToMember> = batch.commits.into_iter().filter_map(confirm).collect();
-        let (ticket, durable) = batch.sync.unwrap_or_default();
+        let (mut ticket, durable) = batch.sync.unwrap_or_default();
+        let parts = cluster.parts();
+        let remote = parts.storage.remote.as_ref().filter(|_| batch.confirms);
+        match remote.map(|remote| remote.confirm_epoch(&parts.volume)) {
+            // The member asks the next owner.
+            _ if self.is_replaced() => ticket = 0,
+            Some(Err(error)) => {
+                let ticket = std::mem::take(&mut ticket);
+                peer.outbox
+                    .put(&ToMember::Unconfirmed(ticket, sendable(error)));
+            }
+            _ => {}
+        }
         let failure = cluster
             .wait_durable(durable.min(cluster.engine().published()), &gives_up)
             .err();
@@ -138,7 +155,9 @@ impl Server {
         self.hub.note_durable_for(&mut feed, cluster.vdl(), peer);
         feed.tell_durable(peer, ticket);
         drop(feed);
-        if let Some(failure) = failure.filter(|failure| !matches!(failure, Error::Interrupted)) {
+        let is_final =
+            |failure: &Error| !matches!(failure, Error::Interrupted) && !self.is_replaced();
+        if let Some(failure) = failure.filter(is_final) {
             peer.outbox.put(&ToMember::NotDurable(sendable(failure)));
         }
         replies.iter().for_each(|reply| peer.outbox.put(reply));

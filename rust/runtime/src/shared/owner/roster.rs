@@ -14,6 +14,7 @@ use crate::cluster::status::InstanceStatus;
 use crate::error::Error;
 use crate::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
 use crate::options::{MemberRole, REPLICAS_MAX};
+use crate::remote::registry::own_process;
 use crate::shared::message::{Hello, ToMember, Welcome};
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::{Server, Stage, wait_until};
@@ -138,11 +139,18 @@ impl Server {
 
     fn new_peer(&self, hello: &Hello, outbox: &Arc<Outbox>) -> Result<Arc<Peer>, Error> {
         let (member, dir) = (&hello.member, &self.cluster.parts().storage.dir);
+        let remote = self.cluster.parts().storage.remote.as_ref();
         member.check()?;
         let is_reader = member.role == MemberRole::Reader;
         if !is_reader && self.hub.members.is_none() {
             let (path, pid) = (dir.clone(), Some(std::process::id()));
-            return Err(Error::AlreadyOpen { path, pid });
+            return Err(match remote {
+                Some(remote) => Error::WriterExists {
+                    url: remote.url(),
+                    holder: own_process(),
+                },
+                None => Error::AlreadyOpen { path, pid },
+            });
         }
         if let Some(settings) = &hello.settings {
             settings.check(&self.cluster, is_reader)?;
@@ -165,7 +173,8 @@ impl Server {
                 "two members have the number {number}; open the cluster again"
             )));
         }
-        let name = self.name_for(hello, &peers, outbox.socket.peer_pid())?;
+        let pid = remote.map_or_else(|| outbox.socket.peer_pid(), |_| hello.pid);
+        let name = self.name_for(hello, &peers, pid)?;
         Ok(Arc::new(Peer {
             session: hello.session,
             number,

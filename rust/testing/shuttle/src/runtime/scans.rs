@@ -109,7 +109,7 @@ impl Changes {
     fn scan(&self, at: Lsn) {
         let history = self.volume.history();
         let point = ScanPoint {
-            volume: &self.volume,
+            volume: &*self.volume,
             history: &history,
             at,
             scan: self.cache.begin(1 << 20),

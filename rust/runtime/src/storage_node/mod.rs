@@ -1,5 +1,8 @@
 //! The commands of a distributed cluster that need no writer: a storage server, its certificates, and a survey.
 
+mod fold;
+mod worker;
+
 use std::ops::Deref;
 use std::path::Path;
 use std::sync::Arc;
@@ -13,6 +16,8 @@ use aurora_store::{Disk, is_placeholder};
 use crate::error::Error;
 use crate::io::dir_lock::{DirectoryLock, LOCK_FILE};
 use crate::io::permissions::{FileMode, ModeDisk};
+use crate::options::OpenOptions;
+use crate::storage_node::worker::NodeWorker;
 
 /// How a storage node runs.
 #[derive(Clone, Debug)]
@@ -27,6 +32,8 @@ pub struct NodeOptions<'a> {
     pub url: &'a str,
     /// The directory with the cluster's certificates.
     pub tls: &'a Path,
+    /// The most memory for the pages of queries. By default, a quarter of what is available.
+    pub cache_bytes: Option<u64>,
 }
 
 /// A running storage node, which owns its directory until it is dropped.
@@ -45,6 +52,9 @@ impl StorageNode {
             let got = format!("{:?}", options.zone);
             return Err(Error::invalid("zone", "a name of 1 to 63 bytes", got));
         }
+        let mut fitted = OpenOptions::memory();
+        fitted.fit_cache_to_machine();
+        let worker = NodeWorker::new(options.cache_bytes.unwrap_or(fitted.cache_bytes));
         let options = ServerOptions {
             zone: options.zone.into(),
             listen: options.listen.into(),
@@ -82,7 +92,7 @@ impl StorageNode {
             return Err(Error::invalid("zone", expected, options.zone));
         }
         Ok(StorageNode {
-            server: Server::start(directory, options)?,
+            server: Server::start(directory, options, Arc::new(worker))?,
             _lock: lock,
         })
     }

@@ -1,0 +1,51 @@
+"""Logs the events of a distributed cluster, which has no directory to keep them in."""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from contextlib import suppress
+
+from aurora_engine.cluster import Cluster
+from aurora_engine.exceptions import AuroraError
+from aurora_engine.status import Event
+
+_log = logging.getLogger("aurora_engine.server")
+_WATCH_S = 0.5
+
+
+class _EventLog:
+    def __init__(self, db: Cluster) -> None:
+        self._db = db
+        self._written: set[Event] = set()
+        self._goals: dict[str, int] = {}
+        """For each node that has missed commits, the LSN that it must reach."""
+
+    def write(self) -> None:
+        events = self._db.events()
+        for event in events:
+            if event not in self._written:
+                _log.warning("%s: %s%s", event.kind, event.who, f" ({event.detail})" if event.detail else "")
+                if event.what in ("node is back", "node replaced"):
+                    self._goals[event.who] = self._db.vdl
+        self._written = set(events)
+        for node in self._db.status().nodes if self._goals else ():
+            if node.path in self._goals and node.state == "healthy" and node.complete_to >= self._goals[node.path]:
+                del self._goals[node.path]
+                _log.warning("node caught up: %s", node.path)
+
+
+def log_events(db: Cluster) -> None:
+    """Starts a thread that logs the events whenever this process owns the cluster, until that is closed."""
+
+    def watch() -> None:
+        events = _EventLog(db)
+        while not db.closed:
+            # During a failover there is nobody to ask.
+            with suppress(AuroraError):
+                if db._own_instance()[2]:  # noqa: SLF001 - made for the server
+                    events.write()
+            time.sleep(_WATCH_S)
+
+    threading.Thread(target=watch, name="aurora-events", daemon=True).start()

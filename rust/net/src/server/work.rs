@@ -1,0 +1,158 @@
+//! The worker threads, and the node as they see it. What they do is the business of the layer above.
+
+use std::collections::VecDeque;
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use aurora_node::wire::{Called, Identity, Response};
+use aurora_node::{HostError, ReadPoint, Seed};
+use aurora_page::Lsn;
+use aurora_redo::{History, PgId};
+use aurora_store::{NodeFile, NodeStore};
+use parking_lot::{Condvar, Mutex};
+
+use crate::connection::{Connection, Frame};
+use crate::server::state::{Served, Slot, State};
+
+/// A call is refused if so many wait already, or so many bytes.
+const WAITING_MAX: (usize, usize) = (1024, 256 << 20);
+
+/// Runs the requests for the worker threads.
+pub trait Worker: Send + Sync {
+    /// The encoded result of an encoded request. `None` refuses it.
+    fn run(&self, node: &LocalNode<'_>, request: &[u8]) -> Option<Vec<u8>>;
+}
+
+/// A request that waits for a worker.
+pub(super) struct Work {
+    pub(super) connection: Arc<Connection>,
+    pub(super) to: Identity,
+    pub(super) id: u64,
+    pub(super) request: Vec<u8>,
+}
+
+impl Work {
+    fn answer(&self, called: Called) {
+        let response = Response::Called(self.id, called);
+        self.connection.send_all(&Frame::new(&response));
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Queue {
+    waiting: Mutex<VecDeque<Work>>,
+    changed: Condvar,
+}
+
+impl Queue {
+    pub(super) fn push(&self, work: Work) {
+        let mut waiting = self.waiting.lock();
+        let bytes: usize = waiting.iter().map(|it| it.request.len()).sum();
+        if waiting.len() >= WAITING_MAX.0 || bytes >= WAITING_MAX.1 {
+            return work.answer(Called::Refused);
+        }
+        waiting.push_back(work);
+        self.changed.notify_one();
+    }
+
+    /// Makes the workers look whether the server has stopped.
+    pub(super) fn wake(&self) {
+        let _waiting = self.waiting.lock();
+        self.changed.notify_all();
+    }
+
+    fn next(&self, state: &State) -> Option<Work> {
+        let mut waiting = self.waiting.lock();
+        (self.changed).wait_while(&mut waiting, |it| it.is_empty() && !state.is_stopped());
+        waiting.pop_front().filter(|_| !state.is_stopped())
+    }
+}
+
+/// The body of a worker thread.
+pub(super) fn run(state: &State, worker: &dyn Worker) {
+    while let Some(work) = state.work.next(state) {
+        let node = LocalNode {
+            state,
+            identity: work.to,
+        };
+        // One bad plan must not end a node: it would be sent to the other five next.
+        let done = catch_unwind(AssertUnwindSafe(|| worker.run(&node, &work.request)));
+        work.answer(done.ok().flatten().map_or(Called::Refused, Called::Done));
+    }
+}
+
+/// The node that a request is for. Its methods return `None` if the server is not that node.
+pub struct LocalNode<'s> {
+    state: &'s State,
+    identity: Identity,
+}
+
+/// The page store of a node, under one epoch.
+pub struct NodeView {
+    /// The store.
+    pub store: Arc<NodeStore>,
+    /// The epoch's timeline.
+    pub history: Arc<History>,
+    /// Those of the groups asked for that may be read.
+    pub complete: Vec<PgId>,
+}
+
+impl LocalNode<'_> {
+    fn with<T>(&self, work: impl FnOnce(&Served) -> Option<T>) -> Option<T> {
+        match &*self.state.slot.read() {
+            Slot::Served(served) if served.identity == self.identity => work(served),
+            _ => None,
+        }
+    }
+
+    /// The store, if the node has installed `epoch`. `needs` says how far each group must be complete [21].
+    pub fn view(&self, epoch: u64, needs: &[(PgId, Lsn)]) -> Option<NodeView> {
+        self.with(|served| {
+            let (host, id) = (served.host.lock(), self.identity.node);
+            let node = host.nodes.get(&id).filter(|it| it.installed == epoch)?;
+            let serves = |(pg, need): &&(PgId, Lsn)| {
+                let (at, need) = (*need, *need);
+                host.serves_group(id, *pg, ReadPoint { at, need, epoch })
+            };
+            Some(NodeView {
+                store: node.store.clone()?,
+                history: node.history.clone(),
+                complete: needs.iter().filter(serves).map(|(pg, _)| *pg).collect(),
+            })
+        })
+    }
+
+    /// The store, whatever the node's epoch is.
+    pub fn store(&self) -> Option<Arc<NodeStore>> {
+        self.with(|it| it.host.lock().nodes.get(&self.identity.node)?.store.clone())
+    }
+
+    /// Writes everything that the node has acknowledged to layers.
+    pub fn flush(&self) -> Option<()> {
+        self.with(|served| {
+            let failed = |error| served.fail(&mut served.host.lock(), error);
+            served.flush().map_err(failed).ok()
+        })
+    }
+
+    /// Makes the writer rebuild the node.
+    pub fn report_corruption(&self) {
+        self.with(|served| Some(served.is_corrupt.swap(true, Ordering::Relaxed)));
+    }
+
+    /// Stores a piece of a file for [`LocalNode::adopt`].
+    pub fn receive(&self, file: NodeFile, offset: u64, bytes: &[u8]) -> Option<io::Result<()>> {
+        let directory = &self.state.directory;
+        self.with(|it| {
+            it.is_unused()
+                .then(|| directory.receive(file, offset, bytes))
+        })
+    }
+
+    /// Makes the files that were received the node's data. Only a node that no writer has used may do that.
+    pub fn adopt(&self, seed: &Seed) -> Option<Result<(), HostError>> {
+        self.state.adopt(self.identity, seed)
+    }
+}

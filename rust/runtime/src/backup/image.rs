@@ -1,0 +1,206 @@
+//! What a new cluster is made of: a point in a backup, or the sealed files of a running cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use aurora_backup::{PutPiece, Restore, SourceNode};
+use aurora_node::Seed;
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, Volume};
+use aurora_redo::{BlobId, History};
+use aurora_store::{NodeFile, SealedFile};
+
+use crate::backup::Backups;
+use crate::error::Error;
+use crate::timeline::lookup::{Place, Target, history_of};
+use crate::util::clock::wall_us;
+
+const PIECE_BYTES: u64 = 4 << 20;
+
+/// See the module.
+pub(crate) trait Image {
+    /// The manifest of the source, with the fields that a branch inherits.
+    fn parent(&self) -> Result<Manifest, Error>;
+    /// The timeline of the point.
+    fn history(&self) -> &History;
+    /// The point and its layers.
+    fn seed(&self) -> Result<Seed, Error>;
+    /// Notes in the new manifest where the cluster came from.
+    fn record(&self, manifest: &mut Manifest);
+    /// Passes every layer and blob to `put`.
+    fn stream(&self, put: PutPiece<'_>) -> Result<(), Error>;
+    /// Fails if the caller has cancelled the work.
+    fn check(&self) -> Result<(), Error>;
+    /// The same, for the last time.
+    fn commit(&self) -> Result<(), Error> {
+        self.check()
+    }
+}
+
+impl Image for Restore<'_> {
+    fn parent(&self) -> Result<Manifest, Error> {
+        Ok(self.parent_manifest()?)
+    }
+
+    fn history(&self) -> &History {
+        self.history
+    }
+
+    fn seed(&self) -> Result<Seed, Error> {
+        let (floor, floor_commit) = self.gc_horizon();
+        Ok(Seed {
+            at: self.lsn,
+            layers: self.layers()?.into_keys().collect(),
+            floor,
+            floor_commit,
+        })
+    }
+
+    fn record(&self, manifest: &mut Manifest) {
+        aurora_backup::record_restore(manifest, wall_us());
+    }
+
+    fn stream(&self, put: PutPiece<'_>) -> Result<(), Error> {
+        Ok(Restore::stream(self, put)?)
+    }
+
+    fn check(&self) -> Result<(), Error> {
+        Ok(Restore::check(self)?)
+    }
+
+    fn commit(&self) -> Result<(), Error> {
+        Ok(Restore::commit(self)?)
+    }
+}
+
+/// The files of a running cluster, for a clone that cannot link them. The layers stay readable while this lives.
+pub(crate) struct SealedImage<'i> {
+    parent: Manifest,
+    history: History,
+    seed: Seed,
+    layers: BTreeMap<u64, (SealedFile, Arc<dyn SourceNode>)>,
+    blobs: BTreeMap<BlobId, Arc<dyn SourceNode>>,
+    interrupt: &'i dyn Fn() -> bool,
+}
+
+impl Backups {
+    /// The image of the cluster as it is now, or as it was at a target.
+    pub(crate) fn image<'i>(
+        &self,
+        at: Option<&Target>,
+        interrupt: &'i dyn Fn() -> bool,
+    ) -> Result<SealedImage<'i>, Error> {
+        // Sealing flushes the nodes.
+        self.storage.check_not_read_only()?;
+        self.timeline.check_clock();
+        let _work = self.storage.begin_work()?;
+        let (place, lsn) = match at {
+            Some(target) => self
+                .timeline
+                .resolve(&self.storage.manifest(), target, false)?,
+            None => (Place::Present, self.volume.vdl()),
+        };
+        let base = self.seal_files()?;
+        let mut parent = base.manifest;
+        if let Place::Abandoned(past) = place {
+            let known = self.timeline.known_of(&parent, &place);
+            if !(base.files.iter()).all(|(_, node)| known.contains(&node.info().id)) {
+                return Err(self.volume.unknown_way(&parent.abandoned[past]));
+            }
+        }
+        let (mut layers, mut blobs) = (BTreeMap::new(), BTreeMap::new());
+        let (mut floor, mut floor_commit) = (Lsn::NONE, None);
+        let number_of = |layer: &SealedFile| layer.name.rsplit('-').next()?.parse::<u64>().ok();
+        let all = base.files.iter().flat_map(|(sealed, _)| &sealed.layers);
+        // A layer replaces lower numbers of its own node. Those of several nodes get numbers above all, as in a restore.
+        let mut unused = all.filter_map(number_of).max().unwrap_or(0) + 1..;
+        let is_whole = base.files.len() == 1;
+        for (sealed, node) in base.files {
+            for layer in sealed.layers {
+                let number = number_of(&layer)
+                    .filter(|_| is_whole)
+                    .or_else(|| unused.next());
+                layers.extend(number.map(|number| (number, (layer, node.clone()))));
+            }
+            blobs.extend(sealed.blobs.iter().map(|blob| (*blob, node.clone())));
+            floor = floor.max(sealed.floor);
+            floor_commit =
+                (floor_commit.into_iter().chain(sealed.floor_commit)).max_by_key(|it| it.lsn);
+        }
+        parent.collection_floor = parent.collection_floor.max(floor);
+        Ok(SealedImage {
+            history: history_of(&parent, &place).clone(),
+            seed: Seed {
+                at: lsn,
+                layers: layers.keys().copied().collect::<BTreeSet<u64>>(),
+                floor,
+                floor_commit,
+            },
+            parent,
+            layers,
+            blobs,
+            interrupt,
+        })
+    }
+}
+
+impl SealedImage<'_> {
+    /// Passes one file on, and checks its blocks on the way, so that corruption does not spread.
+    fn copy(
+        &self,
+        (to, from): (NodeFile, &SealedFile),
+        node: &dyn SourceNode,
+        put: PutPiece<'_>,
+    ) -> Result<(), Error> {
+        let mut check = from.check();
+        for offset in (0..from.bytes).step_by(PIECE_BYTES as usize) {
+            self.check()?;
+            let mut piece = vec![0; PIECE_BYTES.min(from.bytes - offset) as usize];
+            let read = from.file.read_exact_at(&mut piece, offset);
+            read.map_err(|source| Error::io(node.dir(), source))?;
+            check.pass(&piece).inspect_err(|it| node.report(it))?;
+            put(to, offset, &piece)?;
+        }
+        Ok(check.finish().inspect_err(|it| node.report(it))?)
+    }
+}
+
+impl Image for SealedImage<'_> {
+    fn parent(&self) -> Result<Manifest, Error> {
+        Ok(self.parent.clone())
+    }
+
+    fn history(&self) -> &History {
+        &self.history
+    }
+
+    fn seed(&self) -> Result<Seed, Error> {
+        Ok(self.seed.clone())
+    }
+
+    fn record(&self, manifest: &mut Manifest) {
+        aurora_backup::record_clone(manifest);
+    }
+
+    fn stream(&self, put: PutPiece<'_>) -> Result<(), Error> {
+        // Blobs first: no seal keeps them from garbage collection.
+        for (blob, node) in &self.blobs {
+            self.copy(
+                (NodeFile::Blob(*blob), &node.verified_blob(*blob)?),
+                &**node,
+                put,
+            )?;
+        }
+        let mut layers = self.layers.iter();
+        layers.try_for_each(|(number, (file, node))| {
+            self.copy((NodeFile::Layer(*number), file), &**node, put)
+        })
+    }
+
+    fn check(&self) -> Result<(), Error> {
+        match (self.interrupt)() {
+            true => Err(Error::Interrupted),
+            false => Ok(()),
+        }
+    }
+}

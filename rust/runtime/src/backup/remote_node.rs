@@ -1,0 +1,236 @@
+//! A storage server as the source of a backup or a clone. The data passes through the writer, which has the credentials.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_backup::{Error as BackupError, SourceNode};
+use aurora_coordinator::read_point;
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, NodeInfo};
+use aurora_redo::{BlobId, History, PgId, Record};
+use aurora_store::{DiskFile, Sealed, SealedFile, SealedKind, StoreError};
+
+use crate::error::Error;
+use crate::remote::Remote;
+use crate::remote::client::Route;
+use crate::remote::work::{Bytes, Needs, SealedLayers, Work};
+use crate::util::random::random_u64;
+use crate::volume::EmbeddedVolume;
+
+/// How long the choice waits for nodes that are a few acknowledgements behind. It would otherwise change with each base,
+/// and every layer would be uploaded again.
+const CATCH_UP: Duration = Duration::from_millis(200);
+
+/// See the module.
+#[derive(Clone)]
+struct RemoteNode {
+    remote: Arc<Remote>,
+    route: Route,
+    info: NodeInfo,
+    /// The groups that it was chosen for.
+    state: Needs,
+}
+
+/// Sets of nodes that each hold every record up to `vdl`. Nodes with known corruption come last.
+pub(super) fn covers(
+    (remote, volume): (&Arc<Remote>, &EmbeddedVolume),
+    manifest: &Manifest,
+    vdl: Lsn,
+) -> Vec<Vec<Arc<dyn SourceNode>>> {
+    let (begun, responsive) = (
+        Instant::now(),
+        remote.responsive().difference(volume.mute()),
+    );
+    let writer = volume.writer.lock();
+    let groups = (0..manifest.pgs.len() as u32).map(PgId);
+    let needs: Vec<_> = groups
+        .map(|pg| (pg, read_point(&writer, pg, vdl).0.need))
+        .collect();
+    drop(writer);
+    let mut routes = remote.client.members().1.to_vec();
+    routes.retain(|it| responsive.contains(it.identity.node));
+    routes.sort_by_key(|route| route.endpoint.is_corrupt());
+    let holds = |route: &Route, pg: PgId| manifest.pgs[pg.0 as usize].holds(route.identity.node);
+    let has = |route: &Route, (pg, need): (PgId, Lsn)| {
+        holds(route, pg) && remote.has_upto(pg, route.identity.node, need)
+    };
+    let lags = |route: &Route| {
+        needs
+            .iter()
+            .any(|it| holds(route, it.0) && !has(route, *it))
+    };
+    while routes.iter().any(lags) && begun.elapsed() < CATCH_UP {
+        std::thread::sleep(CATCH_UP / 100);
+    }
+    let held_by = |route| needs.iter().map(|need| has(route, *need)).collect();
+    let held: Vec<Vec<bool>> = routes.iter().map(held_by).collect();
+    let node = |at: usize| {
+        let (route, groups) = (routes[at].clone(), needs.iter().zip(&held[at]));
+        let info = manifest.node(route.identity.node);
+        Some(Arc::new(RemoteNode {
+            remote: remote.clone(),
+            info: info
+                .filter(|it| it.incarnation == route.identity.incarnation)?
+                .clone(),
+            state: Needs {
+                epoch: manifest.epoch,
+                groups: groups.filter(|(_, has)| **has).map(|(it, _)| *it).collect(),
+            },
+            route,
+        }) as Arc<dyn SourceNode>)
+    };
+    let sets = aurora_control::covers(&held).into_iter();
+    sets.filter_map(|set| set.into_iter().map(node).collect())
+        .collect()
+}
+
+impl SourceNode for RemoteNode {
+    fn info(&self) -> &NodeInfo {
+        &self.info
+    }
+
+    fn dir(&self) -> &Path {
+        Path::new(&self.route.endpoint.address)
+    }
+
+    fn records_in(
+        &self,
+        range: (Lsn, Lsn),
+        histories: &[History],
+        max_bytes: u64,
+    ) -> Result<(Vec<Record>, Lsn), BackupError> {
+        let work = Work::Records {
+            state: self.state.clone(),
+            range,
+            histories: histories.to_vec(),
+            max_bytes,
+        };
+        Ok(self.remote.work(&self.route, &work)?)
+    }
+
+    fn sealed(&self) -> Result<Sealed, BackupError> {
+        let (state, number) = (self.state.clone(), random_u64()?);
+        let seal = Arc::new(Seal(self.clone(), number));
+        let work = Work::Seal {
+            state,
+            seal: number,
+        };
+        let found: SealedLayers = self.remote.work(&self.route, &work)?;
+        let layer = |(layer, (name, bytes))| {
+            let file = Arc::new(RemoteFile::Layer {
+                seal: seal.clone(),
+                layer,
+                bytes,
+            });
+            SealedFile::new(
+                self.dir().join::<String>(name),
+                SealedKind::Layer,
+                file,
+                bytes,
+            )
+        };
+        Ok(Sealed {
+            layers: found.layers.into_iter().enumerate().map(layer).collect(),
+            blobs: found.blobs,
+            floor: found.floor,
+            floor_commit: found.floor_commit,
+        })
+    }
+
+    fn may_have_blob(&self, _: BlobId) -> bool {
+        true
+    }
+
+    fn report(&self, _: &StoreError) {
+        self.remote.tell(&self.route, &Work::ReportCorruption);
+    }
+
+    fn verified_blob(&self, blob: BlobId) -> Result<SealedFile, BackupError> {
+        let work = Work::Blob { blob };
+        let fetch = |route: &Route| self.remote.work::<Bytes>(route, &work);
+        let Bytes(bytes) = fetch(&self.route).or_else(|first: Error| {
+            let (members, responsive) = (self.remote.client.members().1, self.remote.responsive());
+            let others = responsive.without(self.info.id);
+            let mut others = members
+                .iter()
+                .filter(|it| others.contains(it.identity.node));
+            others.find_map(|route| fetch(route).ok()).ok_or(first)
+        })?;
+        let (path, length) = (self.dir().join(blob.to_string()), bytes.len() as u64);
+        let file = Arc::new(RemoteFile::Fetched(bytes));
+        Ok(SealedFile::new(path, SealedKind::Blob, file, length))
+    }
+}
+
+/// The layers that a node keeps readable until this is dropped.
+struct Seal(RemoteNode, u64);
+
+impl Drop for Seal {
+    fn drop(&mut self) {
+        self.0.remote.tell(&self.0.route, &Work::Unseal(self.1));
+    }
+}
+
+/// A file of a node, for reading.
+enum RemoteFile {
+    Layer {
+        seal: Arc<Seal>,
+        layer: usize,
+        bytes: u64,
+    },
+    Fetched(Vec<u8>),
+}
+
+impl std::fmt::Debug for RemoteFile {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str("RemoteFile")
+    }
+}
+
+impl DiskFile for RemoteFile {
+    fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
+        match self {
+            RemoteFile::Fetched(bytes) => {
+                let mut rest = bytes.get(offset as usize..).unwrap_or_default();
+                io::Read::read_exact(&mut rest, buf)
+            }
+            RemoteFile::Layer { seal, layer, .. } => {
+                let Seal(node, seal) = &**seal;
+                let (seal, layer, length) = (*seal, *layer, buf.len() as u32);
+                let work = Work::Read {
+                    seal,
+                    layer,
+                    offset,
+                    length,
+                };
+                let read = node.remote.work::<Bytes>(&node.route, &work);
+                io::Read::read_exact(&mut &read.map_err(io::Error::other)?.0[..], buf)
+            }
+        }
+    }
+
+    fn len(&self) -> io::Result<u64> {
+        Ok(match self {
+            RemoteFile::Layer { bytes, .. } => *bytes,
+            RemoteFile::Fetched(bytes) => bytes.len() as u64,
+        })
+    }
+
+    fn is_linked(&self) -> io::Result<bool> {
+        Ok(true)
+    }
+
+    fn write_all_at(&self, _: &[u8], _: u64) -> io::Result<()> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
+    }
+
+    fn set_len(&self, _: u64) -> io::Result<()> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        Ok(())
+    }
+}

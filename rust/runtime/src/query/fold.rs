@@ -1,0 +1,126 @@
+//! Folds a cached extent into a partial result, in an embedded cluster and in a storage server.
+
+use std::sync::Arc;
+
+use aurora_page::{LeafRef, ObjectId, Page};
+use aurora_scan::{Job, Partial, ReadLong, ScanError, prefetch_value};
+use aurora_store::ScanPage;
+
+use crate::error::Error;
+use crate::scan_cache::ScanCache;
+use crate::scan_cache::extent::CachedExtent;
+use crate::scan_cache::runs::CachedRun;
+use crate::util::cpu_yield::yield_cpu;
+
+/// Why a query has no result.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Failed {
+    #[error(transparent)]
+    Cluster(#[from] Error),
+    #[error(transparent)]
+    Scan(#[from] ScanError),
+}
+
+impl Failed {
+    /// A result with the errors of the cluster outside, and those of the rows inside.
+    pub(crate) fn split<T>(result: Result<T, Failed>) -> Result<Result<T, ScanError>, Error> {
+        match result {
+            Ok(done) => Ok(Ok(done)),
+            Err(Failed::Scan(error)) => Ok(Err(error)),
+            Err(Failed::Cluster(error)) => Err(error),
+        }
+    }
+}
+
+/// See the module.
+pub(crate) struct Folder<'f> {
+    pub(crate) cache: &'f ScanCache,
+    pub(crate) job: &'f Job,
+    pub(crate) table: ObjectId,
+}
+
+fn plain_leaf(page: &Page) -> Result<LeafRef<'_>, Error> {
+    LeafRef::new(page).map_err(Error::corrupt)
+}
+
+impl Folder<'_> {
+    /// Returns the bytes that were scanned.
+    pub(crate) fn fold(
+        &self,
+        (number, extent): (u64, &Arc<CachedExtent>),
+        partial: &mut Partial,
+        long: ReadLong<'_>,
+    ) -> Result<u64, Failed> {
+        let mut bytes = 0;
+        for columns in (extent.column_runs.iter()).filter(|run| run.head.object() == self.table) {
+            yield_cpu();
+            match columns.refusing(self.job) {
+                Some(zones) => partial.skip(zones),
+                None => {
+                    bytes += columns.run.bytes() as u64;
+                    partial.fold_run(&columns.run, &mut *long)?;
+                }
+            }
+        }
+        let skipped = extent
+            .zones
+            .as_ref()
+            .filter(|zones| !self.job.may_pass(zones));
+        if let Some(zones) = skipped {
+            partial.skip(zones);
+        }
+        if skipped.is_none() {
+            self.cache.make_columns(number, extent, self.job);
+            let is_own = |run: &&Arc<CachedRun>| run.table == self.table;
+            for run in extent.runs().iter().filter(is_own) {
+                yield_cpu();
+                bytes += run.bytes as u64;
+                match run.serving(self.job) {
+                    Some(run) => partial.fold_run(run, &mut *long)?,
+                    None => self.fold_leaves(&run.leaves, partial, &mut *long)?,
+                }
+            }
+        }
+        Ok(bytes)
+    }
+
+    fn fold_leaves(
+        &self,
+        leaves: &[Arc<ScanPage>],
+        partial: &mut Partial,
+        long: ReadLong<'_>,
+    ) -> Result<(), Failed> {
+        for (at, leaf) in leaves.iter().enumerate() {
+            self.look_ahead(&leaves[at + 1..]);
+            match &**leaf {
+                ScanPage::Sealed { leaf, .. } => partial.fold_sealed(leaf, &mut *long)?,
+                ScanPage::Patched(leaf) => {
+                    let patches = plain_leaf(leaf.patches())?;
+                    partial.fold_patched(leaf, &patches, &mut *long)?;
+                }
+                ScanPage::Plain(page) => {
+                    partial.fold_leaf(&plain_leaf(page)?, None, &mut *long)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Asks for the memory of the pages that come next.
+    fn look_ahead(&self, next: &[Arc<ScanPage>]) {
+        if let Some(leaf) = next.get(3) {
+            prefetch_value(&**leaf);
+        }
+        let leaf = |at: usize| match next.get(at).map(|leaf| &**leaf) {
+            Some(ScanPage::Sealed { leaf, .. }) => Some(leaf),
+            Some(ScanPage::Patched(leaf)) => Some(leaf.sealed()),
+            _ => None,
+        };
+        if let Some(leaf) = leaf(1) {
+            self.job.prefetch_heads(leaf);
+        }
+        if let Some(leaf) = leaf(0) {
+            self.job.prefetch_columns(leaf);
+        }
+    }
+}

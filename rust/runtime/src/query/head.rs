@@ -1,0 +1,85 @@
+//! Finds the pages of a table that a query must scan. The writer does that, and so does a member of a distributed cluster.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use aurora_engine::{Run, Table};
+use aurora_page::{ExtentRef, ExtentState, Geometry, Lsn, Page, PageId};
+use aurora_proto::Volume;
+
+use crate::error::Error;
+use crate::query::Query;
+use crate::scan_cache::extent::UsedPages;
+
+type Interrupt<'i> = &'i dyn Fn() -> bool;
+
+/// The instance at which a query starts.
+pub(crate) trait Head {
+    fn geometry(&self) -> Geometry;
+
+    /// An extent map, by way of the buffer pool: the next scan asks for it again.
+    fn map_at(&self, page: PageId, at: Lsn, interrupt: Interrupt<'_>) -> Result<Arc<Page>, Error>;
+
+    fn extent_runs(
+        &self,
+        table: &Arc<Table>,
+        at: Lsn,
+        interrupt: Interrupt<'_>,
+    ) -> Result<Vec<Run>, Error>;
+
+    /// The pages in use of each extent of a table, or of some of them.
+    fn used_pages(
+        &self,
+        (table, wanted): (&Arc<Table>, Option<&BTreeSet<u64>>),
+        at: Lsn,
+        interrupt: Interrupt<'_>,
+    ) -> Result<Vec<UsedPages>, Error> {
+        let (geometry, runs) = (self.geometry(), self.extent_runs(table, at, interrupt)?);
+        let all = runs.iter().flat_map(|run| run.first..run.first + run.count);
+        let (mut maps, mut found) = (BTreeMap::new(), Vec::new());
+        for extent in all.filter(|extent| wanted.is_none_or(|it| it.contains(extent))) {
+            let (map, index) = geometry.map_place(extent);
+            if let Entry::Vacant(place) = maps.entry(map) {
+                place.insert(self.map_at(map, at, interrupt)?);
+            }
+            let first = PageId(geometry.page_range(extent).start);
+            let bits = used_of(&maps[&map], index, table)?;
+            found.extend(bits.map(|bits| UsedPages {
+                extent,
+                first,
+                bits,
+            }));
+        }
+        Ok(found)
+    }
+}
+
+/// A bit for each page of an extent that is in use, by its place in a map page; `None` if it is not the table's.
+pub(crate) fn used_of(map: &Page, index: usize, table: &Table) -> Result<Option<u64>, Error> {
+    let entry = ExtentRef::new(map).and_then(|map| map.get(index));
+    let entry = entry.map_err(Error::corrupt)?;
+    let is_own = entry.owner == table.id && entry.state == ExtentState::Linked;
+    Ok(is_own.then_some(entry.used))
+}
+
+impl Head for Query {
+    fn geometry(&self) -> Geometry {
+        self.volume.geometry()
+    }
+
+    fn map_at(&self, page: PageId, at: Lsn, _: Interrupt<'_>) -> Result<Arc<Page>, Error> {
+        self.instances.serve(|engine| engine.page_at(page, at))
+    }
+
+    fn extent_runs(
+        &self,
+        table: &Arc<Table>,
+        at: Lsn,
+        interrupt: Interrupt<'_>,
+    ) -> Result<Vec<Run>, Error> {
+        self.storage.check_open()?;
+        self.instances
+            .run(interrupt, |engine| engine.extents_of(table, at))
+    }
+}

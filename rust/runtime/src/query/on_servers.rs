@@ -1,0 +1,340 @@
+//! Parallel query on storage servers: the plan goes out, and partial results come back.
+//!
+//! ```text
+//!   extents --> tasks of adjacent extents --> each to the copy whose turn it is --> partial results --> merged
+//! ```
+//! A task goes to another copy if its node fails, refuses or is late, and only the first answer counts. Every instance
+//! sends an extent to the same node, so the nodes' caches add up.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_coordinator::read_point;
+use aurora_node::wire::Called;
+use aurora_page::{Geometry, Lsn, ObjectId};
+use aurora_proto::{NodeId, NodeSet, Volume};
+use aurora_redo::PgId;
+use aurora_scan::{Job, Partial};
+
+use crate::error::Error;
+use crate::query::Query;
+use crate::query::fold::Failed;
+use crate::query::pace::micros;
+use crate::query::spill::{Scanned, Spill, spill_share};
+use crate::query::stats::{NodeReport, ScanReport};
+use crate::remote::client::{Exchange, NodeClient, Route};
+use crate::remote::work::{Bytes, Extent, Fold, Folded, Lane, Needs, Work, result_of};
+use crate::scan_cache::extent::UsedPages;
+use crate::volume::change_clock::ChangeClock;
+
+/// Extents whose numbers have the same quotient by this go to one node, as one task.
+const TASK_EXTENTS: u64 = 16;
+/// Tasks that one node has at a time.
+const IN_FLIGHT_MAX: usize = 4;
+/// A larger plan, as with the keys of a large join, would cost more to send than the pages.
+const JOB_BYTES_MAX: usize = 4 << 20;
+/// A task names so many other groups of the table, in which the node may read long values.
+const OTHER_GROUPS_MAX: usize = 64;
+/// A task is late after so many times as long as the slowest so far took, within these bounds.
+const LATE_TIMES: u32 = 3;
+const LATE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
+/// A task that every copy has had for so long is given up.
+const TASK_LIMIT: Duration = Duration::from_secs(30);
+const LOOK_EVERY: Duration = Duration::from_millis(10);
+
+type Caller<'c> = (&'c dyn Fn() -> bool, &'c (dyn Fn(u64, u64) + Sync));
+type Outcome = Result<Option<(Scanned, ScanReport)>, Failed>;
+
+/// What an instance knows of the volume at a read point.
+pub(crate) struct Servers<'s> {
+    pub(crate) client: &'s NodeClient,
+    pub(crate) geometry: Geometry,
+    pub(crate) epoch: u64,
+    pub(crate) at: Lsn,
+    pub(crate) changes: &'s ChangeClock,
+    /// The members of a group, and how far they must be complete.
+    pub(crate) locate: &'s dyn Fn(PgId) -> (NodeSet, Lsn),
+    /// Nodes that are asked last.
+    pub(crate) slow: NodeSet,
+    pub(crate) spill: &'s dyn Fn() -> Spill,
+}
+
+struct Task {
+    pg: PgId,
+    /// Those that are not merged yet.
+    extents: Vec<Extent>,
+    /// The copies that have not been asked for these, in the order of preference.
+    unasked: VecDeque<NodeId>,
+    /// Those that may still answer, and when the last one was asked.
+    awaited: NodeSet,
+    sent: Instant,
+}
+
+/// One request: its task, how many extents that had then, its node, and its time.
+type Attempt = (usize, usize, NodeId, Instant);
+
+struct Run<'r> {
+    servers: &'r Servers<'r>,
+    routes: BTreeMap<NodeId, Route>,
+    groups: BTreeMap<PgId, (NodeSet, Lsn)>,
+    table: ObjectId,
+    job: Bytes,
+    /// The unfinished tasks.
+    tasks: BTreeMap<usize, Task>,
+    exchange: Exchange<'r, Attempt>,
+    slow: NodeSet,
+    slowest: Option<Duration>,
+}
+
+impl Servers<'_> {
+    /// Runs a job over some pages of a table. `None` if the nodes cannot: the caller then runs it itself, which also
+    /// gives the exact error for a row that the plan has no value for.
+    pub(crate) fn scan(
+        &self,
+        (table, parts): (ObjectId, &[UsedPages]),
+        job: &Arc<Job>,
+        (interrupt, tell): Caller<'_>,
+    ) -> Outcome {
+        let begun = Instant::now();
+        let Some(encoded) = job.encode().filter(|it| it.len() <= JOB_BYTES_MAX) else {
+            return Ok(None);
+        };
+        let mut run = self.plan(table, parts, Bytes(encoded));
+        let (mut total, mut spill, mut done) = (Partial::new(job.clone()), None, 0);
+        let (mut report, mut nodes) =
+            (ScanReport::default(), BTreeMap::<NodeId, (u64, u64)>::new());
+        while !run.tasks.is_empty() {
+            tell(done, parts.len() as u64);
+            if interrupt() {
+                return Err(Error::Interrupted.into());
+            }
+            if !run.send_due()? {
+                return Ok(None);
+            }
+            let Some((attempt @ (.., node, sent), called)) = run.exchange.next(LOOK_EVERY) else {
+                continue;
+            };
+            let Some(folded) = run.take(attempt, &called) else {
+                continue;
+            };
+            total.merge_wire(&folded.partial)?;
+            if total.is_over(spill_share(job, 1)) {
+                spill.get_or_insert_with(self.spill).take(&mut total)?;
+            }
+            done += folded.extents as u64;
+            report.pages_cached += folded.pages_cached;
+            report.bytes_scanned += folded.bytes_scanned;
+            if let Called::Done(bytes) = called {
+                report.bytes_returned += bytes.len() as u64;
+            }
+            let (pages, took_us) = nodes.entry(node).or_default();
+            (*pages, *took_us) = (*pages + folded.pages, *took_us + micros(sent.elapsed()));
+        }
+        let named = |(node, (pages, took_us))| {
+            let node = run.routes[&node].endpoint.address.clone();
+            NodeReport {
+                node,
+                pages,
+                took_us,
+            }
+        };
+        let report = ScanReport {
+            at: self.at,
+            parts: done,
+            threads: nodes.len() as u64,
+            counters: total.counters,
+            spilled: spill.is_some(),
+            nodes: nodes.into_iter().map(named).collect(),
+            took_us: micros(begun.elapsed()),
+            ..report
+        };
+        let scanned = match spill {
+            Some(mut spill) => spill.take(&mut total).and_then(|()| spill.finish())?,
+            None => Scanned::Whole(Box::new(total)),
+        };
+        Ok(Some((scanned, report)))
+    }
+
+    fn plan(&self, table: ObjectId, parts: &[UsedPages], job: Bytes) -> Run<'_> {
+        let place = |it: &UsedPages| (self.geometry.segment_of(it.first), it.extent / TASK_EXTENTS);
+        let extent = |used: &UsedPages| Extent {
+            number: used.extent,
+            first: used.first,
+            bits: used.bits,
+            changed: (used
+                .among(u64::MAX)
+                .map(|page| self.changes.newest(page))
+                .max())
+            .unwrap_or_default(),
+        };
+        let mut groups = BTreeMap::new();
+        let task = |parts: &[UsedPages]| {
+            let (segment, turn) = place(&parts[0]);
+            let pg = PgId(segment as u32);
+            let (members, _) = *groups.entry(pg).or_insert_with(|| (self.locate)(pg));
+            let mut unasked: VecDeque<NodeId> = members.iter().collect();
+            // With small segments many groups have the same turn.
+            unasked.rotate_left((turn + segment) as usize % members.len().max(1));
+            Task {
+                pg,
+                extents: parts.iter().map(extent).collect(),
+                unasked,
+                awaited: NodeSet::EMPTY,
+                sent: Instant::now(),
+            }
+        };
+        let tasks = parts.chunk_by(|a, b| place(a) == place(b)).map(task);
+        let routes = self.client.members().1;
+        Run {
+            servers: self,
+            routes: routes
+                .iter()
+                .map(|it| (it.identity.node, it.clone()))
+                .collect(),
+            tasks: tasks.enumerate().collect(),
+            groups,
+            table,
+            job,
+            exchange: self.client.exchange(),
+            slow: self.slow,
+            slowest: None,
+        }
+    }
+}
+
+impl Run<'_> {
+    /// Sends the tasks that no node has, or whose node is late. Returns false if one of them has no copy left.
+    fn send_due(&mut self) -> Result<bool, Error> {
+        let up = self.routes.iter().filter(|(_, it)| it.is_up(Lane::Bulk));
+        let up: NodeSet = up.map(|(node, _)| *node).collect();
+        let late = (self.slowest).map_or(LATE.1, |it| (it * LATE_TIMES).max(LATE.0));
+        let mut load = BTreeMap::<NodeId, usize>::new();
+        for node in self
+            .tasks
+            .values()
+            .take(self.window())
+            .flat_map(|it| it.awaited)
+        {
+            *load.entry(node).or_default() += 1;
+        }
+        let (window, mut due) = (self.window(), Vec::new());
+        for (number, task) in self.tasks.iter_mut().take(window) {
+            task.awaited = task.awaited.intersection(up);
+            task.unasked.retain(|node| up.contains(*node));
+            if !task.awaited.is_empty() && task.sent.elapsed() < late {
+                continue;
+            }
+            self.slow = self.slow.union(task.awaited);
+            let quick = task.unasked.iter().position(|it| !self.slow.contains(*it));
+            // Where every node is slow, a second request would only add to their work.
+            let is_stuck = task.awaited.is_empty() || task.sent.elapsed() >= LATE.1.max(late);
+            let next = quick
+                .or(is_stuck.then_some(0))
+                .filter(|at| *at < task.unasked.len());
+            let Some(at) = next else {
+                if task.awaited.is_empty() || task.sent.elapsed() >= TASK_LIMIT {
+                    return Ok(false);
+                }
+                continue;
+            };
+            let load = load.entry(task.unasked[at]).or_default();
+            if (*load < IN_FLIGHT_MAX || !task.awaited.is_empty())
+                && let Some(node) = task.unasked.remove(at)
+            {
+                *load += 1;
+                (task.awaited, task.sent) = (task.awaited.with(node), Instant::now());
+                due.push((*number, node));
+            }
+        }
+        due.into_iter()
+            .try_for_each(|(number, node)| self.send(number, node))?;
+        Ok(true)
+    }
+
+    /// Only the first so many unfinished tasks are looked at, so that a look costs the same in a table of any size.
+    fn window(&self) -> usize {
+        4 * IN_FLIGHT_MAX * self.routes.len().max(1)
+    }
+
+    fn send(&mut self, number: usize, node: NodeId) -> Result<(), Error> {
+        let (task, servers) = (&self.tasks[&number], self.servers);
+        let earlier = self
+            .groups
+            .range(..=task.pg)
+            .rev()
+            .take(OTHER_GROUPS_MAX / 2);
+        let later = self
+            .groups
+            .range(task.pg..)
+            .skip(1)
+            .take(OTHER_GROUPS_MAX / 2);
+        let groups = earlier.chain(later).map(|(pg, (_, need))| (*pg, *need));
+        let work = Work::Fold(Fold {
+            state: Needs {
+                epoch: servers.epoch,
+                groups: groups.collect(),
+            },
+            at: servers.at,
+            table: self.table,
+            job: self.job.clone(),
+            extents: task.extents.clone(),
+        });
+        let attempt = (number, task.extents.len(), node, Instant::now());
+        (self.exchange).send(&self.routes[&node], Lane::Bulk, work.call()?, attempt);
+        Ok(())
+    }
+
+    /// The result of an attempt, if it is the first one for its extents.
+    fn take(&mut self, (number, extents, node, sent): Attempt, called: &Called) -> Option<Folded> {
+        let result = result_of::<Folded>(called).and_then(Result::ok);
+        if result.is_some() {
+            self.slow.remove(node);
+            self.slowest = self.slowest.max(Some(sent.elapsed()));
+        }
+        let task = self
+            .tasks
+            .get_mut(&number)
+            .filter(|it| it.extents.len() == extents)?;
+        task.awaited.remove(node);
+        let folded = result.filter(|it| (1..=extents).contains(&it.extents))?;
+        task.extents.drain(..folded.extents);
+        // The node that has answered has the rest first.
+        let others = self.groups[&task.pg].0.without(node);
+        (task.unasked, task.awaited) = ([node].into_iter().chain(others).collect(), NodeSet::EMPTY);
+        if task.extents.is_empty() {
+            self.tasks.remove(&number);
+        }
+        Some(folded)
+    }
+}
+
+impl Query {
+    /// [`Servers::scan`] at the writer. `None` in an embedded cluster too.
+    pub(super) fn scan_on_servers(
+        &self,
+        parts: (ObjectId, &[UsedPages]),
+        job: &Arc<Job>,
+        at: Lsn,
+        (interrupt, tell): Caller<'_>,
+    ) -> Outcome {
+        let (Some(remote), volume) = (&self.storage.remote, &self.volume) else {
+            return Ok(None);
+        };
+        let all: NodeSet = volume.members.read().iter().map(|info| info.id).collect();
+        let servers = Servers {
+            client: &remote.client,
+            geometry: volume.geometry(),
+            epoch: volume.epoch(),
+            at,
+            changes: &volume.changes,
+            locate: &|pg| {
+                let writer = volume.writer.lock();
+                (writer.recipients(pg), read_point(&writer, pg, at).0.need)
+            },
+            slow: all.difference(remote.responsive()),
+            spill: &|| Spill::new(&self.storage, job),
+        };
+        servers.scan(parts, job, (interrupt, tell))
+    }
+}

@@ -1,0 +1,206 @@
+//! The routes from an instance to the storage nodes, and the calls that wait for their answers.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::time::{Duration, Instant};
+
+use aurora_net::{Body, Frame, LinkState};
+use aurora_node::wire::{self, Called, Identity, Request};
+use aurora_node::{Caller, Reply, ToInstance};
+use aurora_proto::{NodeId, NodeSet, ReadRouter};
+use aurora_redo::BlobId;
+use parking_lot::{Mutex, RwLock};
+use rustc_hash::FxHashMap;
+
+use crate::remote::PROBE_EVERY;
+use crate::remote::endpoint::{Endpoint, Lane};
+
+/// A node of the volume and the server that has it, or should have it.
+#[derive(Clone)]
+pub(crate) struct Route {
+    pub(crate) identity: Identity,
+    pub(crate) endpoint: Arc<Endpoint>,
+}
+
+impl Route {
+    pub(super) fn frame(&self, from: Caller, body: &Body) -> Option<Frame> {
+        Frame::message(self.identity, from, body).ok()
+    }
+
+    /// Whether a lane is connected.
+    pub(crate) fn is_up(&self, lane: Lane) -> bool {
+        self.endpoint.link(lane).state() == LinkState::Up
+    }
+}
+
+/// Where requests go now.
+#[derive(Default)]
+pub(super) struct Routes {
+    pub(super) caller: Caller,
+    pub(super) members: Arc<[Route]>,
+    /// The members that do not answer, or are being replaced.
+    pub(super) mute: NodeSet,
+}
+
+/// See the module.
+pub(crate) struct NodeClient {
+    pub(super) routes: RwLock<Routes>,
+    pub(super) calls: Arc<Calls>,
+    pub(super) router: Mutex<ReadRouter>,
+}
+
+impl Default for NodeClient {
+    fn default() -> NodeClient {
+        NodeClient {
+            routes: RwLock::default(),
+            calls: Arc::default(),
+            router: Mutex::new(ReadRouter::new(PROBE_EVERY)),
+        }
+    }
+}
+
+impl NodeClient {
+    pub(crate) fn members(&self) -> (Caller, Arc<[Route]>) {
+        let routes = self.routes.read();
+        (routes.caller, routes.members.clone())
+    }
+
+    /// Sends a message to some nodes. With `only_idle`, a link that is still busy gets none.
+    pub(super) fn ask(&self, nodes: NodeSet, (lane, only_idle): (Lane, bool), body: &Body) {
+        let (caller, members) = self.members();
+        for route in members.iter().filter(|it| nodes.contains(it.identity.node)) {
+            let link = route.endpoint.link(lane);
+            if !only_idle || link.is_idle() {
+                link.send(&route.frame(caller, body));
+            }
+        }
+    }
+
+    /// Tells the router how long each copy took. One that was overtaken took at least as long as it was waited for.
+    pub(super) fn note_latency(&self, lane: Lane, winner: NodeId, sent: &[(NodeId, Instant)]) {
+        let mut router = self.router.lock();
+        for (node, since) in sent {
+            match lane {
+                // The time of a scan says nothing about that of a page.
+                Lane::Bulk if *node == winner => {}
+                _ => router.on_reply(*node, since.elapsed().as_micros() as u64),
+            }
+            if *node == winner {
+                return;
+            }
+        }
+    }
+
+    /// Starts a set of calls outside the storage protocol.
+    pub(crate) fn exchange<T>(&self) -> Exchange<'_, T> {
+        let (sender, answers) = channel();
+        Exchange {
+            calls: &self.calls,
+            sender,
+            answers,
+            tags: FxHashMap::default(),
+        }
+    }
+}
+
+/// What an answer of the storage protocol belongs to.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Key {
+    Read(u64),
+    Blob(BlobId),
+}
+
+/// The calls that wait for answers.
+#[derive(Default)]
+pub(super) struct Calls {
+    last: AtomicU64,
+    waiting: Mutex<FxHashMap<Key, Sender<(NodeId, ToInstance)>>>,
+    exchanges: Mutex<FxHashMap<u64, Sender<(u64, Called)>>>,
+}
+
+/// A request of the storage protocol, which several nodes may answer.
+pub(super) struct Call<'c> {
+    calls: &'c Calls,
+    key: Key,
+    pub(super) answers: Receiver<(NodeId, ToInstance)>,
+    pub(super) begun: Instant,
+}
+
+impl Drop for Call<'_> {
+    fn drop(&mut self) {
+        self.calls.waiting.lock().remove(&self.key);
+    }
+}
+
+impl Calls {
+    pub(super) fn begin(&self, key: Key) -> Call<'_> {
+        let (sender, answers) = channel();
+        self.waiting.lock().insert(key, sender);
+        Call {
+            calls: self,
+            key,
+            answers,
+            begun: Instant::now(),
+        }
+    }
+
+    pub(super) fn begin_read(&self) -> (u64, Call<'_>) {
+        let read = self.last.fetch_add(1, Ordering::Relaxed);
+        (read, self.begin(Key::Read(read)))
+    }
+
+    /// Passes an answer to its call, if that still waits.
+    pub(super) fn deliver(&self, Reply { node, message, .. }: Reply) {
+        let key = match &message {
+            ToInstance::Page { read, .. }
+            | ToInstance::Scanned { read, .. }
+            | ToInstance::Commit { read, .. } => Key::Read(*read),
+            ToInstance::BlobStored { blob } => Key::Blob(*blob),
+            _ => return,
+        };
+        if let Some(call) = self.waiting.lock().get(&key) {
+            // The receiver lives as long as its entry.
+            let _ = call.send((node, message));
+        }
+    }
+
+    pub(super) fn deliver_called(&self, id: u64, called: Called) {
+        if let Some(exchange) = self.exchanges.lock().remove(&id) {
+            let _ = exchange.send((id, called));
+        }
+    }
+}
+
+/// Calls whose answers one thread takes in any order. Each has a tag. A call may be lost, like any message.
+pub(crate) struct Exchange<'c, T> {
+    calls: &'c Calls,
+    sender: Sender<(u64, Called)>,
+    answers: Receiver<(u64, Called)>,
+    tags: FxHashMap<u64, T>,
+}
+
+impl<T> Exchange<'_, T> {
+    pub(crate) fn send(&mut self, route: &Route, lane: Lane, call: wire::Call, tag: T) {
+        let (to, id) = (
+            route.identity,
+            self.calls.last.fetch_add(1, Ordering::Relaxed),
+        );
+        self.calls.exchanges.lock().insert(id, self.sender.clone());
+        self.tags.insert(id, tag);
+        (route.endpoint.link(lane)).send(&Frame::new(&Request::Call { to, id, call }));
+    }
+
+    /// The next answer, or `None` after `limit`.
+    pub(crate) fn next(&mut self, limit: Duration) -> Option<(T, Called)> {
+        let (id, called) = self.answers.recv_timeout(limit).ok()?;
+        Some((self.tags.remove(&id)?, called))
+    }
+}
+
+impl<T> Drop for Exchange<'_, T> {
+    fn drop(&mut self) {
+        let mut exchanges = self.calls.exchanges.lock();
+        self.tags.keys().for_each(|id| _ = exchanges.remove(id));
+    }
+}

@@ -1,0 +1,138 @@
+//! Creates a volume on storage servers: an empty one, or one that begins with the files of a backup or of another volume.
+//!
+//! The manifest is written first, with a mark that it is unfinished. The next process starts over on the same servers.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use aurora_backup::PutPiece;
+use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
+use aurora_node::Seed;
+use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo};
+
+use crate::error::Error;
+use crate::meta::etcd_store::EtcdMetaStore;
+use crate::remote::Remote;
+use crate::remote::placement::Spare;
+use crate::remote::recover::{ANSWER_LIMIT, STRAGGLERS};
+use crate::remote::work::{Bytes, Work};
+
+/// The setting that a manifest has until all of its nodes exist. No commit was made in such a volume.
+const CREATING_KEY: &str = "creating";
+/// Its value if the volume begins with files.
+const FROM_FILES: &str = "copy";
+
+/// The data that a new volume begins with.
+pub(crate) struct Files<'f> {
+    pub(crate) seed: Seed,
+    /// Passes every file to its argument.
+    pub(crate) stream: &'f dyn Fn(PutPiece<'_>) -> Result<(), Error>,
+}
+
+/// Whether all nodes of a manifest were created.
+pub(crate) fn is_finished(manifest: &Manifest) -> bool {
+    !manifest.config.contains_key(CREATING_KEY)
+}
+
+/// Whether it is what a restore or a clone has left that did not finish.
+pub(crate) fn is_unfinished_copy(manifest: &Manifest) -> bool {
+    (manifest.config.get(CREATING_KEY)).is_some_and(|it| it == FROM_FILES)
+}
+
+impl Remote {
+    /// Gives a new volume its six nodes. `new` makes its first manifest, which replaces an `unfinished` one.
+    pub(crate) fn create(
+        &self,
+        (store, unfinished): (&EtcdMetaStore, Option<Manifest>),
+        new: impl FnOnce(Vec<NodeInfo>) -> Result<Manifest, Error>,
+        files: Option<Files<'_>>,
+    ) -> Result<Manifest, Error> {
+        let spares = self.six_spares(unfinished.as_ref())?;
+        let info = |(id, spare): (u16, &Spare)| {
+            spare.successor(&NodeInfo {
+                id: NodeId(id),
+                az: spare.report.zone.clone(),
+                path: String::new(),
+                device: id.into(),
+                incarnation: 0,
+            })
+        };
+        let mut manifest = new((0..).zip(&spares).map(info).collect())?;
+        if let Some(old) = &unfinished {
+            // Its servers accept only their own cluster, and no earlier epoch.
+            (manifest.cluster, manifest.version) = (old.cluster, old.version + 1);
+            manifest.epoch = manifest.epoch.max(old.epoch + 1);
+        }
+        let mark = files.as_ref().map_or("1", |_| FROM_FILES);
+        manifest.config.insert(CREATING_KEY.into(), mark.into());
+        store.cas(unfinished.map_or(0, |old| old.version), &manifest)?;
+        self.assign(&manifest, &spares)?;
+        if let Some(Files { seed, stream }) = files {
+            let nodes = self.routes_of(&manifest);
+            stream(&|file, offset, bytes| {
+                let bytes = Bytes(bytes.to_vec());
+                let put = Work::Put {
+                    file,
+                    offset,
+                    bytes,
+                };
+                Ok(self.work_at_all::<()>(&nodes, &put).map(drop)?)
+            })?;
+            self.work_at_all::<()>(&nodes, &Work::Adopt(seed))?;
+        }
+        let mut whole = manifest.with_nodes(manifest.nodes.clone());
+        whole.config.remove(CREATING_KEY);
+        store.cas(manifest.version, &whole)?;
+        Ok(whole)
+    }
+
+    /// Two spares in each of three zones.
+    fn six_spares(&self, unfinished: Option<&Manifest>) -> Result<Vec<Spare>, Error> {
+        let begun = Instant::now();
+        loop {
+            self.list_servers()?;
+            self.probe(|_| false);
+            let mut zones: BTreeMap<String, Vec<Spare>> = BTreeMap::new();
+            for spare in self.spares(|it| unfinished.is_some_and(|own| own.cluster == it.cluster)) {
+                zones
+                    .entry(spare.report.zone.clone())
+                    .or_default()
+                    .push(spare);
+            }
+            let pairs = zones.values().filter_map(|it| it.get(..COPIES_PER_ZONE));
+            let six: Vec<Spare> = pairs.take(ZONES).flatten().cloned().collect();
+            if six.len() == ZONES * COPIES_PER_ZONE {
+                return Ok(six);
+            }
+            if begun.elapsed() >= ANSWER_LIMIT {
+                return Err(self.too_few_spares(&zones));
+            }
+            std::thread::sleep(STRAGGLERS);
+        }
+    }
+
+    fn too_few_spares(&self, zones: &BTreeMap<String, Vec<Spare>>) -> Error {
+        let endpoints = self.all_endpoints();
+        let reports = endpoints
+            .iter()
+            .filter_map(|it| it.report(self.silent_after));
+        let holders = reports.filter(|report| report.identity.is_some()).count();
+        if holders > 0 {
+            return self.unavailable(format!(
+                "etcd has no manifest of this cluster, but {holders} of its nodes hold data; bring back etcd's data directory, \
+                 or empty the nodes' directories to start a new cluster"
+            ));
+        }
+        let counts = zones
+            .iter()
+            .map(|(zone, it)| format!("{} in {zone}", it.len()));
+        let faults = endpoints
+            .iter()
+            .filter_map(|it| Some(format!("{}: {}", it.address, it.fault()?)));
+        let found = counts.chain(faults).collect::<Vec<_>>().join(", ");
+        self.unavailable(format!(
+            "a new cluster needs two storage nodes in each of three zones, and found {}; start them with `aurora-engine node`",
+            if found.is_empty() { "none" } else { &found }
+        ))
+    }
+}

@@ -1,0 +1,86 @@
+//! Adds nodes, and prepares them for the copies that move to them. `repair::rebalance` makes the moves.
+
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
+use aurora_redo::PgId;
+
+use crate::error::Error;
+use crate::remote::{Phase, Remote};
+
+impl Remote {
+    /// Makes the spare at an address an empty node. Returns the manifest that names it, which the caller writes.
+    pub(crate) fn add_node(
+        &self,
+        manifest: &Manifest,
+        id: NodeId,
+        (zone, address): (&str, &str),
+    ) -> Result<Manifest, Error> {
+        self.list_servers()?;
+        self.probe(|_| false);
+        let mut spares = self.spares_of(manifest);
+        // The server at a node's address is kept for that node's rebuild.
+        let is_free = |address: &String| manifest.nodes.iter().all(|it| it.path != *address);
+        spares.retain(|it| it.report.zone == zone && is_free(&it.endpoint.address));
+        let Some(spare) = spares.iter().find(|it| it.endpoint.address == address) else {
+            let known: Vec<&str> = spares.iter().map(|it| &*it.endpoint.address).collect();
+            let expected = match &known[..] {
+                [] => format!(
+                    "the HOST:PORT of a spare in {zone} (start one with `aurora-engine node`)"
+                ),
+                known => format!("the address of a spare in {zone} ({})", known.join(", ")),
+            };
+            return Err(Error::invalid("path", expected, address));
+        };
+        let info = spare.successor(&NodeInfo {
+            id,
+            az: zone.into(),
+            path: String::new(),
+            device: id.0.into(),
+            incarnation: 0,
+        });
+        let nodes = manifest.nodes.iter().cloned().chain([info]).collect();
+        let next = manifest.with_nodes(nodes).spread();
+        self.assign(&next, std::slice::from_ref(spare))?;
+        Ok(next)
+    }
+
+    /// Starts to count new copies, once their nodes have a manifest of `version` or later. That manifest must list
+    /// them as receiving: a node then drops nothing more, and whatever it acknowledged before is ignored [20].
+    pub(crate) fn admit(&self, copies: &[(PgId, NodeId)], version: u64) -> bool {
+        let members = self.client.members().1;
+        let is_told = |(_, node): &(PgId, NodeId)| {
+            let route = members.iter().find(|it| it.identity.node == *node);
+            route.is_some_and(|route| {
+                let report = route.endpoint.report(self.silent_after);
+                report.is_some_and(|it| {
+                    it.identity == Some(route.identity) && it.manifest_version >= version
+                })
+            })
+        };
+        match &mut *self.phase.lock() {
+            Phase::Writing(roster) if copies.iter().all(is_told) => {
+                for &(pg, node) in copies {
+                    roster.drop_copy(pg, node);
+                }
+                self.route(roster);
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether a copy is known to be complete up to an LSN.
+    pub(crate) fn has_upto(&self, pg: PgId, node: NodeId, lsn: Lsn) -> bool {
+        self.with_roster(|roster| roster.scl(pg, node) >= lsn) == Some(true)
+    }
+
+    /// The nodes whose servers answer without their data.
+    pub(crate) fn wiped(&self) -> NodeSet {
+        let members = self.client.members().1;
+        let wiped = members.iter().filter(|route| {
+            let report = route.endpoint.report(self.silent_after);
+            report.is_some_and(|it| it.identity != Some(route.identity))
+        });
+        wiped.map(|route| route.identity.node).collect()
+    }
+}

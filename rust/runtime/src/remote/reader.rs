@@ -1,0 +1,141 @@
+//! Reads from the storage nodes by an instance that is not the writer. The writer only tells it where they are.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_coordinator::next_copy;
+use aurora_net::{Body, Dialer, LinkState};
+use aurora_node::wire::Identity;
+use aurora_node::{ReadPoint, ToInstance, ToNode};
+use aurora_page::{Lsn, Page, PageId};
+use aurora_proto::NodeSet;
+use aurora_redo::{History, PgId};
+use serde::{Deserialize, Serialize};
+
+use crate::remote::client::{NodeClient, Route};
+use crate::remote::endpoint::{Endpoint, Lane};
+use crate::remote::{Phase, Remote};
+use crate::volume::EmbeddedVolume;
+
+/// How long a reader waits for new links. It uses those that come up later too.
+const CONNECT_WAIT: Duration = Duration::from_millis(200);
+/// How long it waits for the copies that it has asked, once there is no other.
+const LAST_WAIT: Duration = Duration::from_millis(500);
+
+/// Where the copies of a volume are under one epoch.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct VolumeMap {
+    pub(crate) epoch: u64,
+    pub(crate) history: History,
+    /// The nodes that answer, with their addresses.
+    nodes: Vec<(Identity, String)>,
+    /// The members of each group, and its last record so far.
+    pub(crate) groups: Vec<(NodeSet, Lsn)>,
+}
+
+impl Remote {
+    /// `None` during a recovery.
+    pub(crate) fn map(&self, volume: &EmbeddedVolume) -> Option<VolumeMap> {
+        let Phase::Writing(roster) = &*self.phase.lock() else {
+            return None;
+        };
+        let (members, heard) = (self.client.members().1, self.responsive());
+        let answering = members.iter().filter(|it| heard.contains(it.identity.node));
+        let writer = volume.writer.lock();
+        let group = |pg| (writer.recipients(PgId(pg)), writer.tail(PgId(pg)));
+        (writer.epoch() == roster.manifest.epoch).then(|| VolumeMap {
+            epoch: writer.epoch(),
+            history: roster.manifest.history.clone(),
+            nodes: answering
+                .map(|it| (it.identity, it.endpoint.address.clone()))
+                .collect(),
+            groups: (0..writer.pgs() as u32).map(group).collect(),
+        })
+    }
+}
+
+impl NodeClient {
+    /// Connects to the nodes of a map, and drops the links to all others.
+    pub(crate) fn follow(&self, dialer: &Dialer, map: &VolumeMap) {
+        let (known, mut new) = (self.members().1, Vec::new());
+        let route = |(identity, address): &(Identity, String)| {
+            let same = known.iter().find(|it| it.endpoint.address == *address);
+            let endpoint = same.map(|it| it.endpoint.clone()).unwrap_or_else(|| {
+                let endpoint = Arc::new(Endpoint::for_reads(dialer, address, &self.calls));
+                new.push(endpoint.clone());
+                endpoint
+            });
+            let identity = *identity;
+            Route { identity, endpoint }
+        };
+        let members = map.nodes.iter().map(route).collect();
+        self.routes.write().members = members;
+        let links = || {
+            new.iter()
+                .flat_map(|it| [it.link(Lane::Read), it.link(Lane::Bulk)])
+        };
+        let begun = Instant::now();
+        while links().any(|it| it.state() == LinkState::Connecting)
+            && begun.elapsed() < CONNECT_WAIT
+        {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    }
+
+    /// Drops all links.
+    pub(crate) fn disconnect(&self) {
+        self.routes.write().members = Arc::default();
+    }
+
+    /// Pages of one group, in their order. Each copy is asked once at most, when the one before it is late or has failed.
+    ///
+    /// The result ends before the first page that no copy has given.
+    pub(crate) fn read_pages(
+        &self,
+        pages: &[PageId],
+        point: ReadPoint,
+        copies: NodeSet,
+    ) -> Vec<Page> {
+        let (members, (read, call)) = (self.members().1, self.calls.begin_read());
+        let connected = members.iter().filter(|it| it.is_up(Lane::Read));
+        let mut unasked = copies.intersection(connected.map(|it| it.identity.node).collect());
+        let (mut found, mut awaited): (Vec<Option<Page>>, _) =
+            (vec![None; pages.len()], NodeSet::EMPTY);
+        let mut sent = Vec::new();
+        while found.iter().any(Option::is_none) && !unasked.union(awaited).is_empty() {
+            let (next, hedge_us) =
+                next_copy(&mut self.router.lock(), unasked, &mut { NodeSet::EMPTY });
+            if let Some(node) = next {
+                (unasked, awaited) = (unasked.without(node), awaited.with(node));
+                sent.push((node, Instant::now()));
+                for (&page, _) in pages.iter().zip(&found).filter(|(_, it)| it.is_none()) {
+                    if let Ok(body) = Body::new(&ToNode::Read { read, page, point }) {
+                        self.ask(NodeSet::one(node), (Lane::Read, false), &body);
+                    }
+                }
+            }
+            let patience = next.map_or(LAST_WAIT, |_| Duration::from_micros(hedge_us));
+            while found.iter().any(Option::is_none) {
+                match call.answers.recv_timeout(patience) {
+                    Ok((node, ToInstance::Page { page: Ok(page), .. })) => {
+                        self.note_latency(Lane::Read, node, &std::mem::take(&mut sent));
+                        if let Some(at) = pages.iter().position(|id| *id == page.id()) {
+                            found[at] = Some(Arc::unwrap_or_clone(page));
+                        }
+                    }
+                    Ok((node, _)) if awaited.contains(node) => {
+                        self.router.lock().on_error(node);
+                        awaited.remove(node);
+                        break;
+                    }
+                    Ok(_) => {}
+                    Err(_) => {
+                        awaited = next.map_or(NodeSet::EMPTY, |_| awaited);
+                        break;
+                    }
+                }
+            }
+        }
+        found.into_iter().map_while(|page| page).collect()
+    }
+}

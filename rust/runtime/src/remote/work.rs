@@ -1,0 +1,179 @@
+//! Requests for the worker threads of a storage server. `storage_node` runs them.
+
+use std::time::{Duration, Instant};
+
+use aurora_node::Seed;
+use aurora_node::wire::{self, Call, Called};
+use aurora_page::{Lsn, ObjectId, PageId};
+use aurora_redo::{BlobId, History, PgId};
+use aurora_scan::WirePartial;
+use aurora_store::{CommitPoint, NodeFile};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::error::Error;
+use crate::remote::client::Route;
+pub(crate) use crate::remote::endpoint::Lane;
+use crate::remote::{Remote, TICK};
+
+/// A request is repeated after this long, because it may have been lost.
+const REPEAT_AFTER: Duration = Duration::from_secs(5);
+const WORK_LIMIT: Duration = Duration::from_secs(300);
+
+/// The result of each is a `Result` with the type that it names, or with the text of the node's error.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Work {
+    /// Runs a plan over some extents: [`Folded`].
+    Fold(Fold),
+    /// See `NodeStore::records_in`: the records, and the LSN up to which they are complete.
+    Records {
+        state: Needs,
+        range: (Lsn, Lsn),
+        histories: Vec<History>,
+        max_bytes: u64,
+    },
+    /// Flushes the node, and keeps its layers readable under the number `seal`: [`SealedLayers`].
+    Seal { state: Needs, seal: u64 },
+    /// A part of one of those layers: [`Bytes`].
+    Read {
+        seal: u64,
+        layer: usize,
+        offset: u64,
+        length: u32,
+    },
+    /// Ends a seal: `()`.
+    Unseal(u64),
+    /// The file of a blob, after its digest was checked: [`Bytes`].
+    Blob { blob: BlobId },
+    /// A file of the node has failed its checksums: `()`.
+    ReportCorruption,
+    /// A piece of a file for a new node: `()`.
+    Put {
+        file: NodeFile,
+        offset: u64,
+        bytes: Bytes,
+    },
+    /// Makes those files the node's data: `()`.
+    Adopt(Seed),
+}
+
+/// The epoch that a node must have installed, and how far it must have each of some groups [21].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Needs {
+    pub(crate) epoch: u64,
+    pub(crate) groups: Vec<(PgId, Lsn)>,
+}
+
+/// A part of a parallel query.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Fold {
+    /// The group of the extents comes first. The others are those in which long values may lie.
+    pub(crate) state: Needs,
+    pub(crate) at: Lsn,
+    pub(crate) table: ObjectId,
+    pub(crate) job: Bytes,
+    pub(crate) extents: Vec<Extent>,
+}
+
+/// The pages of an extent that are in use.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Extent {
+    pub(crate) number: u64,
+    pub(crate) first: PageId,
+    pub(crate) bits: u64,
+    /// None of them has a record between this LSN and the read point. It tells the node whether its cache is current.
+    pub(crate) changed: Lsn,
+}
+
+/// The result of a [`Fold`].
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Folded {
+    /// How many of the extents it covers. A node stops early if the result grows large.
+    pub(crate) extents: usize,
+    pub(crate) partial: WirePartial,
+    pub(crate) pages: u64,
+    pub(crate) pages_cached: u64,
+    pub(crate) bytes_scanned: u64,
+}
+
+/// `aurora_store::Sealed`, with the name and the length of each layer.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SealedLayers {
+    pub(crate) layers: Vec<(String, u64)>,
+    pub(crate) blobs: Vec<BlobId>,
+    pub(crate) floor: Lsn,
+    pub(crate) floor_commit: Option<CommitPoint>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Bytes(#[serde(with = "aurora_page::wire::bytes")] pub(crate) Vec<u8>);
+
+impl Work {
+    pub(crate) fn call(&self) -> Result<Call, Error> {
+        let encoded = wire::encode(self, Vec::new());
+        encoded.map(Call::Work).map_err(Error::corrupt)
+    }
+}
+
+/// The result of work. `None` if the node has refused it, and another node may do it.
+pub(crate) fn result_of<T: DeserializeOwned>(called: &Called) -> Option<Result<T, String>> {
+    match called {
+        Called::Done(bytes) => Some(wire::decode(bytes).unwrap_or_else(|it| Err(it.to_string()))),
+        Called::Promised(_) | Called::Refused => None,
+    }
+}
+
+impl Remote {
+    /// Has one node do some work, and waits for it.
+    pub(crate) fn work<T: DeserializeOwned>(&self, node: &Route, work: &Work) -> Result<T, Error> {
+        let done = self.work_at_all(std::slice::from_ref(node), work)?.pop();
+        done.ok_or_else(|| self.unavailable("no node was asked"))
+    }
+
+    /// The same on several nodes at once. It fails if one of them does.
+    pub(crate) fn work_at_all<T: DeserializeOwned>(
+        &self,
+        nodes: &[Route],
+        work: &Work,
+    ) -> Result<Vec<T>, Error> {
+        let (call, mut exchange, begun) = (work.call()?, self.client.exchange(), Instant::now());
+        let mut results: Vec<Option<T>> = nodes.iter().map(|_| None).collect();
+        let failed = |at: usize, fault: &str| {
+            let address = &nodes[at].endpoint.address;
+            self.unavailable(format!("the node at {address} {fault}"))
+        };
+        // A second Adopt would be refused, possibly before the first is answered.
+        let (mut sent, is_repeatable) = (None::<Instant>, !matches!(work, Work::Adopt(_)));
+        while results.iter().any(Option::is_none) {
+            let is_due = sent.is_none_or(|it| is_repeatable && it.elapsed() >= REPEAT_AFTER);
+            for at in (0..nodes.len()).filter(|at| results[*at].is_none()) {
+                let (route, link) = (&nodes[at], nodes[at].endpoint.link(Lane::Bulk));
+                // An Adopt holds the whole server, so that no heartbeat is answered meanwhile.
+                let is_silent = is_repeatable && route.endpoint.report(self.silent_after).is_none();
+                if is_silent || route.endpoint.fault().is_some() || begun.elapsed() > WORK_LIMIT {
+                    return Err(failed(at, "does not answer; check it and the network"));
+                }
+                if is_due && (sent.is_none() || link.is_idle()) {
+                    exchange.send(route, Lane::Bulk, call.clone(), at);
+                }
+            }
+            sent = is_due.then(Instant::now).or(sent);
+            if let Some((at, called)) = exchange.next(TICK) {
+                let refused = || failed(at, "has changed meanwhile, or is overloaded; try again");
+                let result = result_of(&called).ok_or_else(refused)?;
+                results[at] = Some(result.map_err(|it| failed(at, &format!("has failed: {it}")))?);
+            }
+            if self.is_closing() {
+                return Err(Error::Closed);
+            }
+        }
+        Ok(results.into_iter().flatten().collect())
+    }
+
+    /// Sends work whose result does not matter.
+    pub(crate) fn tell(&self, node: &Route, work: &Work) {
+        if let Ok(call) = work.call() {
+            self.client.exchange().send(node, Lane::Bulk, call, ());
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! A member of a distributed cluster reads pages from the storage nodes itself, and sends its queries to them.
+//!
+//! The owner gives it a map of the volume, with the last record of each group. The feed keeps those current, so each
+//! read can say how complete a copy must be [21]. What the nodes do not give, the owner does.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_engine::{LeafWalk, MtrUpdate, Run, Table};
+use aurora_node::ReadPoint;
+use aurora_page::{Geometry, Lsn, Page, PageId};
+use aurora_proto::NodeSet;
+use aurora_redo::PgId;
+use aurora_scan::{Job, ScanError};
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+
+use crate::error::Error;
+use crate::query::fold::Failed;
+use crate::query::head::Head;
+use crate::query::on_servers::Servers;
+use crate::query::ordered::Walk;
+use crate::query::pushdown::{Estimate, Returns};
+use crate::query::spill::{Scanned, Spill};
+use crate::query::stats::ScanReport;
+use crate::remote::client::NodeClient;
+use crate::remote::reader::VolumeMap;
+use crate::shared::member::{Core, Member};
+use crate::shared::message::Call;
+use crate::volume::change_clock::ChangeClock;
+
+/// The map is fetched again after this long, because nodes come and go.
+const MAP_LASTS: Duration = Duration::from_secs(2);
+
+type Interrupt<'i> = &'i dyn Fn() -> bool;
+
+/// See the module.
+pub(super) struct DirectReads {
+    pub client: NodeClient,
+    changes: ChangeClock,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// Counts the gaps and branches of the feed. A map from before one of them lacks records.
+    restarts: u64,
+    map: Option<(Arc<VolumeMap>, Instant)>,
+    /// The last record of each group in the feed since then.
+    tails: FxHashMap<PgId, Lsn>,
+}
+
+fn group_of(geometry: Geometry, page: PageId) -> PgId {
+    PgId(geometry.segment_of(page) as u32)
+}
+
+impl DirectReads {
+    pub fn new() -> DirectReads {
+        DirectReads {
+            client: NodeClient::default(),
+            changes: ChangeClock::new(Lsn::NONE),
+            state: Mutex::default(),
+        }
+    }
+
+    /// The feed goes on after `at`.
+    pub fn restart(&self, at: Lsn) {
+        let mut state = self.state.lock();
+        *state = State {
+            restarts: state.restarts + 1,
+            ..State::default()
+        };
+        self.changes.mark_all(at);
+    }
+
+    /// Notes an MTR, before it can be a read point.
+    pub fn follow(&self, geometry: Geometry, update: &MtrUpdate) {
+        let mut state = self.state.lock();
+        for (page, lsn) in update.pages() {
+            state.tails.insert(group_of(geometry, page), lsn);
+            self.changes.mark(&[page], lsn);
+        }
+    }
+
+    /// The members of a group, and how far they must be complete for a read.
+    fn locate(&self, epoch: u64, pg: PgId, at: Lsn) -> (NodeSet, Lsn) {
+        let state = self.state.lock();
+        // The tails belong to the present map, which may be newer than the caller's.
+        let map = state.map.as_ref().filter(|(map, _)| map.epoch == epoch);
+        let group = map.and_then(|(map, _)| map.groups.get(pg.0 as usize));
+        let followed = state.tails.get(&pg).copied().unwrap_or_default();
+        group.map_or((NodeSet::EMPTY, at), |(members, tail)| {
+            (*members, followed.max(*tail).min(at))
+        })
+    }
+}
+
+impl Core {
+    /// The map for a read at `at`, if the nodes can serve that. With `newest`, one that has the groups up to it.
+    fn map_for(
+        &self,
+        (at, newest): (Lsn, PgId),
+        interrupt: Interrupt<'_>,
+    ) -> Result<Option<(&DirectReads, Arc<VolumeMap>)>, Error> {
+        let (Some(direct), Some(locator)) = (&self.direct, &self.seeker.locator) else {
+            return Ok(None);
+        };
+        if at > self.vdl() {
+            return Ok(None);
+        }
+        let state = direct.state.lock();
+        let is_good = |(map, since): &(Arc<VolumeMap>, Instant)| {
+            since.elapsed() < MAP_LASTS && (newest.0 as usize) < map.groups.len()
+        };
+        let (known, restarts) = (state.map.clone().filter(is_good), state.restarts);
+        drop(state);
+        let map = match known {
+            Some((map, _)) => map,
+            None => {
+                let Some(map) = self.ask::<Option<VolumeMap>>(&Call::Map, interrupt)? else {
+                    return Ok(None);
+                };
+                let map = Arc::new(map);
+                direct.client.follow(&locator.dialer, &map);
+                let mut state = direct.state.lock();
+                if state.restarts != restarts {
+                    return Ok(None);
+                }
+                state.map = Some((map.clone(), Instant::now()));
+                map
+            }
+        };
+        // The nodes read on the timeline of the map's epoch.
+        let is_same =
+            map.history == self.link.lock().history && map.history.origin_of(at).is_some();
+        Ok(is_same.then_some((direct, map)))
+    }
+
+    /// The first of these pages and some that follow, from the nodes. It is empty if they do not give the first.
+    pub(super) fn read_directly(
+        &self,
+        pages: &[PageId],
+        at: Lsn,
+        interrupt: Interrupt<'_>,
+    ) -> Result<Vec<Page>, Error> {
+        let group = |page: &PageId| group_of(self.volume.geometry, *page);
+        // The owner's own member finds the pages in the sequencer's pool, which needs them for the commit.
+        let is_owner = self.owner.lock().is_some();
+        let of_first = pages.chunk_by(|a, b| group(a) == group(b)).next();
+        let Some(pages @ [first, ..]) = of_first.filter(|_| !is_owner) else {
+            return Ok(Vec::new());
+        };
+        let Some((direct, map)) = self.map_for((at, group(first)), interrupt)? else {
+            return Ok(Vec::new());
+        };
+        let ((copies, need), epoch) = (direct.locate(map.epoch, group(first), at), map.epoch);
+        Ok(direct
+            .client
+            .read_pages(pages, ReadPoint { at, need, epoch }, copies))
+    }
+}
+
+impl Head for Member {
+    fn geometry(&self) -> Geometry {
+        self.core.volume.geometry
+    }
+
+    fn map_at(&self, page: PageId, at: Lsn, interrupt: Interrupt<'_>) -> Result<Arc<Page>, Error> {
+        self.run(interrupt, |engine| engine.page_at(page, at))
+    }
+
+    fn extent_runs(
+        &self,
+        table: &Arc<Table>,
+        at: Lsn,
+        interrupt: Interrupt<'_>,
+    ) -> Result<Vec<Run>, Error> {
+        self.run(interrupt, |engine| engine.extents_of(table, at))
+    }
+}
+
+impl Member {
+    /// Whether its cluster is distributed, so that it reaches the storage nodes itself.
+    pub fn is_distributed(&self) -> bool {
+        self.core.direct.is_some()
+    }
+
+    /// See [`crate::Cluster::estimate`].
+    ///
+    /// # Errors
+    /// As [`Member::run`].
+    pub fn estimate(
+        &self,
+        walk: (LeafWalk, Walk<'_>),
+        returns: Returns,
+        interrupt: Interrupt<'_>,
+    ) -> Result<Estimate, Error> {
+        Estimate::of(self, &self.core.instance, walk, returns, interrupt)
+    }
+
+    /// See [`crate::Cluster::scan`]. `None` if the nodes cannot run the plan.
+    ///
+    /// # Errors
+    /// As [`crate::Cluster::scan`].
+    pub fn scan(
+        &self,
+        source: (&Arc<Table>, Option<&BTreeSet<u64>>),
+        job: &Arc<Job>,
+        at: Lsn,
+        (interrupt, tell): (Interrupt<'_>, &(dyn Fn(u64, u64) + Sync)),
+    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
+        self.wait_durable(at, interrupt)?;
+        let (parts, geometry) = (self.used_pages(source, at, interrupt)?, self.geometry());
+        let newest = parts.iter().map(|it| group_of(geometry, it.first)).max();
+        let Some((direct, map)) = self
+            .core
+            .map_for((at, newest.unwrap_or_default()), interrupt)?
+        else {
+            return Ok(Ok(None));
+        };
+        let servers = Servers {
+            client: &direct.client,
+            geometry,
+            epoch: map.epoch,
+            at,
+            changes: &direct.changes,
+            locate: &|pg| direct.locate(map.epoch, pg, at),
+            slow: NodeSet::EMPTY,
+            spill: &|| Spill::temporary(job),
+        };
+        Failed::split(servers.scan((source.0.id, &parts), job, (interrupt, tell)))
+    }
+}

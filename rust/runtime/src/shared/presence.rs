@@ -1,0 +1,54 @@
+//! What the owner of a shared cluster publishes outside the links: its position [18], and the numbers of members.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use crate::io::members_file::{MembersFile, member_number};
+
+/// See the module.
+pub(super) enum Presence {
+    /// All members map it.
+    File(MembersFile),
+    /// In a distributed cluster only the member in the owner's process sees it. The others ask before each transaction.
+    Local {
+        position: AtomicU64,
+        /// It starts at a random number, because members keep theirs under later owners.
+        members: AtomicU64,
+    },
+}
+
+impl Presence {
+    /// A member that has followed the feed up to this position has every acknowledged commit.
+    #[inline]
+    pub fn position(&self) -> u64 {
+        match self {
+            Presence::File(file) => file.position(),
+            Presence::Local { position, .. } => position.load(Ordering::Acquire),
+        }
+    }
+
+    /// Raises the position, and returns it.
+    pub fn advance(&self) -> u64 {
+        match self {
+            Presence::File(file) => file.advance(),
+            Presence::Local { position, .. } => position.fetch_add(1, Ordering::AcqRel) + 1,
+        }
+    }
+
+    /// A number for a new member.
+    pub fn next_member(&self) -> u32 {
+        match self {
+            Presence::File(file) => file.next_member(),
+            Presence::Local { members, .. } => {
+                member_number(members.fetch_add(1, Ordering::AcqRel))
+            }
+        }
+    }
+
+    /// See [`MembersFile::swap_holders`]. No lock outlives the owner of a distributed cluster.
+    pub fn swap_holders(&self, holders: &[u32]) -> Vec<u32> {
+        match self {
+            Presence::File(file) => file.swap_holders(holders),
+            Presence::Local { .. } => Vec::new(),
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! A storage server's part of a parallel query. It has the scan cache and the kernels of an embedded cluster.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use aurora_engine::{OverflowReader, Stop};
+use aurora_net::NodeView;
+use aurora_page::{Lsn, OverflowRef, PageId};
+use aurora_scan::{Job, Partial};
+use aurora_store::ColumnChoice;
+use parking_lot::Mutex;
+
+use crate::error::Error;
+use crate::query::fold::{Failed, Folder};
+use crate::remote::work::{Extent, Fold, Folded};
+use crate::scan_cache::ScanCache;
+use crate::scan_cache::extent::{Changes, ScanPoint, UsedPages};
+
+/// A result is sent when it has about this size, and the instance asks for the rest.
+const RESULT_BYTES: usize = 4 << 20;
+
+pub(super) struct Scanner {
+    cache: ScanCache,
+    cache_bytes: usize,
+    /// The last plan and its read point, with its number in the cache. The tasks of one query share them.
+    last: Mutex<Option<LastScan>>,
+}
+
+struct LastScan {
+    encoded: Vec<u8>,
+    at: Lsn,
+    job: Arc<Job>,
+    number: u64,
+}
+
+impl Changes for Extent {
+    fn newest(&self, _: PageId) -> Lsn {
+        self.changed
+    }
+
+    fn durable(&self) -> Lsn {
+        Lsn::MAX
+    }
+}
+
+impl Scanner {
+    pub(super) fn new(cache_bytes: u64) -> Scanner {
+        Scanner {
+            cache: ScanCache::default(),
+            cache_bytes: usize::try_from(cache_bytes).unwrap_or(usize::MAX),
+            last: Mutex::default(),
+        }
+    }
+
+    /// `None` if the node's copy is not complete for the read point [21], or the plan is not valid.
+    pub(super) fn fold(&self, view: &NodeView, task: &Fold) -> Option<Result<Folded, String>> {
+        let has = |extent: &Extent| view.complete.contains(&view.store.group_of(extent.first));
+        let (job, number) = self.begin(task).filter(|_| task.extents.iter().all(has))?;
+        let folded = self.fold_extents(view, task, (&job, number));
+        Some(folded.map_err(|error| error.to_string()))
+    }
+
+    fn begin(&self, task: &Fold) -> Option<(Arc<Job>, u64)> {
+        let mut last = self.last.lock();
+        if (last.as_ref()).is_none_or(|it| it.at != task.at || it.encoded != task.job.0) {
+            *last = Some(LastScan {
+                job: Job::decode(&task.job.0)?.into(),
+                encoded: task.job.0.clone(),
+                at: task.at,
+                number: self.cache.begin(self.cache_bytes),
+            });
+        }
+        last.as_ref().map(|it| (it.job.clone(), it.number))
+    }
+
+    fn fold_extents(
+        &self,
+        view: &NodeView,
+        task: &Fold,
+        (job, scan): (&Arc<Job>, u64),
+    ) -> Result<Folded, Failed> {
+        let (cache, table, at) = (&self.cache, task.table, task.at);
+        let (folder, mut partial) = (Folder { cache, job, table }, Partial::new(job.clone()));
+        let (mut extents, mut pages, mut pages_read, mut bytes_scanned) = (0, 0, 0, 0);
+        for extent in &task.extents {
+            let Extent {
+                number,
+                first,
+                bits,
+                ..
+            } = *extent;
+            let used = UsedPages {
+                extent: number,
+                first,
+                bits,
+            };
+            let point = ScanPoint {
+                volume: extent,
+                history: &view.history,
+                at,
+                scan,
+                job: Some(job),
+            };
+            let read = |missing: &[PageId], choice: Option<Arc<dyn ColumnChoice>>| {
+                let mut found = Vec::new();
+                let mut take = |page| {
+                    found.push(page);
+                    ControlFlow::Continue(())
+                };
+                (view.store).scan_pages(
+                    missing,
+                    (at, &view.history),
+                    choice.as_deref(),
+                    &mut take,
+                )?;
+                pages_read += missing.len() as u64;
+                Ok::<_, Error>(found)
+            };
+            let cached = match cache.get(number, scan) {
+                Some(kept) if kept.serves(used, &point) => kept,
+                kept => cache.renew(used, kept.as_ref(), &point, read)?,
+            };
+            let mut long = |reference| read_long(view, reference, at);
+            bytes_scanned += folder.fold((number, &cached), &mut partial, &mut long)?;
+            (extents, pages) = (extents + 1, pages + u64::from(bits.count_ones()));
+            if partial.is_over(RESULT_BYTES) {
+                break;
+            }
+        }
+        Ok(Folded {
+            extents,
+            partial: partial.into_wire(),
+            pages,
+            pages_cached: pages - pages_read,
+            bytes_scanned,
+        })
+    }
+}
+
+/// A long value, if all of its pages are in groups that the node has.
+fn read_long(view: &NodeView, reference: OverflowRef, at: Lsn) -> Result<Vec<u8>, String> {
+    let read = OverflowReader::new(reference, at).read_from(|page| {
+        let has = view.complete.contains(&view.store.group_of(page));
+        let found = has.then(|| view.store.materialise(page, at, &view.history).ok());
+        found
+            .flatten()
+            .map(Arc::new)
+            .ok_or(Stop::NeedPage { page, at })
+    });
+    read.map_err(|_| "the node does not have a long value".into())
+}

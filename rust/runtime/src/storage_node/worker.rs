@@ -1,0 +1,165 @@
+//! Runs the requests for a storage server's worker threads.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use aurora_net::{LocalNode, NodeView, Worker};
+use aurora_node::wire;
+use aurora_redo::BlobId;
+use aurora_store::{Sealed, SealedFile};
+use parking_lot::Mutex;
+use serde::Serialize;
+
+use crate::remote::work::{Bytes, Needs, SealedLayers, Work};
+use crate::storage_node::fold::Scanner;
+
+/// A seal keeps deleted layers on disk. One that a writer has forgotten ends with its epoch, or after so many newer ones.
+const SEALS_MAX: usize = 8;
+const READ_BYTES_MAX: u32 = 64 << 20;
+
+/// `None` refuses the request, and an error is reported to the caller.
+type Done<T> = Option<Result<T, String>>;
+
+pub(super) struct NodeWorker {
+    scanner: Scanner,
+    /// The epoch, the number and the files of each seal, oldest first.
+    seals: Mutex<VecDeque<(u64, u64, Arc<Sealed>)>>,
+}
+
+impl Worker for NodeWorker {
+    fn run(&self, node: &LocalNode<'_>, request: &[u8]) -> Option<Vec<u8>> {
+        match wire::decode(request).ok()? {
+            Work::Fold(fold) => {
+                let view = self.view(node, &fold.state)?;
+                encode(self.scanner.fold(&view, &fold))
+            }
+            Work::Records {
+                state,
+                range,
+                histories,
+                max_bytes,
+            } => encode(self.read(node, &state, |view| {
+                Some(text(
+                    view.store
+                        .records_in(range.0, range.1, &histories, max_bytes),
+                ))
+            })),
+            Work::Seal { state, seal } => encode(self.read(node, &state, |view| {
+                node.flush()?;
+                Some(self.seal(view, (state.epoch, seal)))
+            })),
+            Work::Read {
+                seal,
+                layer,
+                offset,
+                length,
+            } => {
+                let seals = self.seals.lock();
+                let file = seals
+                    .iter()
+                    .find(|it| it.1 == seal)?
+                    .2
+                    .layers
+                    .get(layer)?
+                    .clone();
+                drop(seals);
+                encode((length <= READ_BYTES_MAX).then(|| read_at(&file, offset, length.into())))
+            }
+            Work::Unseal(seal) => {
+                self.seals.lock().retain(|it| it.1 != seal);
+                encode(Some(Ok(())))
+            }
+            Work::Blob { blob } => encode(read_blob(node, blob)),
+            Work::ReportCorruption => {
+                node.report_corruption();
+                encode(Some(Ok(())))
+            }
+            Work::Put {
+                file,
+                offset,
+                bytes,
+            } => encode(node.receive(file, offset, &bytes.0).map(text)),
+            Work::Adopt(seed) => encode(node.adopt(&seed).map(text)),
+        }
+    }
+}
+
+impl NodeWorker {
+    pub(super) fn new(cache_bytes: u64) -> NodeWorker {
+        NodeWorker {
+            scanner: Scanner::new(cache_bytes),
+            seals: Mutex::default(),
+        }
+    }
+
+    fn view(&self, node: &LocalNode<'_>, state: &Needs) -> Option<NodeView> {
+        let view = node.view(state.epoch, &state.groups)?;
+        self.seals.lock().retain(|it| it.0 == state.epoch);
+        Some(view)
+    }
+
+    /// Reads the store if the node has all groups of `state`, before and afterwards. A group may move away meanwhile.
+    fn read<T>(
+        &self,
+        node: &LocalNode<'_>,
+        state: &Needs,
+        read: impl FnOnce(&NodeView) -> Done<T>,
+    ) -> Done<T> {
+        let complete = || {
+            self.view(node, state)
+                .filter(|it| it.complete.len() == state.groups.len())
+        };
+        let done = read(&complete()?);
+        complete().and(done)
+    }
+
+    fn seal(&self, view: &NodeView, (epoch, number): (u64, u64)) -> Result<SealedLayers, String> {
+        let mut seals = self.seals.lock();
+        // A repeated request must get the same layers.
+        let sealed = match seals.iter().find(|it| it.1 == number) {
+            Some((.., sealed)) => sealed.clone(),
+            None => {
+                let sealed = Arc::new(text(view.store.sealed())?);
+                if seals.len() == SEALS_MAX {
+                    seals.pop_front();
+                }
+                seals.push_back((epoch, number, sealed.clone()));
+                sealed
+            }
+        };
+        Ok(SealedLayers {
+            layers: sealed
+                .layers
+                .iter()
+                .map(|it| (it.name.clone(), it.bytes))
+                .collect(),
+            blobs: sealed.blobs.clone(),
+            floor: sealed.floor,
+            floor_commit: sealed.floor_commit,
+        })
+    }
+}
+
+fn read_blob(node: &LocalNode<'_>, blob: BlobId) -> Done<Bytes> {
+    let store = node.store()?;
+    let checked = || {
+        let file = text(store.sealed_blob(blob))?;
+        text(store.check_blob(blob))?;
+        read_at(&file, 0, file.bytes)
+    };
+    Some(checked())
+}
+
+fn read_at(file: &SealedFile, offset: u64, length: u64) -> Result<Bytes, String> {
+    let mut bytes = vec![0; length as usize];
+    text(file.file.read_exact_at(&mut bytes, offset))?;
+    Ok(Bytes(bytes))
+}
+
+pub(super) fn text<T>(result: Result<T, impl ToString>) -> Result<T, String> {
+    result.map_err(|error| error.to_string())
+}
+
+fn encode<T: Serialize>(done: Done<T>) -> Option<Vec<u8>> {
+    wire::encode(&done?, Vec::new()).ok()
+}

@@ -1,0 +1,121 @@
+//! Jobs and partial results on their way between an instance and a storage node in another process.
+//!
+//! A job travels unbound, and the node binds it again. What is computed from finished groups stays at the instance.
+
+use aurora_page::{Schema, wire};
+use serde::{Deserialize, Serialize};
+
+use crate::error::ScanError;
+use crate::eval::semi_join::{BoundSemi, SemiJoin};
+use crate::execute::fold::{Counters, Job, Partial, RowOrder};
+use crate::execute::spill::decode_row;
+use crate::expr::{Aggregate, AggregateFunction, BoundExpr, Expr};
+use crate::plan::{Output, Plan};
+
+#[derive(Serialize, Deserialize)]
+struct WireJob {
+    schema: Schema,
+    filter: Vec<Expr>,
+    semi: Vec<SemiJoin>,
+    /// The keys of groups, or the columns of rows.
+    keys: Vec<Expr>,
+    /// `None` if no groups are made.
+    aggregates: Option<Vec<(AggregateFunction, Option<Expr>)>>,
+    order: Option<RowOrder>,
+    memory_max: usize,
+}
+
+/// The groups or rows of a partial result, in the form of a spill file.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct WirePartial {
+    counters: Counters,
+    /// Each is its length in four bytes, and then its bytes.
+    #[serde(with = "wire::bytes")]
+    rows: Vec<u8>,
+}
+
+impl Job {
+    /// The bytes from which [`Job::decode`] makes a job with the same partial results.
+    pub fn encode(&self) -> Option<Vec<u8>> {
+        let plan = self.plan();
+        let unbound = |all: &[BoundExpr]| all.iter().map(|it| it.expr().clone()).collect();
+        let aggregates = plan.aggregates.iter().map(|aggregate| {
+            let input = aggregate.input.map(|at| plan.inputs[at].expr().clone());
+            (aggregate.function, input)
+        });
+        let job = WireJob {
+            schema: plan.schema.clone(),
+            filter: unbound(&plan.filter),
+            semi: plan.semi.iter().map(BoundSemi::unbound).collect(),
+            keys: unbound(&plan.keys),
+            aggregates: plan.groups.then(|| aggregates.collect()),
+            // Groups are sorted when they are complete.
+            order: self.order().filter(|_| !plan.groups).cloned(),
+            memory_max: self.memory_max(),
+        };
+        postcard::to_stdvec(&job).ok()
+    }
+
+    /// The job of these bytes, or `None` if they are not a valid one.
+    pub fn decode(bytes: &[u8]) -> Option<Job> {
+        let job: WireJob = postcard::from_bytes(bytes).ok()?;
+        let mut sorted_by = job.order.iter().flat_map(|order| &order.by);
+        if sorted_by.any(|(column, _)| *column >= job.keys.len()) {
+            return None;
+        }
+        let mut names = (0_usize..).map(|number| number.to_string());
+        let keys = names.by_ref().take(job.keys.len()).zip(job.keys).collect();
+        let output = match job.aggregates {
+            None => Output::Rows(keys),
+            Some(all) => {
+                let all = all.into_iter();
+                let all = all.map(|(function, of)| Aggregate { function, of });
+                let aggregates = names.zip(all).collect();
+                Output::Groups { keys, aggregates }
+            }
+        };
+        let plan = Plan {
+            filter: job.filter,
+            semi: job.semi,
+            output,
+        };
+        let bound = plan.bind(&job.schema).ok()?;
+        Some(Job::new(bound, job.order, job.memory_max))
+    }
+}
+
+impl Partial {
+    /// The form in which it is sent.
+    pub fn into_wire(mut self) -> WirePartial {
+        let mut rows = Vec::new();
+        let Ok(()) = self.give_away(|_, row| {
+            rows.extend((row.len() as u32).to_le_bytes());
+            rows.extend_from_slice(row);
+            Ok::<_, std::convert::Infallible>(())
+        });
+        let counters = self.counters;
+        WirePartial { counters, rows }
+    }
+
+    /// Merges a partial result of the same job.
+    ///
+    /// # Errors
+    /// Bytes that are no such result; as [`Partial::merge`].
+    pub fn merge_wire(&mut self, other: &WirePartial) -> Result<(), ScanError> {
+        let (job, mut rest) = (self.job.clone(), &other.rows[..]);
+        while !rest.is_empty() {
+            let next = rest.split_first_chunk().and_then(|(length, rest)| {
+                rest.split_at_checked(u32::from_le_bytes(*length) as usize)
+            });
+            let malformed = || ScanError::Long("a storage node sent a malformed result".into());
+            let row;
+            (row, rest) = next.ok_or_else(malformed)?;
+            match job.plan().is_grouped() {
+                true => self.take_back(row)?,
+                false => self.keep(&job, decode_row(job.types().iter().copied(), row)?),
+            }
+        }
+        self.counters.add(&other.counters);
+        self.check_memory(&job)
+    }
+}

@@ -1,0 +1,147 @@
+"""Backups, restores and clones, from and to distributed clusters."""
+
+from __future__ import annotations
+
+import datetime as dt
+from pathlib import Path
+
+import pyarrow as pa
+import pytest
+
+import aurora_engine as au
+from aurora_engine import exceptions as ex
+from aurora_engine.cli import main
+from tests.distributed.deployment import (
+    NAMES,
+    Deployment,
+    check_wide,
+    fill_wide,
+    insert,
+    keys,
+    wait_for_event,
+    wait_until_whole,
+)
+from tests.s3 import S3
+from tests.support import PATIENCE_S
+
+LOADED = 30_000
+
+
+def load(db: au.Cluster, name: str = "big") -> None:
+    db.load(name, pa.table({"id": range(LOADED), "text": [f"{n * n:040}" for n in range(LOADED)]}), key="id")
+
+
+def check_loaded(db: au.Cluster, name: str = "big") -> None:
+    found = db.sql(f"SELECT count(*) FROM {name} WHERE text::bigint = id::bigint * id").to_list()
+    assert found == [(LOADED,)]
+
+
+def test_a_backup_outlives_its_node_and_its_writer(cluster: Deployment, s3: S3, tmp_path: Path) -> None:
+    url = s3.url("shop")
+    db = cluster.open(backup=url, segment_bytes=4 << 20)
+    load(db)
+    fill_wide(db)
+    insert(db, range(5))
+    db.snapshot("five")
+    db.backup.base()
+    cluster.kill("az1-a")
+    insert(db, range(5, 10))
+    load(db, "later")
+    db.backup_now()
+    db.close()
+    db = cluster.open()
+    insert(db, range(10, 15))
+    db.backup_now()
+    db.close()
+    cluster.kill(*NAMES[1:])
+
+    with au.verify(url) as report:
+        assert report.ok, report
+    with au.restore(url, tmp_path / "latest") as restored:
+        assert keys(restored) == list(range(15))
+        check_wide(restored)
+        check_loaded(restored)
+        check_loaded(restored, "later")
+    with au.restore(url, memory=True, at="five") as restored:
+        assert keys(restored) == list(range(5))
+
+
+def test_an_embedded_cluster_moves_by_backup_and_restore(cluster: Deployment, tmp_path: Path, capsys) -> None:
+    backup = tmp_path / "backup"
+    with au.open(tmp_path / "shop", backup=backup, segment_bytes=4 << 20) as db:
+        load(db)
+        insert(db, range(5))
+        db.backup.base()
+        fill_wide(db)
+        insert(db, range(5, 10))
+
+    # A failed restore leaves nothing that passes for a cluster, and can be repeated.
+    blob = next(path for path in backup.rglob("blob/*"))
+    kept = blob.rename(tmp_path / "kept")
+    with pytest.raises(ex.BackupFailed):
+        au.restore(backup, cluster.url, tls=cluster.tls)
+    with pytest.raises(ex.NotACluster, match="restore or clone that did not finish"):
+        cluster.open()
+    kept.rename(blob)
+    assert main(["restore", str(backup), cluster.url, "--tls", str(cluster.tls)]) == 0
+    assert f"Restored {cluster.url}" in capsys.readouterr().out
+    with pytest.raises(ex.NotACluster, match="a cluster that exists"):
+        au.restore(backup, cluster.url, tls=cluster.tls)
+
+    cluster.kill(*NAMES)
+    cluster.start(*NAMES)
+    db = cluster.open()
+    insert(db, range(10, 15))
+    for number, name in enumerate(("az1-a", "az2-a", "az3-a"), 1):
+        cluster.wipe(name)
+        wait_for_event(db, "node replaced", number)
+        wait_until_whole(db)
+    db.close()
+    # Only rebuilt nodes and one other are left.
+    cluster.kill("az1-b", "az2-b")
+    db = cluster.open()
+    assert keys(db) == list(range(15))
+    check_wide(db)
+    check_loaded(db)
+
+
+def test_clones_are_independent_wherever_they_are(cluster: Deployment, second: Deployment, tmp_path: Path) -> None:
+    db = cluster.open()
+    load(db)
+    insert(db, range(5))
+    five = db.vdl
+    insert(db, range(5, 10))
+    ten = db.vdl
+    wait_until_whole(db)
+    db.backtrack(to=five)
+    insert(db, range(100, 101))
+    with db.clone(memory=True, at=ten) as clone:
+        assert keys(clone) == list(range(10))
+    with db.clone(tmp_path / "clone", at=five) as clone:
+        insert(clone, range(200, 201))
+    with db.clone(second.url) as clone:
+        insert(clone, range(300, 301))
+    insert(db, range(101, 102))
+    assert keys(db) == [*range(5), 100, 101]
+    db.close()
+    cluster.kill(*NAMES)
+    with au.open(tmp_path / "clone") as clone:
+        assert keys(clone) == [*range(5), 200]
+        check_loaded(clone)
+    clone = second.open()
+    assert keys(clone) == [*range(5), 100, 300]
+    check_loaded(clone)
+
+
+def test_a_region_replica_follows_a_server(cluster: Deployment, second: Deployment) -> None:
+    owner = cluster.open(shared=True, region="north")
+    insert(owner, range(5))
+    with owner.serve(port=0, trust=True) as server:
+        # This process is not the owner, so the owner makes the copy.
+        member = cluster.open(shared=True)
+        with pytest.raises(ex.InvalidOption, match="only the writer"):
+            member.clone(memory=True)
+        with member.create_region_replica(second.url, region="south", source=server.url) as replica:
+            insert(member, range(5, 10))
+            replica.wait_for_replication(member.change_log().position, timeout=dt.timedelta(seconds=PATIENCE_S))
+            assert (keys(replica), replica.status().region) == (list(range(10)), "south")

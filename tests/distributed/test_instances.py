@@ -1,0 +1,142 @@
+"""Writers, replicas and readers that reach the owner of a distributed cluster over the network."""
+
+from __future__ import annotations
+
+import multiprocessing
+import signal
+import sys
+
+import pytest
+
+from aurora_engine import exceptions as ex
+from tests.distributed.deployment import Deployment, Etcd, check_wide, fill_wide, free_ports, insert, keys, kill
+from tests.support import eventually
+
+OWNER = """
+import sys, time, aurora_engine as au
+with au.open(sys.argv[1], tls=sys.argv[2], shared=True, name="first", lease=float(sys.argv[3])):
+    print("open", flush=True)
+    time.sleep(3600)
+"""
+
+
+def start_owner(cluster: Deployment, lease_s: float):
+    process = cluster.run("owner", sys.executable, "-c", OWNER, cluster.url, str(cluster.tls), str(lease_s))
+    assert process.stdout.readline() == "open\n"
+    return process
+
+
+def test_four_writers_read_each_others_writes_and_share_locks(cluster: Deployment) -> None:
+    writers = [cluster.open(shared=True, writers=4) for _ in range(4)]
+    replica, reader = cluster.open(shared=True, role="replica"), cluster.open(read_only=True)
+    for key in range(12):
+        insert(writers[key % 4], range(key, key + 1))
+        assert keys(writers[(key + 1) % 4]) == keys(reader) == list(range(key + 1))
+    assert eventually(lambda: keys(replica) == list(range(12)))
+    with writers[1].transaction() as tx:
+        tx.sql("UPDATE t SET text = text WHERE id = 0")
+        with pytest.raises(ex.AuroraError, match="lock"):
+            writers[2].sql("SELECT * FROM t WHERE id = 0 FOR UPDATE NOWAIT")
+    for db, error in ((replica, ex.ReadOnlyInstance), (reader, ex.ReadOnlyCluster)):
+        with pytest.raises(error):
+            db.sql("DELETE FROM t")
+    with pytest.raises(ex.InvalidOption, match="at most 4 writers"):
+        cluster.open(shared=True, role="writer")
+    with pytest.raises(ex.AlreadyOpen, match="shared=True in every process"):
+        cluster.open()
+
+    assert writers[3].failover("replica-1").target == "replica-1"
+    insert(replica, range(12, 13))
+    insert(writers[0], range(13, 14))
+    assert keys(reader) == list(range(14))
+
+
+def test_a_member_reads_its_pages_from_the_nodes(cluster: Deployment) -> None:
+    owner = cluster.open(shared=True, segment_bytes=4 << 20)
+    fill_wide(owner)
+    insert(owner, range(1))
+    old = owner.vdl
+    member = cluster.open(shared=True, cache_bytes=4 << 20, parallel_query="off")
+    # This node misses the change, and must refuse to give the old pages.
+    cluster.kill("az1-a")
+    owner.sql("UPDATE wide SET text = 'new' WHERE n % 100 = 0")
+    cluster.start("az1-a")
+    assert member.sql("SELECT count(*), sum(length(text)) FROM wide WHERE text <> 'new'").to_list() == [
+        (2970, 2970 * 3200)
+    ]
+    owner.backtrack(to=old)
+    cluster.signal(signal.SIGSTOP, "az2-a", "az3-a")
+    before = owner._activity(300)["reads"]
+    check_wide(member)
+    assert owner._activity(300)["reads"] - before < 50
+
+
+def test_a_reader_needs_a_writer_and_an_exclusive_writer_admits_only_readers(cluster: Deployment) -> None:
+    with pytest.raises(ex.ClusterUnreachable, match="has no writer to attach to"):
+        cluster.open(read_only=True)
+    (port,) = free_ports(1)
+    with pytest.raises(ex.InvalidOption, match="option listen: expected the HOST:PORT at which"):
+        cluster.open(listen="0.0.0.0:0")
+    db = cluster.open(listen=f"127.0.0.1:{port}")
+    insert(db, range(3))
+    reader = cluster.open(read_only=True)
+    with pytest.raises(ex.AlreadyOpen):
+        cluster.open(shared=True)
+    db.close()
+    insert(cluster.open(), range(3, 6))
+    assert keys(reader) == list(range(6))
+
+
+@pytest.mark.crash
+def test_a_killed_owner_is_replaced_before_its_lease_ends(cluster: Deployment) -> None:
+    owner = start_owner(cluster, lease_s=3600)
+    member = cluster.open(shared=True, lease=None)
+    insert(member, range(5))
+    kill(owner)
+    insert(member, range(5, 10))
+    assert (keys(member), len(member.instances)) == (list(range(10)), 1)
+
+
+@pytest.mark.crash
+def test_a_commit_that_a_stopped_owner_holds_goes_to_its_successor(cluster: Deployment) -> None:
+    owner = start_owner(cluster, lease_s=2)
+    member = cluster.open(shared=True, lease=None)
+    insert(member, range(5))
+    try:
+        with member.transaction() as tx:
+            tx.sql("INSERT INTO t VALUES (5, 'row 5')")
+            owner.send_signal(signal.SIGSTOP)
+    except ex.Retryable:
+        insert(member, range(5, 6))
+    owner.send_signal(signal.SIGCONT)
+    assert eventually(lambda: member.instances[1:] == ("first",), every_s=0.1)
+    assert keys(member) == list(range(6))
+
+
+def test_a_replaced_owner_gives_its_members_no_old_rows(cluster: Deployment) -> None:
+    owner = cluster.open(shared=True)
+    reader = cluster.open(read_only=True)
+    insert(owner, range(3))
+    assert keys(reader) == list(range(3))
+    # It cannot learn from the nodes that it was fenced.
+    owner.faults.network(loss_percent=100)
+    insert(cluster.open(takeover=True), range(3, 6))
+    assert keys(reader) == list(range(6))
+
+
+def test_members_keep_committing_without_etcd(cluster: Deployment, own_etcd: Etcd) -> None:
+    owner, member = cluster.open(shared=True), cluster.open(shared=True)
+    insert(member, range(3))
+    own_etcd.stop()
+    insert(member, range(3, 6))
+    assert keys(owner) == list(range(6))
+
+
+@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+def test_the_child_of_a_fork_joins_by_itself(cluster: Deployment) -> None:
+    db = cluster.open(shared=True)
+    insert(db, range(3))
+    child = multiprocessing.get_context("fork").Process(target=insert, args=(db, range(3, 6)))
+    child.start()
+    child.join()
+    assert (child.exitcode, keys(db)) == (0, list(range(6)))

@@ -1,0 +1,102 @@
+"""Parallel query on the storage nodes, and partitions that other processes read from them."""
+
+from __future__ import annotations
+
+import decimal
+import pickle
+import signal
+
+import pyarrow as pa
+import pytest
+
+import aurora_engine as au
+from aurora_engine import col
+from aurora_engine import exceptions as ex
+from tests.distributed.deployment import NAMES, Deployment
+
+ROWS = 60_000
+QUERIES = [
+    "SELECT count(*), sum(price), avg(weight), min(name), count(DISTINCT kind) FROM items WHERE id % 7 <> 3",
+    "SELECT kind, sum(price * 2) / count(*), stddev(weight) FROM items GROUP BY kind HAVING count(*) > 1 ORDER BY 1",
+    "SELECT id, name FROM items WHERE kind = 2 ORDER BY weight DESC, id LIMIT 5",
+    "SELECT count(*) FROM (SELECT name FROM items GROUP BY name) AS names",
+    "SELECT sum(length(name)) FROM items WHERE name LIKE '%long%'",
+    "SELECT count(*) FROM items WHERE id IN (SELECT id * 3 FROM items WHERE id < 100)",
+]
+
+
+def fill(db: au.Cluster) -> None:
+    ids = range(ROWS)
+    prices = pa.array([decimal.Decimal(n % 997) / 100 for n in ids], pa.decimal128(10, 2))
+    columns = {"kind": [n % 5 for n in ids], "price": prices, "weight": [n * 0.37 % 11 for n in ids]}
+    db.load("items", pa.table({"id": ids, **columns, "name": [f"{n * n * 7919:080}" for n in ids]}), key="id")
+    db.sql("UPDATE items SET name = repeat('long', 30000) WHERE id IN (5, 30000)")
+
+
+def answers(db: au.Cluster) -> list:
+    return [db.sql(query).to_list() for query in QUERIES]
+
+
+def total(db: au.Cluster, **options) -> au.Scan:
+    return db.scan("items", **options).agg(total=col("kind").sum(), longest=col("name").str.len_bytes().max())
+
+
+def nodes_in(scan: au.Scan, cluster: Deployment) -> set[str]:
+    report = scan.explain(analyze=True)
+    return {name for name in NAMES if cluster.addresses[name] in report}
+
+
+@pytest.mark.parametrize("shared", [False, True], ids=["writer", "member"])
+def test_the_nodes_give_the_answers_of_an_embedded_cluster(cluster: Deployment, shared: bool) -> None:
+    options = {"parallel_query": "force", "segment_bytes": 1 << 20, "page_bytes": 16 << 10}
+    db = cluster.open(shared=shared, **options)
+    db = cluster.open(shared=True, **options) if shared else db
+    with au.open(memory=True, **options) as embedded:
+        fill(db)
+        fill(embedded)
+        assert answers(db) == answers(embedded)
+        assert len(nodes_in(total(db), cluster)) > 3
+
+        # The nodes have the old pages in their caches.
+        with db.view() as old:
+            before = total(old).to_dicts()
+            for each in (db, embedded):
+                each.sql("UPDATE items SET kind = 9, weight = 100 WHERE id % 1000 = 1")
+                each.sql("DELETE FROM items WHERE id BETWEEN 100 AND 3000")
+            assert answers(db) == answers(embedded)
+            assert total(old).to_dicts() == before != total(db).to_dicts()
+
+        spilled = db.scan("items", memory_bytes=1 << 20).group_by("name").agg(n=col("id").count())
+        assert spilled.count() == embedded.sql(QUERIES[3]).to_list()[0][0]
+        with pytest.raises(ex.AuroraError, match="division by zero"):
+            db.sql("SELECT sum(1 / (id - 40000)) FROM items").to_list()
+
+        cluster.kill("az1-a")
+        cluster.signal(signal.SIGSTOP, "az2-a")
+        assert total(db).to_dicts() == total(embedded).to_dicts()
+        used = nodes_in(total(db), cluster)
+        assert used
+        assert not used & {"az1-a", "az2-a"}
+
+
+def test_dask_workers_read_partitions_at_one_lsn(cluster: Deployment) -> None:
+    from distributed import Client, LocalCluster
+
+    db = cluster.open()
+    fill(db)
+    wanted = pa.table({"id": range(0, ROWS, 2)})
+    scan = (
+        db.scan("items").filter(col("kind") < 3).join(wanted, on="id", how="semi").select("id", twice=col("kind") * 2)
+    )
+    expected = scan.to_arrow()
+    local = {"host": "127.0.0.1", "dashboard_address": None, "scheduler_kwargs": {"dashboard_address": "127.0.0.1:0"}}
+    with (
+        scan.partitions(4) as parts,
+        LocalCluster(n_workers=2, threads_per_worker=1, local_directory=cluster.directory, **local) as dask,
+        Client(dask) as client,
+    ):
+        db.sql("DELETE FROM items WHERE id < 1000")
+        tables = client.gather(client.map(au.Partition.to_arrow, list(parts)))
+        assert len(tables) == 4
+        assert pa.concat_tables(tables) == expected
+        assert pa.table(pickle.loads(pickle.dumps(parts[0]))) == tables[0]
