@@ -25,19 +25,19 @@ class Lineitem:
         folder.mkdir()
         self.scale = scale
         self.cluster, self.duck_file = folder / "cluster", folder / "duck.db"
-        self._parquet = generate_file("lineitem", folder, scale)
+        self.parquet = generate_file("lineitem", folder, scale)
 
     def load_ours(self) -> float:
         """Load a new cluster, and return the seconds."""
         shutil.rmtree(self.cluster, ignore_errors=True)
         with au.open(self.cluster) as db:
-            return timed(lambda: db.load("lineitem", self._parquet, key=KEYS["lineitem"], show_progress=False))
+            return timed(lambda: db.load("lineitem", self.parquet, key=KEYS["lineitem"], show_progress=False))
 
     def load_duckdb(self) -> float:
         """Load a new file of DuckDB's, and return the seconds."""
         self.duck_file.unlink(missing_ok=True)
         with duckdb.connect(self.duck_file) as duck:
-            return timed(lambda: duck.execute(f"create table lineitem as from '{self._parquet}'; checkpoint"))
+            return timed(lambda: duck.execute(f"create table lineitem as from '{self.parquet}'; checkpoint"))
 
     @contextmanager
     def opened(self, **options: Any) -> Iterator[tuple[au.Cluster, Any]]:

@@ -25,7 +25,7 @@ class Ours:
 
     name = "aurora-engine"
 
-    def __init__(self, folder: Path | None, rows: int = ROWS, **options: Any) -> None:
+    def __init__(self, folder: Path | str | None, rows: int = ROWS, **options: Any) -> None:
         self.db = au.open(memory=True, **options) if folder is None else au.open(folder, **options)
         self.accounts = self.db.create_table("accounts", Account, exist_ok=True)
         for first in range(0, rows, 1_000):

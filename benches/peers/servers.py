@@ -24,16 +24,22 @@ BUFFERS = "1GB"
 
 
 @contextlib.contextmanager
-def our_server(folder: Path, *, for_mysql: bool = False) -> Iterator[tuple[str, int]]:
-    """Run `aurora-engine serve` with its defaults. Yields its URL, for PostgreSQL or MySQL, and its process id."""
-    command = [sys.executable, "-m", "aurora_engine", "serve", str(folder), "--pg-port=0", "--trust", "--json"]
-    command += ["--mysql-port=0"] * for_mysql
-    with subprocess.Popen([*command, "--log-level=error"], stdout=subprocess.PIPE, text=True) as process:
+def our_command(*arguments: str) -> Iterator[tuple[dict[str, Any], int]]:
+    """Run a command of `aurora-engine` that serves. Yields what it has announced, and its process id."""
+    command = [sys.executable, "-m", "aurora_engine", *arguments, "--pg-port=0", "--trust", "--json"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             lines = list(takewhile(lambda line: line != "}\n", process.stdout or ()))
-            yield json.loads("".join([*lines, "}"]))["mysql_url" if for_mysql else "url"], process.pid
+            yield json.loads("".join([*lines, "}"])), process.pid
         finally:
             process.terminate()
+
+
+@contextlib.contextmanager
+def our_server(folder: Path, *, for_mysql: bool = False) -> Iterator[tuple[str, int]]:
+    """Run `aurora-engine serve` with its defaults. Yields its URL, for PostgreSQL or MySQL, and its process id."""
+    with our_command("serve", str(folder), "--log-level=error", *["--mysql-port=0"] * for_mysql) as (served, pid):
+        yield served["mysql_url" if for_mysql else "url"], pid
 
 
 class Single(Postgres):
