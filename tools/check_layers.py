@@ -38,12 +38,13 @@ ALLOWED: dict[str, set[str]] = {
     "store": {"page", "redo", "proto", "control"},
     "node": {"page", "redo", "proto", "store"},
     "coordinator": {"page", "redo", "proto", "node"},
-    "net": {"page", "redo", "proto", "store", "node"},
+    "fork": set(),
+    "net": {"page", "redo", "proto", "store", "node", "fork"},
     "scan": {"page"},
     "files": {"page", "scan"},
     "engine": {"page", "redo", "proto", "control", "scan"},
     "backup": {"page", "redo", "proto", "control", "store"},
-    "runtime": _BELOW_SHELL | {"backup", "net"},
+    "runtime": _BELOW_SHELL | {"backup", "fork", "net"},
     "sim": _BELOW_SHELL,
     "fuzz": _BELOW_SHELL | {"sim"},
     "shuttle": _BELOW_SHELL | {"runtime"},
@@ -53,7 +54,7 @@ ALLOWED: dict[str, set[str]] = {
     "server": _BELOW_SHELL | {"runtime", "session", "datum", "sql"},
     "py": _BELOW_SHELL | {"files", "runtime", "session", "datum", "sql", "server"},
 }
-SHELLS = {"backup", "files", "net", "runtime", "session", "datum", "sql", "server", "shuttle", "py"}
+SHELLS = {"backup", "files", "fork", "net", "runtime", "session", "datum", "sql", "server", "shuttle", "py"}
 TESTING = {"sim", "fuzz", "shuttle"}
 # Crates that must list their modules in order.
 LAYERED = set("store node coordinator net scan files engine backup runtime session datum sql server py".split())

@@ -3,25 +3,35 @@
 from __future__ import annotations
 
 import multiprocessing
+import os
 import signal
 import sys
+import time
 
 import pytest
 
 from aurora_engine import exceptions as ex
-from tests.distributed.deployment import Deployment, Etcd, check_wide, fill_wide, free_ports, insert, keys, kill
+from tests.distributed.deployment import Deployment, Etcd, check_wide, fill_wide, free_ports, insert, keys
 from tests.support import eventually
 
 OWNER = """
-import sys, time, aurora_engine as au
-with au.open(sys.argv[1], tls=sys.argv[2], shared=True, name="first", lease=float(sys.argv[3])):
+import os, sys, time, aurora_engine as au
+with au.open(sys.argv[1], tls=sys.argv[2], shared=True, name="first", writers=2, lease=float(sys.argv[3])):
+    # A child that outlives the owner must not keep its port open.
+    if os.fork() == 0:
+        os.closerange(0, 3)
+        while os.path.exists(sys.argv[4]):
+            time.sleep(0.1)
+        os._exit(0)
     print("open", flush=True)
     time.sleep(3600)
 """
 
 
 def start_owner(cluster: Deployment, lease_s: float):
-    process = cluster.run("owner", sys.executable, "-c", OWNER, cluster.url, str(cluster.tls), str(lease_s))
+    # The child ends with the test's process at the latest.
+    arguments = cluster.url, str(cluster.tls), str(lease_s), f"/proc/{os.getpid()}"
+    process = cluster.run("owner", sys.executable, "-c", OWNER, *arguments)
     assert process.stdout.readline() == "open\n"
     return process
 
@@ -92,9 +102,21 @@ def test_a_killed_owner_is_replaced_before_its_lease_ends(cluster: Deployment) -
     owner = start_owner(cluster, lease_s=3600)
     member = cluster.open(shared=True, lease=None)
     insert(member, range(5))
-    kill(owner)
+    owner.kill()
     insert(member, range(5, 10))
     assert (keys(member), len(member.instances)) == (list(range(10)), 1)
+
+
+@pytest.mark.crash
+def test_a_newcomer_leaves_the_election_to_the_members(cluster: Deployment) -> None:
+    owner = start_owner(cluster, lease_s=3600)
+    member = cluster.open(shared=True, lease=None)
+    insert(member, range(5))
+    owner.kill()
+    owner.wait()
+    assert keys(cluster.open(shared=True, lease=None)) == list(range(5))
+    with pytest.raises(ex.InvalidOption, match="option writers: expected 2"):
+        cluster.open(shared=True, lease=None, writers=3)
 
 
 @pytest.mark.crash
@@ -122,6 +144,20 @@ def test_a_replaced_owner_gives_its_members_no_old_rows(cluster: Deployment) -> 
     owner.faults.network(loss_percent=100)
     insert(cluster.open(takeover=True), range(3, 6))
     assert keys(reader) == list(range(6))
+
+
+def test_an_owner_that_is_cut_off_stops_reading(cluster: Deployment, own_etcd: Etcd) -> None:
+    owner = cluster.open(shared=True)
+    insert(owner, range(3))
+    assert keys(owner) == list(range(3))
+    # Neither etcd nor the nodes could tell it of a successor.
+    own_etcd.stop()
+    with owner.faults.network(loss_percent=100):
+        time.sleep(0.2)
+        with pytest.raises(ex.QuorumLost):
+            keys(owner)
+    assert eventually(lambda: all(node.state == "healthy" for node in owner.status().nodes))
+    assert keys(owner) == list(range(3))
 
 
 def test_members_keep_committing_without_etcd(cluster: Deployment, own_etcd: Etcd) -> None:

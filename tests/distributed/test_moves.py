@@ -106,3 +106,40 @@ def test_a_move_outlives_its_writer_and_is_reverted_without_its_newcomer(cluster
     db = cluster.open()
     assert keys(db) == committed
     check_wide(db)
+
+
+@pytest.mark.crash
+def test_a_spare_replaces_a_node_that_has_copies(cluster: Deployment) -> None:
+    db = cluster.open()
+    insert(db, range(3))
+    cluster.start("az1-c")
+    db.add_node("az1", cluster.addresses["az1-c"])
+    db.drain_node(cluster.addresses["az1-a"])
+    wait_for_event(db, "node drained")
+    db.close()
+    # The drained node comes first in the manifest.
+    cluster.kill("az1-a", "az1-c", "az2-a", "az2-b")
+    with pytest.raises(ex.QuorumLost, match="3 of 6 copies left"):
+        cluster.open()
+    cluster.start("az1-d")
+    assert keys(cluster.open()) == list(range(3))
+
+
+@pytest.mark.crash
+def test_a_timeline_that_stayed_on_drained_nodes_is_refused(cluster: Deployment) -> None:
+    db = cluster.open()
+    insert(db, range(3))
+    three = db.vdl
+    insert(db, range(3, 6))
+    db.snapshot("six")
+    db.backtrack(to=three)
+    added = [f"{name[:3]}-{'c' if name.endswith('a') else 'd'}" for name in NAMES]
+    cluster.start(*added)
+    for name in added:
+        db.add_node(name[:3], cluster.addresses[name])
+    for name in NAMES:
+        db.drain_node(cluster.addresses[name])
+    wait_for_event(db, "node drained", len(NAMES))
+    with pytest.raises(ex.QuorumLost, match="restore from a backup instead"):
+        db.backtrack(to="six")
+    assert keys(db) == list(range(3))

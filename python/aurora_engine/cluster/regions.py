@@ -138,9 +138,13 @@ class Regions(ChangeLogging):
             replica = type(self)(entry.place, remote=remote, private=private, region=region, clone_of=self)
             replica._become_replica(link)  # noqa: SLF001
             self._register(entry.cluster, replace(entry, cluster=replica._id))  # noqa: SLF001
-        except BaseException:
+        except BaseException as error:
             if replica is not None:
                 replica.close()
+            if replica is not None and remote is not None:
+                error.add_note(
+                    f"A copy remains at {entry.place}. Repeat the call with a new cluster name and empty nodes."
+                )
             if replica is not None and remote is None:
                 shutil.rmtree(directory, ignore_errors=True)
                 if existed:

@@ -3,6 +3,11 @@
 //! A lock or a connection ends only when its last descriptor is closed. A child that kept one would hide its parent's death.
 //! A child also has none of the parent's threads, so a mutex that one of them held stays locked.
 
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this crate deals with the operating system"
+)]
+
 use std::io;
 use std::mem::ManuallyDrop;
 use std::ops::Deref;
@@ -60,16 +65,25 @@ pub fn generation() -> u32 {
 
 /// A file or socket that the child of a fork closes.
 #[derive(Debug)]
-pub(crate) struct ClosedInFork<T: AsRawFd>(ManuallyDrop<T>);
+pub struct ClosedInFork<T: AsRawFd>(ManuallyDrop<T>);
 
 impl<T: AsRawFd> ClosedInFork<T> {
     /// Forks wait while `open` runs, so it must not block or panic.
-    pub(crate) fn open(open: impl FnOnce() -> io::Result<T>) -> io::Result<ClosedInFork<T>> {
+    pub fn open(open: impl FnOnce() -> io::Result<T>) -> io::Result<ClosedInFork<T>> {
         watch_forks();
         enter_gate();
         let opened = open().inspect(|inner| replace_first(NONE, inner.as_raw_fd()));
         leave_gate();
         opened.map(|inner| ClosedInFork(ManuallyDrop::new(inner)))
+    }
+
+    /// For a descriptor whose opening blocks. A fork just before this call keeps it.
+    pub fn of(inner: T) -> ClosedInFork<T> {
+        watch_forks();
+        enter_gate();
+        replace_first(NONE, inner.as_raw_fd());
+        leave_gate();
+        ClosedInFork(ManuallyDrop::new(inner))
     }
 }
 
@@ -100,13 +114,15 @@ fn replace_first(old: RawFd, new: RawFd) {
 }
 
 /// A static that starts from its initial value in each fork. The parent's value is leaked there.
-pub(crate) struct PerProcess<T: Send + Sync> {
+#[derive(Debug)]
+pub struct PerProcess<T: Send + Sync> {
     current: AtomicPtr<(u32, T)>,
     initial: fn() -> T,
 }
 
 impl<T: Send + Sync> PerProcess<T> {
-    pub(crate) const fn new(initial: fn() -> T) -> PerProcess<T> {
+    /// A static whose value `initial` makes, at its first use in each process.
+    pub const fn new(initial: fn() -> T) -> PerProcess<T> {
         let current = AtomicPtr::new(null_mut());
         PerProcess { current, initial }
     }

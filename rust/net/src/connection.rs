@@ -11,6 +11,7 @@ use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aurora_fork::ClosedInFork;
 use aurora_node::wire::{self, FrameError, Hello, Identity, VERSION};
 use aurora_node::{Caller, ToNode};
 use parking_lot::Mutex;
@@ -83,7 +84,7 @@ impl Frame {
 
 /// See the module.
 pub(crate) struct Connection {
-    socket: TcpStream,
+    socket: ClosedInFork<TcpStream>,
     /// Tells the receiving thread that the queue is no longer empty.
     wake: OwnedFd,
     output: Mutex<Output>,
@@ -175,7 +176,7 @@ impl Connection {
         socket.set_nodelay(true)?;
         socket.set_nonblocking(true)?;
         let connection = Connection {
-            socket,
+            socket: ClosedInFork::of(socket),
             wake: eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?,
             output: Mutex::new(Output {
                 tls,
@@ -220,7 +221,10 @@ impl Connection {
     }
 
     /// Takes a new connection apart. Returns what has arrived after the greeting too.
-    pub(crate) fn into_parts(self, mut input: Input) -> (TcpStream, rustls::Connection, Vec<u8>) {
+    pub(crate) fn into_parts(
+        self,
+        mut input: Input,
+    ) -> (ClosedInFork<TcpStream>, rustls::Connection, Vec<u8>) {
         let received = input.bytes.split_off(input.taken);
         (self.socket, self.output.into_inner().tls, received)
     }
@@ -274,7 +278,7 @@ impl Connection {
             false => PollFlags::IN,
         };
         let mut waits = [
-            PollFd::new(&self.socket, wanted),
+            PollFd::new(&*self.socket, wanted),
             PollFd::new(&self.wake, PollFlags::IN),
         ];
         let limit = Timespec::try_from(PING_EVERY).ok();

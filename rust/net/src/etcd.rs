@@ -25,6 +25,8 @@ pub const MANIFEST_KEY: &str = "manifest";
 pub const WRITER_KEY: &str = "writer";
 /// Each running storage server holds a key that consists of this and its address.
 pub const NODES_KEY: &str = "nodes/";
+/// Each member of a shared cluster that could become its writer holds a key that starts with this.
+pub const MEMBERS_KEY: &str = "members/";
 /// The deadline of one request to one member.
 const REQUEST_LIMIT: Duration = Duration::from_secs(5);
 

@@ -35,7 +35,7 @@ mod url;
 
 pub use connection::{Body, Frame};
 pub use error::NetError;
-pub use etcd::{Claim, Entry, Etcd, MANIFEST_KEY, NODES_KEY, WRITER_KEY, WriterEntry};
+pub use etcd::{Claim, Entry, Etcd, MANIFEST_KEY, MEMBERS_KEY, NODES_KEY, WRITER_KEY, WriterEntry};
 pub use fault::LinkFault;
 pub use link::{Dialer, Link, LinkState};
 pub use server::{LocalNode, NodeView, Server, ServerOptions, Worker};

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::Builder;
 use std::time::Duration;
 
+use aurora_fork::ClosedInFork;
 use aurora_node::wire::Hello;
 use rustls::ServerConnection;
 
@@ -24,7 +25,7 @@ pub(crate) type Admitted = io::Result<(Connection, Input, Hello)>;
 
 /// See the module.
 pub(crate) struct Listener {
-    socket: TcpListener,
+    socket: ClosedInFork<TcpListener>,
     /// The `HOST:PORT` at which others reach it.
     pub(crate) address: String,
     is_closed: AtomicBool,
@@ -50,7 +51,7 @@ impl Listener {
             Some(_) => given.to_owned(),
         };
         Ok(Listener {
-            socket,
+            socket: ClosedInFork::of(socket),
             address,
             is_closed: AtomicBool::new(false),
         })
@@ -88,7 +89,7 @@ impl Listener {
     pub(crate) fn close(&self) {
         self.is_closed.store(true, Ordering::Release);
         // It fails only if the listener is closed already.
-        let _ = rustix::net::shutdown(&self.socket, rustix::net::Shutdown::Both);
+        let _ = rustix::net::shutdown(&*self.socket, rustix::net::Shutdown::Both);
     }
 }
 

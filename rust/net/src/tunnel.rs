@@ -11,6 +11,7 @@ use std::sync::{Arc, OnceLock};
 use std::thread::Builder;
 use std::time::{Duration, Instant};
 
+use aurora_fork::ClosedInFork;
 use parking_lot::{Condvar, Mutex};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
@@ -42,6 +43,7 @@ impl Dialer {
     /// Starts a tunnel to an [`Inlet`], without waiting.
     pub fn tunnel(&self, address: &str) -> io::Result<Tunnel> {
         let ((stream, far), failure) = (UnixStream::pair()?, Arc::<OnceLock<_>>::default());
+        let far = ClosedInFork::of(far);
         let (dialer, address, failed) = (self.clone(), address.to_owned(), failure.clone());
         let run = move || match dialer.connect(&address, None) {
             Ok((connection, input)) => relay(connection, input, far),
@@ -81,7 +83,7 @@ impl Inlet {
             if let Ok((connection, input, _)) = admitted
                 && let Ok(far) = served.connect()
             {
-                relay(connection, input, far);
+                relay(connection, input, ClosedInFork::of(far));
             }
         };
         let thread = Builder::new().name("aurora-listen".into());
@@ -152,7 +154,7 @@ fn own_address(url: &ClusterUrl) -> Result<String, NetError> {
 }
 
 /// Returns when both directions have ended.
-fn relay(connection: Connection, input: Input, local: UnixStream) {
+fn relay(connection: Connection, input: Input, local: ClosedInFork<UnixStream>) {
     let (socket, mut tls, inbound) = connection.into_parts(input);
     // The relay reads from its local end only while nothing is queued.
     tls.set_buffer_limit(None);
@@ -171,9 +173,9 @@ fn relay(connection: Connection, input: Input, local: UnixStream) {
 }
 
 struct Relay {
-    socket: TcpStream,
+    socket: ClosedInFork<TcpStream>,
     tls: rustls::Connection,
-    local: UnixStream,
+    local: ClosedInFork<UnixStream>,
     /// Received, and not yet written to the local end.
     inbound: Vec<u8>,
     has_peer_ended: bool,
@@ -183,9 +185,9 @@ struct Relay {
 impl Relay {
     fn run(&mut self) -> io::Result<()> {
         self.local.set_nonblocking(true)?;
-        sockopt::set_socket_keepalive(&self.socket, true)?;
-        sockopt::set_tcp_keepidle(&self.socket, KEEPALIVE)?;
-        sockopt::set_tcp_keepintvl(&self.socket, KEEPALIVE)?;
+        sockopt::set_socket_keepalive(&*self.socket, true)?;
+        sockopt::set_tcp_keepidle(&*self.socket, KEEPALIVE)?;
+        sockopt::set_tcp_keepintvl(&*self.socket, KEEPALIVE)?;
         let (mut buffer, mut looked) = (vec![0; READ_BYTES], Instant::now());
         let mut was_closed = false;
         while !(self.has_peer_ended && self.has_local_ended && self.is_drained()) {
@@ -229,8 +231,8 @@ impl Relay {
             events(reads[1], has_inbound),
         ];
         let mut waits = [
-            PollFd::new(&self.socket, wanted[0]),
-            PollFd::new(&self.local, wanted[1]),
+            PollFd::new(&*self.socket, wanted[0]),
+            PollFd::new(&*self.local, wanted[1]),
         ];
         // A socket that has ended is always ready, so one of which nothing is wanted is left out.
         let polled = usize::from(wanted[0].is_empty())..2 - usize::from(wanted[1].is_empty());
@@ -243,7 +245,7 @@ impl Relay {
 
     fn deliver(&mut self) {
         if !self.inbound.is_empty() {
-            match rustix::net::send(&self.local, &self.inbound, SendFlags::NOSIGNAL) {
+            match rustix::net::send(&*self.local, &self.inbound, SendFlags::NOSIGNAL) {
                 Ok(sent) => drop(self.inbound.drain(..sent)),
                 Err(Errno::AGAIN | Errno::INTR) => {}
                 // It reads no more, but may have more to say.
@@ -256,7 +258,7 @@ impl Relay {
     }
 
     fn take(&mut self, buffer: &mut [u8]) -> io::Result<()> {
-        match (&self.local).read(buffer) {
+        match (&*self.local).read(buffer) {
             Err(error) if is_transient(&error) => {}
             Ok(read @ 1..) => self.tls.writer().write_all(&buffer[..read])?,
             // Nothing is queued here. A stream that is cut short is a lost connection to the protocol above.
@@ -270,7 +272,7 @@ impl Relay {
 
     fn flush(&mut self) -> io::Result<()> {
         while self.tls.wants_write() {
-            match self.tls.write_tls(&mut &self.socket) {
+            match self.tls.write_tls(&mut &*self.socket) {
                 Err(error) if is_transient(&error) => break,
                 written => drop(written?),
             }
@@ -279,7 +281,7 @@ impl Relay {
     }
 
     fn is_local_closed(&self) -> bool {
-        let mut waits = [PollFd::new(&self.local, PollFlags::empty())];
+        let mut waits = [PollFd::new(&*self.local, PollFlags::empty())];
         poll(&mut waits, Some(&Timespec::default())).is_ok_and(|ready| ready > 0)
     }
 }

@@ -92,6 +92,7 @@ pub use aurora_backup::{
     TableProof,
 };
 pub use aurora_control::{CLASSES, Candidate};
+pub use aurora_fork::{generation, watch_forks};
 pub use backup::copy_snapshot;
 pub use cluster::Cluster;
 pub use cluster::status::{
@@ -131,7 +132,6 @@ pub use telemetry::metrics::Activity;
 pub use timeline::backtrack::{Backtracked, SnapshotInfo, Window};
 pub use timeline::lookup::Target;
 pub use util::clock::wall_us;
-pub use util::fork::{generation, watch_forks};
 pub use util::text::plural;
 pub use volume::EmbeddedVolume;
 pub use volume::completions::{Completion, CompletionQueue};

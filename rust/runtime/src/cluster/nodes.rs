@@ -20,6 +20,9 @@ impl Cluster {
     pub fn add_node(&self, place: &NodePlacement) -> Result<NodeId, Error> {
         self.check_writable()?;
         let parts = self.parts();
+        if let Some(remote) = &parts.storage.remote {
+            remote.find_server(&place.path.to_string_lossy())?;
+        }
         let _work = parts.storage.lock_maintenance()?;
         let mut meta = parts.repair.open_meta("add_node")?;
         let id = parts

@@ -14,7 +14,7 @@ use smallvec::SmallVec;
 
 use crate::io::direct_io::{aligned, is_direct};
 use crate::io::priority::LOG_WRITES;
-use crate::util::fork::PerProcess;
+use aurora_fork::PerProcess;
 
 /// Requests in one batch: one for each WAL of a device.
 const BATCH_MAX: usize = 4;

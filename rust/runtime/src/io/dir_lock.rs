@@ -25,7 +25,7 @@ use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 
 use crate::error::Error;
 use crate::io::permissions::FileMode;
-use crate::util::fork::ClosedInFork;
+use aurora_fork::ClosedInFork;
 
 /// Name of the lock file in the cluster's directory.
 pub const LOCK_FILE: &str = "owner.lock";

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
 
-use crate::util::fork::ClosedInFork;
+use aurora_fork::ClosedInFork;
 
 /// The file's name in the cluster's directory.
 pub(crate) const MEMBERS_FILE: &str = "members";

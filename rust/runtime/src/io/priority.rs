@@ -10,7 +10,7 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::io::io_size::StepSize;
 use crate::io::throttle::Pace;
-use crate::util::fork::PerProcess;
+use aurora_fork::PerProcess;
 
 /// A log that takes longer is on a disk that hangs, and perhaps not on this one.
 const WAIT_MAX: Duration = Duration::from_millis(2);

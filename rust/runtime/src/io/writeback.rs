@@ -20,7 +20,7 @@ use std::sync::Arc;
 use parking_lot::{Mutex, MutexGuard};
 use rustix::fs::{Mode, OFlags, fstatfs};
 
-use crate::util::fork::PerProcess;
+use aurora_fork::PerProcess;
 
 type Turn = Arc<Mutex<()>>;
 

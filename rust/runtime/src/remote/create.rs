@@ -105,19 +105,19 @@ impl Remote {
                 return Ok(six);
             }
             if begun.elapsed() >= ANSWER_LIMIT {
-                return Err(self.too_few_spares(&zones));
+                return Err(self.too_few_spares(&zones, unfinished.is_some()));
             }
             std::thread::sleep(STRAGGLERS);
         }
     }
 
-    fn too_few_spares(&self, zones: &BTreeMap<String, Vec<Spare>>) -> Error {
+    fn too_few_spares(&self, zones: &BTreeMap<String, Vec<Spare>>, has_manifest: bool) -> Error {
         let endpoints = self.all_endpoints();
         let reports = endpoints
             .iter()
             .filter_map(|it| it.report(self.silent_after));
         let holders = reports.filter(|report| report.identity.is_some()).count();
-        if holders > 0 {
+        if holders > 0 && !has_manifest {
             return self.unavailable(format!(
                 "etcd has no manifest of this cluster, but {holders} of its nodes hold data; bring back etcd's data directory, \
                  or empty the nodes' directories to start a new cluster"

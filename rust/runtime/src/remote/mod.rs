@@ -132,12 +132,20 @@ impl Remote {
             volume: OnceLock::new(),
             is_closed: AtomicBool::new(false),
         });
-        let made = ModeDisk::new(FileMode::PRIVATE).create_dir_all(&remote.scratch);
-        made.map_err(|source| Error::io(&remote.scratch, source))?;
-        let mut watch = Watch::default();
-        remote.every("aurora-nodes", TICK, move |it| it.tick(&mut watch))?;
-        remote.every("aurora-lease", (lease / 4).min(5 * TICK), Remote::renew)?;
+        remote.start().inspect_err(|_| remote.close())?;
         Ok(remote)
+    }
+
+    fn start(&self) -> Result<(), Error> {
+        let made = ModeDisk::new(FileMode::PRIVATE).create_dir_all(&self.scratch);
+        made.map_err(|source| Error::io(&self.scratch, source))?;
+        let mut watch = Watch::default();
+        self.every("aurora-nodes", TICK, move |it| it.tick(&mut watch))?;
+        self.every(
+            "aurora-lease",
+            (self.lease / 4).min(5 * TICK),
+            Remote::renew,
+        )
     }
 
     /// Runs `work` in a thread of its own until this is closed or dropped.

@@ -8,6 +8,16 @@ use crate::error::Error;
 use crate::remote::{Phase, Remote};
 
 impl Remote {
+    /// Waits for the report of a server that may have just started. The caller holds no lock that statements need.
+    pub(crate) fn find_server(&self, address: &str) -> Result<(), Error> {
+        self.list_servers()?;
+        self.probe(|remote| {
+            let mut all = remote.all_endpoints().into_iter();
+            all.all(|it| it.address != address || it.report(self.silent_after).is_some())
+        });
+        Ok(())
+    }
+
     /// Makes the spare at an address an empty node. Returns the manifest that names it, which the caller writes.
     pub(crate) fn add_node(
         &self,
@@ -15,8 +25,6 @@ impl Remote {
         id: NodeId,
         (zone, address): (&str, &str),
     ) -> Result<Manifest, Error> {
-        self.list_servers()?;
-        self.probe(|_| false);
         let mut spares = self.spares_of(manifest);
         // The server at a node's address is kept for that node's rebuild.
         let is_free = |address: &String| manifest.nodes.iter().all(|it| it.path != *address);

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use aurora_coordinator::{Opener, Patience, Progress};
 use aurora_node::wire::Request;
 use aurora_node::{Caller, Reply, ToInstance};
-use aurora_proto::{Manifest, MetaStore, NodeInfo, NodeSet, Replacement, WriterStart};
+use aurora_proto::{Manifest, Membership, MetaStore, NodeInfo, NodeSet, Replacement, WriterStart};
 
 use crate::error::Error;
 use crate::meta::manifest_store::Meta;
@@ -155,8 +155,10 @@ impl Remote {
                 let fits = |it: &Spare| {
                     it.report.zone == info.az && (!is_own || it.endpoint.address == info.path)
                 };
+                let needs_it =
+                    |pg: &Membership| pg.holds(info.id) && !pg.write_quorum().satisfied(members);
                 if !members.contains(info.id)
-                    && !is_quorum(members)
+                    && manifest.pgs.iter().any(needs_it)
                     && let Some(at) = spares.iter().position(fits)
                 {
                     let spare = spares.remove(at);
@@ -190,13 +192,13 @@ impl Remote {
             Some(fault) => format!("{} ({fault})", info.path),
             None => info.path.clone(),
         };
-        let missing = manifest
-            .nodes
-            .iter()
-            .filter(|info| !alive.contains(info.id));
-        let of = manifest.nodes.len();
+        let groups = manifest.pgs.iter().map(Membership::nodes);
+        let worst = groups.max_by_key(|nodes| nodes.difference(alive).len());
+        let worst = worst.unwrap_or_default();
+        let is_missing = |info: &&NodeInfo| worst.difference(alive).contains(info.id);
+        let (missing, of) = (manifest.nodes.iter().filter(is_missing), worst.len());
         Error::QuorumLost {
-            have: alive.len(),
+            have: worst.intersection(alive).len(),
             of,
             need: of / 2 + 1,
             missing: missing.map(describe).collect(),

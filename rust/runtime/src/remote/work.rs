@@ -16,7 +16,8 @@ use crate::remote::client::Route;
 pub(crate) use crate::remote::endpoint::Lane;
 use crate::remote::{Remote, TICK};
 
-/// A request is repeated after this long, because it may have been lost.
+/// A request is repeated after this long, because it may have been lost. The pause then grows, because the node
+/// may just be slow.
 const REPEAT_AFTER: Duration = Duration::from_secs(5);
 const WORK_LIMIT: Duration = Duration::from_secs(300);
 
@@ -145,7 +146,8 @@ impl Remote {
         // A second Adopt would be refused, possibly before the first is answered.
         let (mut sent, is_repeatable) = (None::<Instant>, !matches!(work, Work::Adopt(_)));
         while results.iter().any(Option::is_none) {
-            let is_due = sent.is_none_or(|it| is_repeatable && it.elapsed() >= REPEAT_AFTER);
+            let is_late = |sent: Instant| sent.elapsed() >= REPEAT_AFTER + (sent - begun);
+            let is_due = sent.is_none_or(|it| is_repeatable && is_late(it));
             for at in (0..nodes.len()).filter(|at| results[*at].is_none()) {
                 let (route, link) = (&nodes[at], nodes[at].endpoint.link(Lane::Bulk));
                 // An Adopt holds the whole server, so that no heartbeat is answered meanwhile.

@@ -275,8 +275,13 @@ impl Remote {
                     .is_some_and(|(past, it)| past.complete.contains(&it))
             };
             let informed: NodeSet = manifest.members().iter().filter(had_all).collect();
-            // If none of them is left, the others know what there is to know.
-            Some(informed).filter(|it| !it.difference(self.mute()).is_empty())
+            // If a group has none of them left, the others know what there is to know.
+            let here = informed.difference(self.mute());
+            let is_covered = manifest
+                .pgs
+                .iter()
+                .all(|pg| here.iter().any(|id| pg.holds(id)));
+            is_covered.then_some(informed)
         });
         let all = || {
             self.client

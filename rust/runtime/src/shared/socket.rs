@@ -25,7 +25,7 @@ use rustix::net::{
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::util::fork::ClosedInFork;
+use aurora_fork::ClosedInFork;
 
 /// The socket's name in the cluster's directory.
 const SOCKET_FILE: &str = "owner.sock";
@@ -153,7 +153,7 @@ impl Socket {
 
     /// The end of a tunnel.
     pub fn of(stream: UnixStream) -> io::Result<Socket> {
-        Socket::new(ClosedInFork::open(|| Ok(stream))?)
+        Socket::new(ClosedInFork::of(stream))
     }
 
     fn new(stream: ClosedInFork<UnixStream>) -> io::Result<Socket> {

@@ -2,13 +2,12 @@
 
 use aurora_node::CommitQuery;
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, Membership, NodeId, Volume};
+use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, Volume};
 use aurora_redo::History;
 use aurora_store::CommitPoint;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
-use crate::node::Node;
 use crate::timeline::Timeline;
 use crate::util::clock::{utc, wall_us};
 
@@ -161,24 +160,19 @@ impl Timeline {
             return Vec::new();
         };
         let complete = &manifest.abandoned[*past].complete;
-        if self.storage.remote.is_some() {
-            let same = manifest
-                .nodes
+        let (nodes, mute) = (self.volume.nodes(), self.volume.mute());
+        let here: Vec<&NodeInfo> = match self.storage.remote {
+            Some(_) => (manifest.nodes.iter().filter(|it| !mute.contains(it.id))).collect(),
+            None => (nodes
                 .iter()
-                .filter(|it| complete.contains(&(it.id, it.incarnation)));
-            let mute = self.volume.mute();
-            return same
-                .map(|it| it.id)
-                .filter(|id| !mute.contains(*id))
-                .collect();
-        }
-        let same = |node: &Node| complete.contains(&(node.id(), node.info.incarnation));
-        let nodes = self.volume.nodes();
-        let here = nodes.iter().filter(|node| node.acknowledges());
-        let known: Vec<NodeId> = here
-            .filter(|node| same(node))
-            .map(|node| node.id())
-            .collect();
+                .filter(|it| it.acknowledges())
+                .map(|it| &it.info))
+            .collect(),
+        };
+        let same = here
+            .iter()
+            .filter(|it| complete.contains(&(it.id, it.incarnation)));
+        let known: Vec<NodeId> = same.map(|it| it.id).collect();
         // Tails alone could not give a page of it.
         let gives = |id: &NodeId| !self.volume.is_tail(*id);
         let is_there = |pg: &Membership| known.iter().any(|id| gives(id) && pg.holds(*id));

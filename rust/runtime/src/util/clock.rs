@@ -4,7 +4,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::Mutex;
 
-use crate::util::fork::PerProcess;
+use aurora_fork::PerProcess;
 
 /// Microseconds since 1970. The engine makes commit times rise even when this falls.
 pub fn wall_us() -> i64 {

@@ -3,7 +3,6 @@
 pub(crate) mod clock;
 pub(crate) mod cores;
 pub(crate) mod cpu_yield;
-pub(crate) mod fork;
 pub(crate) mod interrupt;
 pub(crate) mod pipeline;
 pub(crate) mod random;

@@ -119,6 +119,9 @@ impl Seeker {
     pub fn settle(&mut self, name: &str) {
         self.options.create = false;
         self.options.shared.get_or_insert_default().name = Some(name.to_owned());
+        if let Some(locator) = self.locator.as_ref().filter(|_| self.can_own()) {
+            locator.stand(self.session);
+        }
     }
 
     /// Opens the first link. Also returns the owner, if this process has become it.
@@ -143,9 +146,10 @@ impl Seeker {
                 }
                 Err(NotJoined::Silent(pid)) => return Err(silent(pid, lease).into()),
                 Err(NotJoined::NoOwner) => {
-                    // The writer of a distributed cluster holds its lease before it answers.
                     let is_electing = match &self.locator {
-                        Some(locator) => !self.can_own() && !locator.is_free(),
+                        Some(locator) if locator.is_free() => locator.has_members(),
+                        // The writer of a distributed cluster holds its lease before it answers.
+                        Some(_) => !self.can_own(),
                         None => has_members(&self.dir),
                     };
                     let is_free = self.can_own() && self.is_free();
@@ -249,7 +253,7 @@ impl Seeker {
             Err(error) if error.kind() == ErrorKind::TimedOut => Err(match locator {
                 // Its lease decides, unless the user does not want to wait for that.
                 Some(locator) => {
-                    if self.options.takeover {
+                    if self.options.takeover && self.can_own() {
                         locator.give_up();
                     }
                     NotJoined::NoOwner

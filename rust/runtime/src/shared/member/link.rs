@@ -92,18 +92,25 @@ impl Core {
         }
     }
 
-    /// Whether a member of a distributed cluster must look for another owner. If this process is the one that was
-    /// replaced, it closes its cluster in the background.
-    fn is_owner_replaced(self: &Arc<Self>) -> bool {
+    /// Whether a member of a distributed cluster must look for another owner.
+    fn is_owner_replaced(&self) -> bool {
         let Some(locator) = &self.seeker.locator else {
             return false;
         };
-        let mut owner = self.owner.lock();
-        if let Some(replaced) = owner.take_if(|it| it.is_replaced() || locator.has_lost_lease(true))
-        {
+        self.close_if_replaced();
+        self.owner.lock().is_none() && locator.has_lost_lease(!self.seeker.can_own())
+    }
+
+    /// If this process is the owner of a distributed cluster and was replaced, it closes that in the background.
+    fn close_if_replaced(&self) {
+        let is_replaced = |owner: &mut Arc<Owner>| {
+            let remote = owner.cluster().parts().storage.remote.as_ref();
+            let mut both = remote.iter().zip(&self.seeker.locator);
+            owner.is_replaced() || both.any(|(own, locator)| locator.knows_other(own.instance))
+        };
+        if let Some(replaced) = self.owner.lock().take_if(is_replaced) {
             hand_over(replaced, None);
         }
-        owner.is_none() && locator.has_lost_lease(!self.seeker.can_own())
     }
 
     fn owner_is_silent(&self, pid: u32, lease: Duration) {
@@ -256,10 +263,13 @@ impl Core {
                 held: held.clone(),
             };
             let applied = returning.applied;
-            let fault = match seeker.join(None, Some(returning), settings.lease(), &is_closed) {
+            let joined = seeker.join(None, Some(returning), settings.lease(), &is_closed);
+            self.close_if_replaced();
+            let fault = match joined {
                 Ok(joined) => match self.link_up(&joined, Some((applied, &held))) {
                     Ok(()) => {
-                        if let Some((sequencer, branch)) = cold_sequencer {
+                        let is_owner = self.owner.lock().is_some();
+                        if let Some((sequencer, branch)) = cold_sequencer.filter(|_| is_owner) {
                             let (pages, at) =
                                 (self.instance.cached_heads(), joined.welcome.start.at);
                             sequencer.warm_with(branch, pages, at);
@@ -309,7 +319,10 @@ impl Core {
                 Err(NotJoined::NoOwner) => None,
             };
             let is_late = begun.elapsed() > OWNER_WAIT;
-            let late = || format!("has gone, and no process has taken over within {OWNER_WAIT:?}");
+            let late = || match seeker.locator.as_ref().filter(|it| !it.is_free()) {
+                Some(locator) => format!("cannot be reached: {}", locator.unreachable()),
+                None => format!("has gone, and no process has taken over within {OWNER_WAIT:?}"),
+            };
             let fault = fault
                 .or_else(|| is_late.then(late))
                 .or_else(|| self.link.lock().fault.clone());

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::thread::Builder;
 use std::time::{Duration, Instant};
 
-use aurora_net::{Dialer, Etcd, Inlet, WriterEntry};
+use aurora_net::{Claim, Dialer, Etcd, Inlet, MEMBERS_KEY, WriterEntry};
 use parking_lot::Mutex;
 
 use crate::error::Error;
@@ -23,6 +23,9 @@ pub(super) struct Locator {
     etcd: Arc<Etcd>,
     pub dialer: Dialer,
     state: Mutex<State>,
+    /// Tells newcomers that this process may take over. With the time of its last renewal, unless that failed.
+    candidacy: Mutex<Option<(Claim, Option<Instant>)>>,
+    lease: Duration,
 }
 
 struct State {
@@ -57,6 +60,8 @@ impl Locator {
             etcd,
             dialer,
             state,
+            candidacy: Mutex::default(),
+            lease,
         });
         let (watched, pause) = (
             Arc::downgrade(&locator),
@@ -67,6 +72,7 @@ impl Locator {
                 .upgrade()
                 .filter(|it| !it.state.lock().is_stopped)
                 .inspect(|it| it.look())
+                .inspect(|it| it.renew())
                 .is_some()
             {
                 std::thread::sleep(pause);
@@ -79,6 +85,31 @@ impl Locator {
 
     pub fn stop(&self) {
         self.state.lock().is_stopped = true;
+        // A close does not wait for an etcd that is unreachable.
+        let candidacy = self.candidacy.try_lock_for(LOOK_EVERY.1);
+        if let Some((mut claim, Some(_))) = candidacy.and_then(|mut it| it.take()) {
+            claim.release();
+        }
+    }
+
+    /// Registers this process as one that may take over.
+    pub fn stand(&self, session: u64) {
+        let (key, value) = (format!("{MEMBERS_KEY}{session:016x}"), own_process());
+        let claim = Claim::new(self.etcd.clone(), key, value.into(), self.lease);
+        *self.candidacy.lock() = Some((claim, None));
+    }
+
+    fn renew(&self) {
+        if let Some((claim, renewed)) = &mut *self.candidacy.lock()
+            && renewed.is_none_or(|it| it.elapsed() >= self.lease / 4)
+        {
+            *renewed = claim.hold(|_| true).ok().map(|_| Instant::now());
+        }
+    }
+
+    /// Whether a process that may take over has the cluster open.
+    pub fn has_members(&self) -> bool {
+        (self.etcd.list(MEMBERS_KEY)).is_ok_and(|members| !members.is_empty())
     }
 
     /// While etcd does not answer, the last holder stays the owner.
@@ -143,10 +174,20 @@ impl Locator {
         target.map(|it| it.process).unwrap_or_default()
     }
 
-    /// Lets this process take the lease from the owner that was called last.
+    /// Lets this process take the lease from the owner that was called last. One that has never answered may be
+    /// recovering, and two processes would fence each other forever, so a newcomer does that only once.
     pub fn give_up(&self) {
         let mut state = self.state.lock();
-        state.given_up = state.target.as_ref().map_or(0, |it| it.instance);
+        let target = state.target.as_ref().map_or(0, |it| it.instance);
+        if target == state.answered || (state.answered, state.given_up) == (0, 0) {
+            state.given_up = target;
+        }
+    }
+
+    /// Whether another instance than this one holds the lease, or was called last.
+    pub fn knows_other(&self, instance: u64) -> bool {
+        let state = self.state.lock();
+        (state.holder.0.iter().chain(&state.target)).any(|it| it.instance != instance)
     }
 
     /// Whether nobody holds the lease, or only a dead process.

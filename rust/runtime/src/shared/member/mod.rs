@@ -22,7 +22,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_engine::{
     Attempt, DirectRequest, Engine, EngineConfig, EngineError, Forwarder, LockChannel, LockRequest,
@@ -75,6 +75,8 @@ struct Core {
     direct: Option<DirectReads>,
     /// How far the feed was followed; see [`Presence::position`].
     position: AtomicU64,
+    /// When this member last asked for a check of the owner's epoch that succeeded.
+    confirmed: Mutex<Option<Instant>>,
     /// The member has not seen the schema changes up to here, so it must not read before they are durable.
     feed_start: AtomicU64,
     /// Every LSN from here on is in the present History.
@@ -181,6 +183,11 @@ impl Member {
             tier: None,
             ..parent.member()
         });
+        if let Some(remote) = &mut options.remote {
+            // The parent may need the port.
+            let host = |listen: &String| Some(format!("{}:0", listen.rsplit_once(':')?.0));
+            remote.listen = remote.listen.as_ref().and_then(host);
+        }
         let seeker = Seeker::new(options, parent.service)?;
         let (joined, owner) = seeker.join_first(None, timeout, &|| false)?;
         Member::start(seeker, joined, owner, self.core.instance.branch() + 1)
@@ -247,6 +254,7 @@ impl Member {
             members: RwLock::default(),
             direct: seeker.locator.as_ref().map(|_| DirectReads::new()),
             position: AtomicU64::new(0),
+            confirmed: Mutex::default(),
             feed_start: AtomicU64::new(0),
             open_from: AtomicU64::new(0),
             commits: Mutex::new(Forwarder::new(seeker.session)),

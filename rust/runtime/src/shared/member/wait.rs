@@ -13,6 +13,10 @@ use crate::shared::message::{Bytes, ToOwner};
 use crate::shared::socket::{POLL, decode};
 use crate::util::waiters::Parker;
 
+/// The owner of a distributed cluster trusts a check of its epoch for so long. A check for each of its own
+/// transactions would double their round trips to the nodes.
+const CONFIRMED_FOR: Duration = Duration::from_millis(100);
+
 impl Member {
     /// Whether a transaction that begins now sees every commit that was acknowledged in any process [18]. A replica
     /// need not, so it always answers true.
@@ -21,7 +25,10 @@ impl Member {
         let core = &self.core;
         let members = core.members.read();
         let published = members.as_ref().map(|members| members.position());
-        published == Some(core.position.load(Ordering::Acquire)) || !core.instance.is_writer()
+        let is_confirmed =
+            || (core.confirmed.lock()).is_some_and(|at| at.elapsed() < CONFIRMED_FOR);
+        let has_all = published == Some(core.position.load(Ordering::Acquire));
+        has_all && (!self.is_distributed() || is_confirmed()) || !core.instance.is_writer()
     }
 
     /// Waits until the member has everything that is durable at the owner now.
@@ -30,6 +37,7 @@ impl Member {
     /// `OwnerUnavailable`, [`Error::Closed`], [`Error::Interrupted`].
     pub fn sync(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         let confirms = self.is_distributed() && self.core.instance.is_writer();
+        let asked = confirms.then(Instant::now);
         self.core
             .wait_synced((Lsn::NONE, confirms), interrupt, |link, ticket| {
                 let failed = link
@@ -39,7 +47,10 @@ impl Member {
                 let failed = || failed.map(|(_, error)| Err(error_of(error)));
                 // In this order: the answer to a later request need not have been confirmed.
                 failed().or((link.tickets.1 >= ticket).then_some(Ok(())))
-            })
+            })?;
+        let mut confirmed = self.core.confirmed.lock();
+        *confirmed = asked.max(*confirmed);
+        Ok(())
     }
 
     /// See [`crate::Cluster::is_there`].

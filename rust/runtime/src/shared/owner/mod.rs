@@ -35,6 +35,7 @@ use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, Listener, Outbox, Socket};
 use crate::startup::open;
 use crate::util::random::random_u64;
+use crate::volume::Failure;
 
 /// Replicas get the feed at every tick, and the others at every [`TICKS_PER_HEARTBEAT`].
 const TICK: Duration = Duration::from_millis(10);
@@ -313,7 +314,10 @@ impl Server {
     /// next one, which knows their outcome [17].
     fn is_replaced(&self) -> bool {
         let parts = self.cluster.parts();
-        parts.storage.remote.is_some() && parts.volume.failure().is_some()
+        // An exclusive writer whose log has failed stays open, so its readers must hear of the failure.
+        let is_final =
+            |failure| self.hub.members.is_some() || !matches!(failure, Failure::LogFailed { .. });
+        parts.storage.remote.is_some() && parts.volume.failure().is_some_and(is_final)
     }
 
     /// Whether a closing owner has waited long enough for a commit.
@@ -360,7 +364,8 @@ impl Server {
             Ok(Opening::Calls(origin)) if origin == self.cluster.parts().volume.origin() => {
                 let _ = catch_unwind(AssertUnwindSafe(|| self.serve_calls(socket, &mut inbox)));
             }
-            Ok(Opening::Join(hello)) if self.stage() != Stage::Stopped => {
+            // A member that has given this connection up must not lose its next one to it.
+            Ok(Opening::Join(hello)) if self.stage() != Stage::Stopped && !socket.is_hung_up() => {
                 let outbox = Outbox::new(socket.clone());
                 match self.admit(&hello, &outbox) {
                     Ok(peer) => {

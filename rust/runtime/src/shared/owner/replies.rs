@@ -43,6 +43,8 @@ pub(super) struct Replies<'scope, 'env> {
     queue: Option<Sender<Batch>>,
     /// The batches that the second thread has not answered.
     pending: Arc<AtomicUsize>,
+    /// Whether one of them needs a check of the epoch. The answer to a later ticket counts for it too [18].
+    is_confirming: bool,
 }
 
 impl<'scope, 'env> Replies<'scope, 'env> {
@@ -53,6 +55,7 @@ impl<'scope, 'env> Replies<'scope, 'env> {
             scope,
             queue: None,
             pending: Arc::default(),
+            is_confirming: false,
         }
     }
 
@@ -60,7 +63,10 @@ impl<'scope, 'env> Replies<'scope, 'env> {
     pub fn send(&mut self, mut batch: Batch) {
         let (server, peer) = (self.server, self.peer);
         let is_durable = |(_, lsn): &mut (u64, Lsn)| server.cluster.is_there(*lsn);
-        let is_shared = self.pending.load(Ordering::Acquire) > 0 || peer.guest.has_locks();
+        let is_pending = self.pending.load(Ordering::Acquire) > 0;
+        let is_shared = is_pending || peer.guest.has_locks();
+        self.is_confirming &= is_pending;
+        batch.confirms |= self.is_confirming && batch.sync.is_some();
         // A transaction that begins waits for this answer, so it does not queue behind commits.
         if is_shared && let Some(sync) = batch.sync.take_if(is_durable) {
             server.reply(
@@ -81,6 +87,7 @@ impl<'scope, 'env> Replies<'scope, 'env> {
         match self.queue.as_ref().filter(|_| is_shared) {
             Some(queue) => {
                 self.pending.fetch_add(1, Ordering::AcqRel);
+                self.is_confirming |= batch.confirms;
                 // The thread has ended only if it has closed the link.
                 let _ = queue.send(batch);
             }

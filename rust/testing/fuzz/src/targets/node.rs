@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_node::wire::{self, Hello, Identity, Report, Request, Response};
+use aurora_node::wire::{self, Call, Called, Hello, Identity, Report, Request, Response};
 use aurora_node::{Blob, Caller, Pages, ReadPoint, Reply, ToInstance, ToNode};
 use aurora_page::{Lsn, VolumeId};
 use aurora_proto::{ClusterId, Job, NodeId};
@@ -62,9 +62,10 @@ fn requests() -> Vec<Request> {
         incarnation: 1,
     };
     let from = Caller::default();
-    messages
-        .map(|message| Request::Message { to, from, message })
-        .into()
+    let messages = messages.map(|message| Request::Message { to, from, message });
+    let calls =
+        [Call::Promised, Call::Work(vec![1, 2, 3])].map(|call| Request::Call { to, id: 9, call });
+    messages.into_iter().chain(calls).collect()
 }
 
 fn responses() -> Vec<Response> {
@@ -75,7 +76,11 @@ fn responses() -> Vec<Response> {
         incarnation: 1,
         message: ToInstance::Page { read: 1, page },
     };
-    vec![Response::Reply(reply), Response::Report(Report::default())]
+    vec![
+        Response::Reply(reply),
+        Response::Report(Report::default()),
+        Response::Called(9, Called::Done(vec![1, 2, 3])),
+    ]
 }
 
 pub fn targets() -> Vec<Target> {

@@ -1,4 +1,4 @@
-//! Expressions as bytes, and folds over sealed leaves as they come from disk.
+//! Expressions, jobs and partial results as bytes, and folds over sealed leaves as they come from disk.
 
 use std::sync::Arc;
 
@@ -18,7 +18,14 @@ pub fn targets() -> Vec<Target> {
         seal_with(&leaf(), Compression::Never),
         seal_with(&leaf(), Compression::Lz4),
     ];
+    let encoded = jobs.iter().filter_map(|job| job.encode()).collect();
+    let (merged, partials) = (jobs.clone(), jobs.iter().map(partial_of).collect());
     vec![
+        Target::new("query job", encoded, |bytes| _ = Job::decode(bytes)).allowed(8 << 20),
+        Target::new("partial result", partials, move |bytes| {
+            merge(&merged, bytes)
+        })
+        .allowed(16 << 20),
         Target::new(
             "expression",
             expressions().iter().map(Expr::encode).collect(),
@@ -122,6 +129,30 @@ fn fold(jobs: &[Arc<Job>], bytes: &[u8]) {
         let mut partial = Partial::new(job.clone());
         let mut long = |_: OverflowRef| Err("not here".to_owned());
         if partial.fold_sealed(&sealed, &mut long).is_ok() {
+            let _ = partial.finish();
+        }
+    }
+}
+
+/// What a storage node sends for the sample leaf.
+fn partial_of(job: &Arc<Job>) -> Vec<u8> {
+    let (bytes, mut partial) = (
+        seal_with(&leaf(), Compression::Never),
+        Partial::new(job.clone()),
+    );
+    let sealed = SealedRef::new(&bytes, leaf().id()).expect("a sealed leaf");
+    // The rows before a long value are sample enough.
+    let _ = partial.fold_sealed(&sealed, &mut |_| Err("not here".to_owned()));
+    postcard::to_stdvec(&partial.into_wire()).expect("a partial result")
+}
+
+fn merge(jobs: &[Arc<Job>], bytes: &[u8]) {
+    let Ok(sent) = postcard::from_bytes(bytes) else {
+        return;
+    };
+    for job in jobs {
+        let mut partial = Partial::new(job.clone());
+        if partial.merge_wire(&sent).is_ok() {
             let _ = partial.finish();
         }
     }
