@@ -79,6 +79,27 @@ def test_the_nodes_give_the_answers_of_an_embedded_cluster(cluster: Deployment, 
         assert not used & {"az1-a", "az2-a"}
 
 
+@pytest.mark.parametrize("shared", [False, True], ids=["writer", "member"])
+def test_the_nodes_filter_a_scan_that_returns_few_rows(cluster: Deployment, shared: bool) -> None:
+    options = {"segment_bytes": 1 << 20, "page_bytes": 16 << 10}
+    db = cluster.open(shared=shared, **options)
+    db = cluster.open(shared=True, **options) if shared else db
+    with au.open(memory=True) as embedded:
+        for each in (db, embedded):
+            fill(each)
+            # These leaves split, and their halves are not in key order on the nodes.
+            each.sql("UPDATE items SET name = repeat('x', 3000) WHERE id % 500 = 0")
+        few, many = (col("id") % 250 == 0) | (col("id") == 5), col("kind") != 1
+        for condition in (few, many):
+            ours, theirs = (each.scan("items").filter(condition).select("name", id="kind") for each in (db, embedded))
+            assert ours.to_arrow() == theirs.to_arrow()
+            assert bool(nodes_in(ours, cluster)) == (condition is few)
+        query = "SELECT name, id FROM items WHERE price = 1.23"
+        assert db.sql(query).to_list() == embedded.sql(query).to_list()
+        with pytest.raises(ex.AuroraError, match="division by zero"):
+            db.sql("SELECT id FROM items WHERE 1 / (id - 40000) > 0").to_list()
+
+
 def test_dask_workers_read_partitions_at_one_lsn(cluster: Deployment) -> None:
     from distributed import Client, LocalCluster
 

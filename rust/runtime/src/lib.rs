@@ -114,6 +114,7 @@ pub use load::{Ingest, LoadOptions, LoadPhase, Loaded, OnConflict};
 pub use meta::layout::NodePlacement;
 pub use meta::wal_layout::WalMode;
 pub use options::{MemberRole, OpenOptions, REPLICAS_MAX, RemoteOptions, SharedOptions};
+pub use query::on_servers::Gather;
 pub use query::ordered::{OrderedError, OrderedScan, Walk};
 pub use query::pushdown::{Estimate, NotChosen, PqMode, Returns};
 pub use query::spill::{RowSort, RowsInOrder, Scanned, Spill, SpilledGroups, spill_share};

@@ -58,6 +58,14 @@ impl Backend {
         }
     }
 
+    /// Whether the storage nodes are servers.
+    pub fn is_distributed(&self) -> bool {
+        match self {
+            Backend::Local(cluster, _) => cluster.is_distributed(),
+            Backend::Member(member) => member.is_distributed(),
+        }
+    }
+
     /// Whether a transaction that begins now sees every acknowledged commit; see [`Member::is_current`].
     #[inline]
     pub fn is_current(&self) -> bool {

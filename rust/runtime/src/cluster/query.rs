@@ -33,6 +33,26 @@ impl Cluster {
         self.parts().query.scan(source, job, at, caller)
     }
 
+    /// The same on the servers of a distributed cluster, if few rows pass the filter. Otherwise `None`.
+    ///
+    /// # Errors
+    /// As [`Cluster::scan`].
+    pub fn scan_few(
+        &self,
+        source: (&Arc<Table>, Option<&BTreeSet<u64>>),
+        job: &Arc<Job>,
+        at: Lsn,
+        caller: (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
+    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
+        self.check_open()?;
+        self.parts().query.scan_few(source, job, at, caller)
+    }
+
+    /// Whether its storage nodes are servers.
+    pub fn is_distributed(&self) -> bool {
+        self.parts().storage.remote.is_some()
+    }
+
     /// Fetches a value that lies in overflow pages.
     ///
     /// # Errors

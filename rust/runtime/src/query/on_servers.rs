@@ -6,11 +6,12 @@
 //! A task goes to another copy if its node fails, refuses or is late, and only the first answer counts. Every instance
 //! sends an extent to the same node, so the nodes' caches add up.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_coordinator::read_point;
+use aurora_engine::{EngineError, Table};
 use aurora_node::wire::Called;
 use aurora_page::{Geometry, Lsn, ObjectId};
 use aurora_proto::{NodeId, NodeSet, Volume};
@@ -20,6 +21,7 @@ use aurora_scan::{Job, Partial};
 use crate::error::Error;
 use crate::query::Query;
 use crate::query::fold::Failed;
+use crate::query::head::Head;
 use crate::query::pace::micros;
 use crate::query::spill::{Scanned, Spill, spill_share};
 use crate::query::stats::{NodeReport, ScanReport};
@@ -41,10 +43,21 @@ const LATE_TIMES: u32 = 3;
 const LATE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
 /// A task that every copy has had for so long is given up.
 const TASK_LIMIT: Duration = Duration::from_secs(30);
+/// Rows are few if they are at most so many, plus one in so many of those that were scanned.
+const FEW_ROWS: (u64, u64) = (16 << 10, 16);
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 type Caller<'c> = (&'c dyn Fn() -> bool, &'c (dyn Fn(u64, u64) + Sync));
 type Outcome = Result<Option<(Scanned, ScanReport)>, Failed>;
+
+/// How much of a result an instance takes from the nodes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Gather {
+    /// All of it, through spill files if necessary.
+    All,
+    /// All of it if few rows pass the filter, and otherwise nothing. Pages are the cheaper form of many rows.
+    Few,
+}
 
 /// What an instance knows of the volume at a read point.
 pub(crate) struct Servers<'s> {
@@ -93,7 +106,7 @@ impl Servers<'_> {
     pub(crate) fn scan(
         &self,
         (table, parts): (ObjectId, &[UsedPages]),
-        job: &Arc<Job>,
+        (job, gather): (&Arc<Job>, Gather),
         (interrupt, tell): Caller<'_>,
     ) -> Outcome {
         let begun = Instant::now();
@@ -119,7 +132,12 @@ impl Servers<'_> {
                 continue;
             };
             total.merge_wire(&folded.partial)?;
-            if total.is_over(spill_share(job, 1)) {
+            let (counters, is_full) = (total.counters, total.is_over(spill_share(job, 1)));
+            let are_many = counters.rows_passed > FEW_ROWS.0 + counters.rows_scanned / FEW_ROWS.1;
+            if gather == Gather::Few && (is_full || are_many) {
+                return Ok(None);
+            }
+            if is_full {
                 spill.get_or_insert_with(self.spill).take(&mut total)?;
             }
             done += folded.extents as u64;
@@ -313,14 +331,17 @@ impl Query {
     /// [`Servers::scan`] at the writer. `None` in an embedded cluster too.
     pub(super) fn scan_on_servers(
         &self,
-        parts: (ObjectId, &[UsedPages]),
-        job: &Arc<Job>,
+        source: (&Arc<Table>, Option<&BTreeSet<u64>>),
+        (job, gather): (&Arc<Job>, Gather),
         at: Lsn,
         (interrupt, tell): Caller<'_>,
     ) -> Outcome {
         let (Some(remote), volume) = (&self.storage.remote, &self.volume) else {
             return Ok(None);
         };
+        volume.wait(at, interrupt)?;
+        let history = volume.history();
+        let parts = self.used_pages(source, at, interrupt)?;
         let all: NodeSet = volume.members.read().iter().map(|info| info.id).collect();
         let servers = Servers {
             client: &remote.client,
@@ -335,6 +356,11 @@ impl Query {
             slow: all.difference(remote.responsive()),
             spill: &|| Spill::new(&self.storage, job),
         };
-        servers.scan(parts, job, (interrupt, tell))
+        let done = servers.scan((source.0.id, &parts), (job, gather), (interrupt, tell))?;
+        // The nodes read on the timeline of their epoch.
+        match history.common_prefix(&volume.history()) < at {
+            true => Err(Error::from(EngineError::Branched { at }).into()),
+            false => Ok(done),
+        }
     }
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Instant;
 
-use aurora_engine::{EngineError, Table};
+use aurora_engine::Table;
 use aurora_page::{Lsn, OverflowRef};
 use aurora_proto::Volume;
 use aurora_redo::PgId;
@@ -23,6 +23,7 @@ use crate::error::Error;
 use crate::query::Query;
 use crate::query::fold::{Failed, Folder};
 use crate::query::head::Head;
+use crate::query::on_servers::Gather;
 use crate::query::pace::{Turn, micros};
 use crate::query::routing::ScanReads;
 use crate::query::spill::{Scanned, Spill, spill_share};
@@ -237,6 +238,22 @@ impl Query {
         Failed::split(result)
     }
 
+    /// See [`crate::Cluster::scan_few`].
+    pub(crate) fn scan_few(
+        self: &Arc<Self>,
+        source: (&Arc<Table>, Option<&BTreeSet<u64>>),
+        job: &Arc<Job>,
+        at: Lsn,
+        caller: (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
+    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
+        let result = self.scan_on_servers(source, (job, Gather::Few), at, caller);
+        // Otherwise the ordered scan that follows counts as the request.
+        if let Ok(Some((_, report))) = &result {
+            PqRequest::begin(self).executed(report);
+        }
+        Failed::split(result)
+    }
+
     fn scan_parts(
         &self,
         (table, extents): (&Arc<Table>, Option<&BTreeSet<u64>>),
@@ -244,19 +261,15 @@ impl Query {
         at: Lsn,
         (interrupt, tell): (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
     ) -> Result<(Scanned, ScanReport), Failed> {
+        let (source, caller) = ((table, extents), (interrupt, tell));
+        if let Some(done) = self.scan_on_servers(source, (job, Gather::All), at, caller)? {
+            return Ok(done);
+        }
         self.volume.wait(at, interrupt)?;
         let began = Instant::now();
         self.instances.scans.redo.collect(&self.volume);
         let history = self.volume.history();
         let parts = self.used_pages((table, extents), at, interrupt)?;
-        let on_servers = self.scan_on_servers((table.id, &parts), job, at, (interrupt, tell))?;
-        if let Some(done) = on_servers {
-            // The nodes read on the timeline of their epoch.
-            return match history.common_prefix(&self.volume.history()) < at {
-                true => Err(Error::from(EngineError::Branched { at }).into()),
-                false => Ok(done),
-            };
-        }
         let mut scan = Scan {
             query: self,
             job,

@@ -18,7 +18,7 @@ const ROWS_AT_ONCE: usize = 1 << 10;
 
 /// Where the rows come from.
 pub(super) enum Rows {
-    /// Groups or sorted rows. The table has been read.
+    /// Groups, sorted rows, or the few rows that storage servers have selected. The table has been read.
     Collected(Box<Collected>),
     /// Rows in key or index order. The table is read on demand.
     Streamed(Box<BatchReader>),

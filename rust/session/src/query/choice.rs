@@ -11,7 +11,7 @@ use crate::backend::Backend;
 use crate::error::{Error, Result};
 use crate::query::answer::{Answer, Rows};
 use crate::query::blocks::BlockSource;
-use crate::query::collect::{collect_here, collect_pushed};
+use crate::query::collect::{collect_few, collect_here, collect_pushed};
 use crate::query::cursor::{Filter, RowCursor};
 use crate::query::plan::{BATCH_ROWS, Prepared};
 use crate::query::scan::{Order, Scan, ScanProgress};
@@ -83,10 +83,17 @@ impl Scan {
         }
     }
 
-    /// Whether this process can have the storage nodes run the scan. A member gets only groups and sorted rows from them.
+    /// Whether this process can have the storage nodes run the scan. A member gets no stream from them.
     fn reaches_nodes(&self) -> Result<bool> {
-        let member = self.txn.database().cluster()?.member();
-        Ok(member.is_none_or(|member| member.is_distributed() && self.query.is_collected()))
+        let cluster = self.txn.database().cluster()?;
+        let is_gathered = self.query.is_collected() || self.may_return_few();
+        Ok(cluster.member().is_none() || cluster.is_distributed() && is_gathered)
+    }
+
+    /// Whether it is a filter over the whole table. With a limit, a stream may end much sooner.
+    fn may_return_few(&self) -> bool {
+        let drops_rows = !self.query.filter.is_empty() || !self.joins.is_empty();
+        drops_rows && self.is_whole() && self.query.limit.is_none()
     }
 
     /// The scan's range. For a whole table, the key range that the filter implies.
@@ -193,9 +200,9 @@ impl Scan {
             .clone();
         let (source, is_pushed) = (choice.source, choice.not_chosen.is_none());
         let cluster = db.cluster()?;
+        let extents = choice.estimate.and_then(|estimate| estimate.extents);
+        let table = (&self.table.table, extents.as_ref());
         if self.query.is_collected() {
-            let extents = choice.estimate.and_then(|estimate| estimate.extents);
-            let table = (&self.table.table, extents.as_ref());
             let collected = block(waiter, |interrupt| {
                 let push =
                     || collect_pushed(cluster, table, &source, prepared, &progress, interrupt);
@@ -208,6 +215,22 @@ impl Scan {
             })?;
             return Ok(Answer::new(schema, Rows::Collected(Box::new(collected))));
         }
+        if is_pushed && cluster.is_distributed() && self.may_return_few() {
+            let keyed = (self.query).keyed_job(self.schema(), prepared.joins.clone())?;
+            let few = block(waiter, |interrupt| {
+                collect_few(
+                    cluster,
+                    table,
+                    &source,
+                    (prepared, &keyed),
+                    &progress,
+                    interrupt,
+                )
+            })?;
+            if let Some(few) = few {
+                return Ok(Answer::new(schema, Rows::Collected(Box::new(few))));
+            }
+        }
         let builder = BatchBuilder::new(&schema, None, BATCH_ROWS).map_err(Error::internal)?;
         let push = |walk| {
             waiter.block(|interrupt| cluster.local()?.ordered_scan(walk, job.clone(), interrupt))
@@ -215,7 +238,7 @@ impl Scan {
         let pushed = source
             .leaf_walk()
             .ok()
-            .filter(|_| is_pushed)
+            .filter(|_| is_pushed && cluster.member().is_none())
             .map(push)
             .transpose()?;
         let reader = BatchReader::new(

@@ -7,8 +7,8 @@ use arrow_array::RecordBatch;
 use aurora_engine::{RowView, Table};
 use aurora_page::{KeyBuf, LeafRef, OverflowRef, Value};
 use aurora_runtime::Error::{Corrupt, Interrupted};
-use aurora_runtime::{RowsInOrder, ScanReport, Scanned, Spill, SpilledGroups, spill_share};
-use aurora_scan::{BatchBuilder, Partial, RowOrder, decode_row, encode_row, sort_key};
+use aurora_runtime::{Gather, RowsInOrder, ScanReport, Scanned, Spill, SpilledGroups, spill_share};
+use aurora_scan::{BatchBuilder, Job, Partial, RowOrder, decode_row, encode_row, sort_key};
 
 use crate::backend::Backend;
 use crate::error::{Error, Result};
@@ -40,10 +40,40 @@ pub(super) fn collect_pushed(
         Backend::Local(cluster, _) => {
             Some(cluster.scan(table, job, at, (interrupt, progress))??)
         }
-        Backend::Member(member) => member.scan(table, job, at, (interrupt, progress))??,
+        Backend::Member(member) => {
+            member.scan(table, (job, Gather::All), at, (interrupt, progress))??
+        }
     };
     let collect = |(scanned, report)| Collected::new(cluster, prepared, scanned, report, interrupt);
     done.map(collect).transpose()
+}
+
+/// Gets the rows of a filtered scan from the servers of a distributed cluster. `None` if they are many, or if the servers
+/// cannot run it. `keyed` is the scan's job from [`Query::keyed_job`](crate::query::plan::Query::keyed_job).
+pub(super) fn collect_few(
+    cluster: &Backend,
+    table: (&Arc<Table>, Option<&BTreeSet<u64>>),
+    source: &BlockSource,
+    (prepared, keyed): (&Arc<Prepared>, &Arc<Job>),
+    progress: &ScanProgress,
+    interrupt: &dyn Fn() -> bool,
+) -> Result<Option<Collected>> {
+    let (at, caller) = (source.at(), (interrupt, progress as _));
+    let done = match cluster {
+        Backend::Local(cluster, _) => cluster.scan_few(table, keyed, at, caller)??,
+        Backend::Member(member) => member.scan(table, (keyed, Gather::Few), at, caller)??,
+    };
+    let Some((Scanned::Whole(partial), report)) = done else {
+        return Ok(None);
+    };
+    let (mut rows, width) = (partial.finish()?, prepared.job.types().len());
+    rows.iter_mut().for_each(|row| row.truncate(width));
+    Ok(Some(Collected {
+        source: Source::InMemory(Some(rows)),
+        prepared: prepared.clone(),
+        left: usize::MAX,
+        report,
+    }))
 }
 
 /// Runs the query at this instance, over the rows of `source`.

@@ -228,6 +228,24 @@ impl Query {
         Aggregate::all_in(columns.map(|(_, expr)| expr).chain(&self.having))
     }
 
+    /// The job whose rows end with the table's key and are sorted by it. Nodes return rows in no order.
+    pub fn keyed_job(&self, schema: &Schema, joins: Vec<SemiJoin>) -> Result<Arc<Job>> {
+        let own = self.current_columns(schema).into_iter();
+        let mut columns: Vec<Expr> = own.map(|(_, expr)| expr).collect();
+        let mut sort = Vec::new();
+        for part in schema.key() {
+            sort.push((columns.len().to_string(), part.descending));
+            columns.push(Expr::column(schema.key_column(*part).name.clone()));
+        }
+        let names = (0_usize..).map(|number| number.to_string());
+        let keyed = Query {
+            columns: Some(names.zip(columns).collect()),
+            sort,
+            ..self.clone()
+        };
+        Ok(keyed.prepare(schema, joins)?.job.clone())
+    }
+
     /// Binds the query and checks its types.
     pub fn prepare(&self, schema: &Schema, joins: Vec<SemiJoin>) -> Result<Arc<Prepared>> {
         let output = match &self.groups {

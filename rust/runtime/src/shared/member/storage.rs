@@ -19,7 +19,7 @@ use rustc_hash::FxHashMap;
 use crate::error::Error;
 use crate::query::fold::Failed;
 use crate::query::head::Head;
-use crate::query::on_servers::Servers;
+use crate::query::on_servers::{Gather, Servers};
 use crate::query::ordered::Walk;
 use crate::query::pushdown::{Estimate, Returns};
 use crate::query::spill::{Scanned, Spill};
@@ -206,7 +206,7 @@ impl Member {
     pub fn scan(
         &self,
         source: (&Arc<Table>, Option<&BTreeSet<u64>>),
-        job: &Arc<Job>,
+        (job, gather): (&Arc<Job>, Gather),
         at: Lsn,
         (interrupt, tell): (Interrupt<'_>, &(dyn Fn(u64, u64) + Sync)),
     ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
@@ -229,6 +229,6 @@ impl Member {
             slow: NodeSet::EMPTY,
             spill: &|| Spill::temporary(job),
         };
-        Failed::split(servers.scan((source.0.id, &parts), job, (interrupt, tell)))
+        Failed::split(servers.scan((source.0.id, &parts), (job, gather), (interrupt, tell)))
     }
 }
