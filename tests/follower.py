@@ -40,7 +40,27 @@ EXCLUSIVE_ONLY = {
 
 QUICK_DISTRIBUTED = ("transactions/test_transaction.py",)
 FULL_DISTRIBUTED = (*FULL_MODULES, "query/test_scan_query.py", "query/test_scan_computed.py", "query/test_scan_join.py")
-EMBEDDED_ONLY: set[str] = set()
+EMBEDDED_ONLY = {
+    # They use the cluster's directory.
+    "test_large_and_small_commits_in_one_table_lose_nothing",
+    "test_a_conflict_in_a_large_commit_leaves_no_row_and_no_page",
+    "test_a_process_that_is_killed_in_the_middle_of_a_build_leaves_nothing_of_it",
+    "test_what_does_not_fit_into_memory_is_sorted_in_files_that_are_gone",
+    "test_kill_in_the_middle",
+    "test_a_dropped_cluster_leaves_a_final_snapshot",
+    # They clone into a directory or into memory, which only the owner can.
+    "test_a_clone_goes_its_own_way",
+    "test_a_moment_that_a_backtrack_has_left",
+    "test_on_disk",
+    "test_changes_and_preview",
+    "test_for_asyncio",
+    "test_a_clone_in_memory_has_clones_of_what_was_loaded",
+    "test_a_clone_in_memory_outlives_the_directory_of_its_source",
+    # It expects a transaction to begin without a wait.
+    "test_a_transaction_without_a_loop_still_answers",
+    # It would start six nodes for each of its many examples.
+    "test_calls_in_any_order_do_what_a_dict_does",
+}
 
 
 def ways_to_open(test_id: str) -> list[str]:

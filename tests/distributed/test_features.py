@@ -8,11 +8,14 @@ import time
 
 import pyarrow as pa
 import pytest
+from pymysqlreplication.row_event import WriteRowsEvent
 
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from tests.binlog.peers import log_end, read_events
 from tests.distributed.deployment import Deployment, insert, keys, wait_for_event, wait_until_whole
+from tests.mysql.servers import serving
 from tests.support import eventually
 
 
@@ -87,6 +90,23 @@ def test_a_snapshot_on_an_abandoned_timeline_outlives_three_rebuilds(cluster: De
     assert keys(db) == list(range(6))
 
 
+def test_a_binlog_consumer_resumes_at_another_instance_after_a_failover(cluster: Deployment) -> None:
+    def inserted(server, **position) -> list[int]:
+        events = [event for event in read_events(server, **position) if isinstance(event, WriteRowsEvent)]
+        return [row["values"]["id"] for event in events for row in event.rows]
+
+    first, second = cluster.open(shared=True), cluster.open(shared=True)
+    first.enable_change_log()
+    insert(second, range(3))
+    with serving(first) as server:
+        assert inserted(server) == [0, 1, 2]
+        file, offset, gtids = log_end(server)
+    first.close()
+    insert(second, range(3, 6))
+    with serving(second) as server:
+        assert inserted(server, auto_position=gtids) == inserted(server, log_file=file, log_pos=offset) == [3, 4, 5]
+
+
 def test_an_injected_crash_of_the_writer_goes_through_a_recovery(cluster: Deployment) -> None:
     db = cluster.open(detection=dt.timedelta(milliseconds=50))
     insert(db, range(3))
@@ -108,6 +128,10 @@ def test_commits_and_reads_survive_slow_and_lossy_links(cluster: Deployment) -> 
         insert(db, range(4, 15))
         assert keys(db) == list(range(15))
     wait_until_whole(db)
+    with db.faults.az_down("az3"):
+        insert(db, range(15, 18))
+        wait_for_event(db, "node unreachable", 2)
+    wait_until_whole(db)
     with pytest.raises(ex.InvalidOption, match="loss_percent"):
         db.faults.network(loss_percent=101)
     with au.open(memory=True) as embedded, pytest.raises(ex.InvalidOption, match="has no network"):
@@ -124,7 +148,7 @@ def test_what_needs_the_nodes_in_this_process_is_refused(cluster: Deployment, tm
     db = cluster.open(region="north")
     insert(db, range(1))
     calls = [
-        lambda: db.faults.az_down("az1").__enter__(),
+        lambda: db.faults.disk_full("az1").__enter__(),
         lambda: db.create_region_replica(tmp_path / "replica", region="south"),
     ]
     for call in calls:

@@ -14,6 +14,7 @@ from aurora_engine import _engine
 from aurora_engine._engine import Expr
 from aurora_engine._schema.rows import Row, astuple, is_model
 from aurora_engine._util.arguments import describe, invalid_option
+from aurora_engine._util.urls import is_url
 from aurora_engine.exceptions import (
     InvalidOption,
     OutsideWindow,
@@ -185,6 +186,8 @@ class _Cloneable(Protocol):
 
     @property
     def vdl(self) -> int: ...
+    @property
+    def path(self) -> object: ...
     def view(self, *, at: int) -> _engine.View: ...
     def clone(self, *, memory: bool, at: Moment | None) -> _engine.Cluster: ...
     def _find(self, to: _engine.Commit | int | str | dt.datetime) -> tuple[int, dt.datetime]: ...
@@ -218,6 +221,9 @@ def _views(cluster: _Cloneable, moments: Sequence[Any], stack: ExitStack) -> lis
         for lsn in lsns:
             # Refused where a backtrack has left it, and where only a snapshot keeps it.
             cluster.view(at=lsn).close()
+        if is_url(cluster.path):
+            # A clone would copy all data.
+            return [stack.enter_context(closing(cluster.view(at=lsn))) for lsn in lsns]
         both = stack.enter_context(closing(cluster.clone(memory=True, at=max(lsns))))
         return [both.view(at=lsn) for lsn in lsns]
     return [stack.enter_context(closing(cluster.clone(memory=True, at=moment))).view() for moment in moments]

@@ -110,7 +110,9 @@ impl Cluster {
             opened.devices,
             &manifest.nodes,
         )?;
-        volume.remote = remote.clone().map(|remote| remote as _);
+        if let Some(remote) = remote.clone() {
+            volume.set_remote(remote);
+        }
         *volume.tails.write() = manifest.tails();
         volume.leave_groups(&manifest);
         volume.update_lost();

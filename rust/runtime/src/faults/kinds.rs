@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use aurora_net::LinkFault;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
@@ -118,6 +119,21 @@ impl Fault {
             }
             other => format!("{} at {of}", other.name()),
         }
+    }
+
+    /// What it does to the writer's link in a distributed cluster, where a node that is down gets no message.
+    pub(super) fn on_link(&self) -> Option<LinkFault> {
+        let (delay, loss_percent) = match self {
+            Fault::Network { delay, percent, .. } => (*delay, *percent),
+            Fault::NodeDown { .. } | Fault::Partition { .. } | Fault::Pause { .. } => {
+                (Duration::ZERO, 100)
+            }
+            _ => return None,
+        };
+        Some(LinkFault {
+            delay,
+            loss_percent,
+        })
     }
 
     pub(super) fn check(&self) -> Result<(), Error> {

@@ -185,7 +185,7 @@ impl Faults {
 
     /// The nodes that a name stands for.
     pub(crate) fn nodes_of(&self, target: Option<&str>) -> Result<NodeSet, Error> {
-        let fault = "faults cannot be injected into the nodes of a distributed cluster; stop their processes, or use faults.network()";
+        let fault = "faults cannot be injected into the disks of a distributed cluster; use faults.node_down() or faults.network()";
         self.storage.check_embedded(fault)?;
         self.nodes_named(target)
     }
@@ -251,7 +251,7 @@ impl Faults {
                     got: "an embedded cluster",
                 });
             }
-            Fault::Network { node, .. } => (self.nodes_named(node.as_deref())?, Vec::new()),
+            other if other.on_link().is_some() => (self.nodes_named(other.target())?, Vec::new()),
             other => (self.nodes_of(other.target())?, Vec::new()),
         })
     }
@@ -423,11 +423,11 @@ impl Faults {
 fn link_faults(faults: &[Active]) -> BTreeMap<NodeId, LinkFault> {
     let mut links = BTreeMap::<NodeId, LinkFault>::new();
     for active in faults {
-        if let Fault::Network { delay, percent, .. } = active.fault {
+        if let Some(fault) = active.fault.on_link() {
             for node in active.nodes {
                 let link = links.entry(node).or_default();
-                (link.delay, link.loss_percent) =
-                    (link.delay.max(delay), link.loss_percent.max(percent));
+                link.delay = link.delay.max(fault.delay);
+                link.loss_percent = link.loss_percent.max(fault.loss_percent);
             }
         }
     }

@@ -167,7 +167,7 @@ impl Remote {
         drop(phase);
         self.changed.notify_all();
         if let Some(volume) = volume.filter(|_| has_moved) {
-            volume.send_next();
+            volume.end_round();
         }
     }
 

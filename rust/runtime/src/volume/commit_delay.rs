@@ -36,9 +36,19 @@ pub(crate) struct CommitDelay {
     paused: u32,
     /// So many follow when the next one fails.
     pause: u32,
+    /// Whether the leader waits for as long as a whole write takes.
+    is_patient: bool,
 }
 
 impl CommitDelay {
+    /// For rounds over the network. Each costs twelve messages and six syncs, so a wait pays even where it saves no time.
+    pub(crate) fn patient() -> CommitDelay {
+        CommitDelay {
+            is_patient: true,
+            ..CommitDelay::default()
+        }
+    }
+
     /// Notes a round: when its write began and ended, and how many threads it told or left waiting.
     pub(crate) fn after(&mut self, began: Instant, ended: Instant, committers: usize) {
         self.committers = committers;
@@ -49,7 +59,8 @@ impl CommitDelay {
     /// For how many threads the next round waits, and how long. None where it is written at once.
     pub(crate) fn before(&mut self, now: Instant) -> Option<(usize, Duration)> {
         let ended = self.ended?;
-        let limit = (self.took[0].min(self.took[1]) / 2).min(LIMIT_MAX);
+        let took = self.took[0].min(self.took[1]);
+        let limit = (took / if self.is_patient { 1 } else { 2 }).min(LIMIT_MAX);
         let left = limit.saturating_sub(now - ended);
         if self.committers < 2 || left < LIMIT_MIN {
             return None;
@@ -93,6 +104,8 @@ mod tests {
         let (mut gather, now) = after_rounds(16);
         assert_eq!(gather.before(now), Some((16, MS / 2)));
         assert_eq!(gather.before(now + MS / 4), Some((16, MS / 4)));
+        gather.is_patient = true;
+        assert_eq!(gather.before(now), Some((16, MS)));
     }
 
     #[test]

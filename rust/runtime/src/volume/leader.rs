@@ -65,7 +65,7 @@ impl EmbeddedVolume {
         }
         let began = Instant::now();
         let sent = self.round();
-        if sent {
+        if sent && self.remote.is_none() {
             lead.after(began, Instant::now(), own + self.waiters.count());
         }
         if planted("woken before the lead is free") {

@@ -58,7 +58,7 @@ use crate::volume::delayed::DelayedBatches;
 use crate::volume::log_device::Device;
 use crate::volume::members::first_acks;
 use crate::volume::redo_stream::Stream;
-use crate::volume::remote::RemoteNodes;
+use crate::volume::remote::{Commits, RemoteNodes};
 
 pub(crate) use failure::Failure;
 
@@ -123,6 +123,8 @@ pub struct EmbeddedVolume {
     pub(crate) remote: Option<Arc<dyn RemoteNodes>>,
     /// Where the last round to those nodes ends. Changed under the writer's lock.
     in_flight: AtomicU64,
+    /// The commits of those rounds. A leaf among the locks.
+    commits: Commits,
     /// Held by the one thread that sends, with what it goes by.
     lead: Mutex<CommitDelay>,
     /// Everything numbered up to here has been sent, or is being sent by whoever leads.
@@ -182,6 +184,7 @@ impl EmbeddedVolume {
             devices: RwLock::new(devices.into()),
             remote: None,
             in_flight: AtomicU64::new(0),
+            commits: Commits::default(),
             lead: Mutex::default(),
             polled: AtomicU64::new(since.0),
             waiters: Waiters::default(),
@@ -432,6 +435,9 @@ impl Volume for EmbeddedVolume {
         self.numbered.store(numbered.last.0, Ordering::Release);
         if let Some(mtr) = followed.filter(|mtr| !mtr.is_empty()) {
             self.stream.push(numbered, self.origin, mtr);
+        }
+        if self.remote.is_some() {
+            self.commits.add();
         }
         Ok(numbered)
     }

@@ -1,15 +1,20 @@
 //! Group commit when the nodes are in other processes.
 //!
 //! One round is in flight at a time, and commits gather meanwhile. The thread that gets the acknowledgement which ends
-//! a round sends the next one, so no thread waits for the network while it leads.
+//! a round sends the next one, so no thread waits for the network while it leads. It first gives the commits of the
+//! last round a moment to return, by the rule of `commit_delay`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use aurora_proto::{Ack, NodeSet, Volume};
 use aurora_redo::PgBatch;
 
 use super::EmbeddedVolume;
+use super::commit_delay::CommitDelay;
 use crate::sync::atomic::Ordering;
+use crate::sync::{Instant, Mutex};
+use crate::util::waiters::Parker;
 
 /// The storage nodes of a distributed cluster.
 pub(crate) trait RemoteNodes: Send + Sync {
@@ -19,7 +24,61 @@ pub(crate) trait RemoteNodes: Send + Sync {
     fn mute(&self) -> NodeSet;
 }
 
+/// Counts the commits of each round. Waiting threads would not do, because one waits for all commits of a member.
+#[derive(Default)]
+pub(super) struct Commits(Mutex<Counts>);
+
+#[derive(Default)]
+struct Counts {
+    unsent: usize,
+    /// When the round in flight was sent, and its commits.
+    sent: Option<(Instant, usize)>,
+    /// The leader, and the number of unsent commits that it waits for.
+    gatherer: Option<(usize, Arc<Parker>)>,
+}
+
+impl Commits {
+    pub(super) fn add(&self) {
+        let mut counts = self.0.lock();
+        let unsent = counts.unsent + 1;
+        counts.unsent = unsent;
+        if let Some((_, leader)) = counts.gatherer.take_if(|(wanted, _)| unsent >= *wanted) {
+            leader.wake();
+        }
+    }
+
+    fn note_sent(&self) {
+        let mut counts = self.0.lock();
+        counts.sent = Some((Instant::now(), std::mem::take(&mut counts.unsent)));
+    }
+
+    /// When the round that has ended was sent, and how many commits it had or has left waiting.
+    fn take_ended(&self) -> Option<(Instant, usize)> {
+        let mut counts = self.0.lock();
+        let (began, commits) = counts.sent.take()?;
+        Some((began, commits + counts.unsent))
+    }
+
+    /// Waits up to `limit` for so many unsent commits. Returns how many there are.
+    fn gather(&self, wanted: usize, limit: Duration) -> usize {
+        let (leader, mut counts) = (Parker::new(), self.0.lock());
+        if counts.unsent < wanted {
+            counts.gatherer = Some((wanted, leader.clone()));
+            drop(counts);
+            leader.park(limit);
+            counts = self.0.lock();
+            counts.gatherer = None;
+        }
+        counts.unsent
+    }
+}
+
 impl EmbeddedVolume {
+    /// Makes a new volume send its rounds to these nodes.
+    pub(crate) fn set_remote(&mut self, remote: Arc<dyn RemoteNodes>) {
+        (self.remote, self.lead) = (Some(remote), Mutex::new(CommitDelay::patient()));
+    }
+
     /// Whether a round waits for its quorum.
     pub(super) fn is_round_in_flight(&self) -> bool {
         self.vdl().0 < self.in_flight.load(Ordering::Acquire)
@@ -36,6 +95,9 @@ impl EmbeddedVolume {
         self.meter.sent(&batches, numbered);
         self.polled.fetch_max(numbered.0, Ordering::AcqRel);
         self.in_flight.store(numbered.0, Ordering::Release);
+        if !batches.is_empty() {
+            self.commits.note_sent();
+        }
         let addressed = batches.into_iter().map(|batch| {
             let recipients = writer.recipients(batch.pg);
             (batch, recipients)
@@ -52,6 +114,22 @@ impl EmbeddedVolume {
     /// Counts acknowledgements whose sender the caller has checked. Returns whether the VDL has moved.
     pub(crate) fn acknowledge_remote(&self, acks: &[Ack]) -> bool {
         self.count(acks.iter().copied())
+    }
+
+    /// The same as [`Self::send_next`] after the VDL has moved, when more commits may be about to come.
+    pub(crate) fn end_round(&self) {
+        if let Some(mut lead) = self.lead.try_lock()
+            && !self.is_round_in_flight()
+            && let Some((began, commits)) = self.commits.take_ended()
+        {
+            let now = Instant::now();
+            lead.after(began, now, commits);
+            if let Some((wanted, limit)) = lead.before(now) {
+                self.waiters.advance(self.vdl(), false);
+                lead.came(self.commits.gather(wanted, limit));
+            }
+        }
+        self.send_next();
     }
 
     /// Sends the next round if there is one, and wakes the commits that are durable.

@@ -25,10 +25,12 @@ impl Member {
         let core = &self.core;
         let members = core.members.read();
         let published = members.as_ref().map(|members| members.position());
-        let is_confirmed =
-            || (core.confirmed.lock()).is_some_and(|at| at.elapsed() < CONFIRMED_FOR);
         let has_all = published == Some(core.position.load(Ordering::Acquire));
-        has_all && (!self.is_distributed() || is_confirmed()) || !core.instance.is_writer()
+        has_all && (!self.is_distributed() || self.is_confirmed()) || !core.instance.is_writer()
+    }
+
+    fn is_confirmed(&self) -> bool {
+        (self.core.confirmed.lock()).is_some_and(|at| at.elapsed() < CONFIRMED_FOR)
     }
 
     /// Waits until the member has everything that is durable at the owner now.
@@ -36,7 +38,8 @@ impl Member {
     /// # Errors
     /// `OwnerUnavailable`, [`Error::Closed`], [`Error::Interrupted`].
     pub fn sync(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        let confirms = self.is_distributed() && self.core.instance.is_writer();
+        let is_trusted = || self.core.members.read().is_some() && self.is_confirmed();
+        let confirms = self.is_distributed() && self.core.instance.is_writer() && !is_trusted();
         let asked = confirms.then(Instant::now);
         self.core
             .wait_synced((Lsn::NONE, confirms), interrupt, |link, ticket| {
