@@ -56,8 +56,10 @@ EMBEDDED_ONLY = {
     "test_for_asyncio",
     "test_a_clone_in_memory_has_clones_of_what_was_loaded",
     "test_a_clone_in_memory_outlives_the_directory_of_its_source",
-    # It expects a transaction to begin without a wait.
+    # They expect a transaction to begin without a wait.
     "test_a_transaction_without_a_loop_still_answers",
+    "test_a_held_error_needs_no_thread",
+    "test_waiting_transactions_get_the_lock_in_their_order",
     # It would start six nodes for each of its many examples.
     "test_calls_in_any_order_do_what_a_dict_does",
 }

@@ -816,7 +816,7 @@ class Scan(Generic[_R_co]):
         """Streams the result as ``pyarrow.RecordBatch`` objects, so it can be larger than memory."""
     def _encode_part(self) -> tuple[str, int, bytes]:
         """A part for another machine: its table, its LSN, and the bytes for ``_with_part``."""
-    def _with_part(self, encoded: bytes) -> Scan:
+    def _with_part(self, encoded: bytes) -> Self:
         """Turns a scan of that table at that LSN into the part."""
     def partitions(self, n: int) -> Partitions:
         """Splits the scan into at most ``n`` key ranges of similar size, which other processes can read.

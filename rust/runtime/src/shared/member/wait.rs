@@ -40,6 +40,18 @@ impl Member {
     pub fn sync(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         let is_trusted = || self.core.members.read().is_some() && self.is_confirmed();
         let confirms = self.is_distributed() && self.core.instance.is_writer() && !is_trusted();
+        self.sync_confirming(confirms, interrupt)
+    }
+
+    /// The same for the effects of a call that the owner has answered. Those need no check of its epoch.
+    ///
+    /// # Errors
+    /// As [`Member::sync`].
+    pub fn catch_up(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        self.sync_confirming(false, interrupt)
+    }
+
+    fn sync_confirming(&self, confirms: bool, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         let asked = confirms.then(Instant::now);
         self.core
             .wait_synced((Lsn::NONE, confirms), interrupt, |link, ticket| {
