@@ -11,7 +11,16 @@ import time
 import pytest
 
 from aurora_engine import exceptions as ex
-from tests.distributed.deployment import Deployment, Etcd, check_wide, fill_wide, free_ports, insert, keys
+from tests.distributed.deployment import (
+    Deployment,
+    Etcd,
+    check_wide,
+    fill_wide,
+    free_ports,
+    insert,
+    keys,
+    wait_for_event,
+)
 from tests.support import eventually
 
 OWNER = """
@@ -166,6 +175,9 @@ def test_members_keep_committing_without_etcd(cluster: Deployment, own_etcd: Etc
     own_etcd.stop()
     insert(member, range(3, 6))
     assert keys(owner) == list(range(6))
+    wait_for_event(member, "etcd unreachable")
+    own_etcd.restart()
+    wait_for_event(member, "etcd is back")
 
 
 @pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")

@@ -39,7 +39,7 @@ def add_commands(commands: Commands) -> None:
     add_output(command, progress=True)
 
     command = add_command(
-        commands, "clone", _clone, "create a copy-on-write clone of a cluster",
+        commands, "clone", _clone, "create a clone of a cluster: copy-on-write, except from or to a URL",
         "data/shop data/staging", "data/shop data/yesterday --at 2026-01-30T18:00:00+00:00",
     )  # fmt: skip
     add_directory(command)

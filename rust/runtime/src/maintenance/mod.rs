@@ -96,6 +96,8 @@ struct Turn {
     short: SpaceShortage,
     survey: Survey,
     absences: Absences,
+    /// Whether etcd did not answer at the last look.
+    lacks_etcd: bool,
 }
 
 impl Maintenance {
@@ -148,6 +150,7 @@ impl Maintenance {
             short: SpaceShortage::default(),
             survey: Survey::default(),
             absences: Absences::default(),
+            lacks_etcd: false,
         };
         self.storage.background.rounds.make(|| {
             if self.storage.is_closed() {

@@ -25,8 +25,17 @@ impl Maintenance {
                     .note(what, &self.volume.path_of(node), None, None);
             }
         }
+        let lacks_etcd = !remote.etcd_answers();
+        if std::mem::replace(&mut turn.lacks_etcd, lacks_etcd) != lacks_etcd {
+            let what = if lacks_etcd {
+                "etcd unreachable"
+            } else {
+                "etcd is back"
+            };
+            self.storage.events.note(what, &remote.url(), None, None);
+        }
         // A change of the manifest would hold its lock until etcd times out, and statements need that lock.
-        if remote.etcd_answers() {
+        if !lacks_etcd {
             self.storage.note_failure(self.storage.grow_ahead());
             self.storage.note_failure(self.change_nodes(remote, turn));
             let absent = || {
