@@ -3,11 +3,6 @@
 //! A lock or a connection ends only when its last descriptor is closed. A child that kept one would hide its parent's death.
 //! A child also has none of the parent's threads, so a mutex that one of them held stays locked.
 
-#![expect(
-    clippy::disallowed_methods,
-    reason = "this crate deals with the operating system"
-)]
-
 use std::io;
 use std::mem::ManuallyDrop;
 use std::ops::Deref;
