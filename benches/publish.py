@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import argparse
+from collections import Counter
 from pathlib import Path
 from typing import Any
 
@@ -16,19 +17,38 @@ from benches.report import HEADER, ROOT, Row
 PAGE = Path("docs/reference/benchmarks.md")
 README = Path("README.md")
 MARKS = ("<!-- bench-table -->\n", "<!-- /bench-table -->")
+VERDICTS = {"NO": "**missed**", "noisy": "(noisy)"}
 
 
-def _table(rows: list[Row], columns: int = len(HEADER)) -> str:
-    """Format rows as Markdown. A measurement that is compared with several peers is named once."""
-    lines, previous = [HEADER[:columns], ["---"] * columns], list[str]()
+def _lines(rows: list[Row]) -> list[list[str]]:
+    """Return the cells of the rows. A measurement that is compared with several peers is named once."""
+    lines, previous = [], list[str]()
     for row in rows:
-        cells = row.cells()[:columns]
+        cells = row.cells()
         if cells[:2] != previous:
             lines.append(cells)
         elif row.peer is not None:
             lines.append(["", "", *cells[2:]])
         previous = cells[:2]
-    return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+    return lines
+
+
+def _page_table(lines: list[list[str]]) -> str:
+    """Format a table of the benchmark page. The header names the usual peer, and only unmet targets are marked."""
+    header = HEADER[:-1]
+    peers = Counter(line[2].rpartition(": ")[0] for line in lines if line[2] != "-")
+    usual = next((peer for peer, count in peers.items() if 2 * count > peers.total()), None)
+    if usual:
+        header[2] = usual if len(peers) == 1 else f"{usual}, or as named"
+    body = []
+    for what, ours, peer, ratio, target, verdict in lines:
+        cells = [what, ours, peer.removeprefix(f"{usual}: "), ratio, target]
+        cells = ["" if cell == "-" else cell for cell in cells]
+        cells[-1] = f"{cells[-1]} {VERDICTS.get(verdict, '')}".strip()
+        body.append(cells)
+    used = [column for column in range(len(header)) if any(cells[column] for cells in body)]
+    table = [header, ["---"] * len(header), *body]
+    return "\n".join(f"|{'|'.join(cells[column] for column in used)}|" for cells in table)
 
 
 def _machine(env: dict[str, Any]) -> str:
@@ -47,13 +67,14 @@ def results(rows: list[Row], env: dict[str, Any], command: str) -> str:
     for title, groups in SECTIONS.items():
         if section := [row for row in rows if row.group in groups]:
             included = ", ".join(f"`{group}`" for group in groups if group in measured)
-            parts += [f"### {title}", f"Groups: {included}.", _table(section)]
+            parts += [f"### {title}", f"Groups: {included}.", _page_table(_lines(section))]
     return "\n\n".join(parts)
 
 
 def headlines(rows: list[Row], env: dict[str, Any]) -> str:
     """Return the generated part of the README."""
-    table = _table([row for row in rows if row.headline], columns=4)
+    lines = [HEADER, ["---"] * len(HEADER), *_lines([row for row in rows if row.headline])]
+    table = "\n".join(f"| {' | '.join(line[:4])} |" for line in lines)
     return f"Default settings unless stated, on {_machine(env)}:\n\n{table}"
 
 

@@ -115,7 +115,7 @@ def publish_run(checkout, monkeypatch, *argv):
 
 def test_a_published_run_replaces_every_figure_and_names_the_groups_it_lacks(checkout, monkeypatch):
     page, readme = publish_run(checkout, monkeypatch)
-    assert all(f"| {name} row | 50 us | p: 100 us | 0.50 x |" in page for name in GROUPS)
+    assert all(f"|{name} row|50 us|100 us|0.50 x|" in page for name in GROUPS)
     assert [name for name in GROUPS if f"| {name} row" in readme] == list(HEADLINE_GROUPS)
     assert "did not include" not in page
 
@@ -124,6 +124,26 @@ def test_a_published_run_replaces_every_figure_and_names_the_groups_it_lacks(che
     assert "clone row" not in page
     assert "`clone`" in next(line for line in page.splitlines() if "did not include" in line)
     assert page.count(publish.MARKS[0]) == readme.count(publish.MARKS[0]) == 1
+
+
+def test_a_table_of_the_page_names_its_usual_peer_once_and_marks_unmet_targets():
+    rows = [
+        row(group="reads", what="a", budget=Budget("<=", 0.6)),
+        row(group="reads", what="a", peer_name="q"),
+        row(group="reads", what="b", budget=Budget("<=", 0.4)),
+        row(group="reads", what="c", ratio=0.7, budget=Budget("<=", 0.6)),
+        row(group="reads", what="d", ours=None, peer=None),
+    ]
+    page = publish.results(rows, {"cores": 2, "cpu": "x", "filesystem": "ext4"}, "make bench")
+    assert page.splitlines()[-7:] == [
+        "|Measurement|aurora-engine|p, or as named|Ratio|Target|",
+        "|---|---|---|---|---|",
+        "|a|50 us|100 us|0.50 x|<= 0.6 x|",
+        "|||q: 100 us|0.50 x||",
+        "|b|50 us|100 us|0.50 x|<= 0.4 x **missed**|",
+        "|c|50 us|100 us|0.50 x|<= 0.6 x (noisy)|",
+        "|d|failed|||**missed**|",
+    ]
 
 
 def test_a_run_without_the_headline_figures_changes_no_document(checkout, monkeypatch):
