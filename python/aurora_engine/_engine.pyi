@@ -449,7 +449,11 @@ class Expr:
     def is_nan(self) -> Expr:
         """Whether a float is NaN."""
     def cast(self, to: Any) -> Expr:
-        """Converts the value to a type: ``int``, ``Annotated[Decimal, precision(18, 2)]``, or a stored type's name."""
+        """Converts the value to a type: ``int``, ``Annotated[Decimal, precision(18, 2)]``, or a stored type's name.
+
+        ``cast(str)`` gives a float's shortest representation, and shows fractional seconds only if they are not zero.
+        Numbers cannot be cast to ``bool``, nor dates and timestamps to integers.
+        """
     def filter(self, condition: Expr | bool) -> Expr:
         """The value where ``condition`` is true, and null elsewhere. Aggregates ignore nulls.
 
@@ -730,6 +734,10 @@ class Scan(Generic[_R_co]):
     Each step returns a new scan, and nothing is read until you ask for results. Iterate over the scan for rows, which
     are dicts after ``select``, grouping, ``join`` or ``sort``. Or pass it to anything that accepts an Arrow stream:
     ``polars.DataFrame(scan)``, ``pyarrow.table(scan)``, ``duckdb.from_arrow``. A scan can be read more than once.
+
+    If a consumer requests an Arrow schema, columns are matched by name, and a value that the requested type would
+    change is an error. In a notebook, a table or a scan shows its first 10 rows, unless the scan joins, belongs to a
+    read-write transaction, or filters, groups or sorts more than 50,000 rows.
     """
 
     def __iter__(self) -> RowIterator[_R_co]: ...
@@ -1157,6 +1165,9 @@ class Transaction:
         Deleted rows are reinserted, updated rows are reverted, and newer rows are deleted. If the condition bounds the
         first key column (``(col("id") >= 10) & (col("n") > 0)``), only that range is read. Otherwise, and always with a
         function, the whole table is read.
+
+        It writes the table's current columns and checks constraints. With foreign keys, restore parents first for rows
+        that return, and children first for rows that disappear.
 
         Args:
             table: The table.

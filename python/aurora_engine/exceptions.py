@@ -552,14 +552,20 @@ class EnvironmentFault(AuroraError):
 
 
 class AlreadyOpen(EnvironmentFault):
-    """The cluster's directory is already open. Pass ``takeover=True`` to terminate its owner first."""
+    """The cluster's directory is already open.
+
+    Pass ``shared=True`` in every process, wait with ``timeout=``, or terminate the owner with ``takeover=True``.
+    """
 
     path: str
     pid: int | None
 
 
 class ClusterUnreachable(EnvironmentFault):
-    """The etcd or the storage nodes of a distributed cluster do not answer, or are too few to create it."""
+    """The etcd or the storage nodes of a distributed cluster do not answer, or are too few to create it.
+
+    Start them, and check the URL and the certificates.
+    """
 
 
 class NotACluster(EnvironmentFault):
@@ -636,14 +642,14 @@ class DiskFull(EnvironmentFault):
 
 
 class VolumeFull(EnvironmentFault):
-    """The volume has reached its maximum size and is fully used. Drop, truncate or delete data to continue."""
+    """The volume has reached its maximum size and is fully used. Delete data, or raise ``volume_bytes_max``."""
 
     bytes_max: int
     segment_bytes: int
 
 
 class DiskFailed(EnvironmentFault):
-    """A file operation failed in the operating system."""
+    """A file operation failed in the operating system. Check the disk and the permissions."""
 
     path: str | None
 
@@ -667,7 +673,7 @@ class LogFailed(EnvironmentFault):
 
 
 class Corrupt(EnvironmentFault):
-    """Stored data is corrupt on every copy that could be read."""
+    """Stored data is corrupt on every copy that could be read. Restore from a backup."""
 
 
 class Damaged(Corrupt):
@@ -695,8 +701,8 @@ class ClusterClosed(EnvironmentFault):
 class ForkedProcess(EnvironmentFault):
     """The cluster was opened before a fork, and cannot be used in the child process.
 
-    Its threads, locks and files are not inherited. Open the cluster in the child, or start workers with
-    ``multiprocessing.set_start_method("spawn")``.
+    Its threads, locks and files are not inherited. Pass ``shared=True``, open the cluster in the child, or start
+    workers with ``multiprocessing.set_start_method("spawn")``.
     """
 
     opened_by: int

@@ -10,6 +10,11 @@ service.transfer(...)                   # the service must retry the lost commit
 The names follow Aurora's fault injection queries where they exist: ``ALTER SYSTEM CRASH``, and
 ``ALTER SYSTEM SIMULATE`` with ``DISK FAILURE``, ``DISK CONGESTION`` or ``READ REPLICA FAILURE``, each
 ``FOR INTERVAL ...``.
+
+Faults act inside the process and never kill it. A node that is down still receives manifest writes, backtracks and
+writer crashes. A WAL fails per node, never as a file. A replica that restarts during ``replica_failure`` follows the
+log again. A read of uncached data that only paused nodes have raises ``QuorumLost``, as can happen after a writer
+crash. ``crash_writer`` must write a manifest, so on a full disk it raises ``DiskFull`` instead.
 """
 
 from __future__ import annotations

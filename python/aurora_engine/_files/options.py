@@ -19,21 +19,43 @@ class FileOptions(TypedDict, total=False):
     recursive: bool
     """Whether the subfolders of a folder are read. The default is true."""
     columns: Mapping[str, str | None]
-    """The table's column for a name in the file, or ``None`` to leave that column out."""
+    """The table's column for a name in the file, or ``None`` to leave that column out.
+
+    By default names match whatever their case, spaces, hyphens and underscores, and an unknown column is an error.
+    """
     encoding: str
-    """The name of a Python codec."""
+    """The name of a Python codec.
+
+    UTF-8, UTF-16 and UTF-32 are detected. Other text is read as Windows-1252 if it looks Western European, with a
+    warning in the log.
+    """
     delimiter: str
-    """The character between the fields of a CSV file."""
+    """The ASCII character between the fields of a CSV file.
+
+    By default it is the comma, tab, semicolon or ``|`` that yields the header, or comes from Excel's ``sep=`` line.
+    """
     quote: str
-    """The character around fields, or ``""`` if quotes are ordinary characters."""
+    """The ASCII character around fields, or ``""`` if quotes are ordinary characters. The default is ``"``."""
     skip_rows: int
-    """The number of lines above the header."""
+    """The number of lines above the header.
+
+    By default up to 100 title lines are skipped, and one that looks like a row is an error.
+    """
     header: bool | Sequence[str]
-    """For a file without a header: the names of its columns, or ``False`` if they are in the table's order."""
+    """For a file without a header: the names of its columns, or ``False`` if they are in the table's order.
+
+    By default the header is the first line that has the table's columns, or the key of a new table.
+    """
     skip_blank_rows: bool
-    """Whether rows that consist of delimiters and spaces are skipped."""
+    """Whether rows that consist of delimiters and spaces are skipped.
+
+    By default they are, unless the table's key is not in the file. Empty lines are always skipped.
+    """
     trim_spaces: bool
-    """Whether spaces around unquoted text are removed."""
+    """Whether spaces around unquoted text are removed.
+
+    By default text keeps its spaces, except those after a delimiter if the header has them too.
+    """
     decimal: Literal[".", ","]
     """The decimal mark. The other character may separate thousands."""
     date_format: str | Mapping[str, str]
@@ -41,9 +63,9 @@ class FileOptions(TypedDict, total=False):
     null_values: Sequence[str]
     """The spellings of null, in place of the usual ones. They also apply to text columns."""
     true_values: Sequence[str]
-    """The spellings of true, in place of the usual ones."""
+    """The spellings of true, in place of ``true``, ``t``, ``yes``, ``y``, ``on`` and ``1`` in any case."""
     false_values: Sequence[str]
-    """The spellings of false, in place of the usual ones."""
+    """The spellings of false, in place of ``false``, ``f``, ``no``, ``n``, ``off`` and ``0`` in any case."""
 
 
 def _is_flag(value: Any) -> bool:

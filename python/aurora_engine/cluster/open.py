@@ -93,23 +93,25 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     """Opens the cluster in a directory or at a URL, and creates it if it does not exist.
 
     Args:
-        path: The cluster's directory. It contains the six node directories, unless ``nodes`` places them elsewhere.
-            A URL such as ``aurora://etcd-host:2379/shop`` opens a distributed cluster.
+        path: The cluster's directory. It contains the six node directories, unless ``nodes`` places them elsewhere. A
+            URL such as ``aurora://etcd-host:2379/shop`` opens a distributed cluster. ``":memory:"`` is refused.
         memory: Keep the cluster in memory instead. It runs the same code, and its data is lost at ``close()``.
         create: Create the cluster if the directory is missing or empty. If false, raise ``NotACluster`` instead.
         read_only: Do not take ownership of the volume, and reject writes. If another process has the cluster open,
-            attach to it and see its commits. A distributed cluster must be open in another process.
+            attach to it and see its commits. Otherwise keep writers out. A distributed cluster must be open in another
+            process.
         shared: Share the cluster with other processes that also pass ``shared=True``. One of them owns the storage, and
             another takes over when it exits or dies. The handle also works in the child of a fork.
         role: In a shared cluster: a ``"worker"`` reads and writes, and has no name. A ``"writer"`` does the same as a
             named instance. A ``"replica"`` only reads, may lag, and takes writes once it is promoted. The default is
             ``"writer"`` if ``name``, ``tier`` or ``writers`` is given, and ``"worker"`` otherwise.
         name: The name of a writer or replica. Defaults to ``writer-N`` or ``replica-N``.
-        tier: Its promotion priority, from 0 (first) to 15. Writers take over before replicas, and workers last.
+        tier: Its promotion priority, from 0 (first) to 15, and 1 by default. Writers take over before replicas, and
+            workers last.
         writers: How many named writers a shared cluster admits, from 1 (the default) to 4.
         lease: How long a process of a shared cluster may be silent, in seconds or as a ``timedelta``. Then it loses its
             locks, or, if it is the owner, the others raise ``OwnerUnavailable``. The writer of a distributed cluster
-            may then be replaced. Defaults to 5 seconds.
+            may then be replaced. Defaults to 5 seconds, and is at least 0.5.
         timeout: How long to wait for a cluster that another process has open. Without it, only a shared open waits,
             up to 30 seconds for an owner that is starting.
         tls: The directory with a distributed cluster's certificates. Defaults to the variable ``AURORA_TLS``.
@@ -126,9 +128,10 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         wal: ``"zone"`` (the default) gives each zone its own WAL, so that no single file can lose a commit.
             ``"shared"`` keeps one WAL for all nodes on the cluster directory's disk: commits are faster, but damage to
             that WAL loses the newest ones. A writable open converts the cluster, and the choice is remembered.
-        region: The region of a new cluster, or the expected region of an existing one.
-        cache_bytes: The most memory for the buffer pool, which grows as it is used. Defaults to a quarter of the
-            available memory within the cgroup's limit, and to at most 256 MiB for a replica or a shared open.
+        region: The region of a new cluster (``"local"`` by default), or the expected region of an existing one.
+        cache_bytes: The most memory for the buffer pool, at least 4 MiB. The pool grows as it is used. Defaults to a
+            quarter of the available memory within the cgroup's limit, and to at most 256 MiB for a replica or a shared
+            open.
         scan_cache_bytes: The size of the storage nodes' scan cache, in addition to ``cache_bytes``. By default the scan
             cache borrows the unused part of the writer's buffer pool, and returns it as the pool grows.
         disk_cache_bytes: The most disk space for a temporary file of pages that the buffer pool keeps missing. Defaults
@@ -136,15 +139,15 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         repack: Rewrite rows that a parallel query had to read whole as column runs, in the background. Later queries
             then read only their columns.
         page_bytes: The page size of a new volume: 16, 32 (the default) or 64 KiB.
-        segment_bytes: The segment size of a new volume. Defaults to 10 GiB.
+        segment_bytes: The segment size of a new volume. Defaults to 10 GiB. Smaller values are for tests.
         tails: Give a new volume one full copy and one log-only copy (Aurora's tail segment) per zone. A log-only copy
             stores recent log records and no pages. Commits are equally durable in about half the space, but three nodes
             serve reads and scans instead of six. Defaults to ``False``. The choice is fixed at creation and can be
             omitted later.
-        window: How long old versions are kept for ``view(at=...)``.
+        window: How long old versions are kept for time travel: 24 hours by default, and up to 72.
         nodes: The Availability Zone and directory of each storage node. Give two per zone, ideally on six disks. With
             more nodes, up to 60, each stores part of the volume. Relative directories are resolved against ``path``.
-            The list can be omitted later; ``add_node``, ``drain_node`` and ``remove_node`` change it.
+            The list must match or be omitted later; ``add_node``, ``drain_node`` and ``remove_node`` change it.
         repair_across_zones: If a node stays unreachable and its zone has no spare, let a spare node in another zone
             hold its copies until the zone has one. Writes then survive the loss of two nodes again, but not the loss of
             the zone with three copies; losing that zone and one more node can lose a commit. ``status().fault_domains``
@@ -152,13 +155,14 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         replace_after: How long a node may be unreachable before a spare node gets its copies. Defaults to 60 seconds.
         background_bytes_per_s: The I/O rate limit for compaction and scrubbing.
         repair_bytes_per_s: The rate limit for filling copies that are lost, behind, or moving to another node. A lower
-            limit disturbs commits less, but leaves a copy missing for longer.
+            limit disturbs commits less, but leaves a copy missing for longer. Commits are least affected at 128 MiB or
+            less.
         parallel_query: Whether queries run on the storage nodes: never, when it is cheaper, or always.
-        instance_class: An instance class such as ``db.r6g.large``. It sets the default of ``cache_bytes``. The
-            ``db.t2`` and ``db.t3`` families do not support parallel query.
+        instance_class: An instance class such as ``db.r6g.large``. ``cache_bytes`` then defaults to three quarters of
+            its memory. The ``db.t2`` and ``db.t3`` families do not support parallel query.
         replicas: The minimum number of replicas, up to 15. Missing replicas are added until the cluster closes. Use
             ``Cluster.add_replica`` for a permanent one.
-        detection: How long after a writer crash a replica takes over.
+        detection: How long after a writer crash a replica takes over: 1 second by default, and at least 10 ms.
         conflict_bytes: The memory budget for tracking keys that changed since the oldest open transaction began. When
             it is exceeded, old transactions that write get ``SnapshotTooOld``.
         volume_bytes_max: The maximum volume size, at most 128 TiB. Writes that need more raise ``VolumeFull``. The

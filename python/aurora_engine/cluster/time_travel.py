@@ -105,6 +105,9 @@ class TimeTravel(_engine.Cluster):
         system are copied. You can change, clone or delete the source and the clone in any order. A clone from or to
         a distributed cluster is a full copy.
 
+        A clone in memory that outlives its source keeps files in a nearby ``.aurora-clone-*`` directory until it
+        closes.
+
         Args:
             path: A new or empty directory, or the ``aurora://`` URL of a cluster that has only empty nodes so far.
             memory: Create the clone in memory instead. The source may be on disk.
@@ -139,6 +142,10 @@ class TimeTravel(_engine.Cluster):
         until: Moment | None = None,
     ) -> Changes:
         """Returns the row changes of a table between two points in time. ``until`` defaults to now.
+
+        Like ``preview_backtrack``, it compares whole tables, matched by name, and holds the changed rows in memory. An
+        added or dropped column makes every row count as changed only if the table was recreated, a backtrack separates
+        the two points, or only a snapshot keeps one of them.
 
         Raises:
             OutsideWindow, UnknownSnapshot: A point in time is not available.

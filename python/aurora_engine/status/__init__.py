@@ -235,7 +235,11 @@ class Status:
     devices: int
     """The number of disks that store the copies. Disks that share a volume count as one."""
     fault_domains: str
-    """A sentence that describes which failures this placement survives."""
+    """A sentence that describes which failures this placement survives.
+
+    The partitions, logical volumes and btrfs subvolumes of one disk count as one device. So do the datasets of a ZFS
+    pool, the exports of an NFS server and all tmpfs mounts. The cluster cannot see below a virtual disk.
+    """
     used_bytes: int
     """The stored size of one copy of the volume: layers, blobs, and records that are not yet in layers."""
     volume_bytes_max: int
