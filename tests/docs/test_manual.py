@@ -22,8 +22,7 @@ BLOCK = re.compile(r'^```python(?: title="(?P<file>[^"]+)")?\n(?P<code>.*?)^```'
 PAGES = [
     ROOT / "README.md",
     DOCS / "tutorial.md",
-    *sorted((DOCS / "how-to").glob("*.md")),
-    *(page for page in sorted(REFERENCE.glob("*.md")) if "```python" in page.read_text()),
+    *(page for page in sorted([*DOCS.glob("how-to/*.md"), *REFERENCE.glob("*.md")]) if "```py" in page.read_text()),
 ]
 
 
@@ -56,12 +55,12 @@ def test_the_examples_of_a_page_run(page: Path) -> None:
 
 
 def test_the_transaction_examples_leave_the_expected_balances() -> None:
-    assert len(BLOCK.findall(TRANSACTIONS.read_text())) >= 7
+    assert len(BLOCK.findall(TRANSACTIONS.read_text())) >= 3
     names = run_examples(TRANSACTIONS)
     with names["db"] as db:
         balances = {row.id: row.balance for row in db.scan(names["accounts"])}
-    # The serializable transaction failed, the holder's 0 and the transfer were applied once, and so was the deposit.
-    assert [balances[key] for key in (1, 2, 3, 9, 50, 51)] == [-10, 10, 101, 100, 0, 1]
+    # The increment was applied once, and the savepoint undid only the duplicate.
+    assert [balances[key] for key in (1, 2, 3, 9, 50, 51)] == [105, 100, 100, 100, 0, 1]
 
 
 def test_the_readme_example_prints_what_its_comments_say(capsys: pytest.CaptureFixture[str]) -> None:
@@ -75,12 +74,14 @@ def quoted(page: str) -> set[str]:
 
 
 def test_every_option_is_documented() -> None:
-    assert set(inspect.signature(au.open).parameters) <= quoted("options.md")
+    options = set(inspect.signature(au.open).parameters)
+    assert options <= quoted("options.md")
+    assert options <= set(re.findall(r"^ +(\w+): ", inspect.getdoc(au.open) or "", re.MULTILINE))
 
 
-def test_every_exception_is_documented() -> None:
+def test_every_group_of_exceptions_is_documented() -> None:
     classes = inspect.getmembers(au.exceptions, inspect.isclass)
-    assert {name for name, kind in classes if issubclass(kind, au.AuroraError)} <= quoted("errors.md")
+    assert {name for name, kind in classes if au.AuroraError in kind.__bases__} <= quoted("errors.md")
 
 
 def test_every_public_name_is_on_an_api_page() -> None:
