@@ -19,9 +19,10 @@ from tests.follower import opening_followers, ways_to_open
 from tests.s3 import S3, MetadataService, isolate_from_aws, moto_server
 from tests.support import PATIENCE_S, QUICK
 
-hypothesis.settings.register_profile("quick", max_examples=32, deadline=None, print_blob=True, derandomize=True)
-hypothesis.settings.register_profile("full", max_examples=100, deadline=None, print_blob=True)
-hypothesis.settings.register_profile("long", max_examples=2_000, deadline=None, print_blob=True)
+UNTIMED = hypothesis.settings(deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow], print_blob=True)
+hypothesis.settings.register_profile("quick", UNTIMED, max_examples=32, derandomize=True)
+hypothesis.settings.register_profile("full", UNTIMED, max_examples=100)
+hypothesis.settings.register_profile("long", UNTIMED, max_examples=2_000)
 hypothesis.settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "quick" if QUICK else "full"))
 
 

@@ -24,6 +24,12 @@ STATUS_S = 5
 TRIALS_MAX = 5
 
 _missed: list[float] = []
+_trial = 1
+
+
+def growing(seconds: int) -> int:
+    """A deadline that the test chooses, such as a lease. It doubles with each trial, so a slow machine can meet it."""
+    return seconds * 2 ** (_trial - 1)
 
 
 @contextlib.contextmanager
@@ -42,9 +48,11 @@ def deadline(seconds: float) -> Iterator[None]:
 
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool:
     """Runs a test, with new fixtures for each trial, and reports the last trial."""
+    global _trial  # noqa: PLW0603 - the running test reads it
     hook = item.ihook
     hook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
     for trial in range(1, TRIALS_MAX + 1):
+        _trial = trial
         _missed.clear()
         reports = runtestprotocol(item, nextitem=nextitem, log=False)
         failures = [report.when for report in reports if report.failed]

@@ -27,7 +27,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine.exceptions import ForkedProcess
-from tests.support import PATIENCE_S
+from tests.support import PATIENCE_S, eventually
 
 
 class Item(au.Row, key="id"):
@@ -239,8 +239,9 @@ def test_a_cluster_may_be_closed_under_its_users(cluster_dir: Path):
     workers = [threading.Thread(target=write, args=(base * 1_000_000,)) for base in range(4)]
     for worker in workers:
         worker.start()
-    time.sleep(0.2)
+    all_commit = eventually(lambda: len({number // 1_000_000 for number in acknowledged.copy()}) == 4)
     db.close()
+    assert all_commit, ends
     for worker in workers:
         worker.join(PATIENCE_S)
         assert not worker.is_alive(), "a commit hangs after close"

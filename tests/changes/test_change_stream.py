@@ -150,7 +150,10 @@ def test_a_position_survives_restarts_and_failovers(cluster_dir):
         db.faults.crash_writer()
         positions.append(put(db, 3))
         assert [commit.position for commit in stream] == positions[1:]
-    with au.open(cluster_dir, shared=True) as db, au.open(cluster_dir, shared=True, role="replica") as replica:
+    with (
+        au.open(cluster_dir, shared=True, lease=PATIENCE_S) as db,
+        au.open(cluster_dir, shared=True, role="replica") as replica,
+    ):
         positions.append(put(db, 4))
         for reader in (db, replica):
             for first, position in enumerate(positions):

@@ -407,11 +407,11 @@ def test_each_commit_is_applied_once_when_either_side_is_killed(tmp_path):
 
 def test_shared_clusters_and_the_commands(tmp_path, capsys):
     us, eu = str(tmp_path / "us"), str(tmp_path / "eu")
-    with au.open(us, shared=True, name="us") as source:
+    with au.open(us, shared=True, name="us", lease=PATIENCE_S) as source:
         source.sql("create table t (id int primary key)")
         assert main(["create-region-replica", us, eu, "--region", source.status().region]) == 2
         assert main(["create-region-replica", us, eu, "--region", "eu"]) == 0
-        with au.open(eu, shared=True, name="a") as first, au.open(eu, shared=True) as second:
+        with au.open(eu, shared=True, name="a", lease=PATIENCE_S) as first, au.open(eu, shared=True) as second:
             source.sql("insert into t values (1)")
             catch_up(second, source)
             with pytest.raises(ex.ReadOnlyCluster):

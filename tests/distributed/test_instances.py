@@ -11,6 +11,7 @@ import time
 import pytest
 
 from aurora_engine import exceptions as ex
+from tests.deadlines import deadline, growing
 from tests.distributed.deployment import (
     Deployment,
     Etcd,
@@ -130,12 +131,16 @@ def test_a_newcomer_leaves_the_election_to_the_members(cluster: Deployment) -> N
 
 @pytest.mark.crash
 def test_a_commit_that_a_stopped_owner_holds_goes_to_its_successor(cluster: Deployment) -> None:
-    owner = start_owner(cluster, lease_s=2)
-    member = cluster.open(shared=True, lease=None)
-    insert(member, range(5))
+    lease = growing(2)
+    # The owner must keep its lease until it is stopped. A part of the lease has passed at any moment.
+    with deadline(lease / 2):
+        owner = start_owner(cluster, lease_s=lease)
+        member = cluster.open(shared=True, lease=None)
+        insert(member, range(5))
     try:
         with member.transaction() as tx:
-            tx.sql("INSERT INTO t VALUES (5, 'row 5')")
+            with deadline(lease / 2):
+                tx.sql("INSERT INTO t VALUES (5, 'row 5')")
             owner.send_signal(signal.SIGSTOP)
     except ex.Retryable:
         insert(member, range(5, 6))

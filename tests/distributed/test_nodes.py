@@ -24,6 +24,11 @@ from tests.support import eventually, remove
 pytestmark = pytest.mark.crash
 
 
+def surveyed_states(cluster: Deployment) -> list[str]:
+    """A survey takes a slow node for one that does not answer, so tests repeat it."""
+    return sorted(node["state"] for node in cluster.survey()["nodes"])
+
+
 def test_a_zone_may_fail_and_one_more_node_loses_nothing(cluster: Deployment) -> None:
     db = cluster.open()
     insert(db, range(10))
@@ -106,8 +111,11 @@ def test_a_spare_of_the_same_zone_replaces_a_dead_node(cluster: Deployment) -> N
     assert cluster.addresses["az2-c"] in {node.path for node in db.status().nodes}
     # The old node no longer counts.
     cluster.start("az2-a")
-    spares = {node["address"] for node in cluster.survey()["nodes"] if node["state"] == "spare"}
-    assert spares == {cluster.addresses["az1-c"], cluster.addresses["az2-a"]}
+
+    def spares() -> set[str]:
+        return {node["address"] for node in cluster.survey()["nodes"] if node["state"] == "spare"}
+
+    assert eventually(lambda: spares() == {cluster.addresses["az1-c"], cluster.addresses["az2-a"]}, every_s=0.1)
     cluster.kill("az3-a", "az3-b")
     insert(db, range(10, 20))
     assert keys(db) == list(range(20))
@@ -145,7 +153,7 @@ def test_a_wal_whose_end_was_zeroed_does_not_count(cluster: Deployment) -> None:
         assert any(data[4096:8192])
         segment.write_bytes(data[:4096].ljust(len(data), b"\0"))
     cluster.start("az1-a")
-    assert sorted(node["state"] for node in cluster.survey()["nodes"]) == ["lost"] + ["up"] * 5
+    assert eventually(lambda: surveyed_states(cluster) == ["lost"] + ["up"] * 5, every_s=0.1)
 
 
 def test_four_lost_disks_are_reported_and_the_rest_is_kept(cluster: Deployment) -> None:
@@ -154,7 +162,7 @@ def test_four_lost_disks_are_reported_and_the_rest_is_kept(cluster: Deployment) 
     cluster.wipe(*NAMES[:4])
     with pytest.raises(ex.QuorumLost, match="2 of 6 copies left"):
         cluster.open()
-    assert sorted(node["state"] for node in cluster.survey()["nodes"]) == ["lost"] * 4 + ["up"] * 2
+    assert eventually(lambda: surveyed_states(cluster) == ["lost"] * 4 + ["up"] * 2, every_s=0.1)
 
 
 def test_a_node_with_a_corrupt_layer_is_rebuilt(cluster: Deployment) -> None:

@@ -14,6 +14,7 @@ import pytest
 
 from aurora_engine import exceptions as ex
 from tests.cli.serving import ask, connect
+from tests.deadlines import deadline, growing
 from tests.distributed.deployment import COMMAND, NAMES, Deployment, Etcd, announced, insert, keys
 from tests.support import eventually, remove
 
@@ -74,21 +75,25 @@ def test_writers_that_open_at_the_same_moment_never_share_an_epoch(cluster: Depl
 
 
 def test_a_replica_replaces_a_stopped_server_which_then_commits_nothing(cluster: Deployment) -> None:
-    command = [*COMMAND, "serve", cluster.url, "--tls", str(cluster.tls), "--pg-port", "0", "--lease", "3", "--trust"]
-    first = cluster.run("first", *command, "--json")
-    urls = [announced(first)["url"]]
-    second = cluster.run("second", *command, "--json")
-    urls.append(announced(second)["url"])
+    lease = growing(3)
+    options = ["--tls", str(cluster.tls), "--pg-port", "0", "--lease", str(lease), "--trust", "--json"]
 
     def is_writer(url: str) -> bool:
         with contextlib.suppress(psycopg.Error):
             return not ask(url, "SELECT pg_is_in_recovery()")
         return False
 
-    with connect(urls[0]) as old:
-        old.execute("CREATE TABLE t AS SELECT 1 AS n")
-        old.execute("BEGIN")
-        old.execute("INSERT INTO t VALUES (666)")
+    with contextlib.ExitStack() as stack:
+        # The first server must keep its lease until it is stopped. A part of the lease has passed at any moment.
+        with deadline(lease / 2):
+            first = cluster.run("first", *COMMAND, "serve", cluster.url, *options)
+            urls = [announced(first)["url"]]
+            second = cluster.run("second", *COMMAND, "serve", cluster.url, *options)
+            urls.append(announced(second)["url"])
+            old = stack.enter_context(connect(urls[0]))
+            old.execute("CREATE TABLE t AS SELECT 1 AS n")
+            old.execute("BEGIN")
+            old.execute("INSERT INTO t VALUES (666)")
         first.send_signal(signal.SIGSTOP)
         try:
             # The login needs pages, and so a map from an owner: that wait must not keep the replica from taking over.

@@ -9,6 +9,7 @@ import pytest
 import aurora_engine as au
 from tests.changes.workload import catch_up
 from tests.mysql.servers import ask, serving
+from tests.support import PATIENCE_S
 
 
 @pytest.fixture
@@ -77,7 +78,7 @@ def test_a_foreign_key_to_a_missing_table_binds_every_interface(served, admin):
 
 def test_rows_without_a_parent_reach_the_owner_and_a_region_replica(tmp_path):
     with (
-        au.open(tmp_path / "us", region="us", shared=True) as owner,
+        au.open(tmp_path / "us", region="us", shared=True, lease=PATIENCE_S) as owner,
         owner.create_region_replica(tmp_path / "eu", region="eu") as replica,
         au.open(tmp_path / "us", shared=True) as member,
         serving(member) as server,

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import os
 import signal
 import subprocess
 import sys
@@ -320,6 +322,26 @@ def test_replicas_without_anything_to_do_sleep(db: au.Cluster, readings: au.Tabl
         time.sleep(0.2)
         shares.append((time.process_time() - used) / (time.perf_counter() - since))
     assert min(shares) < 0.3, f"expected replicas that sleep, got {shares} of a core"
+
+    # A busy machine gives a spinning replica little of a core, but about as much as it gives this thread if it spins.
+    def replica_threads() -> list[list[str]]:
+        stats = []
+        for path in Path("/proc/self/task").glob("*/stat"):
+            with contextlib.suppress(OSError):
+                stats.append(path.read_text().split())
+        return [fields for fields in stats if fields[1] == "(aurora-replica)"]
+
+    def replicas_cpu_s() -> float:
+        return sum(int(ticks) for fields in replica_threads() for ticks in fields[13:15]) / os.sysconf("SC_CLK_TCK")
+
+    def share_of_a_spinning_thread() -> float:
+        used, end = replicas_cpu_s(), time.thread_time() + 0.2
+        while time.thread_time() < end:
+            pass
+        return (replicas_cpu_s() - used) / 0.2
+
+    assert eventually(lambda: len(replica_threads()) >= 2)
+    assert any(share_of_a_spinning_thread() < 0.3 for _ in range(5)), "expected replicas that sleep"
 
 
 def test_a_replica_is_warm_again_after_a_restart(tmp_path: Path) -> None:

@@ -261,7 +261,7 @@ class Processes:
         """A process that has opened the cluster, and the table ``accounts``."""
         return self.new().open(**options)
 
-    def open_with_short_lease(self, **options: Any) -> Process:
+    def open_with_short_lease(self, lease: float = SHORT_LEASE_S, **options: Any) -> Process:
         """The same for tests that let a lease end. On a busy machine a healthy process can miss it, so this retries."""
         process = self.new()
 
@@ -278,7 +278,7 @@ class Processes:
                 return False
             return True
 
-        self.lease = SHORT_LEASE_S
+        self.lease = lease
         assert eventually(opens)
         return process
 
@@ -286,7 +286,7 @@ class Processes:
 def despite_retryable(process: Process, source: str) -> Any:
     """Runs the code until it raises no retryable error. The code must be safe to repeat."""
     results, errors = [], [au.exceptions.Retryable]
-    if process.group.lease == SHORT_LEASE_S:
+    if process.group.lease < PATIENCE_S:
         # On a busy machine a healthy owner can miss its lease during a commit.
         errors.append(au.exceptions.CommitUnknown)
 

@@ -10,7 +10,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.deadlines import CLAIM_S, HEAD_START_S, deadline
+from tests.deadlines import CLAIM_S, HEAD_START_S, deadline, growing
 from tests.shared.processes import SHORT_LEASE_S, Process, Processes, despite_retryable
 from tests.support import PATIENCE_S, eventually
 
@@ -226,7 +226,8 @@ def test_writers_are_promoted_by_tier_then_replicas_then_workers(template: Proce
 
 
 def test_a_stopped_member_loses_its_locks_and_rejoins(processes: Processes) -> None:
-    owner, member = processes.open_with_short_lease(), processes.open_with_short_lease()
+    lease = growing(SHORT_LEASE_S)
+    owner, member = processes.open_with_short_lease(lease), processes.open_with_short_lease(lease)
     despite_retryable(member, "tx = None; tx = begin(); tx.upsert(accounts, Account(1, 1))")
     member.stop()
     despite_retryable(owner, "put(1, 2)")
@@ -235,7 +236,7 @@ def test_a_stopped_member_loses_its_locks_and_rejoins(processes: Processes) -> N
     assert ("lease expired", member.worker_name) in events
     member.resume()
     # If the owner misses its lease now, the outcome of the commit is unknown instead.
-    with deadline(SHORT_LEASE_S), pytest.raises(ex.Retryable):
+    with deadline(lease), pytest.raises(ex.Retryable):
         member.run("tx.commit()")
     assert despite_retryable(member, "balances()") == {1: 2}
     despite_retryable(member, "put(1, 3)")

@@ -7,6 +7,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import dbapi
+from tests.support import PATIENCE_S
 
 
 @pytest.fixture
@@ -130,7 +131,7 @@ def test_connections_to_a_path_share_its_cluster_until_the_last_one_ends(cluster
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_a_fork_opens_its_own_connection_to_a_shared_cluster(cluster_dir):
-    with dbapi.connect(cluster_dir, autocommit=True, shared=True) as parent:
+    with dbapi.connect(cluster_dir, autocommit=True, shared=True, lease=PATIENCE_S) as parent:
         parent.execute("CREATE TABLE t (id int)")
         if (child := os.fork()) == 0:
             try:

@@ -15,7 +15,8 @@ HOUR = "FOR INTERVAL 1 HOUR"
 
 @pytest.fixture(params=["exclusive", "shared"])
 def db(request, cluster_dir):
-    options = {"memory": True} if request.param == "exclusive" else {"path": cluster_dir, "shared": True}
+    shared = {"path": cluster_dir, "shared": True, "lease": PATIENCE_S}
+    options = {"memory": True} if request.param == "exclusive" else shared
     with au.open(**options, detection=dt.timedelta(milliseconds=100)) as db:
         db.sql("CREATE TABLE notes (id int PRIMARY KEY)")
         yield db

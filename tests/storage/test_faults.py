@@ -141,6 +141,19 @@ def test_an_interval_ends_by_itself(db: au.Cluster, counters: au.Table[Counter])
 # ------------------------------------------------------------------------------------------- disks
 
 
+def test_a_commit_does_not_wait_for_a_slow_zone(db: au.Cluster, counters: au.Table[Counter]) -> None:
+    numbers = itertools.count(1)
+
+    def returns_before_the_zone_has_it() -> bool:
+        commit = put(db, counters, 1, next(numbers))
+        return all(node.complete_to < commit.lsn for node in db.status().nodes[:2])
+
+    assert eventually(lambda: caught_up(db))
+    # The longest delay that can be injected.
+    with db.faults.disk_congestion(60_000, 60_000, node="az1"):
+        assert eventually(returns_before_the_zone_has_it)
+
+
 def test_slow_disks_are_felt_from_the_third_node_on(db: au.Cluster, counters: au.Table[Counter]) -> None:
     numbers = itertools.count(1)
 
@@ -149,10 +162,8 @@ def test_slow_disks_are_felt_from_the_third_node_on(db: au.Cluster, counters: au
         put(db, counters, 1, next(numbers))
         return time.monotonic() - begun
 
-    with db.faults.disk_congestion(200, 300, node="az1"):
-        assert eventually(lambda: took() < 0.2), "a commit that waited for this zone could never be so fast"
-        with db.faults.disk_congestion(200, 300, node="az2-b"):
-            assert took() >= 0.2
+    with db.faults.disk_congestion(200, 300, node="az1"), db.faults.disk_congestion(200, 300, node="az2-b"):
+        assert took() >= 0.2
     with db.faults.disk_congestion(50, 60):
         assert took() >= 0.05
     assert eventually(lambda: caught_up(db))

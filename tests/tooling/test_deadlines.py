@@ -7,7 +7,7 @@ from pathlib import Path
 
 TESTS = """
 import pytest
-from tests.deadlines import TRIALS_MAX, deadline
+from tests.deadlines import TRIALS_MAX, deadline, growing
 
 trials = []
 
@@ -15,6 +15,7 @@ trials = []
 @pytest.mark.parametrize(("seconds", "failures"), [(0, 1), (0, 99), (3600, 1)], ids=["late", "broken", "in-time"])
 def test_case(tmp_path, seconds, failures):
     (tmp_path / "of this trial").touch(exist_ok=False)
+    assert growing(3) == 3 * 2 ** trials.count((seconds, failures))
     trials.append((seconds, failures))
     with deadline(seconds):
         assert trials.count((seconds, failures)) > failures

@@ -5,12 +5,11 @@ use crate::common;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::time::Duration;
 
 use aurora_engine::{ErrorClass, Mode, Table};
 use aurora_page::{Lsn, Value};
 use aurora_runtime::{Cluster, Error, OpenOptions};
-use common::{TempDir, accounts, balance, balance_in, never, put, row, small};
+use common::{TempDir, accounts, balance, balance_in, eventually, never, put, row, small};
 
 const ACCOUNTS: i64 = 20;
 const EACH: i64 = 1000;
@@ -203,6 +202,7 @@ fn close_amid_commits_loses_nothing_that_was_acknowledged() {
     for round in 0..4_i64 {
         let cluster = Cluster::open(small(&dir)).unwrap();
         let table = accounts(&cluster);
+        let committing = &AtomicI64::new(0);
         let acknowledged: Vec<Vec<i64>> = std::thread::scope(|scope| {
             let writers: Vec<_> = (0..6)
                 .map(|thread| {
@@ -216,12 +216,19 @@ fn close_amid_commits_loses_nothing_that_was_acknowledged() {
                                 Err(Error::Closed) => break,
                                 Err(other) => panic!("expected Ok or Closed, got {other}"),
                             }
+                            if n == 0 {
+                                committing.fetch_add(1, Ordering::Relaxed);
+                            }
                         }
                         acknowledged
                     })
                 })
                 .collect();
-            std::thread::sleep(Duration::from_millis(60));
+            // A writer that has panicked ends the wait too: the others go on until the close.
+            eventually("every writer has committed", || {
+                committing.load(Ordering::Relaxed) == 6
+                    || writers.iter().any(|writer| writer.is_finished())
+            });
             cluster.close().unwrap();
             writers
                 .into_iter()

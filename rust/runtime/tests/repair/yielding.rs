@@ -6,11 +6,10 @@ use crate::common;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use aurora_runtime::{Cluster, NodeState, OpenOptions};
 use aurora_store::{Disk, MemDisk};
-use common::{bulky, has_bulk, put_bulk, states};
+use common::{bulky, eventually, has_bulk, put_bulk, states};
 
 const ROWS: i64 = 400;
 /// At this rate the copy of some 24 MB takes minutes, so whoever waits for its end finds it complete.
@@ -37,7 +36,7 @@ fn a_large_repair_keeps_to_its_budget_and_ends_when_it_is_asked_to() {
     let cluster = open();
     let table = bulky(&cluster);
     // A part has come; the rest is for later, and everything else goes on.
-    std::thread::sleep(Duration::from_millis(500));
+    eventually("a part has come", || cluster.status().nodes[0].bytes > 0);
     assert_ne!(states(&cluster)[0], NodeState::Healthy);
     put_bulk(&cluster, &table, ROWS).unwrap();
     cluster.flush_now().unwrap();

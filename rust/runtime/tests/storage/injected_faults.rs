@@ -38,8 +38,13 @@ fn what_was_on_its_way_when_nodes_went_away_becomes_durable_when_they_are_back()
     // Numbered while all are paused: sent to nobody, and waited for.
     let pause = Fault::Pause { node: None };
     let pause = cluster.start_fault(pause).unwrap();
+    let before = cluster.status().points.allocated;
     std::thread::scope(|scope| {
         let waiting = scope.spawn(|| put(&cluster, &table, &[(1, 2)]));
+        eventually("the commit is numbered", || {
+            cluster.status().points.allocated > before
+        });
+        // Time for a commit that wrongly does not wait to return.
         std::thread::sleep(Duration::from_millis(100));
         assert!(!waiting.is_finished());
         assert!(cluster.end_fault(pause.id));
@@ -174,6 +179,29 @@ fn a_commit_that_the_writer_crashed_on_is_confirmed_to_nobody() {
 }
 
 #[test]
+fn a_commit_does_not_wait_for_a_slow_zone() {
+    let cluster = in_memory();
+    let table = accounts(&cluster);
+    caught_up(&cluster);
+    // The longest delay that can be injected.
+    let delay = Duration::from_secs(60);
+    let slow = Fault::DiskCongestion {
+        node: Some("az1".into()),
+        least: delay,
+        most: delay,
+        percent: 100,
+    };
+    cluster.start_fault(slow).unwrap();
+    let mut value = 0;
+    eventually("a commit returns before the slow zone has it", || {
+        value += 1;
+        let lsn = put(&cluster, &table, &[(1, value)]).unwrap().lsn;
+        let nodes = cluster.status().nodes;
+        nodes[..2].iter().all(|node| node.complete_to < lsn)
+    });
+}
+
+#[test]
 fn slow_and_failing_disks_hold_a_commit_back_only_where_too_few_are_left() {
     let cluster = in_memory();
     let table = accounts(&cluster);
@@ -190,9 +218,7 @@ fn slow_and_failing_disks_hold_a_commit_back_only_where_too_few_are_left() {
         begun.elapsed()
     };
     let zone = cluster.start_fault(slow(Some("az1"))).unwrap();
-    eventually("a commit is faster than the slow zone", || {
-        took(5) < Duration::from_millis(150)
-    });
+    put(&cluster, &table, &[(1, 5)]).unwrap();
     let all = cluster.start_fault(slow(None)).unwrap();
     assert!(took(6) >= Duration::from_millis(150));
     cluster.end_fault(zone.id);

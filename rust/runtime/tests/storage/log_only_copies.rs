@@ -45,6 +45,16 @@ fn released(cluster: &Cluster) {
     });
 }
 
+/// Waits for a whole round of maintenance, in which tails give up what they may. A round ends with a scrub, and the first
+/// one to end may have begun before this call.
+fn await_maintenance(cluster: &Cluster) {
+    let scrubbed = || cluster.status().background.scrubbed_bytes;
+    for _ in 0..2 {
+        let before = scrubbed();
+        eventually("a round of maintenance has ended", || scrubbed() > before);
+    }
+}
+
 fn write(cluster: &Cluster, table: &Arc<Table>, ids: std::ops::Range<i64>) {
     let rows: Vec<_> = ids.map(|id| (id, id)).collect();
     put(cluster, table, &rows).unwrap();
@@ -213,7 +223,7 @@ fn a_full_copy_that_was_behind_gets_the_rest_from_tails() {
             // Full copies collect what is older.
             eventually("the floor has moved", || cluster.status().floor > before);
         }
-        std::thread::sleep(Duration::from_millis(300));
+        await_maintenance(&cluster);
         assert!(
             bytes(&cluster, &TAILS) > 0,
             "a full copy lacks what they have"
@@ -415,7 +425,7 @@ fn what_was_left_is_kept_for_a_full_copy_that_lacks_it() {
     write(&cluster, &table, 120..122);
     eventually("all six", || states(&cluster) == HEALTHY);
     cluster.flush_now().unwrap();
-    std::thread::sleep(Duration::from_millis(500));
+    await_maintenance(&cluster);
     assert!(
         bytes(&cluster, &TAILS) > 0,
         "only they and two others have it"
