@@ -89,6 +89,7 @@ __all__ = [
     "create_table",
     "drop_column",
     "drop_constraint",
+    "drop_distributed",
     "drop_index",
     "drop_not_null",
     "drop_table",
@@ -1653,7 +1654,7 @@ class Cluster:
         shared_wal: bool | None = None,
         salvage: bool = False,
         repair_across_zones: bool = False,
-        shared: tuple[str, str | None, int | None, int | None, float | None] | None = None,
+        shared: tuple[str, str | None, int | None, int | None, float | None, bool, bool] | None = None,
         timeout_s: float | None = None,
         repack: bool = True,
         remote: tuple[str, float | None, str | None] | None = None,
@@ -1889,6 +1890,9 @@ class StorageNode:
         """Waits a moment for new lines for the log. Each says whether it is a warning."""
     def close(self) -> None:
         """Stops the node."""
+
+def drop_distributed(url: str, tls: str) -> list[str]:
+    """Deletes a distributed cluster. Returns the addresses of the nodes that did not answer."""
 
 def make_certificates(directory: str, hosts: list[str]) -> None:
     """Makes the certificates of a new distributed cluster."""

@@ -499,7 +499,7 @@ class ChangeLogOff(UsageError):
 
 
 class MissingExtra(UsageError, ImportError):
-    """An optional library is not installed. The message names the extra that provides it."""
+    """An optional library is not installed. The message names the package to install."""
 
     expected: str
 

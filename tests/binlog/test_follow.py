@@ -219,8 +219,8 @@ def test_a_move_that_cannot_work_restores_nothing(source, tmp_path, monkeypatch)
     options = ("--single-transaction", "--source-data=2")
     good = dump_of(source, tmp_path / "good")
     run(source, "create trigger shop.t before insert on shop.child for each row set new.parent = 1")
-    bad = {"without triggers": ("--databases", "shop"), "with --databases": ("--skip-triggers", "shop")}
-    bad["without the databases mysql"] = ("--skip-triggers", "--no-data", "--all-databases")
+    bad = {"unsupported triggers": ("--databases", "shop"), "with --databases": ("--skip-triggers", "shop")}
+    bad["system database mysql"] = ("--skip-triggers", "--no-data", "--all-databases")
     with au.open(memory=True) as db:
         for fault, arguments in bad.items():
             (tmp_path / "bad").write_text(source.run("mysqldump", *options, *arguments).stdout)
@@ -284,7 +284,7 @@ def test_tls_is_verified(tmp_path, monkeypatch):
         ("mysql://ann@127.0.0.1", {}, "after"),
         ("mysql://ann@127.0.0.1", {"after": "yesterday"}, "after"),
         ("mysql://ann@127.0.0.1", {"after": "", "password_file": "missing"}, "password_file"),
-        ("mysql://ann@127.0.0.1", {"dump": __file__}, "a whole dump"),
+        ("mysql://ann@127.0.0.1", {"dump": __file__}, "is incomplete"),
     ],
 )
 def test_wrong_arguments_change_nothing(url, options, fault):

@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 import datetime as dt
+import shutil
+import signal
+import sys
+from functools import partial
 from pathlib import Path
 
 import pyarrow as pa
@@ -21,6 +25,7 @@ from tests.distributed.deployment import (
     wait_for_event,
     wait_until_whole,
 )
+from tests.distributed.in_process import Storage
 from tests.s3 import S3
 from tests.support import PATIENCE_S
 
@@ -145,3 +150,89 @@ def test_a_region_replica_follows_a_server(cluster: Deployment, second: Deployme
             insert(member, range(5, 10))
             replica.wait_for_replication(member.change_log().position, timeout=dt.timedelta(seconds=PATIENCE_S))
             assert (keys(replica), replica.status().region) == (list(range(10)), "south")
+
+
+def test_a_switch_over_exchanges_two_distributed_clusters(cluster: Deployment, second: Deployment) -> None:
+    north = cluster.open(shared=True, region="north")
+    insert(north, range(5))
+    with (
+        north.serve(port=0, trust=True) as north_server,
+        north.create_region_replica(second.url, region="south", source=north_server.url) as south,
+        south.serve(port=0, trust=True) as south_server,
+    ):
+        with pytest.raises(ex.InvalidOption, match="pass that as source"):
+            north.switch_over(south)
+        insert(north, range(5, 10))
+        north.switch_over(south, source=south_server.url, timeout=PATIENCE_S)
+        insert(south, range(10, 15))
+        north.wait_for_replication(south.change_log().position, timeout=PATIENCE_S)
+        assert keys(north) == list(range(15))
+        assert [one.place for one in south.region_replicas()] == [cluster.url]
+
+
+def test_a_dropped_cluster_leaves_a_snapshot_and_spares(cluster: Deployment, tmp_path: Path) -> None:
+    drop = partial(au.drop_cluster, cluster.url, tls=cluster.tls, name=cluster.url.rpartition("/")[2])
+    with cluster.open() as db:
+        insert(db, range(5))
+        dropped = db.status().cluster
+        with pytest.raises(ex.AlreadyOpen):
+            drop(skip_final_snapshot=True)
+    for wrong in ({}, {"name": "another", "skip_final_snapshot": True}):
+        with pytest.raises(ex.InvalidOption):
+            drop(**wrong)
+    cluster.kill("az1-a")
+    with pytest.warns(RuntimeWarning, match=f"{cluster.addresses['az1-a']} did not answer"):
+        kept = drop(final_snapshot=tmp_path / "final")
+    with au.open(kept) as snapshot:
+        assert keys(snapshot) == list(range(5))
+    assert not [file for name in NAMES[1:] for file in (cluster.directory / name).glob("*/*")]
+    for attempt in (partial(cluster.open, create=False), partial(drop, skip_final_snapshot=True)):
+        with pytest.raises(ex.NotACluster):
+            attempt()
+
+    shutil.rmtree(cluster.directory / "az1-a")
+    cluster.start("az1-a")
+    db = cluster.open()
+    insert(db, range(7, 9))
+    assert keys(db) == [7, 8]
+    assert db.status().cluster != dropped
+
+
+def test_a_drop_that_reaches_no_node_can_be_repeated(cluster: Deployment) -> None:
+    drop = partial(au.drop_cluster, cluster.url, tls=cluster.tls, name=cluster.url.rpartition("/")[2])
+    cluster.open().close()
+    cluster.kill(*NAMES)
+    with pytest.raises(ex.ClusterUnreachable, match="no storage node answers"):
+        drop(skip_final_snapshot=True)
+    cluster.start(*NAMES)
+    with pytest.raises(ex.ClusterUnreachable, match="a drop of this cluster did not finish"):
+        cluster.open()
+    drop(skip_final_snapshot=True)
+    assert [node["state"] for node in cluster.survey()["nodes"] if node["node"] is not None] == []
+
+
+def test_a_drop_is_refused_while_an_instance_is_about_to_take_over(cluster: Deployment) -> None:
+    owner = cluster.open(shared=True)
+    insert(owner, range(3))
+    script = f"""
+import sys, time, aurora_engine as au
+with au.open(sys.argv[1], tls=sys.argv[2], shared=True, lease={PATIENCE_S}):
+    print(flush=True)
+    time.sleep(3600)
+"""
+    heir = cluster.run("heir", sys.executable, "-c", script, cluster.url, str(cluster.tls))
+    heir.stdout.readline()
+    heir.send_signal(signal.SIGSTOP)
+    owner.close()
+    with pytest.raises(ex.AlreadyOpen, match="about to take over"):
+        au.drop_cluster(cluster.url, tls=cluster.tls, name=cluster.url.rpartition("/")[2], skip_final_snapshot=True)
+    heir.send_signal(signal.SIGCONT)
+    assert keys(cluster.open(shared=True)) == [0, 1, 2]
+
+
+def test_a_cluster_is_dropped_from_the_metadata_of_up(tmp_path: Path) -> None:
+    with Storage(tmp_path) as storage:
+        url = storage.url_for("only")
+        au.open(url, tls=storage.tls).close()
+        assert au.drop_cluster(url, tls=storage.tls, name="cluster-0", skip_final_snapshot=True) is None
+    assert (tmp_path / "metadata.json").read_text() == "{}"

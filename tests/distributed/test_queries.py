@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import decimal
 import pickle
+import re
 import signal
 
 import pyarrow as pa
@@ -13,6 +14,7 @@ import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
 from tests.distributed.deployment import NAMES, Deployment
+from tests.support import eventually
 
 ROWS = 60_000
 QUERIES = [
@@ -98,6 +100,37 @@ def test_the_nodes_filter_a_scan_that_returns_few_rows(cluster: Deployment, shar
         assert db.sql(query).to_list() == embedded.sql(query).to_list()
         with pytest.raises(ex.AuroraError, match="division by zero"):
             db.sql("SELECT id FROM items WHERE 1 / (id - 40000) > 0").to_list()
+
+
+def test_replicas_that_share_a_query_give_the_same_answers(cluster: Deployment) -> None:
+    options = {"shared": True, "parallel_query": "force", "segment_bytes": 1 << 20, "page_bytes": 16 << 10}
+    alone, head = cluster.open(**options), cluster.open(share_queries=True, **options)
+    fill(alone)
+
+    def sharers() -> set[str]:
+        return set(re.findall(r"replica (\w+): ", total(head).explain(analyze=True)))
+
+    assert sharers() == set()
+    first, _second = (cluster.open(role="replica", name=name, **options) for name in ("first", "second"))
+    assert eventually(lambda: sharers() == {"first", "second"})
+    assert answers(head) == answers(alone)
+    with head.view() as old:
+        before = total(old).to_dicts()
+        alone.sql("UPDATE items SET kind = 9, weight = 100 WHERE id % 1000 = 1")
+        assert answers(head) == answers(alone)
+        assert total(old).to_dicts() == before != total(head).to_dicts()
+    spilled = head.scan("items", memory_bytes=1 << 20).group_by("name").agg(n=col("id").count())
+    assert spilled.count() == alone.sql(QUERIES[3]).to_list()[0][0]
+    with pytest.raises(ex.AuroraError, match="division by zero"):
+        head.sql("SELECT sum(1 / (id - 40000)) FROM items").to_list()
+
+    # The head runs the share of a replica that cannot reach the read point.
+    with alone.faults.replica_failure("second"):
+        alone.sql("DELETE FROM items WHERE id BETWEEN 100 AND 3000")
+        assert eventually(lambda: sharers() == {"first"})
+        assert total(head).to_dicts() == total(alone).to_dicts()
+    first.close()
+    assert total(head).to_dicts() == total(alone).to_dicts()
 
 
 def test_dask_workers_read_partitions_at_one_lsn(cluster: Deployment) -> None:

@@ -169,7 +169,7 @@ def test_the_extra_is_named_where_no_library_is_installed(
 ) -> None:
     path = write_parquet(tmp_path / "a.parquet", 1)
     monkeypatch.setattr(importlib.util, "find_spec", lambda _name: None)
-    with pytest.raises(ex.MissingExtra, match=r'pip install "aurora-engine\[files\]"') as caught:
+    with pytest.raises(ex.MissingExtra, match="pip install pyarrow") as caught:
         db.load(table, path)
     assert isinstance(caught.value, ImportError)
 

@@ -170,8 +170,9 @@ def test_explain_says_what_is_pushed(db: au.Cluster, items: au.Table[Item]) -> N
     groups = db.scan(items).group_by("user").agg(ratio=col("a").sum() / col("b").sum(), all=col("a").sum())
     text = groups.filter(col("ratio") > 2).explain()
     assert "aggregates: sum(a), sum(b)\n" in text
-    assert "select (at the head, once groups are complete): user, ratio = (sum(a) / sum(b)), all = sum(a)\n" in text
-    assert "having (at the head, once groups are complete): ((sum(a) / sum(b)) > 2)\n" in text
+    columns = "user, ratio = (sum(a) / sum(b)), all = sum(a)"
+    assert f"select (on the compute node, once groups are complete): {columns}\n" in text
+    assert "having (on the compute node, once groups are complete): ((sum(a) / sum(b)) > 2)\n" in text
 
 
 @pytest.mark.parametrize(

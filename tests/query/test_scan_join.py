@@ -145,7 +145,8 @@ def test_more_keys_than_are_pushed_down(db: au.Cluster) -> None:
         named = scan.join(texts, on="note", how="semi")
         notes = {f"note {n}" for n in range(5, 60_000)}
         assert named.count() == sum(note in notes for note in orders_data()["note"])
-        assert "200000 keys as a Bloom filter, checked exactly at the head of 300" in odd.explain()
+        assert "200000 keys as a Bloom filter of 300" in odd.explain()
+        assert " bytes, checked exactly on the compute node" in odd.explain()
         assert "2 keys as an exact set" in scan.join(few, on="id", how="semi").explain()
     with pytest.raises(ex.QueryTooLarge, match="keys of joins"):
         db.scan(orders, memory_bytes=1 << 20).join(keys, on="id", how="semi")

@@ -78,7 +78,7 @@ def test_as_duckdb(db: au.Cluster, mode: Any, keys: int) -> None:
     expected = duckdb.sql(f"select {sql}, {select} from t group by {sql} order by {sql} nulls first").fetchall()
     aggregates = {name: aggregate for name, (_, aggregate) in AGGREGATES.items()}
     scan = db.scan(events, parallel_query=mode, memory_bytes=BUDGET).group_by(*columns).agg(**aggregates)
-    assert "merged through files at the head" in scan.explain(analyze=True)
+    assert "merged through files on the compute node" in scan.explain(analyze=True)
     found = scan.sort(*columns).to_polars().rows()
     assert rounded(found) == rounded(expected)
     in_any_order = scan.to_arrow().to_pylist()

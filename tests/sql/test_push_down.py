@@ -96,7 +96,7 @@ def explained(session: au.SqlSession, query: str) -> str:
         ("SELECT t.id FROM t JOIN few ON few.name = t.note WHERE few.id = 1", "semi join (pushed down): note"),
         ("SELECT FROM few WHERE NOT EXISTS (SELECT FROM t WHERE big = few.id)", "Key Filter: t.big in 3 keys"),
         ("SELECT FROM few WHERE id < (SELECT sum(price) FROM t WHERE big = few.id)", "Key Filter: t.big in 3 keys"),
-        ("SELECT day FROM t GROUP BY day HAVING sum(price) > 1000", "having (at the head"),
+        ("SELECT day FROM t GROUP BY day HAVING sum(price) > 1000", "having (on the compute node"),
     ],
 )
 def test_join_keys_and_having_are_pushed_down(db, query, expected):

@@ -8,15 +8,13 @@ from typing import Any
 
 from aurora_engine.exceptions import MissingExtra
 
-_EXTRA = 'pip install "aurora-engine[files]"'
-
 
 def library(name: str) -> Any:
     """Imports a library, or raises ``MissingExtra``."""
     try:
         return importlib.import_module(name)
     except ImportError as error:
-        expected = f"{name}: {_EXTRA}"
+        expected = f"{name}: pip install {name.partition('.')[0]}"
         raise MissingExtra(f"load: missing library {expected}", expected=expected) from error
 
 
@@ -30,5 +28,5 @@ def parquet_library() -> str:
     for name in ("pyarrow", "polars"):
         if importlib.util.find_spec(name) is not None:
             return name
-    expected = f"pyarrow or polars: {_EXTRA}"
+    expected = "pyarrow or polars: pip install pyarrow"
     raise MissingExtra(f"load: reading Parquet files needs {expected}", expected=expected)

@@ -66,16 +66,21 @@ class Store:
 
     def _swap(self, request: Json) -> Json:
         (compare,), (success,) = request["compare"], request["success"]
-        put, known = success["request_put"], self._entries.get(compare["key"])
+        known = self._entries.get(compare["key"])
         if int(compare["mod_revision"]) != (known.revision if known else 0):
             return {}
         self._revision += 1
-        entry = _Entry(put["value"], self._revision, int(put["lease"]))
-        entries = {**self._entries, put["key"]: entry}
-        if not entry.lease:
+        if "request_delete_range" in success:
+            key, entry = success["request_delete_range"]["key"], known
+            entries = {other: it for other, it in self._entries.items() if other != key}
+        else:
+            put = success["request_put"]
+            entry = _Entry(put["value"], self._revision, int(put["lease"]))
+            entries = {**self._entries, put["key"]: entry}
+        if entry is not None and not entry.lease:
             self._write(entries)
         self._entries = entries
-        return {"succeeded": True, "header": {"revision": str(entry.revision)}}
+        return {"succeeded": True, "header": {"revision": str(self._revision)}}
 
     def _write(self, entries: dict[str, _Entry]) -> None:
         temporary = self._file.with_suffix(".tmp")

@@ -43,6 +43,8 @@ class InstanceOptions:
     lease: float | None = None
     listen: str | None = None
     create: bool = True
+    direct_commits: bool = False
+    share_queries: bool = False
 
 
 def prepare_process(log_level: str) -> None:
@@ -86,7 +88,8 @@ def _join(options: InstanceOptions) -> tuple[Cluster, str]:
             return open_cluster(
                 options.directory, create=options.create, shared=True, role=options.role or "replica", name=name,
                 tier=options.tier, writers=options.writers, cache_bytes=options.cache_bytes, backup=options.backup,
-                backup_key=key, lease=options.lease, listen=options.listen,
+                backup_key=key, lease=options.lease, listen=options.listen, direct_commits=options.direct_commits,
+                share_queries=options.share_queries,
             ), name  # fmt: skip
         except InvalidOption as error:
             if error.option != "name" or options.name is not None:

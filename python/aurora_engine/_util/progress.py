@@ -11,6 +11,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
+from aurora_engine._util.text import plural
+
 Report = Callable[[str, int, int], None]
 """A callback that receives the phase (``"read"`` or ``"write"``) and the rows and bytes completed."""
 
@@ -130,7 +132,7 @@ class _Bar:
             self._rows = rows
         bar, position = self._bar, self._source.position
         if size:
-            shown = f"{rows:,} rows, {size / 1e6:,.0f} MB" if self._by_bytes else f"{size / 1e6:,.0f} MB"
+            shown = f"{plural(rows, 'row')}, {size / 1e6:,.0f} MB" if self._by_bytes else f"{size / 1e6:,.0f} MB"
             bar.set_postfix_str(shown, refresh=False)
         done = position() if self._by_bytes and position is not None else rows
         bar.update(done - bar.n)

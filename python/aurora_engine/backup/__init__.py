@@ -105,7 +105,8 @@ class DrillReport:
         if self.error is not None:
             return f"restore drill of {self.url}: failed after {self.seconds:.1f} s: {self.error}"
         wrong = [table.name for table in self.compared if not table.holds]
-        said = f"tables {', '.join(wrong)} differ" if wrong else f"{len(self.compared)} compared with the source"
+        differ = f"table {wrong[0]} differs" if len(wrong) == 1 else f"tables {', '.join(wrong)} differ"
+        said = differ if wrong else f"{len(self.compared)} compared with the source"
         return (
             f"restore drill of {self.url}: LSN {self.lsn} at {self.time:%Y-%m-%d %H:%M:%S} in {self.seconds:.1f} s:"
             f" {plural(self.objects, 'object')}, {self.bytes:,} bytes, {plural(len(self.tables), 'table')}, {said}"

@@ -66,7 +66,7 @@ def verify(
     try:
         from aurora_engine.verifier.run import Verification  # noqa: PLC0415 - of the extra "verify"
     except ModuleNotFoundError as error:
-        expected = f"{error.name}: pip install 'aurora-engine[verify]'"
+        expected = f"{error.name}: pip install crcmod lz4 numpy"
         raise MissingExtra(f"missing library {expected}", expected=expected) from error
     names = None if tables is None else bounded("tables", tables)
     with _told(progress) as told:

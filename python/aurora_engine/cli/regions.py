@@ -21,6 +21,7 @@ from aurora_engine.cli.common import (
     shows_progress,
 )
 from aurora_engine.cluster.change_log import RETENTION_MAX
+from aurora_engine.exceptions import InvalidOption
 from aurora_engine.server.password import announcement, has_password, provide_password
 
 _HOUR = dt.timedelta(hours=1)
@@ -84,14 +85,20 @@ def add_commands(commands: Commands) -> None:
     )  # fmt: skip
     add_directory(command, "the source's directory")
     command.add_argument("replica", type=location, help="the replica's directory")
+    command.add_argument(
+        "--source", metavar="URL", help="the postgresql:// URL of the replica's server, to follow it at"
+    )
     command.add_argument("--timeout", type=float, default=60, help="seconds for the replica to catch up (default: 60)")
     add_output(command, progress=True)
 
 
 def _change_log(options: argparse.Namespace) -> int:
     hours = options.retention_hours
-    if hours is not None and not (options.on and 0 < hours <= RETENTION_MAX / _HOUR):
-        raise invalid_option("--retention-hours", f"--on, and above 0 and up to {RETENTION_MAX // _HOUR}", hours)
+    if hours is not None and not options.on:
+        message = "--retention-hours applies only when the log is switched on; add --on"
+        raise InvalidOption(message, option="--retention-hours", expected="--on", got=hours)
+    if hours is not None and not 0 < hours <= RETENTION_MAX / _HOUR:
+        raise invalid_option("--retention-hours", f"more than 0 and at most {RETENTION_MAX // _HOUR}", hours)
     with operating(options, "change log") as db:
         if options.on:
             db.enable_change_log(None if hours is None else hours * _HOUR)
@@ -101,8 +108,9 @@ def _change_log(options: argparse.Namespace) -> int:
     if log is None:
         show(options, None, "The change log is off.")
     else:
-        kept = f"keeps commits for {log.retention / _HOUR:g} hours"
-        show(options, asdict(log), f"The change log {kept}, and has those after {log.earliest} up to {log.position}.")
+        kept = f"{log.retention / _HOUR:g} {'hour' if log.retention == _HOUR else 'hours'}"
+        positions = f"Its latest position is {log.position}, and consumers can resume from position {log.earliest}."
+        show(options, asdict(log), f"The change log keeps commits for {kept}. {positions}")
     return 0
 
 
@@ -155,7 +163,7 @@ def _promote(options: argparse.Namespace) -> int:
 
 def _switch_over(options: argparse.Namespace) -> int:
     with operating(options, "switch over") as db, join_or_open(options.replica) as replica:
-        db.switch_over(replica, timeout=options.timeout)
+        db.switch_over(replica, timeout=options.timeout, source=options.source)
     text = f"{options.replica} is writable, and {options.directory} follows it."
     show(options, {"writable": options.replica, "replica": options.directory}, text)
     return 0

@@ -62,6 +62,8 @@ def add_commands(commands: Commands) -> None:
     add_tls(command)
     add("--lease", type=float, metavar="SECONDS", help="with a URL: a replica takes over after this (default: 5)")
     add("--listen", metavar="HOST:PORT", help="with a URL: where other instances reach this one (default: a free port)")
+    add("--direct-commits", action="store_true", help="with a URL: each writer sends its own commits to the nodes")
+    add("--share-queries", action="store_true", help="with a URL: the replicas share each large query")
 
     about = f"The password of admin comes from {VARIABLE}, or is generated and shown once."
     add = command.add_argument_group("security and limits", about).add_argument
@@ -122,9 +124,9 @@ def _given(kind: type[ServerOptions | InstanceOptions], options: argparse.Namesp
 
 
 def _check_flags(options: argparse.Namespace) -> None:
-    for flag in () if is_url(options.directory) else ("tls", "lease", "listen"):
-        if getattr(options, flag) is not None:
-            message = f"--{flag} applies only to an aurora:// URL; leave it out"
+    for flag in () if is_url(options.directory) else ("tls", "lease", "listen", "direct_commits", "share_queries"):
+        if getattr(options, flag) is not None and getattr(options, flag) is not False:
+            message = f"--{flag.replace('_', '-')} applies only to an aurora:// URL; leave it out"
             raise InvalidOption(message, option=flag, expected="an aurora:// URL", got=options.directory)
     if options.replicas and options.listen and not options.listen.endswith(":0"):
         message = "the instances of --replicas cannot share a port; pass --listen HOST:0"

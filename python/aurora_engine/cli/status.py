@@ -74,7 +74,7 @@ def _watch(options: argparse.Namespace) -> int:
 
         from aurora_engine.watch import watch  # noqa: PLC0415
     except ImportError as error:
-        expected = "rich: pip install 'aurora-engine[watch]'"
+        expected = "rich: pip install rich"
         raise MissingExtra(f"--watch needs the library {expected}", expected=expected) from error
     if not Path(options.directory).is_dir():
         raise NotADirectoryError(f"{os.fspath(options.directory)} is not a directory; pass a cluster's directory")

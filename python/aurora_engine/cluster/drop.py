@@ -9,9 +9,14 @@ import glob
 import os
 import re
 import shutil
+import warnings
 from pathlib import Path
+from urllib.parse import urlsplit
 
+from aurora_engine._engine import drop_distributed
+from aurora_engine._util.arguments import cluster_place
 from aurora_engine._util.paths import location
+from aurora_engine._util.urls import is_url
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import InvalidOption
 
@@ -31,17 +36,20 @@ def drop_cluster(
     name: str,
     final_snapshot: str | os.PathLike[str] | None = None,
     skip_final_snapshot: bool = False,
+    tls: str | os.PathLike[str] | None = None,
 ) -> Path | None:
     """Deletes a cluster. By default a final snapshot is kept next to it as an independent cluster.
 
-    A directory that is a mount point is emptied and stays.
+    A directory that is a mount point is emptied and stays. The nodes of a distributed cluster are erased and become
+    spares. A warning names those that did not answer.
 
     Args:
-        path: The cluster's directory. The cluster must not be open.
+        path: The cluster's directory or URL. The cluster must not be open.
         name: The last component of ``path``, repeated as a confirmation.
         final_snapshot: A new directory for the final snapshot. Defaults to ``<path>.final-<time>``. The snapshot is an
-            ordinary cluster: open it to get the data back.
+            ordinary cluster: open it to get the data back. A distributed cluster has no default.
         skip_final_snapshot: Do not keep a final snapshot.
+        tls: For a URL, as in ``open``.
 
     Returns:
         The directory of the final snapshot, or ``None`` if it was skipped.
@@ -50,10 +58,6 @@ def drop_cluster(
         InvalidOption: ``name`` does not match the directory.
         NotACluster, AlreadyOpen, QuorumLost: The cluster cannot be opened. Nothing was deleted.
     """
-    home = Path(location(path)).resolve()
-    if name != home.name:
-        message = f"option name: expected {home.name!r}, the name of the directory to drop, got {name!r}"
-        raise InvalidOption(message, option="name", expected=home.name, got=name)
     if skip_final_snapshot and final_snapshot is not None:
         raise InvalidOption(
             "option final_snapshot cannot be combined with skip_final_snapshot=True",
@@ -61,7 +65,12 @@ def drop_cluster(
             expected="none with skip_final_snapshot=True",
             got=os.fspath(final_snapshot),
         )
-    kept = None
+    url, remote = cluster_place(path, tls) if tls is not None or is_url(path) else (None, None)
+    if url is not None and remote is not None:
+        _confirm(name, urlsplit(url).path.strip("/"), "cluster")
+        return _drop_distributed(url, remote[0], final_snapshot, skip_final_snapshot=skip_final_snapshot)
+    home, kept = Path(location(path)).resolve(), None
+    _confirm(name, home.name, "directory")
     with open_cluster(home, create=False) as db:
         nodes = [(home / node.path).resolve() for node in db.status().nodes]
         if not skip_final_snapshot:
@@ -82,6 +91,30 @@ def drop_cluster(
     for directory in (*(above for node in nodes for above in (node, *_between(home, node))), *zones, home):
         with contextlib.suppress(OSError):
             directory.rmdir()
+    return kept
+
+
+def _confirm(name: str, expected: str, kind: str) -> None:
+    if name != expected:
+        message = f"option name: expected {expected!r}, the name of the {kind} to drop, got {name!r}"
+        raise InvalidOption(message, option="name", expected=expected, got=name)
+
+
+def _drop_distributed(
+    url: str, tls: str, final_snapshot: str | os.PathLike[str] | None, *, skip_final_snapshot: bool
+) -> Path | None:
+    kept = None if final_snapshot is None else Path(location(final_snapshot)).resolve()
+    if kept is not None:
+        with open_cluster(url, tls=tls, create=False) as db:
+            db.clone(kept).close()
+    elif not skip_final_snapshot:
+        message = (
+            "the final snapshot of a distributed cluster has no default; pass final_snapshot or skip_final_snapshot"
+        )
+        raise InvalidOption(message, option="final_snapshot", expected="a new directory", got=None)
+    if left := drop_distributed(url, tls):
+        message = f"the cluster is dropped, but {', '.join(left)} did not answer; empty the node directories there"
+        warnings.warn(message, RuntimeWarning, stacklevel=3)
     return kept
 
 

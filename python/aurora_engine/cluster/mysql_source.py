@@ -57,10 +57,14 @@ class MySqlFollowing(Regions):
             message = "the cluster follows already; leave the dump out to change the login, or use a new cluster"
             raise InvalidOption(message, option="cluster", expected="a writable cluster", got="a replica")
         if state.READ_ONLY in stored and state.BINLOG_POSITION not in stored:
-            raise invalid_option("cluster", "a writable cluster", "a replica; promote() it first")
+            message = "the cluster is a read-only replica; promote() it first"
+            raise InvalidOption(message, option="cluster", expected="a writable cluster", got="a replica")
         if dump is not None:
             if after is not None:
-                raise invalid_option("after", "none, because the dump has a position", repr(after))
+                message = "the dump has its own position; pass either dump or after, not both"
+                raise InvalidOption(
+                    message, option="after", expected="none, because the dump has a position", got=repr(after)
+                )
             if not (path := Path(path_of("dump", dump))).is_file():
                 raise invalid_option("dump", "a file", repr(str(path)))
             found = mysql_dump.read(path)
@@ -75,7 +79,13 @@ class MySqlFollowing(Regions):
             check_login(self, source, found.position)
             mysql_dump.restore(self, found)
         if not state.update(self, changes, {state.READ_ONLY: stored.get(state.READ_ONLY)}):
-            raise invalid_option("cluster", "a cluster whose role stays the same", "one that was promoted or demoted")
+            message = "the cluster was promoted or demoted during the call; check replication(), then retry"
+            raise InvalidOption(
+                message,
+                option="cluster",
+                expected="a cluster whose role stays the same",
+                got="one that was promoted or demoted",
+            )
         self._start_following()
 
     def catch_up_with_mysql(self, *, timeout: dt.timedelta | float | None = None) -> str:
@@ -91,7 +101,8 @@ class MySqlFollowing(Regions):
         try:
             while not self._apply_to_end(deadline):
                 if time.monotonic() >= deadline:
-                    message = f"the end of the log was not reached in time: this is the replica {self.replication()}"
+                    status = self.replication()
+                    message = f"timed out before the end of the log ({status}); retry with a longer timeout"
                     raise ReplicaLag(message, instance=self._region, expected=0, got=0)
         finally:
             self._start_following()
@@ -99,7 +110,10 @@ class MySqlFollowing(Regions):
 
     def _mysql_state(self) -> state.State:
         if not {state.SOURCE, state.BINLOG_POSITION} <= (stored := state.read(self)).keys():
-            raise invalid_option("cluster", "a cluster that follows a MySQL server", "another")
+            message = "the cluster does not follow a MySQL server; call follow_mysql() first"
+            raise InvalidOption(
+                message, option="cluster", expected="a cluster that follows a MySQL server", got="another"
+            )
         return stored
 
     def _apply_to_end(self, deadline: float) -> bool:

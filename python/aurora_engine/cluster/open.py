@@ -55,6 +55,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     timeout: dt.timedelta | float | None = None,
     tls: str | os.PathLike[str] | None = None,
     listen: str | None = None,
+    direct_commits: bool = False,
+    share_queries: bool = False,
     takeover: bool = False,
     private: bool = True,
     salvage: bool = False,
@@ -109,17 +111,21 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         tier: Its promotion priority, from 0 (first) to 15, and 1 by default. Writers take over before replicas, and
             workers last.
         writers: How many named writers a shared cluster admits, from 1 (the default) to 4.
-        lease: How long a process of a shared cluster may be silent, in seconds or as a ``timedelta``. Then it loses its
-            locks, or, if it is the owner, the others raise ``OwnerUnavailable``. The writer of a distributed cluster
-            may then be replaced. Defaults to 5 seconds, and is at least 0.5.
+        lease: How long a process of a shared cluster may be unresponsive, in seconds or as a ``timedelta``. Then it
+            loses its locks, or, if it is the owner, the others raise ``OwnerUnavailable``. The writer of a distributed
+            cluster may then be replaced. Defaults to 5 seconds, and is at least 0.5.
         timeout: How long to wait for a cluster that another process has open. Without it, only a shared open waits,
             up to 30 seconds for an owner that is starting.
         tls: The directory with a distributed cluster's certificates. Defaults to the variable ``AURORA_TLS``.
         listen: The ``HOST:PORT`` at which the other processes of a distributed cluster reach this one while it is the
             owner. Defaults to any free port of the address from which it reaches etcd.
+        direct_commits: In a distributed, shared cluster: send this process's commits to the six nodes itself, once the
+            owner has numbered them. That takes traffic off the owner's network, and adds a hop to each commit.
+        share_queries: In a distributed, shared cluster: divide this process's large queries among the replicas. Each
+            merges the nodes' results for its share. It needs two replicas or more.
         takeover: Terminate the process that has the directory open, wait for it to exit, then open the cluster. In a
-            shared cluster: terminate an owner whenever it has been silent for a ``lease``. In a distributed cluster:
-            fence that process instead of terminating it.
+            shared cluster: terminate an owner whenever it has been unresponsive for a ``lease``. In a distributed
+            cluster: fence that process instead of terminating it.
         private: Let only this user read a new cluster and a new backup directory (modes 0700 and 0600). If false, the
             umask decides. Existing clusters and backups keep their modes.
         salvage: Open a cluster that has lost too many nodes or WAL files to be sure of its newest commits. It opens
@@ -223,8 +229,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     check_flag("shared", shared)
     _check_replicas(replicas, detection, shared=shared)
     sharing = shared_options(
-        shared=shared, role=role, name=name, tier=tier, writers=writers, lease=None if remote else lease
-    )
+        shared=shared, role=role, name=name, tier=tier, writers=writers, lease=None if remote else lease,
+        direct_commits=direct_commits, share_queries=share_queries, is_distributed=remote is not None,
+    )  # fmt: skip
     _check_drill(backup_drill)
     drill_directory = check_drill_directory(backup_drill_directory)
     placed = None if nodes is None else _placements(directory, nodes)

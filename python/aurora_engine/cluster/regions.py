@@ -186,14 +186,15 @@ class Regions(ChangeLogging):
         deadline = time.monotonic() + seconds_of("timeout", timeout)
         while (applied := (status := self._replica_status()).position or 0) < position:
             if status.state in ("stopped", "idle"):
-                raise ReplicationStopped(f"the replica cannot advance: it is {status}", position=applied)
+                raise ReplicationStopped(f"the replica cannot advance ({status})", position=applied)
             if time.monotonic() >= deadline:
-                message = f"the replica has not reached position {position} in time: it is the replica {status}"
+                message = f"timed out before position {position} ({status}); retry with a longer timeout"
                 raise ReplicaLag(message, instance=self._region, expected=position, got=applied)
             time.sleep(_POLL_S)
         # The positions of an abandoned timeline may be higher than the source's.
         if applied > position and status.state == "stopped" and ChangeLogRewound.__name__ in (status.error or ""):
-            raise ReplicationStopped(f"the replica has left its source's timeline: it is {status}", position=applied)
+            message = f"the replica has left its source's timeline ({status}); create the replica again"
+            raise ReplicationStopped(message, position=applied)
 
     def _replica_status(self) -> ReplicationStatus:
         status = self.replication()
@@ -241,7 +242,7 @@ class Regions(ChangeLogging):
         """
         self.enable_change_log()
         if not state.update(self, {state.READ_ONLY: _IS_DEMOTED}, {state.SOURCE: None}):
-            message = f"the cluster is already a replica: {self.replication()}"
+            message = f"the cluster is already read-only ({self.replication()})"
             raise InvalidOption(message, option="cluster", expected="a writable cluster", got="a region replica")
         return self.enable_change_log().position
 
@@ -265,17 +266,27 @@ class Regions(ChangeLogging):
                 break
         self._start_following()
 
-    def switch_over(self, replica: Regions, *, timeout: dt.timedelta | float | None = 60) -> None:
+    def switch_over(
+        self, replica: Regions, *, timeout: dt.timedelta | float | None = 60, source: str | None = None
+    ) -> None:
         """Exchanges the roles of this cluster and one of its region replicas, and loses no commit.
 
         Writes fail from when this cluster becomes read-only until the replica has caught up. If that takes longer than
         ``timeout``, this cluster becomes writable again. After a crash in the middle, call it again.
+
+        ``source`` is the ``postgresql://`` URL of the replica's server, at which this cluster follows it afterwards.
+        It defaults to the replica's directory, so a distributed replica needs it.
         """
-        own, other, log = self._directory(), replica._directory(), self.change_log()
+        own = self.path if is_url(self.path) else self._directory()
+        other, log = replica._directory() if source is None else source_of(source), self.change_log()
         if replica._id not in [one.cluster for one in self.region_replicas()]:
             is_reversed = self._id in [one.cluster for one in replica.region_replicas()]
-            got = f"its source {other}; the roles are exchanged already" if is_reversed else other
-            raise invalid_option("replica", "a region replica of this cluster", got)
+            message = f"{replica.path} is not a region replica of this cluster"
+            if is_reversed:
+                message += ", but its source; the roles are exchanged already"
+            raise InvalidOption(
+                message, option="replica", expected="a region replica of this cluster", got=replica.path
+            )
         if log is None:
             raise ChangeLogOff("the change log was switched off, so the replica cannot catch up; create it again")
         if replica.replication() is not None:
@@ -291,7 +302,9 @@ class Regions(ChangeLogging):
                 raise
         source_position, _, start = state.read(replica).get(state.PROMOTED, "").partition(" ")
         if self.replication() is None or source_position != str(self.enable_change_log().position):
-            raise invalid_option("replica", "a region replica that was not promoted on its own", other)
+            message = f"{replica.path} was promoted separately; create the replica again"
+            expected = "a region replica that was not promoted on its own"
+            raise InvalidOption(message, option="replica", expected=expected, got=replica.path)
         self.follow(other, after=int(start))
         replica._register(self._id, RegionReplica(self._id, self._region, own))
         self._register(replica._id, None)

@@ -9,7 +9,7 @@ import sys
 import weakref
 from typing import Literal, Protocol
 
-from aurora_engine._util.arguments import check_name, check_number, invalid_option, seconds_of
+from aurora_engine._util.arguments import check_flag, check_name, check_number, invalid_option, seconds_of
 from aurora_engine.exceptions import InvalidOption
 
 TIER_MAX = 15
@@ -18,7 +18,7 @@ WRITERS_MAX = 4
 """The most named writers of a cluster."""
 
 Role = Literal["worker", "writer", "replica"]
-SharedOptions = tuple[str, str | None, int | None, int | None, float | None]
+SharedOptions = tuple[str, str | None, int | None, int | None, float | None, bool, bool]
 
 
 class _Closeable(Protocol):
@@ -36,9 +36,17 @@ def shared_options(
     tier: int | None,
     writers: int | None,
     lease: dt.timedelta | float | None,
+    direct_commits: bool,
+    share_queries: bool,
+    is_distributed: bool,
 ) -> SharedOptions | None:
     """Converts the options for the binding. Returns ``None`` for an exclusive open."""
     given = {"role": role, "name": name, "tier": tier, "writers": writers, "lease": lease}
+    for option, flag in (("direct_commits", direct_commits), ("share_queries", share_queries)):
+        check_flag(option, flag)
+        if flag and not (shared and is_distributed):
+            message = f"option {option} applies to an instance of a distributed cluster; pass its URL and shared=True"
+            raise InvalidOption(message, option=option, expected="an aurora:// URL and shared=True", got=flag)
     if not shared:
         for option, value in given.items():
             if value is not None:
@@ -57,7 +65,8 @@ def shared_options(
         check_number("tier", tier, 0, TIER_MAX)
     if writers is not None:
         check_number("writers", writers, 1, WRITERS_MAX)
-    return role, name, tier, writers, None if lease is None else seconds_of("lease", lease)
+    lease_s = None if lease is None else seconds_of("lease", lease)
+    return role, name, tier, writers, lease_s, direct_commits, share_queries
 
 
 def close_at_exit(cluster: _Closeable) -> None:

@@ -76,7 +76,7 @@ def _psycopg() -> Any:
     try:
         import psycopg  # noqa: PLC0415 - an extra
     except ImportError as error:
-        expected = "psycopg: pip install 'aurora-engine[replication]'"
+        expected = "psycopg: pip install 'psycopg[binary]'"
         raise MissingExtra(f"following a server needs the library {expected}", expected=expected) from error
     return psycopg
 

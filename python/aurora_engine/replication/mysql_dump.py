@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from aurora_engine import _engine
-from aurora_engine._util.arguments import invalid_option
 from aurora_engine.exceptions import AuroraError, InvalidOption
 
 _OFFSET = re.compile(rb"(?:-- )?CHANGE (?:MASTER|REPLICATION SOURCE) TO \w+_FILE='([^']+)', \w+_POS=(\d+);")
@@ -49,7 +48,8 @@ def read(path: Path) -> Dump:
     with path.open("rb") as file:
         file.seek(max(0, path.stat().st_size - 200))
         if _LAST_LINE not in file.read():
-            raise invalid_option("dump", "a whole dump, which ends with '-- Dump completed'", repr(str(path)))
+            message = f"{path} is incomplete: it does not end with '-- Dump completed'; dump again, with comments"
+            raise _refusal(message, "a whole dump, which ends with '-- Dump completed'", repr(str(path)))
     gtids, offset, databases = "", "", set()
     for statement in _statements(path):
         if found := _GTIDS.match(statement):
@@ -59,22 +59,30 @@ def read(path: Path) -> Dump:
         elif found := _USE.match(statement):
             databases.add(_text(found[1]).replace("``", "`"))
         elif statement.startswith(b"DELIMITER"):
-            expected = "a dump without triggers, routines and events, which are not supported"
-            raise invalid_option("dump", expected, "one with some; remove them, or dump with --skip-triggers")
+            message = "the dump has unsupported triggers, routines or events; remove them, or dump with --skip-triggers"
+            raise _refusal(message, "a dump without triggers, routines and events", "one with some")
         elif statement.startswith(b"CREATE TABLE") and not databases:
-            raise invalid_option("dump", "a dump made with --databases", "one that does not name its database")
+            message = "the dump does not name its database; dump again with --databases"
+            raise _refusal(message, "a dump made with --databases", "one that does not name its database")
     if not (gtids or offset):
-        raise invalid_option("dump", "a dump made with --source-data or --master-data", "one without a position")
+        message = "the dump has no binary log position; dump again with --source-data or --master-data"
+        raise _refusal(message, "a dump made with --source-data or --master-data", "one without a position")
     if databases & _SYSTEM_DATABASES:
-        raise invalid_option("dump", "a dump without the databases mysql and sys", "one with them; use --databases")
+        message = "the dump includes the system database mysql or sys; list only your own with --databases"
+        raise _refusal(message, "a dump without the databases mysql and sys", "one with them")
     return Dump(path, gtids or offset, frozenset(databases))
+
+
+def _refusal(message: str, expected: str, got: str) -> InvalidOption:
+    return InvalidOption(message, option="dump", expected=expected, got=got)
 
 
 def _text(statement: bytes) -> str:
     try:
         return statement.decode()
     except UnicodeDecodeError as error:
-        raise invalid_option("dump", "a dump made with --hex-blob, in UTF-8", "other bytes") from error
+        message = "the dump is not valid UTF-8; dump again in UTF-8, with --hex-blob"
+        raise _refusal(message, "a dump made with --hex-blob, in UTF-8", "other bytes") from error
 
 
 def restore(cluster: _engine.Cluster, dump: Dump) -> None:

@@ -117,7 +117,7 @@ class ReplicationStatus:
         lag = "" if self.lag is None else f", {self.lag.total_seconds():.3f} s behind"
         error = "" if self.error is None else f": {self.error}"
         position = self.position if self.binlog_position is None else self.binlog_position
-        return f"of {self.source}, {self.state} at position {position}{lag}{error}"
+        return f"replica of {self.source}, {self.state} at position {position}{lag}{error}"
 
 
 def status_of(state: State, *, is_running: bool) -> ReplicationStatus | None:

@@ -143,6 +143,8 @@ class InstanceStatus:
     """The number of its PostgreSQL clients, and of views and transactions that are open through its endpoints."""
     cache: CacheStatus
     """Its buffer pool."""
+    direct_bytes: int = 0
+    """The bytes of loads and commits that it has sent to storage servers while another process was the owner."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -301,7 +303,7 @@ class Status:
         if self.restore is not None:
             lines.append(f"  restore   {self.restore}")
         if self.replication is not None:
-            lines.append(f"  replica   {self.replication}")
+            lines.append(f"  role      {self.replication}")
         for instance in self.instances:
             behind = "" if instance.role == "writer" else f", {instance.lag_ms:.1f} ms behind"
             lines.append(
@@ -331,7 +333,7 @@ class Status:
             ("copies", self.fault_domains),
             ("backup", self.backup or "none (losing every copy would lose the data)"),
             *([] if self.restore is None else [("restore", self.restore)]),
-            *([] if self.replication is None else [("replica", self.replication)]),
+            *([] if self.replication is None else [("role", self.replication)]),
         ]
         instances = [
             (one.name, one.role, one.instance_class, f"{one.readable:,}", f"{one.lag_ms:.1f} ms", one.connections)

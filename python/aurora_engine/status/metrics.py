@@ -76,7 +76,7 @@ def metrics_of(cluster: Monitored) -> list[Metric]:
             {instance.name: 100 * instance.cache.hit_ratio for instance in status.instances},
         ),
         Metric(
-            "DatabaseConnections", "Views and transactions open through the instance's endpoints", INSTANCE,
+            "DatabaseConnections", "The instance's SQL clients, and its open views and transactions", INSTANCE,
             {instance.name: float(instance.connections) for instance in status.instances},
         ),
         one("VolumeBytesUsed", "Bytes stored for one copy of the volume", float(status.used_bytes)),
@@ -190,7 +190,7 @@ def _registry(read: Callable[[], list[Metric]]) -> Any:
         from prometheus_client import CollectorRegistry  # noqa: PLC0415 - optional
     except ModuleNotFoundError as missing:
         raise InvalidOption(
-            "missing library prometheus-client: pip install 'aurora-engine[metrics]'",
+            "missing library prometheus-client: pip install prometheus-client",
             option="metrics", expected="prometheus-client", got=None,
         ) from missing  # fmt: skip
     registry = CollectorRegistry()

@@ -98,7 +98,7 @@ def _pyarrow() -> Any:
     try:
         import pyarrow as pa  # noqa: PLC0415 - an optional library
     except ImportError as error:
-        expected = "pyarrow: pip install 'aurora-engine[files]'"
+        expected = "pyarrow: pip install pyarrow"
         raise MissingExtra(f"missing library {expected}", expected=expected) from error
     return pa
 

@@ -122,5 +122,5 @@ def hkdf(key: bytes, salt: bytes, info: bytes, length: int) -> bytes:
 
 
 def _missing(library: str) -> MissingExtra:
-    expected = f"{library}: pip install 'aurora-engine[verify]'"
+    expected = f"{library}: pip install {library}"
     return MissingExtra(f"missing library {expected}", expected=expected)

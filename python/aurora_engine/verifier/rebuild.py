@@ -17,6 +17,14 @@ Recorded = dict[str, tuple[int, str]]
 """Rows and digest of tables, as the source wrote them down."""
 
 
+def _rows(count: int) -> str:
+    return "1 row" if count == 1 else f"{count} rows"
+
+
+def _entries(count: int) -> str:
+    return "1 entry" if count == 1 else f"{count} entries"
+
+
 class Rebuild:
     """Rebuilds the tables of one moment.
 
@@ -43,7 +51,7 @@ class Rebuild:
         told(len(wanted), len(wanted), "tables")
         if names is None:
             for name in sorted(recorded.keys() - self._catalogue.keys()):
-                self._problem(f"table {name}", f"{recorded[name][0]} rows, as the source recorded", "no table")
+                self._problem(f"table {name}", f"{_rows(recorded[name][0])}, as the source recorded", "no table")
         return found
 
     def _check_names(self, wanted: list[str]) -> None:
@@ -63,8 +71,8 @@ class Rebuild:
         for index, digest in zip(indexes, derived, strict=True):
             self._compare_index(table, index, digest)
         if recorded is not None and recorded != (rows.rows, rows.hex):
-            expected = f"{recorded[0]} rows, digest {recorded[1]}, as the source recorded"
-            self._problem(f"table {table.name}", expected, f"{rows.rows} rows, digest {rows.hex}")
+            expected = f"{_rows(recorded[0])}, digest {recorded[1]}, as the source recorded"
+            self._problem(f"table {table.name}", expected, f"{_rows(rows.rows)}, digest {rows.hex}")
         columns = tuple(str(column) for column in table.schema.columns)
         return TableReport(table.name, rows.rows, rows.hex, columns, tuple(i.name for i in indexes), recorded)
 
@@ -75,8 +83,8 @@ class Rebuild:
             for batch in batches(self._volume, index):
                 got.add(batch)
             if (got.rows, got.hex) != (expected.rows, expected.hex):
-                wanted = f"the {expected.rows} entries derived from the rows, digest {expected.hex}"
-                self._problem(f"index {table.name}.{index.name}", wanted, f"{got.rows} entries, digest {got.hex}")
+                wanted = f"the {_entries(expected.rows)} derived from the rows, digest {expected.hex}"
+                self._problem(f"index {table.name}.{index.name}", wanted, f"{_entries(got.rows)}, digest {got.hex}")
 
     def _problem(self, name: str, expected: str, got: str) -> None:
         self._checks.problems.append(Problem(f"{name}{self._of}", None, expected, got))

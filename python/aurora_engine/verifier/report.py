@@ -159,5 +159,6 @@ class Report:
             proof = "" if table.recorded is None else ", matches the source"
             if table.recorded not in (None, (table.rows, table.digest)):
                 proof = ", differs from the source"
-            lines.append(f"  table {name:<{width}} {table.rows:>12,} rows   digest {table.digest}{proof}")
+            noun = "row" if table.rows == 1 else "rows"
+            lines.append(f"  table {name:<{width}} {table.rows:>12,} {noun:<4}   digest {table.digest}{proof}")
         return lines

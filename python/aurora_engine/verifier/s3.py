@@ -35,7 +35,7 @@ def s3_client(endpoint: str | None, region: str | None) -> Any:
         from botocore.config import Config  # noqa: PLC0415
         from botocore.exceptions import BotoCoreError  # noqa: PLC0415
     except ImportError as error:
-        expected = "boto3: pip install 'aurora-engine[verify]'"
+        expected = "boto3: pip install boto3"
         raise MissingExtra(f"reading s3:// needs the library {expected}", expected=expected) from error
     endpoint = endpoint or _variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT")
     try:

@@ -45,6 +45,11 @@ impl Body {
     pub fn new(message: &ToNode) -> Result<Body, FrameError> {
         Ok(Body(wire::encode(message, Vec::new())?.into()))
     }
+
+    /// Its length.
+    pub fn bytes(&self) -> usize {
+        self.0.len()
+    }
 }
 
 /// An encoded frame with its length, in one or two parts.
@@ -207,7 +212,7 @@ impl Connection {
         if peer.version != VERSION {
             let version = peer.version;
             return Err(invalid(format!(
-                "the peer speaks protocol version {version}, and this release version {VERSION}"
+                "the peer uses protocol version {version}, but this release uses version {VERSION}; run the same release on every member"
             )));
         }
         if peer.cluster != own.cluster {
@@ -304,7 +309,10 @@ impl Connection {
         if input.frame_bytes_max > HELLO_BYTES_MAX && input.pinged.elapsed() >= PING_EVERY {
             (input.pinged, input.silent_pings) = (Instant::now(), input.silent_pings + 1);
             if input.silent_pings > SILENT_PINGS_MAX {
-                return Err(io::Error::new(ErrorKind::TimedOut, "the peer is silent"));
+                return Err(io::Error::new(
+                    ErrorKind::TimedOut,
+                    "the peer is unresponsive",
+                ));
             }
             self.send(&Frame::of(Frame::start(), None));
         }

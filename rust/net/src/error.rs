@@ -25,6 +25,9 @@ pub enum NetError {
         /// The last failure.
         fault: String,
     },
+    /// The operating system refused a new thread.
+    #[error("cannot start a thread ({0}); free some memory, or raise the limit on threads")]
+    Thread(std::io::Error),
     /// The storage server's disk has failed.
     #[error(transparent)]
     Host(#[from] Box<aurora_node::HostError>),

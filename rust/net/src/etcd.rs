@@ -127,13 +127,21 @@ impl Etcd {
         value: &[u8],
         lease: i64,
     ) -> Result<Option<i64>, NetError> {
-        let (key, value) = (self.key(key), BASE64.encode(value));
+        let put = json!({ "key": self.key(key), "value": BASE64.encode(value), "lease": lease.to_string() });
+        self.change_if(key, revision, json!({ "request_put": put }))
+    }
+
+    /// Removes a key if its last change has this revision. Returns false if it differs, as [`Etcd::swap`] does.
+    pub fn remove(&self, key: &str, revision: i64) -> Result<bool, NetError> {
+        let remove = json!({ "request_delete_range": { "key": self.key(key) } });
+        Ok(self.change_if(key, revision, remove)?.is_some())
+    }
+
+    fn change_if(&self, key: &str, revision: i64, change: Value) -> Result<Option<i64>, NetError> {
+        let is_unchanged = json!({ "key": self.key(key), "target": "MOD", "result": "EQUAL", "mod_revision": revision.to_string() });
         let answer = self.call(
             "kv/txn",
-            &json!({
-                "compare": [{ "key": key, "target": "MOD", "result": "EQUAL", "mod_revision": revision.to_string() }],
-                "success": [{ "request_put": { "key": key, "value": value, "lease": lease.to_string() } }],
-            }),
+            &json!({ "compare": [is_unchanged], "success": [change] }),
         )?;
         Ok((answer["succeeded"] == true).then(|| number(&answer["header"]["revision"])))
     }
@@ -151,8 +159,9 @@ impl Etcd {
         let bytes = |value: &Value| BASE64.decode(value.as_str().unwrap_or_default());
         let entry = |found: &Value| -> Result<Entry, Fault> {
             let key = String::from_utf8(bytes(&found["key"])?)?;
+            let outside = "it returned a key outside this cluster's prefix";
             Ok(Entry {
-                key: (key.strip_prefix(&self.prefix()).ok_or("a foreign key")?).to_owned(),
+                key: (key.strip_prefix(&self.prefix()).ok_or(outside)?).to_owned(),
                 value: bytes(&found["value"])?,
                 revision: number(&found["mod_revision"]),
             })

@@ -88,8 +88,7 @@ impl Inlet {
         };
         let thread = Builder::new().name("aurora-listen".into());
         let started = thread.spawn(move || own.listener.run(&dialer, drop, serve));
-        let failed = |error| NetError::option("listen", "a process that can start threads", error);
-        started.map(|_| inlet).map_err(failed)
+        started.map(|_| inlet).map_err(NetError::Thread)
     }
 
     /// The `HOST:PORT` at which others reach it.

@@ -186,7 +186,7 @@ impl Directory {
 
     /// Erases the directory's node and creates an empty one. A crash on the way leaves the directory blank.
     pub fn create(&self, identity: Identity, manifest: &Manifest) -> Result<Host, HostError> {
-        self.erase(&[WAL, STORE, SEED])?;
+        self.clear()?;
         let wal = WalSet::create(self.wal(manifest, identity.node))?;
         let (dir, config) = (self.path.join(STORE), node_config(manifest));
         let store = NodeStore::create(self.disk.clone(), &dir, stored(identity), config)?;
@@ -229,6 +229,11 @@ impl Directory {
         node.restore(&[])?;
         self.write_volume(&manifest).map_err(io_error(&self.path))?;
         Ok(host(&manifest, wal, node))
+    }
+
+    /// Erases the directory's node. A crash on the way leaves the directory blank.
+    pub fn clear(&self) -> Result<(), HostError> {
+        Ok(self.erase(&[WAL, STORE, SEED])?)
     }
 
     /// Makes the directory blank, and then removes these folders.

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use aurora_runtime::{ClusterState, NodeOptions};
+use aurora_runtime::{ClusterState, NodeOptions, RemoteOptions};
 use pyo3::prelude::*;
 
 use crate::convert::errors::raise;
@@ -73,6 +73,14 @@ impl StorageNode {
 #[pyfunction]
 pub fn make_certificates(py: Python<'_>, directory: PathBuf, hosts: Vec<String>) -> PyResult<()> {
     aurora_runtime::make_certificates(&directory, &hosts).map_err(|error| raise(py, error))
+}
+
+/// Deletes a distributed cluster. Returns the addresses of the nodes that did not answer.
+#[pyfunction]
+pub fn drop_distributed(py: Python<'_>, url: String, tls: PathBuf) -> PyResult<Vec<String>> {
+    let at = RemoteOptions::at(url, tls);
+    let dropped = py.detach(|| aurora_runtime::drop_cluster(&at));
+    dropped.map_err(|error| raise(py, error))
 }
 
 /// A server's address, zone, node number, state, bytes and fault.

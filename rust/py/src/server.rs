@@ -7,7 +7,7 @@ use pyo3::prelude::*;
 use pyo3::types::{IntoPyDict, PyDict};
 
 use crate::cluster::handle::Cluster;
-use crate::exceptions::{duration, invalid_option};
+use crate::exceptions::{duration, invalid_option, misused_option};
 use crate::interpreter::exit::protect_thread;
 
 /// Serves PostgreSQL and MySQL clients on sockets that Python has made.
@@ -51,9 +51,10 @@ impl Listener {
         let config = Config {
             trust,
             tls: tls.map_err(|fault| {
-                invalid_option(
+                misused_option(
                     py,
                     "tls",
+                    &format!("{fault}; pass a certificate and its key as PEM files"),
                     "a certificate and its key",
                     &format!("files where {fault}"),
                 )

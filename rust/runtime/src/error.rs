@@ -33,21 +33,18 @@ pub enum Error {
         /// What it got.
         got: String,
     },
-    /// The cluster lacks what the call needs.
+    /// The call is not possible in the state of the cluster, or of what the option names.
     #[error("{fault}")]
     Unavailable {
         /// The option that is at fault.
         #[serde(with = "wire::static_text")]
         option: StaticText,
         /// The message.
-        #[serde(with = "wire::static_text")]
-        fault: StaticText,
-        /// The cluster that the call needs.
-        #[serde(with = "wire::static_text")]
-        expected: StaticText,
-        /// The cluster that it was made on.
-        #[serde(with = "wire::static_text")]
-        got: StaticText,
+        fault: String,
+        /// What the call needs.
+        expected: String,
+        /// What it found.
+        got: String,
     },
     /// Another process owns the directory.
     #[error("{} is already open in {}", path.display(), owner(*pid))]
@@ -316,6 +313,9 @@ impl From<NetError> for Error {
                 expected,
                 got,
             } => Error::invalid(option, expected, got),
+            NetError::Thread(ref source) => {
+                Error::unavailable("listen", &error, "a process that can start threads", source)
+            }
             NetError::Host(error) => match *error {
                 HostError::Wal(error) => error.into(),
                 HostError::Store(error) => error.into(),
@@ -363,11 +363,26 @@ impl Error {
 
     /// Refuses what only an embedded cluster can do. `fault` is the whole message.
     pub(crate) fn embedded_only(option: &'static str, fault: &'static str) -> Error {
-        Error::Unavailable {
+        Error::unavailable(
             option,
             fault,
-            expected: "an embedded cluster",
-            got: "a distributed cluster",
+            "an embedded cluster",
+            "a distributed cluster",
+        )
+    }
+
+    /// An [`Error::Unavailable`]. `fault` is the whole message.
+    pub(crate) fn unavailable(
+        option: &'static str,
+        fault: impl ToString,
+        expected: impl ToString,
+        got: impl ToString,
+    ) -> Error {
+        Error::Unavailable {
+            option,
+            fault: fault.to_string(),
+            expected: expected.to_string(),
+            got: got.to_string(),
         }
     }
 

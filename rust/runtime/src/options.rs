@@ -151,6 +151,19 @@ pub struct RemoteOptions {
     pub replaces: Option<u64>,
 }
 
+impl RemoteOptions {
+    /// The defaults for a cluster and its certificates.
+    pub fn at(url: String, tls: PathBuf) -> RemoteOptions {
+        RemoteOptions {
+            url,
+            tls,
+            lease: None,
+            listen: None,
+            replaces: None,
+        }
+    }
+}
+
 /// What a process is in a shared cluster. The order is that of promotion.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MemberRole {
@@ -178,6 +191,10 @@ pub struct SharedOptions {
     pub writers: Option<usize>,
     /// A process that is silent for so long loses its locks; [`LEASE_DEFAULT`] by default.
     pub lease: Option<Duration>,
+    /// In a distributed cluster: it sends its commits to the nodes itself, once the owner has numbered them.
+    pub direct_commits: bool,
+    /// In a distributed cluster: the replicas share its large queries.
+    pub share_queries: bool,
 }
 
 impl SharedOptions {
@@ -395,9 +412,10 @@ impl OpenOptions {
             ("repair_across_zones", self.repair_across_zones),
         ];
         match given.into_iter().find(|(_, is_given)| *is_given) {
-            Some((option, _)) => Err(Error::invalid(
+            Some((option, _)) => Err(Error::unavailable(
                 option,
-                "an embedded cluster (a distributed one does not support this option)",
+                format!("option {option}: a distributed cluster does not support it; leave it out"),
+                "an embedded cluster",
                 &remote.url,
             )),
             None => check_lease(remote.lease),

@@ -1,8 +1,26 @@
 //! What the unit tests of several modules need.
 
 use aurora_page::{Column, DataType, KeyPart, Lsn, Schema};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::Cluster;
+use crate::util::rng::Rng;
+
+/// Checks that a message survives its encoding and that no prefix decodes. `decode` gets copies with random bytes changed.
+pub(crate) fn damage<T: Serialize + DeserializeOwned>(message: &T, decode: impl Fn(&[u8])) {
+    let (bytes, rng) = (postcard::to_stdvec(message).unwrap(), Rng::default());
+    let decoded: T = postcard::from_bytes(&bytes).unwrap();
+    assert_eq!(postcard::to_stdvec(&decoded).unwrap(), bytes);
+    assert!((0..bytes.len()).all(|end| postcard::from_bytes::<T>(&bytes[..end]).is_err()));
+    for _ in 0..5_000 {
+        let mut damaged = bytes.clone();
+        for _ in 0..=rng.below(4) {
+            damaged[rng.below(bytes.len() as u64) as usize] = rng.next() as u8;
+        }
+        decode(&damaged);
+    }
+}
 
 /// A table of numbers.
 pub(crate) fn ids() -> Schema {

@@ -234,7 +234,7 @@ impl Place {
         let (mut state, most) = (self.server.state.lock(), self.server.config.max_connections);
         if state.logged_in >= most {
             let message = format!(
-                "too many clients: the server has its {most} connections; close some, or raise max_connections"
+                "too many clients: the connection limit of {most} is reached; close a connection, or raise max_connections"
             );
             return Err(Error::new(SqlState::TOO_MANY_CONNECTIONS, message));
         }

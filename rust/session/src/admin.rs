@@ -72,7 +72,7 @@ owner_calls! {
     /// The same on storage servers. The owner of a distributed cluster uses its own certificates.
     Act CloneToUrl { url: String, tls: std::path::PathBuf, target: Option<Target>, region: Option<String> } -> () = |at| {
         let tls = at.cluster.remote_options().map_or(tls, |own| own.tls.clone());
-        let remote = Some(runtime::RemoteOptions { url: url.clone(), tls, lease: None, listen: None, replaces: None });
+        let remote = Some(runtime::RemoteOptions::at(url.clone(), tls));
         let options = OpenOptions { remote, region, ..OpenOptions::at(url) };
         at.cluster.clone_unless(options, target.as_ref(), at.interrupt)?.close()?
     };

@@ -42,9 +42,9 @@ impl Backend {
             Backend::Local(cluster, _) => Ok(cluster),
             Backend::Member(_) => Err(Error::Unavailable {
                 option: "shared",
-                fault: "in shared mode each instance is a process of its own; open one with role=, name= and tier=, and read there",
-                expected: "a cluster that this process has for itself",
-                got: "a shared cluster",
+                fault: "in shared mode each instance is a process of its own; open one with role=, name= and tier=, and read there".into(),
+                expected: "a cluster that this process has for itself".into(),
+                got: "a shared cluster".into(),
             }),
         }
     }
@@ -61,7 +61,7 @@ impl Backend {
     /// Whether the storage nodes are servers.
     pub fn is_distributed(&self) -> bool {
         match self {
-            Backend::Local(cluster, _) => cluster.is_distributed(),
+            Backend::Local(cluster, _) => cluster.remote_options().is_some(),
             Backend::Member(member) => member.is_distributed(),
         }
     }

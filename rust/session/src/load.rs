@@ -1,11 +1,12 @@
-//! Bulk loads. A member encodes its rows and streams them to the owner, which sorts and writes them.
+//! Bulk loads. A member encodes its rows and streams them to the owner, which sorts them and builds the pages.
+//! In a distributed cluster the member then sends those to the nodes.
 
 use std::sync::Arc;
 
 use aurora_engine::{Table, TableRef};
 use aurora_page::{KeyBuf, Value, encode_key_from, read_row, wire};
 use aurora_runtime::{
-    Conversation, Error, Heard, Ingest, LoadOptions, LoadPhase, Loaded, Member, wall_us,
+    Conversation, Courier, Error, Heard, Ingest, LoadOptions, LoadPhase, Loaded, Member, wall_us,
 };
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +28,7 @@ struct Forwarded<'b> {
     member: &'b Member,
     table: Arc<Table>,
     conversation: Conversation,
+    _courier: Option<Courier>,
     batch: Batch,
     rows: u64,
     bytes: u64,
@@ -57,14 +59,19 @@ impl Backend {
             Backend::Member(member) => member,
         };
         member.check_writable()?;
+        let courier = member.courier(interrupt)?;
         let call = LoadRows {
             table: TableRef::of(table),
-            options,
+            options: LoadOptions {
+                courier: courier.as_ref().map(|it| it.ticket),
+                ..options
+            },
         };
         Ok(Load(Kind::Forwarded(Box::new(Forwarded {
             member,
             table: table.clone(),
             conversation: member.converse(&(LoadRows::NAME, call), interrupt)?,
+            _courier: courier,
             batch: Batch::default(),
             rows: 0,
             bytes: 0,

@@ -159,9 +159,9 @@ impl Database {
         let Some(remote) = &options.remote else {
             return Err(Error::Unavailable {
                 option: "path",
-                fault: "only the writer of a distributed cluster can clone it into a directory or into memory; clone it to an aurora:// URL, or restore a backup",
-                expected: "an aurora:// URL",
-                got: "a directory, or memory",
+                fault: "only the writer of a distributed cluster can clone it into a directory or into memory; clone it to an aurora:// URL, or restore a backup".into(),
+                expected: "an aurora:// URL".into(),
+                got: "a directory, or memory".into(),
             }.into());
         };
         let tls = std::path::absolute(&remote.tls).map_err(|it| Error::io(&remote.tls, it))?;

@@ -102,8 +102,7 @@ impl Server {
     ) -> Result<(), NetError> {
         let state = self.state.clone();
         let thread = Builder::new().name(name.into()).spawn(move || body(&state));
-        let failed = |error| NetError::option("listen", "a process that can start threads", error);
-        self.threads.lock().push(thread.map_err(failed)?);
+        self.threads.lock().push(thread.map_err(NetError::Thread)?);
         Ok(())
     }
 

@@ -253,6 +253,21 @@ impl State {
         })
     }
 
+    /// See [`super::LocalNode::erase`].
+    pub(super) fn erase(&self, identity: Identity) -> Option<Result<(), HostError>> {
+        let mut slot = self.slot.write();
+        let may = matches!(&*slot, Slot::Served(old) if old.identity == identity);
+        (may && !self.is_stopped()).then(|| {
+            *slot = Slot::Blank;
+            self.directory.clear()?;
+            self.events.info(format!(
+                "erased {}, because its cluster was dropped",
+                name(identity)
+            ));
+            Ok(())
+        })
+    }
+
     pub(super) fn report(&self, slot: &Slot) -> Report {
         let zone = self.zone.clone();
         let Slot::Served(served) = slot else {

@@ -155,4 +155,9 @@ impl LocalNode<'_> {
     pub fn adopt(&self, seed: &Seed) -> Option<Result<(), HostError>> {
         self.state.adopt(self.identity, seed)
     }
+
+    /// Erases the node. The server is then a spare.
+    pub fn erase(&self) -> Option<Result<(), HostError>> {
+        self.state.erase(self.identity)
+    }
 }

@@ -142,7 +142,8 @@ impl Host {
         outs: &mut Vec<Out>,
     ) {
         if !job.pages && self.tails.contains(id) && job.after < self.records_from(id, job.pg) {
-            return outs.push(Out::Note(format!("{id} has dropped what it is to give")));
+            let note = format!("{id} has already discarded the log records to transfer");
+            return outs.push(Out::Note(note));
         }
         let source = self.source(id, job.pg, epoch);
         let Some((store, copy)) = source.filter(|(_, copy)| !copy.is_open()) else {
@@ -154,7 +155,8 @@ impl Host {
         };
         // A repair may have removed what the inventory listed. The recovery then starts over.
         if copy.vouches(&gap) != Some(job.upto) {
-            return outs.push(Out::Note(format!("{id} no longer has what it listed")));
+            let note = format!("{id} no longer has the log records that its inventory listed");
+            return outs.push(Out::Note(note));
         }
         let read = match job.pages {
             true => read_pages(store, copy, (gap, resume), &self.config)
@@ -291,7 +293,7 @@ impl Host {
 fn to_peer((id, from): At, to: NodeId, message: Result<ToNode, StoreError>) -> Out {
     match message {
         Ok(message) => Out::Peer { to, from, message },
-        Err(error) => Out::Note(format!("{id} cannot give {to} what it lacks: {error}")),
+        Err(error) => Out::Note(format!("{id} cannot send missing data to {to}: {error}")),
     }
 }
 

@@ -5,19 +5,21 @@ use pyo3::prelude::*;
 
 use crate::exceptions::{duration, invalid_option};
 
-/// Role, name, tier, the number of writers, and the lease in seconds.
+/// Role, name, tier, the number of writers, the lease in seconds, `direct_commits` and `share_queries`.
 pub type Options = (
     String,
     Option<String>,
     Option<u8>,
     Option<usize>,
     Option<f64>,
+    bool,
+    bool,
 );
 
 /// How this process takes part in a shared cluster.
 pub fn options(
     py: Python<'_>,
-    (role, name, tier, writers, lease_s): Options,
+    (role, name, tier, writers, lease_s, direct_commits, share_queries): Options,
 ) -> PyResult<SharedOptions> {
     let role = match role.as_str() {
         "writer" => MemberRole::Writer,
@@ -35,5 +37,7 @@ pub fn options(
         tier,
         writers,
         lease: lease.transpose()?,
+        direct_commits,
+        share_queries,
     })
 }

@@ -103,6 +103,7 @@ fn instances<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py, PyLis
         out.set_item("shown_ms_p99", instance.shown_ms_p99)?;
         out.set_item("rejoins", instance.rejoins)?;
         out.set_item("connections", instance.connections)?;
+        out.set_item("direct_bytes", instance.direct_bytes)?;
         out.set_item("cache", cache(py, &instance.cache)?)?;
         instances.append(out)?;
     }

@@ -4,7 +4,8 @@ use std::time::{Duration, Instant};
 
 use arrow_array::RecordBatchReader;
 use arrow_schema::ArrowError;
-use aurora_page::KeyBuf;
+use aurora_engine::{EngineError, Table};
+use aurora_page::{KeyBuf, Value};
 use aurora_runtime::{Error, LoadOptions, LoadPhase, OnConflict};
 use aurora_scan::{BatchRows, FromArrowError};
 use aurora_session::Load;
@@ -77,6 +78,7 @@ pub fn options(
         sort,
         on_conflict,
         memory_bytes,
+        courier: None,
     })
 }
 
@@ -261,19 +263,27 @@ impl Job<'_> {
         Ok(())
     }
 
+    /// Only reading the objects needs the GIL. Numbering a row may wait for a commit.
     fn take_objects(&mut self, objects: &Py<PyAny>) -> Result<(), Failure> {
-        let mut rows: Vec<(KeyBuf, Vec<u8>)> = Vec::new();
         loop {
-            rows.clear();
             let (table, replaces, first) = (self.table, self.replaces, self.load.rows());
-            attached(|py| encode_some(py, table, replaces, objects, first, &mut rows))
-                .map_err(Failure::Python)?;
-            if rows.is_empty() {
-                return Ok(());
+            let mut some = Vec::new();
+            let read = attached(|py| read_some(py, (table, replaces), objects, first, &mut some));
+            if some.is_empty() {
+                return read.map_err(Failure::Python);
             }
-            for (key, row) in &rows {
-                self.load.push(key, row, self.interrupt)?;
+            for (mut values, position) in some.into_iter().zip(first..) {
+                if table.table.auto.is_some() {
+                    self.load.number(&mut values, self.interrupt)?;
+                }
+                let (key, row) = encode(&table.table, &values).or_else(|error| {
+                    attached(|py| Err(located(py, table, raise_engine(py, &error), position)))
+                        .map_err(Failure::Python)
+                })?;
+                self.load.push(&key, &row, self.interrupt)?;
             }
+            // Only now, so that the error names the first bad row.
+            read.map_err(Failure::Python)?;
             self.tell()?;
         }
     }
@@ -302,50 +312,57 @@ fn call_report(report: &Py<PyAny>, phase: LoadPhase, rows: u64, bytes: u64) -> P
     attached(|py| report.call1(py, (phase, rows, bytes)).map(drop))
 }
 
-/// Some more of an iterator's rows, encoded.
-fn encode_some(
+/// Some more of an iterator's rows, as values.
+fn read_some(
     py: Python<'_>,
-    table: &PyTable,
-    replaces: bool,
+    (table, replaces): (&PyTable, bool),
     objects: &Py<PyAny>,
     first: u64,
-    rows: &mut Vec<(KeyBuf, Vec<u8>)>,
+    rows: &mut Vec<Vec<Value>>,
 ) -> PyResult<()> {
-    let named = |source| {
-        let table = table.table.name.clone();
-        raise_engine(py, &aurora_engine::EngineError::Value { table, source })
+    let size = |value: &Value| match value {
+        Value::Text(text) | Value::Json(text) => text.len(),
+        Value::Bytes(bytes) => bytes.len(),
+        _ => 8,
     };
-    let schema = &table.table.schema;
     let mut bytes = 0;
     for object in objects.bind(py).try_iter()?.take(ROWS_UNTOLD) {
-        let at = |error| {
-            let error = at_row(py, error, first + rows.len() as u64);
-            in_table(py, error, &table.table.name, None)
-        };
-        let object = object?;
-        let mut values = row_values(table, &object).map_err(at)?;
-        if replaces && let Some(&column) = kept_columns(table, &object)?.first() {
-            return Err(would_erase(table, &object.get_type(), column.into()));
-        }
-        if table.table.auto.is_some() {
-            let now_us = table.db.cluster(py)?.now_us();
-            table.db.run(py, |engine| {
-                engine.number_row(&table.table, &mut values, now_us)
-            })?;
-        }
-        schema
-            .check_row(&values)
-            .map_err(|error| at(named(error)))?;
-        let key = table.table.key_of(&values);
-        let key = key.map_err(|error| at(raise_engine(py, &error)))?;
-        let row = aurora_page::encode_row(schema, &values);
-        bytes += row.len();
-        rows.push((key, row));
+        let values = values_of(table, replaces, &object?, first + rows.len() as u64)?;
+        bytes += values.iter().map(size).sum::<usize>();
+        rows.push(values);
         if bytes > ENCODED_BYTES_MAX {
             break;
         }
     }
     Ok(())
+}
+
+fn values_of(
+    table: &PyTable,
+    replaces: bool,
+    object: &Bound<'_, PyAny>,
+    position: u64,
+) -> PyResult<Vec<Value>> {
+    let at = |error| located(object.py(), table, error, position);
+    let values = row_values(table, object).map_err(at)?;
+    if replaces && let Some(&column) = kept_columns(table, object)?.first() {
+        return Err(would_erase(table, &object.get_type(), column.into()));
+    }
+    Ok(values)
+}
+
+fn encode(table: &Table, values: &[Value]) -> Result<(KeyBuf, Vec<u8>), EngineError> {
+    table.schema.check_row(values).map_err(|source| {
+        let table = table.name.clone();
+        EngineError::Value { table, source }
+    })?;
+    let key = table.key_of(values)?;
+    Ok((key, aurora_page::encode_row(&table.schema, values)))
+}
+
+/// Adds the table and the row's position to an error.
+fn located(py: Python<'_>, table: &PyTable, error: PyErr, position: u64) -> PyErr {
+    in_table(py, at_row(py, error, position), &table.table.name, None)
 }
 
 /// The record batches of an object that gives an Arrow stream.

@@ -11,7 +11,7 @@ use pyo3::exceptions::PyStopAsyncIteration;
 use pyo3::prelude::*;
 use pyo3::types::PyBool;
 
-use crate::exceptions::{both_given, describe, in_table, invalid_option};
+use crate::exceptions::{both_given, describe, in_table, invalid_option, misused_option};
 use crate::expr::expression::Expr;
 use crate::interpreter::lock::lock;
 use crate::session::{Gil, Halt, OrRaise, Tried};
@@ -77,9 +77,10 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
             return Ok((range, None));
         };
         if self.lo.is_some() || self.hi.is_some() {
-            return Err(invalid_option(
+            return Err(misused_option(
                 of.py(),
                 "range",
+                "lo and hi cannot be used with nulls_last(); pass only a prefix",
                 "at most a prefix with nulls_last()",
                 "lo or hi",
             ));

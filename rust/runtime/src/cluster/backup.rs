@@ -137,11 +137,13 @@ impl Cluster {
     fn backup_options(&self) -> Result<&BackupOptions, Error> {
         self.check_open()?;
         let options = self.parts().backups.options();
-        options.ok_or(Error::Unavailable {
-            option: "backup",
-            fault: "the cluster has no backup; open it with backup=...",
-            expected: "a cluster opened with backup=...",
-            got: "a cluster without a backup",
+        options.ok_or_else(|| {
+            Error::unavailable(
+                "backup",
+                "the cluster has no backup; open it with backup=...",
+                "a cluster opened with backup=...",
+                "a cluster without a backup",
+            )
         })
     }
 

@@ -47,7 +47,7 @@ impl Cluster {
     /// Removes a replica, for good. What is open there can still be read.
     ///
     /// # Errors
-    /// [`Error::UnknownInstance`]; [`Error::InvalidOption`] for the writer.
+    /// [`Error::UnknownInstance`]; [`Error::Unavailable`] for the writer.
     pub fn remove_replica(&self, name: &str) -> Result<(), Error> {
         self.check_open()?;
         self.parts().instances.remove_replica(name)

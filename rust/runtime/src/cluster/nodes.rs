@@ -47,7 +47,7 @@ impl Cluster {
     /// Takes a node away that has no copies any more, and empties its directory.
     ///
     /// # Errors
-    /// [`Error::InvalidOption`] for a node that is not there, or still has copies: [`Cluster::drain_node`] comes first.
+    /// [`Error::InvalidOption`] for a node that is not there; [`Error::Unavailable`] for one that still has copies: [`Cluster::drain_node`] comes first.
     pub fn remove_node(&self, node: &str) -> Result<(), Error> {
         self.check_writable()?;
         self.parts().repair.remove_node(node)

@@ -10,6 +10,7 @@ use aurora_scan::{Job, ScanError};
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::instance::Instance;
+use crate::query::on_servers::Gather;
 use crate::query::ordered::{OrderedScan, Walk};
 use crate::query::pushdown::{Estimate, Returns};
 use crate::query::spill::{RowSort, Scanned, Spill};
@@ -18,39 +19,19 @@ use crate::query::stats::{PqStatus, ScanReport};
 impl Cluster {
     /// Runs a plan on the storage nodes over everything that a table holds at `at`, which an open transaction or view keeps
     /// readable; over some of its extents, where only those have rows that may pass. Waits until `at` is durable first.
-    /// `tell` hears, in the calling thread, how many parts of how many were begun.
+    /// `tell` hears, in the calling thread, how many parts of how many were begun. Only [`Gather::All`] always has a result.
     ///
     /// # Errors
     /// Of the cluster outside, [`Error::Interrupted`] among them; of rows that the plan has no result for inside.
     pub fn scan(
         &self,
         source: (&Arc<Table>, Option<&BTreeSet<u64>>),
-        job: &Arc<Job>,
-        at: Lsn,
-        caller: (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
-    ) -> Result<Result<(Scanned, ScanReport), ScanError>, Error> {
-        self.check_open()?;
-        self.parts().query.scan(source, job, at, caller)
-    }
-
-    /// The same on the servers of a distributed cluster, if few rows pass the filter. Otherwise `None`.
-    ///
-    /// # Errors
-    /// As [`Cluster::scan`].
-    pub fn scan_few(
-        &self,
-        source: (&Arc<Table>, Option<&BTreeSet<u64>>),
-        job: &Arc<Job>,
+        job: (&Arc<Job>, Gather),
         at: Lsn,
         caller: (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
     ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
         self.check_open()?;
-        self.parts().query.scan_few(source, job, at, caller)
-    }
-
-    /// Whether its storage nodes are servers.
-    pub fn is_distributed(&self) -> bool {
-        self.parts().storage.remote.is_some()
+        self.parts().query.scan(source, job, at, caller)
     }
 
     /// Fetches a value that lies in overflow pages.

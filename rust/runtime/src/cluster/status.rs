@@ -150,6 +150,8 @@ pub struct InstanceStatus {
     pub rejoins: u64,
     /// Views and transactions open through its endpoints.
     pub connections: usize,
+    /// Bytes of loads and commits that it has sent to storage servers while another process was the owner.
+    pub direct_bytes: u64,
     /// Its buffer pool.
     pub cache: CacheStatus,
 }
@@ -432,6 +434,7 @@ fn instance_status(cluster: &Cluster, instance: &Instance) -> InstanceStatus {
         shown_ms_p99: f64::from(instance.lag_us(99)) / 1000.0,
         rejoins: instance.progress().rejoins,
         connections: instance.connections(),
+        direct_bytes: 0,
         cache: cache_status(cluster.parts(), instance),
     }
 }

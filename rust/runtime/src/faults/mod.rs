@@ -221,12 +221,12 @@ impl Faults {
         let replicas = self.instances.replicas();
         let Some(name) = target else {
             if replicas.is_empty() {
-                return Err(Error::Unavailable {
-                    option: "to",
-                    fault: "the cluster has no replicas; add one with add_replica()",
-                    expected: "a cluster with replicas",
-                    got: "a cluster without replicas",
-                });
+                return Err(Error::unavailable(
+                    "to",
+                    "the cluster has no replicas; add one with add_replica()",
+                    "a cluster with replicas",
+                    "a cluster without replicas",
+                ));
             }
             return Ok(replicas.iter().map(|r| r.name().to_owned()).collect());
         };
@@ -244,12 +244,12 @@ impl Faults {
         Ok(match fault {
             Fault::ReplicaFailure { to } => (NodeSet::EMPTY, self.replicas_of(to.as_deref())?),
             Fault::Network { .. } if self.storage.remote.is_none() => {
-                return Err(Error::Unavailable {
-                    option: "path",
-                    fault: "an embedded cluster has no network; use faults.partition() or faults.disk_congestion()",
-                    expected: "a distributed cluster",
-                    got: "an embedded cluster",
-                });
+                return Err(Error::unavailable(
+                    "path",
+                    "an embedded cluster has no network; use faults.partition() or faults.disk_congestion()",
+                    "a distributed cluster",
+                    "an embedded cluster",
+                ));
             }
             other if other.on_link().is_some() => (self.nodes_named(other.target())?, Vec::new()),
             other => (self.nodes_of(other.target())?, Vec::new()),
@@ -436,12 +436,12 @@ fn link_faults(faults: &[Active]) -> BTreeMap<NodeId, LinkFault> {
 
 fn remote_replicas_of(names: Vec<String>, target: Option<&str>) -> Result<Vec<String>, Error> {
     match target {
-        _ if names.is_empty() => Err(Error::Unavailable {
-            option: "to",
-            fault: "the cluster has no replicas; start a process with the role of a replica",
-            expected: "a cluster with replicas",
-            got: "a cluster without replicas",
-        }),
+        _ if names.is_empty() => Err(Error::unavailable(
+            "to",
+            "the cluster has no replicas; start a process with the role of a replica",
+            "a cluster with replicas",
+            "a cluster without replicas",
+        )),
         None => Ok(names),
         Some(name) if names.iter().any(|replica| replica == name) => Ok(vec![name.to_owned()]),
         Some(name) => Err(Error::invalid(

@@ -390,9 +390,9 @@ impl Instances {
         let changing = self.changing.lock();
         let instance = self.find(name)?;
         if instance.id == self.writer().id {
-            let expected = "a replica (fail over first)";
+            let fault = format!("cannot remove {name}, because it is the writer; fail over first");
             let got = format!("the writer {name}");
-            return Err(Error::invalid("name", expected, got));
+            return Err(Error::unavailable("name", fault, "a replica", got));
         }
         self.drop_replica(instance.id);
         self.remove(&instance);

@@ -128,6 +128,12 @@ impl Cluster {
 }
 
 impl BulkLoad {
+    /// See [`crate::LoadOptions::courier`].
+    pub(crate) fn with_courier(mut self, ticket: Option<u64>) -> BulkLoad {
+        self.open.courier = ticket;
+        self
+    }
+
     /// Adds a row; keys ascend.
     ///
     /// # Errors

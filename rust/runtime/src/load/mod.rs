@@ -71,6 +71,8 @@ pub struct LoadOptions {
     pub on_conflict: OnConflict,
     /// Memory for sorting.
     pub memory_bytes: usize,
+    /// The ticket of the member that sends the blobs to the nodes of a distributed cluster; see [`crate::Courier`].
+    pub courier: Option<u64>,
 }
 
 impl Default for LoadOptions {
@@ -79,6 +81,7 @@ impl Default for LoadOptions {
             sort: None,
             on_conflict: OnConflict::Error,
             memory_bytes: 64 << 20,
+            courier: None,
         }
     }
 }
@@ -170,7 +173,9 @@ impl Cluster {
         })?;
         let state = match (empty && !by_transaction, options.sort) {
             (true, Some(false)) => State::Building(Box::new(Building {
-                load: self.bulk_load(table, following_bytes, interrupt)?,
+                load: self
+                    .bulk_load(table, following_bytes, interrupt)?
+                    .with_courier(options.courier),
                 last: None,
             })),
             (true, None) => State::Looking(sorter()),
@@ -256,7 +261,8 @@ impl Ingest {
         let mut building = Building {
             load: self
                 .cluster
-                .bulk_load(&self.table, self.following_bytes, interrupt)?,
+                .bulk_load(&self.table, self.following_bytes, interrupt)?
+                .with_courier(self.options.courier),
             last: None,
         };
         let mut rows = sorter.sorted()?;
@@ -349,7 +355,8 @@ impl Ingest {
     ) -> Result<Commit, Error> {
         let mut load = self
             .cluster
-            .bulk_load(&self.table, self.following_bytes, interrupt)?;
+            .bulk_load(&self.table, self.following_bytes, interrupt)?
+            .with_courier(self.options.courier);
         let mut told = Told::new(tell);
         while let Some(row) = rows.next(&mut self.counts)? {
             load.blame.take_from(&mut rows.blame);
@@ -368,7 +375,9 @@ impl Ingest {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Commit, Error> {
         let (cluster, table) = (self.cluster.clone(), self.table.clone());
-        let mut load = cluster.bulk_load_over(&table, self.following_bytes, interrupt)?;
+        let mut load = cluster
+            .bulk_load_over(&table, self.following_bytes, interrupt)?
+            .with_courier(self.options.courier);
         let at = load.base();
         // Open until the end: the link asks what was there at the base.
         let txn = cluster.run(interrupt, |engine| engine.begin(Mode::ReadOnly { at }))?;

@@ -44,6 +44,13 @@ impl EtcdMetaStore {
         !self.known.lock().in_doubt.is_empty()
     }
 
+    /// Removes the manifest that was read or written last.
+    pub(crate) fn remove(&self) -> Result<(), Error> {
+        self.etcd.remove(MANIFEST_KEY, self.known.lock().revision)?;
+        let found = self.read()?;
+        found.map_or(Ok(()), |other| Err(Error::Fenced { by: other.epoch }))
+    }
+
     fn decode(&self, bytes: &[u8]) -> Result<Manifest, Error> {
         let url = self.etcd.url().to_string();
         Manifest::decode(bytes).map_err(|error| match error {

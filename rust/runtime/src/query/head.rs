@@ -11,8 +11,7 @@ use aurora_proto::Volume;
 use crate::error::Error;
 use crate::query::Query;
 use crate::scan_cache::extent::UsedPages;
-
-type Interrupt<'i> = &'i dyn Fn() -> bool;
+use crate::util::interrupt::Interrupt;
 
 /// The instance at which a query starts.
 pub(crate) trait Head {

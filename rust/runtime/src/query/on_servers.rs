@@ -47,14 +47,18 @@ const TASK_LIMIT: Duration = Duration::from_secs(30);
 const FEW_ROWS: (u64, u64) = (16 << 10, 16);
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
-type Caller<'c> = (&'c dyn Fn() -> bool, &'c (dyn Fn(u64, u64) + Sync));
-type Outcome = Result<Option<(Scanned, ScanReport)>, Failed>;
+pub(crate) type Caller<'c> = (&'c dyn Fn() -> bool, &'c (dyn Fn(u64, u64) + Sync));
+pub(crate) type Outcome = Result<Option<(Scanned, ScanReport)>, Failed>;
+/// What a replica has done of a shared query.
+pub(crate) type Share = (NodeReport, Folded);
 
 /// How much of a result an instance takes from the nodes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Gather {
     /// All of it, through spill files if necessary.
     All,
+    /// All of it if it fits in memory, and otherwise nothing.
+    Unspilled,
     /// All of it if few rows pass the filter, and otherwise nothing. Pages are the cheaper form of many rows.
     Few,
 }
@@ -100,25 +104,95 @@ struct Run<'r> {
     slowest: Option<Duration>,
 }
 
+/// The results so far.
+struct Merged {
+    total: Partial,
+    spill: Option<Spill>,
+    report: ScanReport,
+}
+
+/// The plan as it is sent, unless it is too large.
+pub(crate) fn encode_job(job: &Job) -> Option<Vec<u8>> {
+    job.encode().filter(|it| it.len() <= JOB_BYTES_MAX)
+}
+
+/// The segment of an extent, and the turn that chooses its node.
+fn place(geometry: Geometry, used: &UsedPages) -> (u64, u64) {
+    (geometry.segment_of(used.first), used.extent / TASK_EXTENTS)
+}
+
+/// The groups that the parts of a scan lie in.
+pub(crate) fn groups_of(geometry: Geometry, parts: &[UsedPages]) -> Vec<PgId> {
+    let groups = parts
+        .iter()
+        .map(|it| PgId(geometry.segment_of(it.first) as u32));
+    groups.collect::<BTreeSet<PgId>>().into_iter().collect()
+}
+
+/// Cuts the parts of a scan into those of its tasks.
+pub(crate) fn tasks_of(
+    geometry: Geometry,
+    parts: &[UsedPages],
+) -> impl Iterator<Item = &[UsedPages]> {
+    parts.chunk_by(move |a, b| place(geometry, a) == place(geometry, b))
+}
+
 impl Servers<'_> {
-    /// Runs a job over some pages of a table. `None` if the nodes cannot: the caller then runs it itself, which also
-    /// gives the exact error for a row that the plan has no value for.
+    /// Merges a result. Returns false if the whole has become more than `gather` allows.
+    fn merge(
+        &self,
+        into: &mut Merged,
+        folded: &Folded,
+        (job, gather): (&Arc<Job>, Gather),
+    ) -> Result<bool, Failed> {
+        let Merged {
+            total,
+            spill,
+            report,
+        } = into;
+        total.merge_wire(&folded.partial)?;
+        let (counters, is_full) = (total.counters, total.is_over(spill_share(job, 1)));
+        let are_many = counters.rows_passed > FEW_ROWS.0 + counters.rows_scanned / FEW_ROWS.1;
+        if gather != Gather::All && is_full || gather == Gather::Few && are_many {
+            return Ok(false);
+        }
+        if is_full {
+            spill.get_or_insert_with(self.spill).take(total)?;
+        }
+        report.parts += folded.extents as u64;
+        report.pages_cached += folded.pages_cached;
+        report.bytes_scanned += folded.bytes_scanned;
+        Ok(true)
+    }
+
+    /// Runs a job over some pages of a table, and adds the `shares` that replicas have run. `None` if the nodes cannot:
+    /// the caller then runs it itself, which also gives the exact error for a row that the plan has no value for.
     pub(crate) fn scan(
         &self,
-        (table, parts): (ObjectId, &[UsedPages]),
-        (job, gather): (&Arc<Job>, Gather),
+        (table, parts, groups): (ObjectId, &[UsedPages], &[PgId]),
+        (job, gather, shares): (&Arc<Job>, Gather, &[Share]),
         (interrupt, tell): Caller<'_>,
     ) -> Outcome {
         let begun = Instant::now();
-        let Some(encoded) = job.encode().filter(|it| it.len() <= JOB_BYTES_MAX) else {
+        let Some(encoded) = encode_job(job) else {
             return Ok(None);
         };
-        let mut run = self.plan(table, parts, Bytes(encoded));
-        let (mut total, mut spill, mut done) = (Partial::new(job.clone()), None, 0);
-        let (mut report, mut nodes) =
-            (ScanReport::default(), BTreeMap::<NodeId, (u64, u64)>::new());
+        let mut run = self.plan((table, parts, groups), Bytes(encoded));
+        let mut merged = Merged {
+            total: Partial::new(job.clone()),
+            spill: None,
+            report: ScanReport::default(),
+        };
+        for (replica, folded) in shares {
+            merged.report.replicas.push(replica.clone());
+            if !self.merge(&mut merged, folded, (job, gather))? {
+                return Ok(None);
+            }
+        }
+        let all = merged.report.parts + parts.len() as u64;
+        let mut nodes = BTreeMap::<NodeId, (u64, u64)>::new();
         while !run.tasks.is_empty() {
-            tell(done, parts.len() as u64);
+            tell(merged.report.parts, all);
             if interrupt() {
                 return Err(Error::Interrupted.into());
             }
@@ -131,24 +205,20 @@ impl Servers<'_> {
             let Some(folded) = run.take(attempt, &called) else {
                 continue;
             };
-            total.merge_wire(&folded.partial)?;
-            let (counters, is_full) = (total.counters, total.is_over(spill_share(job, 1)));
-            let are_many = counters.rows_passed > FEW_ROWS.0 + counters.rows_scanned / FEW_ROWS.1;
-            if gather == Gather::Few && (is_full || are_many) {
+            if !self.merge(&mut merged, &folded, (job, gather))? {
                 return Ok(None);
             }
-            if is_full {
-                spill.get_or_insert_with(self.spill).take(&mut total)?;
-            }
-            done += folded.extents as u64;
-            report.pages_cached += folded.pages_cached;
-            report.bytes_scanned += folded.bytes_scanned;
             if let Called::Done(bytes) = called {
-                report.bytes_returned += bytes.len() as u64;
+                merged.report.bytes_returned += bytes.len() as u64;
             }
             let (pages, took_us) = nodes.entry(node).or_default();
             (*pages, *took_us) = (*pages + folded.pages, *took_us + micros(sent.elapsed()));
         }
+        let Merged {
+            mut total,
+            spill,
+            report,
+        } = merged;
         let named = |(node, (pages, took_us))| {
             let node = run.routes[&node].endpoint.address.clone();
             NodeReport {
@@ -159,8 +229,7 @@ impl Servers<'_> {
         };
         let report = ScanReport {
             at: self.at,
-            parts: done,
-            threads: nodes.len() as u64,
+            threads: (nodes.len() + shares.len()) as u64,
             counters: total.counters,
             spilled: spill.is_some(),
             nodes: nodes.into_iter().map(named).collect(),
@@ -174,8 +243,11 @@ impl Servers<'_> {
         Ok(Some((scanned, report)))
     }
 
-    fn plan(&self, table: ObjectId, parts: &[UsedPages], job: Bytes) -> Run<'_> {
-        let place = |it: &UsedPages| (self.geometry.segment_of(it.first), it.extent / TASK_EXTENTS);
+    fn plan(
+        &self,
+        (table, parts, groups): (ObjectId, &[UsedPages], &[PgId]),
+        job: Bytes,
+    ) -> Run<'_> {
         let extent = |used: &UsedPages| Extent {
             number: used.extent,
             first: used.first,
@@ -186,9 +258,10 @@ impl Servers<'_> {
                 .max())
             .unwrap_or_default(),
         };
-        let mut groups = BTreeMap::new();
+        let mut groups: BTreeMap<_, _> =
+            groups.iter().map(|pg| (*pg, (self.locate)(*pg))).collect();
         let task = |parts: &[UsedPages]| {
-            let (segment, turn) = place(&parts[0]);
+            let (segment, turn) = place(self.geometry, &parts[0]);
             let pg = PgId(segment as u32);
             let (members, _) = *groups.entry(pg).or_insert_with(|| (self.locate)(pg));
             let mut unasked: VecDeque<NodeId> = members.iter().collect();
@@ -202,7 +275,7 @@ impl Servers<'_> {
                 sent: Instant::now(),
             }
         };
-        let tasks = parts.chunk_by(|a, b| place(a) == place(b)).map(task);
+        let tasks = tasks_of(self.geometry, parts).map(task);
         let routes = self.client.members().1;
         Run {
             servers: self,
@@ -356,7 +429,12 @@ impl Query {
             slow: all.difference(remote.responsive()),
             spill: &|| Spill::new(&self.storage, job),
         };
-        let done = servers.scan((source.0.id, &parts), (job, gather), (interrupt, tell))?;
+        let groups = groups_of(volume.geometry(), &parts);
+        let done = servers.scan(
+            (source.0.id, &parts, &groups),
+            (job, gather, &[]),
+            (interrupt, tell),
+        )?;
         // The nodes read on the timeline of their epoch.
         match history.common_prefix(&volume.history()) < at {
             true => Err(Error::from(EngineError::Branched { at }).into()),

@@ -23,7 +23,7 @@ use crate::error::Error;
 use crate::query::Query;
 use crate::query::fold::{Failed, Folder};
 use crate::query::head::Head;
-use crate::query::on_servers::Gather;
+use crate::query::on_servers::{Caller, Gather};
 use crate::query::pace::{Turn, micros};
 use crate::query::routing::ScanReads;
 use crate::query::spill::{Scanned, Spill, spill_share};
@@ -223,33 +223,24 @@ impl Scan<'_> {
 }
 
 impl Query {
+    /// See [`crate::Cluster::scan`].
     pub(crate) fn scan(
         self: &Arc<Self>,
-        (table, extents): (&Arc<Table>, Option<&BTreeSet<u64>>),
-        job: &Arc<Job>,
-        at: Lsn,
-        (interrupt, tell): (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
-    ) -> Result<Result<(Scanned, ScanReport), ScanError>, Error> {
-        let request = PqRequest::begin(self);
-        let result = self.scan_parts((table, extents), job, at, (interrupt, tell));
-        if let Ok((_, report)) = &result {
-            request.executed(report);
-        }
-        Failed::split(result)
-    }
-
-    /// See [`crate::Cluster::scan_few`].
-    pub(crate) fn scan_few(
-        self: &Arc<Self>,
         source: (&Arc<Table>, Option<&BTreeSet<u64>>),
-        job: &Arc<Job>,
+        (job, gather): (&Arc<Job>, Gather),
         at: Lsn,
-        caller: (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
+        caller: Caller<'_>,
     ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
-        let result = self.scan_on_servers(source, (job, Gather::Few), at, caller);
-        // Otherwise the ordered scan that follows counts as the request.
+        // If another kind gives up, the ordered scan that follows counts as the request.
+        let request = (gather == Gather::All).then(|| PqRequest::begin(self));
+        let result = match self.scan_on_servers(source, (job, gather), at, caller) {
+            Ok(None) if gather == Gather::All => self.scan_parts(source, job, at, caller).map(Some),
+            result => result,
+        };
         if let Ok(Some((_, report))) = &result {
-            PqRequest::begin(self).executed(report);
+            request
+                .unwrap_or_else(|| PqRequest::begin(self))
+                .executed(report);
         }
         Failed::split(result)
     }
@@ -259,12 +250,8 @@ impl Query {
         (table, extents): (&Arc<Table>, Option<&BTreeSet<u64>>),
         job: &Arc<Job>,
         at: Lsn,
-        (interrupt, tell): (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
+        (interrupt, tell): Caller<'_>,
     ) -> Result<(Scanned, ScanReport), Failed> {
-        let (source, caller) = ((table, extents), (interrupt, tell));
-        if let Some(done) = self.scan_on_servers(source, (job, Gather::All), at, caller)? {
-            return Ok(done);
-        }
         self.volume.wait(at, interrupt)?;
         let began = Instant::now();
         self.instances.scans.redo.collect(&self.volume);

@@ -43,6 +43,8 @@ pub struct ScanReport {
     pub spilled: bool,
     /// What each node did.
     pub nodes: Vec<NodeReport>,
+    /// The same for each replica that has run a share of the query.
+    pub replicas: Vec<NodeReport>,
     /// Time from the first page to the merged result.
     pub took_us: u64,
 }

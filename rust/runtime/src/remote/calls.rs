@@ -14,6 +14,7 @@ use aurora_store::{CommitPoint, ScanPage};
 
 use crate::error::Error;
 use crate::remote::client::{Call, Key};
+use crate::remote::courier::Parcel;
 use crate::remote::endpoint::Lane;
 use crate::remote::{Remote, TICK};
 use crate::volume::EmbeddedVolume;
@@ -234,20 +235,34 @@ impl Remote {
     }
 
     /// Stores a blob on a write quorum of its group. The other copies get it from their peers if they miss it.
-    pub(crate) fn store_blob(&self, volume: &EmbeddedVolume, blob: Blob) -> Result<(), Error> {
+    ///
+    /// The `courier` of this ticket makes the first attempt, if there is one.
+    pub(crate) fn store_blob(
+        &self,
+        volume: &EmbeddedVolume,
+        blob: Blob,
+        courier: Option<u64>,
+    ) -> Result<(), Error> {
         let (call, pg) = (self.client.calls.begin(Key::Blob(blob.id)), blob.pg);
         let (blob, epoch) = (Arc::new(blob), volume.epoch());
-        let body = Body::new(&ToNode::PutBlob { blob, epoch }).map_err(Error::corrupt)?;
-        let (mut stored, mut sent) = (NodeSet::EMPTY, None::<Instant>);
+        let message = ToNode::PutBlob { blob, epoch };
+        let first = Parcel {
+            from: self.client.members().0,
+            to: volume.members_of(pg),
+            pg,
+            message: message.clone(),
+        };
+        self.client
+            .deliver(&self.couriers.give(courier, vec![first]));
+        let (mut stored, mut sent) = (NodeSet::EMPTY, Instant::now());
         while !volume.is_write_quorum(pg, stored) {
             call.check(volume, !volume.lacks_quorum(), || volume.quorum_lost())?;
-            if sent.is_none_or(|sent| sent.elapsed() >= BULK_AGAIN) {
-                let is_repeat = sent.replace(Instant::now()).is_some();
-                self.client.ask(
-                    volume.members_of(pg).difference(stored),
-                    (Lane::Bulk, is_repeat),
-                    &body,
-                );
+            if sent.elapsed() >= BULK_AGAIN {
+                self.couriers.dismiss(courier);
+                let body = Body::new(&message).map_err(Error::corrupt)?;
+                let lacking = volume.members_of(pg).difference(stored);
+                self.client.ask(lacking, (Lane::Bulk, true), &body);
+                sent = Instant::now();
             }
             stored = stored.union(
                 call.answers

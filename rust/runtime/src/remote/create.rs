@@ -17,10 +17,12 @@ use crate::remote::placement::Spare;
 use crate::remote::recover::{ANSWER_LIMIT, STRAGGLERS};
 use crate::remote::work::{Bytes, Work};
 
-/// The setting that a manifest has until all of its nodes exist. No commit was made in such a volume.
+/// The setting that a manifest has unless all of its nodes exist. Such a volume has no commit to keep.
 const CREATING_KEY: &str = "creating";
 /// Its value if the volume begins with files.
 const FROM_FILES: &str = "copy";
+/// Its value while the volume is being dropped.
+const DROPPED: &str = "dropped";
 
 /// The data that a new volume begins with.
 pub(crate) struct Files<'f> {
@@ -39,6 +41,16 @@ pub(crate) fn is_unfinished_copy(manifest: &Manifest) -> bool {
     (manifest.config.get(CREATING_KEY)).is_some_and(|it| it == FROM_FILES)
 }
 
+/// Whether it is what a drop has left that did not finish.
+fn is_dropped(manifest: &Manifest) -> bool {
+    (manifest.config.get(CREATING_KEY)).is_some_and(|it| it == DROPPED)
+}
+
+/// The next version of a manifest, which no longer opens.
+pub(super) fn mark_dropped(manifest: &Manifest) -> Manifest {
+    manifest.with_config(CREATING_KEY, DROPPED)
+}
+
 impl Remote {
     /// Gives a new volume its six nodes. `new` makes its first manifest, which replaces an `unfinished` one.
     pub(crate) fn create(
@@ -47,6 +59,10 @@ impl Remote {
         new: impl FnOnce(Vec<NodeInfo>) -> Result<Manifest, Error>,
         files: Option<Files<'_>>,
     ) -> Result<Manifest, Error> {
+        // The new volume would take the id of the dropped one, whose backups may still exist.
+        if unfinished.as_ref().is_some_and(is_dropped) {
+            return Err(self.unavailable("a drop of this cluster did not finish; repeat drop_cluster() with skip_final_snapshot=True"));
+        }
         let spares = self.six_spares(unfinished.as_ref())?;
         let info = |(id, spare): (u16, &Spare)| {
             spare.successor(&NodeInfo {

@@ -18,7 +18,7 @@ pub(crate) enum Lane {
     Read,
     /// Blobs, scans and work.
     Bulk,
-    /// Batches, recovery and heartbeats, which only the writer sends. A server whose WAL hangs therefore falls silent.
+    /// Batches, and the writer's recovery and heartbeats. A server whose WAL hangs therefore falls silent.
     Log,
 }
 
@@ -38,9 +38,18 @@ struct Heard {
 }
 
 impl Endpoint {
-    /// The links of an instance that only reads.
-    pub(super) fn for_reads(dialer: &Dialer, address: &str, calls: &Arc<Calls>) -> Endpoint {
-        Endpoint::new((dialer, address), calls, &[None, None], drop)
+    /// The links of an instance that is not the writer. It has the lane of the log only if it `sends_commits`.
+    pub(super) fn of_member(
+        (dialer, address): (&Dialer, &str),
+        calls: &Arc<Calls>,
+        sends_commits: bool,
+    ) -> Endpoint {
+        let lanes = Lane::Log as usize + usize::from(sends_commits);
+        Endpoint::new((dialer, address), calls, &[None; 3][..lanes], drop)
+    }
+
+    pub(super) fn is_connecting(&self) -> bool {
+        (self.links.iter()).any(|link| link.state() == LinkState::Connecting)
     }
 
     /// One link for each of `names`. `on_replies` gets what no read waits for.

@@ -9,10 +9,12 @@
 //! | `client` | routes to the nodes and the calls that wait for them, which every instance has |
 //! | `work` | requests for a node's worker threads |
 //! | `reader` | reads by an instance that is not the writer |
+//! | `courier` | the writer's messages that another instance sends |
 //! | `placement` | which server is, or becomes, which node |
 //! | `calls` | the writer's reads, scans, commit times and blobs |
 //! | `writing` | acknowledgements, heartbeats and reminders |
 //! | `create` | creating a volume, empty or from the files of another |
+//! | `drop` | deleting a volume |
 //! | `recover` | recovery |
 //! | `rebuild` | replacing lost nodes beside the writer |
 //! | `moves` | adding nodes, and the writer's part in moving a copy |
@@ -22,7 +24,9 @@
 
 mod calls;
 pub(crate) mod client;
+pub(crate) mod courier;
 pub(crate) mod create;
+pub(crate) mod drop;
 mod endpoint;
 mod moves;
 mod placement;
@@ -51,6 +55,7 @@ use crate::io::permissions::{FileMode, ModeDisk};
 use crate::meta::etcd_store::EtcdMetaStore;
 use crate::options::{OpenOptions, RemoteOptions};
 use crate::remote::client::NodeClient;
+use crate::remote::courier::Couriers;
 use crate::remote::endpoint::Endpoint;
 use crate::remote::writing::Watch;
 use crate::util::random::random_u64;
@@ -80,6 +85,7 @@ pub(crate) struct Remote {
     /// By address: the servers that are registered or in the manifest.
     endpoints: RwLock<BTreeMap<String, Arc<Endpoint>>>,
     pub(crate) client: NodeClient,
+    pub(crate) couriers: Couriers,
     link_faults: Mutex<BTreeMap<NodeId, LinkFault>>,
     phase: Mutex<Phase>,
     /// Signalled when a report or an answer has changed what a waiter for `phase` sees.
@@ -126,6 +132,7 @@ impl Remote {
             etcd_answers: AtomicBool::new(true),
             endpoints: RwLock::default(),
             client: NodeClient::default(),
+            couriers: Couriers::default(),
             link_faults: Mutex::default(),
             phase: Mutex::new(Phase::Idle),
             changed: Condvar::new(),
@@ -195,6 +202,14 @@ impl Remote {
     fn is_closing(&self) -> bool {
         let failure = self.volume().and_then(|volume| volume.failure());
         self.is_closed() || matches!(failure, Some(Failure::Closed))
+    }
+
+    pub(crate) fn does_not_exist(&self) -> Error {
+        Error::NotACluster {
+            path: self.url().into(),
+            expected: "the URL of a cluster that exists".into(),
+            got: "a name that has no manifest in etcd".into(),
+        }
     }
 
     fn unavailable(&self, detail: impl ToString) -> Error {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_coordinator::next_copy;
-use aurora_net::{Body, Dialer, LinkState};
+use aurora_net::{Body, Dialer};
 use aurora_node::wire::Identity;
 use aurora_node::{ReadPoint, ToInstance, ToNode};
 use aurora_page::{Lsn, Page, PageId};
@@ -56,12 +56,16 @@ impl Remote {
 
 impl NodeClient {
     /// Connects to the nodes of a map, and drops the links to all others.
-    pub(crate) fn follow(&self, dialer: &Dialer, map: &VolumeMap) {
+    pub(crate) fn follow(&self, dialer: &Dialer, map: &VolumeMap, sends_commits: bool) {
         let (known, mut new) = (self.members().1, Vec::new());
         let route = |(identity, address): &(Identity, String)| {
             let same = known.iter().find(|it| it.endpoint.address == *address);
             let endpoint = same.map(|it| it.endpoint.clone()).unwrap_or_else(|| {
-                let endpoint = Arc::new(Endpoint::for_reads(dialer, address, &self.calls));
+                let endpoint = Arc::new(Endpoint::of_member(
+                    (dialer, address),
+                    &self.calls,
+                    sends_commits,
+                ));
                 new.push(endpoint.clone());
                 endpoint
             });
@@ -70,14 +74,8 @@ impl NodeClient {
         };
         let members = map.nodes.iter().map(route).collect();
         self.routes.write().members = members;
-        let links = || {
-            new.iter()
-                .flat_map(|it| [it.link(Lane::Read), it.link(Lane::Bulk)])
-        };
         let begun = Instant::now();
-        while links().any(|it| it.state() == LinkState::Connecting)
-            && begun.elapsed() < CONNECT_WAIT
-        {
+        while new.iter().any(|it| it.is_connecting()) && begun.elapsed() < CONNECT_WAIT {
             std::thread::sleep(Duration::from_millis(1));
         }
     }

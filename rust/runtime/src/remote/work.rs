@@ -56,6 +56,8 @@ pub(crate) enum Work {
     },
     /// Makes those files the node's data: `()`.
     Adopt(Seed),
+    /// Erases the node, because its cluster is dropped: `()`.
+    Erase,
 }
 
 /// The epoch that a node must have installed, and how far it must have each of some groups [21].
@@ -143,14 +145,15 @@ impl Remote {
             let address = &nodes[at].endpoint.address;
             self.unavailable(format!("the node at {address} {fault}"))
         };
-        // A second Adopt would be refused, possibly before the first is answered.
-        let (mut sent, is_repeatable) = (None::<Instant>, !matches!(work, Work::Adopt(_)));
+        // A second one of these would be refused, possibly before the first is answered.
+        let is_repeatable = !matches!(work, Work::Adopt(_) | Work::Erase);
+        let mut sent = None::<Instant>;
         while results.iter().any(Option::is_none) {
             let is_late = |sent: Instant| sent.elapsed() >= REPEAT_AFTER + (sent - begun);
             let is_due = sent.is_none_or(|it| is_repeatable && is_late(it));
             for at in (0..nodes.len()).filter(|at| results[*at].is_none()) {
                 let (route, link) = (&nodes[at], nodes[at].endpoint.link(Lane::Bulk));
-                // An Adopt holds the whole server, so that no heartbeat is answered meanwhile.
+                // They also hold the whole server, so that no heartbeat is answered meanwhile.
                 let is_silent = is_repeatable && route.endpoint.report(self.silent_after).is_none();
                 if is_silent || route.endpoint.fault().is_some() || begun.elapsed() > WORK_LIMIT {
                     return Err(failed(at, "does not answer; check it and the network"));
@@ -177,5 +180,68 @@ impl Remote {
         if let Ok(call) = work.call() {
             self.client.exchange().send(node, Lane::Bulk, call, ());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aurora_redo::BlobId;
+
+    use super::*;
+    use crate::testing::damage;
+
+    #[test]
+    fn damaged_requests_and_results_never_panic_a_decoder() {
+        let decode = |bytes: &[u8]| {
+            let _ = wire::decode::<Work>(bytes);
+            let _ = wire::decode::<Result<Folded, String>>(bytes);
+            let _ = wire::decode::<Result<SealedLayers, String>>(bytes);
+        };
+        let (at, bytes) = (Lsn(300), Bytes(vec![7; 20]));
+        let state = Needs {
+            epoch: 2,
+            groups: vec![(PgId(0), at), (PgId(9), at)],
+        };
+        let extent = Extent {
+            number: 4,
+            first: PageId(256),
+            bits: u64::MAX,
+            changed: at,
+        };
+        let requests = [
+            Work::Fold(Fold {
+                state: state.clone(),
+                at,
+                table: ObjectId(5),
+                job: bytes.clone(),
+                extents: vec![extent; 2],
+            }),
+            Work::Records {
+                state: state.clone(),
+                range: (Lsn(1), at),
+                histories: vec![History::default()],
+                max_bytes: 1 << 20,
+            },
+            Work::Seal { state, seal: 3 },
+            Work::Put {
+                file: NodeFile::Blob(BlobId(8)),
+                offset: 4096,
+                bytes,
+            },
+            Work::Adopt(Seed {
+                at,
+                layers: [1, 2].into(),
+                floor: Lsn(2),
+                floor_commit: None,
+            }),
+        ];
+        requests.iter().for_each(|work| damage(work, decode));
+        let sealed = SealedLayers {
+            layers: vec![("layer-1".into(), 4096)],
+            blobs: vec![BlobId(8)],
+            floor: at,
+            floor_commit: None,
+        };
+        damage(&Ok::<_, String>(sealed), decode);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_coordinator::Roster;
-use aurora_net::{Body, Frame, LinkFault};
+use aurora_net::LinkFault;
 use aurora_node::wire::{Report, Request};
 use aurora_node::{Reply, ToInstance, ToNode};
 use aurora_page::Lsn;
@@ -15,6 +15,7 @@ use aurora_redo::{History, PgBatch, PgId};
 use crate::error::Error;
 use crate::meta::placement::groups_of;
 use crate::remote::client::Routes;
+use crate::remote::courier::Parcel;
 use crate::remote::endpoint::Lane;
 use crate::remote::{Phase, Remote, TICK};
 use crate::volume::EmbeddedVolume;
@@ -44,16 +45,17 @@ pub(crate) struct RemoteNode {
 
 impl RemoteNodes for Remote {
     fn send(&self, batches: Vec<(Arc<PgBatch>, NodeSet)>) {
-        let (caller, members) = self.client.members();
-        let encode = |(batch, to)| Some((Body::new(&ToNode::Batch(batch)).ok()?, to));
-        let bodies: Vec<(Body, NodeSet)> = batches.into_iter().filter_map(encode).collect();
-        for route in members.iter() {
-            let own = bodies
-                .iter()
-                .filter(|(_, to)| to.contains(route.identity.node));
-            let frames: Vec<Frame> = own.filter_map(|(it, _)| route.frame(caller, it)).collect();
-            route.endpoint.link(Lane::Log).send(&frames);
-        }
+        let from = self.client.routes.read().caller;
+        let parcel = |(batch, to): (Arc<PgBatch>, NodeSet)| Parcel {
+            from,
+            to,
+            pg: batch.pg,
+            message: ToNode::Batch(batch),
+        };
+        let own = self
+            .couriers
+            .hand_out(batches.into_iter().map(parcel).collect());
+        self.client.deliver(&own);
     }
 
     fn mute(&self) -> NodeSet {

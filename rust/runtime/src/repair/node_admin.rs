@@ -299,18 +299,21 @@ impl Repair {
         let mut meta = self.open_meta("remove_node")?;
         let copies = meta.manifest.pgs.iter().filter(|pg| pg.holds(id)).count();
         if copies > 0 {
-            let expected = "a node without copies (call drain_node() first)";
-            let got = format!(
-                "{node}, which has copies of {}",
-                plural(copies, "protection group")
-            );
-            return Err(Error::invalid("node", expected, got));
+            let groups = plural(copies, "protection group");
+            return Err(Error::unavailable(
+                "node",
+                format!("node {node} still has copies of {groups}; call drain_node() first"),
+                "a node without copies",
+                format!("{node}, which has copies of {groups}"),
+            ));
         }
         if self.storage.is_hung(id) {
             // Its log cannot be closed in the middle of a write.
             let got = format!("{node}, which is unresponsive");
             let expected = "a node whose disk is responsive or gone";
-            return Err(Error::invalid("node", expected, got));
+            let fault =
+                format!("node {node} is unresponsive; retry when its disk responds or is gone");
+            return Err(Error::unavailable("node", fault, expected, got));
         }
         let draining = meta.manifest.draining();
         check_left(&meta.manifest, id, draining.with(id))?;

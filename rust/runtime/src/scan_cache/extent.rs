@@ -45,7 +45,7 @@ pub(crate) struct ScanPoint<'a> {
 }
 
 /// The pages of an extent that are in use.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct UsedPages {
     pub(crate) extent: u64,
     pub(crate) first: PageId,

@@ -96,6 +96,7 @@ pub(super) struct Report {
     pub shown_us: (u32, u32),
     pub rejoins: u64,
     pub connections: usize,
+    pub direct_bytes: u64,
 }
 
 /// What an owner sends on a link.
@@ -124,6 +125,13 @@ pub(super) enum ToMember {
     Rank(u32),
     /// To the member in the owner's process: hand over to this session.
     StepDown(u64),
+    /// To a replica: run this share of a query, and answer with [`Call::Shared`].
+    Share {
+        ticket: u64,
+        request: Bytes,
+    },
+    /// Nobody waits for that share any more.
+    CancelShare(u64),
 }
 
 /// A request on a connection for calls.
@@ -138,6 +146,14 @@ pub(super) enum Call {
     },
     /// Where the copies of a distributed volume are.
     Map,
+    /// Makes the member the courier of this ticket. From then on the connection has only parcels for it.
+    Carry(u64),
+    /// The names of the replicas that can share a query.
+    Replicas,
+    /// Has one of them run a share, and returns its result if it has one.
+    Share { replica: String, request: Bytes },
+    /// That result.
+    Shared { ticket: u64, result: Option<Bytes> },
     /// A request to the `Service`. Further messages for it may follow.
     Service(Bytes),
 }
@@ -176,14 +192,12 @@ mod tests {
 
     use aurora_engine::Subscriber;
     use parking_lot::Mutex;
-    use serde::de::DeserializeOwned;
 
     use super::*;
     use crate::cluster::Cluster;
     use crate::options::OpenOptions;
     use crate::shared::socket::decode;
-    use crate::testing::make_table;
-    use crate::util::rng::Rng;
+    use crate::testing::{damage, make_table};
 
     #[derive(Default)]
     struct Recorder(Mutex<Vec<Update>>);
@@ -196,36 +210,23 @@ mod tests {
         }
     }
 
-    /// Decodes the message, each of its prefixes, and copies with random bytes changed.
-    fn damage<T: Serialize + DeserializeOwned>(message: &T, rng: &Rng) {
-        let bytes = Bytes::of(message).unwrap().0;
-        assert_eq!(Bytes::of(&decode::<T>(&bytes).unwrap()).unwrap().0, bytes);
-        assert!((0..bytes.len()).all(|end| decode::<T>(&bytes[..end]).is_err()));
-        for _ in 0..5_000 {
-            let mut damaged = bytes.clone();
-            for _ in 0..=rng.below(4) {
-                damaged[rng.below(bytes.len() as u64) as usize] = rng.next() as u8;
-            }
-            // Each decoder gets it, because a changed tag leads into any other message.
-            let _ = decode::<Opening>(&damaged);
-            let _ = decode::<ToOwner>(&damaged);
-            let _ = decode::<ToMember>(&damaged);
-            let _ = decode::<Call>(&damaged);
-            let _ = decode::<Reply>(&damaged);
-        }
+    /// Each decoder gets the bytes, because a changed tag leads into any other message.
+    fn decode_all(bytes: &[u8]) {
+        let _ = decode::<Opening>(bytes);
+        let _ = decode::<ToOwner>(bytes);
+        let _ = decode::<ToMember>(bytes);
+        let _ = decode::<Call>(bytes);
+        let _ = decode::<Reply>(bytes);
     }
 
     #[test]
     fn damaged_messages_never_panic_a_decoder() {
-        let (cluster, rng) = (
-            Cluster::open(OpenOptions::memory()).unwrap(),
-            Rng::default(),
-        );
+        let cluster = Cluster::open(OpenOptions::memory()).unwrap();
         let recorder = Arc::new(Recorder::default());
         cluster.engine().subscribe(Some(recorder.clone()));
         make_table(&cluster, "t");
         let update = recorder.0.lock().pop().unwrap();
-        damage(&ToMember::Feed(update), &rng);
+        damage(&ToMember::Feed(update), decode_all);
         let hello = Hello {
             session: 7,
             pid: 1,
@@ -233,10 +234,13 @@ mod tests {
             settings: Some(Settings::of(&OpenOptions::memory())),
             returning: None,
         };
-        damage(&Opening::Join(Box::new(hello)), &rng);
+        damage(&Opening::Join(Box::new(hello)), decode_all);
         let (pages, at) = (vec![PageId(1), PageId(2)], Lsn(3));
-        damage(&Call::Pages { pages, at }, &rng);
+        damage(&Call::Pages { pages, at }, decode_all);
         let refusal = Error::invalid("option", "this", "that");
-        damage(&Reply::Done(Err(Error::unknown_commit(refusal))), &rng);
+        damage(
+            &Reply::Done(Err(Error::unknown_commit(refusal))),
+            decode_all,
+        );
     }
 }

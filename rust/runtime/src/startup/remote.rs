@@ -56,10 +56,7 @@ fn open_from(
                 got,
             ));
         }
-        None if !options.create => {
-            let expected = "the URL of a cluster that exists, or create=True";
-            return Err(refused(expected, "a name that etcd does not know"));
-        }
+        None if !options.create => return Err(remote.does_not_exist()),
         found => remote.create((&store, found), |nodes| new_manifest(options, nodes), None)?,
     };
     recover(remote, store, manifest)

@@ -49,6 +49,7 @@ pub(crate) struct PartOnItsWay {
     before: Option<Receiver<Storing>>,
     next: Option<SyncSender<Storing>>,
     stays_cached: bool,
+    courier: Option<u64>,
 }
 
 /// How the last part ends a blob.
@@ -63,6 +64,8 @@ struct Ending {
 pub(crate) struct OpenBlobs {
     open: BTreeMap<BlobId, Receiver<Storing>>,
     ended: usize,
+    /// See [`crate::LoadOptions::courier`].
+    pub(crate) courier: Option<u64>,
 }
 
 impl OpenBlobs {
@@ -80,6 +83,7 @@ impl OpenBlobs {
             before,
             next,
             stays_cached: self.ended <= CACHED_BLOBS,
+            courier: self.courier,
         }
     }
 
@@ -160,6 +164,7 @@ impl Storage {
             before,
             next,
             stays_cached,
+            courier,
         } = coming;
         let sealed: Vec<Bytes> = part.seal().into_iter().map(Bytes::from).collect();
         let (blob, group, is_last) = (part.blob, PgId(part.segment as u32), part.is_last);
@@ -173,7 +178,7 @@ impl Storage {
             storing.unsent.extend(sealed);
             if is_last {
                 let (id, pg, pages) = (blob, group, storing.unsent);
-                remote.store_blob(&self.volume, Blob { id, pg, pages })?;
+                remote.store_blob(&self.volume, Blob { id, pg, pages }, courier)?;
                 return Ok(Some(blob));
             }
         } else if !storing.is_given_up {

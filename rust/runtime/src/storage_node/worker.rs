@@ -80,6 +80,10 @@ impl Worker for NodeWorker {
                 bytes,
             } => encode(node.receive(file, offset, &bytes.0).map(text)),
             Work::Adopt(seed) => encode(node.adopt(&seed).map(text)),
+            Work::Erase => {
+                self.seals.lock().clear();
+                encode(node.erase().map(text))
+            }
         }
     }
 }

@@ -132,12 +132,12 @@ impl Timeline {
                 return CloneLinks::beside(&self.storage.disk, &home).map(Some);
             }
         }
-        Err(Error::Unavailable {
-            option: "clone",
-            fault: "cannot clone a cluster whose data is spread over several disks; restore a backup of it instead",
-            expected: "a cluster that has a complete copy of its data on one disk",
-            got: "a cluster whose data is spread over several disks",
-        })
+        Err(Error::unavailable(
+            "clone",
+            "cannot clone a cluster whose data is spread over several disks; restore a backup of it instead",
+            "a cluster that has a complete copy of its data on one disk",
+            "a cluster whose data is spread over several disks",
+        ))
     }
 
     fn seed(&self, parent: &Manifest, at: Option<&Target>) -> Result<Seed, Error> {

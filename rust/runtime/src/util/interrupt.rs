@@ -11,6 +11,9 @@ use std::time::Duration;
 
 use crate::error::Error;
 
+/// Returns true if the call is to end.
+pub(crate) type Interrupt<'i> = &'i dyn Fn() -> bool;
+
 /// A caller is asked this often.
 const ASK_EVERY: Duration = Duration::from_millis(50);
 /// Name of the threads.

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use aurora_engine::{Mode, Table};
 use aurora_page::{Lsn, Value};
-use aurora_runtime::{Cluster, Error, Fault, OpenOptions, ScanReport, Scanned};
+use aurora_runtime::{Cluster, Error, Fault, Gather, OpenOptions, ScanReport, Scanned};
 use aurora_scan::expr::{Arithmetic, Expr};
 use aurora_scan::{
     Aggregate, AggregateFunction, Job, Output, Partial, Plan, RowOrder, ScanError, decode_row,
@@ -109,7 +109,8 @@ fn scan(
     tell: &(dyn Fn(u64, u64) + Sync),
 ) -> Result<(Vec<String>, ScanReport), Error> {
     let (scanned, report) = cluster
-        .scan((table, None), job, *at, (&never, tell))?
+        .scan((table, None), (job, Gather::All), *at, (&never, tell))?
+        .unwrap()
         .unwrap();
     let partials = match scanned {
         Scanned::Whole(partial) => vec![*partial],
@@ -228,14 +229,19 @@ fn a_scan_that_is_interrupted_or_fails_stops_everywhere() {
         asked.store(true, Ordering::Relaxed);
     };
     let interrupt = || asked.load(Ordering::Relaxed);
-    let stopped = cluster.scan((table, None), &job, *at, (&interrupt, &tell));
+    let stopped = cluster.scan((table, None), (&job, Gather::All), *at, (&interrupt, &tell));
     assert!(matches!(stopped, Err(Error::Interrupted)));
     assert_eq!(begun.load(Ordering::Relaxed), 1, "no part after that");
     // A row that has no value: 1 / 0 in the middle of the table.
     let below = Expr::column("id").arithmetic(Arithmetic::Sub, Expr::int(ROWS / 2));
     let key = Expr::int(1).arithmetic(Arithmetic::FloorDiv, below);
     let failing = self::job(table, key, MEMORY);
-    let failed = cluster.scan((table, None), &failing, *at, (&never, &quiet));
+    let failed = cluster.scan(
+        (table, None),
+        (&failing, Gather::All),
+        *at,
+        (&never, &quiet),
+    );
     assert!(matches!(failed, Ok(Err(ScanError::Eval { .. }))));
     let status = cluster.pq_status();
     assert_eq!((status.attempted, status.failed), (2, 2), "{status:?}");
@@ -254,7 +260,12 @@ fn a_scan_whose_cluster_is_closed_meanwhile_says_so() {
     let loaded = loaded(&dir);
     let (cluster, table, at) = &loaded;
     let close = |_: u64, _: u64| cluster.close().unwrap();
-    let closed = cluster.scan((table, None), &by_remainder(table), *at, (&never, &close));
+    let closed = cluster.scan(
+        (table, None),
+        (&by_remainder(table), Gather::All),
+        *at,
+        (&never, &close),
+    );
     assert!(matches!(closed, Err(Error::Closed)));
 }
 
@@ -297,9 +308,9 @@ fn one_group_that_is_larger_than_memory_is_refused() {
     };
     let job = Arc::new(Job::new(plan.bind(&table.schema).unwrap(), None, 1 << 20));
     let scanned = cluster
-        .scan((&table, None), &job, at, (&never, &quiet))
+        .scan((&table, None), (&job, Gather::All), at, (&never, &quiet))
         .unwrap();
-    let (Scanned::Groups(mut groups), _) = scanned.unwrap() else {
+    let Some((Scanned::Groups(mut groups), _)) = scanned.unwrap() else {
         panic!("18 MB of values in 1 MiB");
     };
     let refused = groups.next_groups(&never).unwrap();
@@ -328,9 +339,9 @@ fn sorted_rows_beyond_memory_go_through_files_and_come_back_in_their_order() {
             let plan = plan.bind(&table.schema).unwrap();
             let job = Arc::new(Job::new(plan, Some(RowOrder { by, limit }), memory));
             let scanned = cluster
-                .scan((&table, None), &job, at, (&never, &quiet))
+                .scan((&table, None), (&job, Gather::All), at, (&never, &quiet))
                 .unwrap();
-            (scanned.unwrap(), job)
+            (scanned.unwrap().unwrap(), job)
         };
         let ((Scanned::Whole(partial), _), _) = sorted(MEMORY) else {
             panic!("{ROWS} small rows fit in memory");

@@ -116,7 +116,7 @@ fn sixteen_are_too_many_and_another_region_is_refused() {
     assert_eq!(added.name(), "instance-7");
     assert!(matches!(
         cluster.remove_replica("instance-1"),
-        Err(Error::InvalidOption { option: "name", .. })
+        Err(Error::Unavailable { option: "name", .. })
     ));
     assert!(matches!(
         cluster.remove_replica("nobody"),

@@ -127,7 +127,7 @@ impl Link {
                 }
             }
             Err(broken(format_args!(
-                "the source has been silent for {SILENCE_MAX:?}"
+                "the source has been unresponsive for {SILENCE_MAX:?}"
             )))
         };
         let message = self

@@ -274,8 +274,9 @@ fn formats(codes: &[i16], count: usize) -> Result<Vec<bool>> {
         [_] => Ok(vec![true; count]),
         _ if codes.len() == count => Ok(codes.iter().map(|code| *code == 1).collect()),
         _ => Err(violation(format!(
-            "the message has {} format codes for {count} values",
-            codes.len()
+            "the message has {} format codes for {}",
+            codes.len(),
+            aurora_runtime::plural(count, "value")
         ))),
     }
 }

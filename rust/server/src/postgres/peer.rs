@@ -66,7 +66,7 @@ impl Client for Peer {
                 (b'c', _) => return Ok(None),
                 (b'f', reason) => {
                     let message = format!(
-                        "the client has given up: {}",
+                        "COPY from stdin failed: {}",
                         String::from_utf8_lossy(reason)
                     );
                     return Err(Error::new(SqlState::QUERY_CANCELED, message));

@@ -21,6 +21,19 @@ use crate::transaction::Transaction;
 /// Rows per read from spill files.
 const ROWS_AT_ONCE: usize = 8 << 10;
 
+fn scan(
+    cluster: &Backend,
+    table: (&Arc<Table>, Option<&BTreeSet<u64>>),
+    job: (&Arc<Job>, Gather),
+    source: &BlockSource,
+    caller: (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
+) -> Result<Option<(Scanned, ScanReport)>> {
+    Ok(match cluster {
+        Backend::Local(cluster, _) => cluster.scan(table, job, source.at(), caller)??,
+        Backend::Member(member) => member.scan(table, job, source.at(), caller)??,
+    })
+}
+
 /// Runs the query on the storage nodes. `source` keeps the read point pinned. `None` if they cannot run it.
 pub(super) fn collect_pushed(
     cluster: &Backend,
@@ -35,15 +48,8 @@ pub(super) fn collect_pushed(
     if interrupt() {
         return Err(Interrupted.into());
     }
-    let (job, at) = (&prepared.job, source.at());
-    let done = match cluster {
-        Backend::Local(cluster, _) => {
-            Some(cluster.scan(table, job, at, (interrupt, progress))??)
-        }
-        Backend::Member(member) => {
-            member.scan(table, (job, Gather::All), at, (interrupt, progress))??
-        }
-    };
+    let job = (&prepared.job, Gather::All);
+    let done = scan(cluster, table, job, source, (interrupt, progress))?;
     let collect = |(scanned, report)| Collected::new(cluster, prepared, scanned, report, interrupt);
     done.map(collect).transpose()
 }
@@ -58,11 +64,13 @@ pub(super) fn collect_few(
     progress: &ScanProgress,
     interrupt: &dyn Fn() -> bool,
 ) -> Result<Option<Collected>> {
-    let (at, caller) = (source.at(), (interrupt, progress as _));
-    let done = match cluster {
-        Backend::Local(cluster, _) => cluster.scan_few(table, keyed, at, caller)??,
-        Backend::Member(member) => member.scan(table, (keyed, Gather::Few), at, caller)??,
-    };
+    let done = scan(
+        cluster,
+        table,
+        (keyed, Gather::Few),
+        source,
+        (interrupt, progress),
+    )?;
     let Some((Scanned::Whole(partial), report)) = done else {
         return Ok(None);
     };

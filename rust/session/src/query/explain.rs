@@ -92,13 +92,11 @@ fn describe_nodes(report: &ScanReport, out: &mut String) {
         plural(report.pages_cached, "page"),
         report.pages_elsewhere
     );
-    for node in &report.nodes {
-        let pages = plural(node.pages, "page");
-        let _ = writeln!(
-            out,
-            "    node {}: {pages} in {} us",
-            node.node, node.took_us
-        );
+    for (kind, reports) in [("node", &report.nodes), ("replica", &report.replicas)] {
+        for it in reports {
+            let pages = plural(it.pages, "page");
+            let _ = writeln!(out, "    {kind} {}: {pages} in {} us", it.node, it.took_us);
+        }
     }
 }
 
@@ -147,7 +145,7 @@ impl Query {
             };
             let _ = writeln!(
                 out,
-                "  {what}: more than fit in {} bytes, {done} through files at the head",
+                "  {what}: more than fit in {} bytes, {done} through files on the compute node",
                 self.memory_bytes()
             );
         }
@@ -166,7 +164,7 @@ impl Query {
                 }
                 let _ = writeln!(
                     out,
-                    "  select (at the head, once groups are complete): {}",
+                    "  select (on the compute node, once groups are complete): {}",
                     named(&groups.columns)
                 );
             }
@@ -179,7 +177,7 @@ impl Query {
         for condition in &self.having {
             let _ = writeln!(
                 out,
-                "  having (at the head, once groups are complete): {condition}"
+                "  having (on the compute node, once groups are complete): {condition}"
             );
         }
         if !self.sort.is_empty() {

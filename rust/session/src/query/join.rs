@@ -387,13 +387,13 @@ impl Join {
             (_, read) => read.map(|read| &read.keys),
         };
         if let Some(keys) = keys {
-            let form = match keys.is_filter() {
-                true => "a Bloom filter, checked exactly at the head",
-                false => "an exact set",
+            let (form, check) = match keys.is_filter() {
+                true => ("a Bloom filter", ", checked exactly on the compute node"),
+                false => ("an exact set", ""),
             };
             let (count, bytes) = (keys.len(), keys.pushed_bytes());
             text += &format!(
-                ": {} as {form} of {}",
+                ": {} as {form} of {}{check}",
                 plural(count, "key"),
                 plural(bytes, "byte")
             );

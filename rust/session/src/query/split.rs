@@ -83,8 +83,11 @@ impl Scan {
 
     /// Turns a scan of a whole table at that LSN into the part.
     pub fn with_part(mut self, encoded: &[u8]) -> Result<Scan> {
-        let malformed =
-            |_| Error::invalid("partition", "one that this release has made", "other bytes");
+        let malformed = |_| {
+            let fault = "it is corrupt or from another release; partition the scan again";
+            let expected = "one that this release has made";
+            Error::misused("partition", fault, expected, "other bytes")
+        };
         let part: Part = postcard::from_bytes(encoded).map_err(malformed)?;
         self.range = RangeSpec {
             low: part.range.0.map(KeyBuf::from_vec),

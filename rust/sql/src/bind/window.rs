@@ -250,8 +250,8 @@ impl Binder<'_> {
                 return fail(
                     SqlState::UNDEFINED_FUNCTION,
                     format!(
-                        "function {name} does not take {} arguments",
-                        arguments.len()
+                        "function {name} does not take {}",
+                        aurora_runtime::plural(arguments.len(), "argument")
                     ),
                 );
             }

@@ -85,8 +85,8 @@ impl Ddl<'_> {
         };
         if own.len() != referred.len() {
             return invalid(format!(
-                "the foreign key has {} columns, and references {}",
-                own.len(),
+                "the foreign key has {}, but references {}",
+                aurora_runtime::plural(own.len(), "column"),
                 referred.len()
             ));
         }

@@ -76,7 +76,7 @@ pub struct Conversation {
 }
 
 /// How an exchange on a channel fails.
-enum Failure {
+pub(super) enum Failure {
     /// The owner has gone.
     Lost,
     /// The caller was interrupted, the member is closed, or the owner is silent.
@@ -130,9 +130,7 @@ impl Member {
     ) -> Result<Conversation, Error> {
         let (core, call) = (self.core.clone(), Call::Service(Bytes::of(request)?));
         let (channel, _) = core.until_answered(&call, interrupt, |channel| {
-            core.exchange(channel, interrupt, |channel, gives_up| {
-                channel.inbox.receive::<Reply>(&channel.socket, gives_up)
-            })
+            core.receive::<Reply>(channel, interrupt)
         })?;
         let channel = Some(channel);
         Ok(Conversation { core, channel })
@@ -314,7 +312,7 @@ impl Core {
     }
 
     /// Sends a call to one owner after another, until `answer` gets something from one.
-    fn until_answered<T>(
+    pub(super) fn until_answered<T>(
         &self,
         call: &Call,
         interrupt: &dyn Fn() -> bool,
@@ -417,15 +415,23 @@ impl Core {
         io(channel, &gives_up).map_err(|_| reason.take().map_or(Failure::Lost, Failure::GaveUp))
     }
 
+    /// Waits for the next frame.
+    pub(super) fn receive<T: DeserializeOwned>(
+        &self,
+        channel: &mut Channel,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<T, Failure> {
+        self.exchange(channel, interrupt, |channel, gives_up| {
+            channel.inbox.receive(&channel.socket, gives_up)
+        })
+    }
+
     fn reply<T: DeserializeOwned>(
         &self,
         channel: &mut Channel,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Heard<Result<T, Error>>, Failure> {
-        let receive = |channel: &mut Channel, gives_up: &dyn Fn() -> bool| {
-            channel.inbox.receive(&channel.socket, gives_up)
-        };
-        match self.exchange(channel, interrupt, receive)? {
+        match self.receive(channel, interrupt)? {
             Reply::Done(done) => {
                 Ok(Heard::Done(done.and_then(|bytes| {
                     decode(&bytes.0).map_err(Error::corrupt)

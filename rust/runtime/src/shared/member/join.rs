@@ -58,8 +58,10 @@ pub(super) enum NotJoined {
 impl Seeker {
     pub fn new(mut options: OpenOptions, service: Service) -> Result<Seeker, Error> {
         let path = options.path.take();
-        let path = path
-            .ok_or_else(|| Error::invalid("shared", "a cluster in a directory", "one in memory"))?;
+        let path = path.ok_or_else(|| {
+            let fault = "a cluster in memory cannot be shared; pass a directory";
+            Error::unavailable("shared", fault, "a cluster in a directory", "one in memory")
+        })?;
         // The process may change its working directory later.
         let absolute = |path: &Path| std::path::absolute(path).map_err(|it| Error::io(path, it));
         let dir = match &mut options.remote {

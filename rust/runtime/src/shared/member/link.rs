@@ -187,6 +187,10 @@ impl Core {
             ToMember::Lock(reply) => self.instance.receive_lock(reply),
             ToMember::Committed { slot, outcome } => self.note_outcome(slot, outcome),
             ToMember::Rank(new) => *rank = new,
+            ToMember::Share { ticket, request } => self
+                .begin_share(ticket, request)
+                .map_err(io::Error::other)?,
+            ToMember::CancelShare(ticket) => self.end_share(ticket),
             ToMember::StepDown(successor) => {
                 let owner = self.owner.lock().take();
                 owner
@@ -231,6 +235,8 @@ impl Core {
             },
             rejoins: instance.progress().rejoins,
             connections: instance.connections(),
+            direct_bytes: (self.direct.as_ref())
+                .map_or(0, |it| it.sent_bytes.load(Ordering::Relaxed)),
         }));
     }
 

@@ -97,6 +97,7 @@ impl Locator {
         let (key, value) = (format!("{MEMBERS_KEY}{session:016x}"), own_process());
         let claim = Claim::new(self.etcd.clone(), key, value.into(), self.lease);
         *self.candidacy.lock() = Some((claim, None));
+        self.renew();
     }
 
     fn renew(&self) {

@@ -9,12 +9,16 @@
 //! | `commit` | forwards commits, and wakes their callers |
 //! | `call` | calls to the owner, page fetches among them |
 //! | `storage` | reads and queries that go straight to the nodes of a distributed cluster |
+//! | `courier` | sends its loads and commits to those nodes |
+//! | `shares` | queries that several replicas share |
 
 pub(crate) mod call;
 pub(crate) mod commit;
+pub(crate) mod courier;
 mod join;
 mod link;
 mod locator;
+mod shares;
 mod storage;
 mod wait;
 
@@ -86,6 +90,8 @@ struct Core {
     lock_waiters: Arc<LockWaiters>,
     channels: Mutex<Vec<Channel>>,
     hints: Arc<Hints>,
+    /// The tickets of the shares of queries that it runs.
+    shares: Mutex<Vec<u64>>,
     /// Set while this process is the owner.
     owner: Mutex<Option<Arc<Owner>>>,
     closed: AtomicBool,
@@ -262,6 +268,7 @@ impl Member {
             lock_waiters,
             channels: Mutex::default(),
             hints,
+            shares: Mutex::default(),
             owner: Mutex::new(owner.map(Arc::new)),
             closed: AtomicBool::new(false),
             seeker,
@@ -274,6 +281,9 @@ impl Member {
             core,
             thread: Mutex::new(Some(thread)),
         };
+        if member.is_distributed() && member.core.seeker.member().direct_commits {
+            member.core.start_commit_courier()?;
+        }
         // A replica that starts after a commit shows it.
         member.sync(&|| false)?;
         Ok(member)

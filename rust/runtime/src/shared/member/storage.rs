@@ -5,11 +5,12 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use aurora_engine::{LeafWalk, MtrUpdate, Run, Table};
 use aurora_node::ReadPoint;
-use aurora_page::{Geometry, Lsn, Page, PageId};
+use aurora_page::{Geometry, Lsn, ObjectId, Page, PageId};
 use aurora_proto::NodeSet;
 use aurora_redo::PgId;
 use aurora_scan::{Job, ScanError};
@@ -19,25 +20,28 @@ use rustc_hash::FxHashMap;
 use crate::error::Error;
 use crate::query::fold::Failed;
 use crate::query::head::Head;
-use crate::query::on_servers::{Gather, Servers};
+use crate::query::on_servers::{Caller, Gather, Outcome, Servers, Share, groups_of};
 use crate::query::ordered::Walk;
+use crate::query::pace::micros;
 use crate::query::pushdown::{Estimate, Returns};
 use crate::query::spill::{Scanned, Spill};
 use crate::query::stats::ScanReport;
 use crate::remote::client::NodeClient;
 use crate::remote::reader::VolumeMap;
+use crate::scan_cache::extent::UsedPages;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::Call;
+use crate::util::interrupt::Interrupt;
 use crate::volume::change_clock::ChangeClock;
 
 /// The map is fetched again after this long, because nodes come and go.
 const MAP_LASTS: Duration = Duration::from_secs(2);
 
-type Interrupt<'i> = &'i dyn Fn() -> bool;
-
 /// See the module.
 pub(super) struct DirectReads {
     pub client: NodeClient,
+    /// What it has sent as a courier.
+    pub sent_bytes: AtomicU64,
     changes: ChangeClock,
     state: Mutex<State>,
 }
@@ -59,6 +63,7 @@ impl DirectReads {
     pub fn new() -> DirectReads {
         DirectReads {
             client: NodeClient::default(),
+            sent_bytes: AtomicU64::new(0),
             changes: ChangeClock::new(Lsn::NONE),
             state: Mutex::default(),
         }
@@ -97,18 +102,30 @@ impl DirectReads {
 }
 
 impl Core {
-    /// The map for a read at `at`, if the nodes can serve that. With `newest`, one that has the groups up to it.
+    /// The map for a read at `at`, if the nodes can serve that.
     fn map_for(
         &self,
         (at, newest): (Lsn, PgId),
         interrupt: Interrupt<'_>,
     ) -> Result<Option<(&DirectReads, Arc<VolumeMap>)>, Error> {
-        let (Some(direct), Some(locator)) = (&self.direct, &self.seeker.locator) else {
-            return Ok(None);
-        };
         if at > self.vdl() {
             return Ok(None);
         }
+        // The nodes read on the timeline of the map's epoch.
+        Ok(self.map(newest, interrupt)?.filter(|(_, map)| {
+            map.history == self.link.lock().history && map.history.origin_of(at).is_some()
+        }))
+    }
+
+    /// A map that has the groups up to `newest`. The member then has links to its nodes.
+    pub(super) fn map(
+        &self,
+        newest: PgId,
+        interrupt: Interrupt<'_>,
+    ) -> Result<Option<(&DirectReads, Arc<VolumeMap>)>, Error> {
+        let (Some(direct), Some(locator)) = (&self.direct, &self.seeker.locator) else {
+            return Ok(None);
+        };
         let state = direct.state.lock();
         let is_good = |(map, since): &(Arc<VolumeMap>, Instant)| {
             since.elapsed() < MAP_LASTS && (newest.0 as usize) < map.groups.len()
@@ -122,7 +139,9 @@ impl Core {
                     return Ok(None);
                 };
                 let map = Arc::new(map);
-                direct.client.follow(&locator.dialer, &map);
+                direct
+                    .client
+                    .follow(&locator.dialer, &map, self.seeker.member().direct_commits);
                 let mut state = direct.state.lock();
                 if state.restarts != restarts {
                     return Ok(None);
@@ -131,10 +150,33 @@ impl Core {
                 map
             }
         };
-        // The nodes read on the timeline of the map's epoch.
-        let is_same =
-            map.history == self.link.lock().history && map.history.origin_of(at).is_some();
-        Ok(is_same.then_some((direct, map)))
+        Ok(Some((direct, map)))
+    }
+
+    /// See [`Servers::scan`].
+    pub(super) fn scan_on_nodes(
+        &self,
+        (table, parts, groups): (ObjectId, &[UsedPages], &[PgId]),
+        (job, gather, shares): (&Arc<Job>, Gather, &[Share]),
+        at: Lsn,
+        caller: Caller<'_>,
+    ) -> Outcome {
+        let geometry = self.volume.geometry;
+        let newest = groups.iter().copied().max();
+        let Some((direct, map)) = self.map_for((at, newest.unwrap_or_default()), caller.0)? else {
+            return Ok(None);
+        };
+        let servers = Servers {
+            client: &direct.client,
+            geometry,
+            epoch: map.epoch,
+            at,
+            changes: &direct.changes,
+            locate: &|pg| direct.locate(map.epoch, pg, at),
+            slow: NodeSet::EMPTY,
+            spill: &|| Spill::temporary(job),
+        };
+        servers.scan((table, parts, groups), (job, gather, shares), caller)
     }
 
     /// The first of these pages and some that follow, from the nodes. It is empty if they do not give the first.
@@ -211,24 +253,18 @@ impl Member {
         (interrupt, tell): (Interrupt<'_>, &(dyn Fn(u64, u64) + Sync)),
     ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
         self.wait_durable(at, interrupt)?;
-        let (parts, geometry) = (self.used_pages(source, at, interrupt)?, self.geometry());
-        let newest = parts.iter().map(|it| group_of(geometry, it.first)).max();
-        let Some((direct, map)) = self
-            .core
-            .map_for((at, newest.unwrap_or_default()), interrupt)?
-        else {
-            return Ok(Ok(None));
+        let (core, table, begun) = (&self.core, source.0.id, Instant::now());
+        let parts = self.used_pages(source, at, interrupt)?;
+        let groups = groups_of(core.volume.geometry, &parts);
+        let (shares, parts) = match gather == Gather::All && core.seeker.member().share_queries {
+            true => core.share((table, parts, &groups), (job, at), interrupt)?,
+            false => (Vec::new(), parts),
         };
-        let servers = Servers {
-            client: &direct.client,
-            geometry,
-            epoch: map.epoch,
-            at,
-            changes: &direct.changes,
-            locate: &|pg| direct.locate(map.epoch, pg, at),
-            slow: NodeSet::EMPTY,
-            spill: &|| Spill::temporary(job),
-        };
-        Failed::split(servers.scan((source.0.id, &parts), (job, gather), (interrupt, tell)))
+        let query = (job, gather, &shares[..]);
+        let mut done = core.scan_on_nodes((table, &parts, &groups), query, at, (interrupt, tell));
+        if let Ok(Some((_, report))) = &mut done {
+            report.took_us = micros(begun.elapsed());
+        }
+        Failed::split(done)
     }
 }

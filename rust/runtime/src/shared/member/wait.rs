@@ -71,9 +71,7 @@ impl Member {
     /// See [`crate::Cluster::is_there`].
     #[inline]
     pub fn is_there(&self, lsn: Lsn) -> bool {
-        let core = &self.core;
-        let is_recent = || lsn.is_none() || lsn.0 >= core.open_from.load(Ordering::Acquire);
-        lsn <= core.vdl() && (is_recent() || core.link.lock().has(lsn))
+        self.core.is_there(lsn)
     }
 
     /// Waits until an LSN that the member has applied is durable.
@@ -81,18 +79,7 @@ impl Member {
     /// # Errors
     /// [`Error::WriterCrashed`] if it was lost; the volume's failure; as [`Member::sync`].
     pub fn wait_durable(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        if self.is_there(lsn) {
-            return Ok(());
-        }
-        self.core
-            .wait_synced((lsn, false), interrupt, |link, ticket| {
-                let failed = link
-                    .not_durable
-                    .as_ref()
-                    .filter(|(answered, _)| *answered >= ticket);
-                let failed = || failed.map(|(_, error)| Err(error_of(error)));
-                link.outcome(lsn, self.core.vdl()).or_else(failed)
-            })
+        self.core.wait_durable(lsn, interrupt)
     }
 
     /// See [`crate::Cluster::notify_durable`].
@@ -203,6 +190,26 @@ fn error_of(encoded: &[u8]) -> Error {
 }
 
 impl Core {
+    #[inline]
+    fn is_there(&self, lsn: Lsn) -> bool {
+        let is_recent = || lsn.is_none() || lsn.0 >= self.open_from.load(Ordering::Acquire);
+        lsn <= self.vdl() && (is_recent() || self.link.lock().has(lsn))
+    }
+
+    pub(super) fn wait_durable(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        if self.is_there(lsn) {
+            return Ok(());
+        }
+        self.wait_synced((lsn, false), interrupt, |link, ticket| {
+            let failed = link
+                .not_durable
+                .as_ref()
+                .filter(|(answered, _)| *answered >= ticket);
+            let failed = || failed.map(|(_, error)| Err(error_of(error)));
+            link.outcome(lsn, self.vdl()).or_else(failed)
+        })
+    }
+
     pub(super) fn check_owner(&self, link: &Link) -> Result<(), Error> {
         self.check_open()?;
         link.unavailable().map_or(Ok(()), |error| Err(error.into()))

@@ -107,7 +107,7 @@ impl Served<'_> {
     /// Starts a hand-over to the member of this name, or to the first in the order of promotion.
     ///
     /// # Errors
-    /// [`Error::UnknownInstance`]; [`Error::InvalidOption`] if no other process can take over.
+    /// [`Error::UnknownInstance`]; [`Error::Unavailable`] if no other process can take over.
     pub fn hand_over(&self, to: Option<&str>) -> Result<(), Error> {
         let (candidates, peers) = (self.server.candidates(), self.server.hub.peers());
         let own = peers
@@ -127,10 +127,19 @@ impl Served<'_> {
                     there: peers.iter().map(|peer| peer.name.clone()).collect(),
                 })
             }
-            _ => Err(Error::invalid(
+            (_, _, Some(to)) => Err(Error::unavailable(
                 "to",
+                format!(
+                    "{to} cannot take over; name a writer, replica or worker other than the owner"
+                ),
                 "a writer, replica or worker other than the owner",
-                to.unwrap_or("none that is attached"),
+                to,
+            )),
+            (_, _, None) => Err(Error::unavailable(
+                "to",
+                "no other instance can take over; open the cluster in another process first",
+                "a writer, replica or worker other than the owner",
+                "none that is attached",
             )),
         }
     }
@@ -164,6 +173,15 @@ impl Server {
                             .and_then(|it| it.map(&parts.volume)),
                     )
                 }
+                Call::Carry(ticket) => return self.serve_courier(socket, ticket),
+                Call::Replicas => Bytes::of(&self.replicas()),
+                Call::Share { replica, request } => {
+                    Bytes::of(&self.share(&replica, request, socket))
+                }
+                Call::Shared { ticket, result } => {
+                    self.shares.answer(ticket, result);
+                    Bytes::of(&())
+                }
                 Call::Service(request) => self.run_service(socket, inbox, &request.0)?,
             };
             if matches!(done, Err(Error::Interrupted)) || done.is_err() && self.is_replaced() {
@@ -173,8 +191,21 @@ impl Server {
         }
     }
 
+    fn serve_courier(&self, socket: &Socket, ticket: u64) -> io::Result<()> {
+        let parts = self.cluster.parts();
+        let remote = parts.storage.remote.as_ref();
+        let remote = remote.ok_or_else(|| malformed("an embedded cluster has no couriers"))?;
+        let has_left = || socket.is_hung_up() || self.stage() == Stage::Stopped;
+        remote.serve_courier(
+            (&parts.volume, ticket),
+            |it| self.send(socket, &it),
+            has_left,
+        );
+        Ok(())
+    }
+
     /// A member that takes nothing for a lease is dropped.
-    fn send(&self, socket: &Socket, reply: &Reply) -> io::Result<()> {
+    fn send(&self, socket: &Socket, reply: &impl Serialize) -> io::Result<()> {
         let waits = Cell::new(0);
         socket.send_all(&frame_of(reply)?, &|| {
             waits.set(waits.get() + 1);

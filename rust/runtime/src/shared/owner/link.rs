@@ -5,6 +5,7 @@
 use std::{io, thread};
 
 use aurora_engine::{Commit, CommitId, CommitRequest, Stop, WriteSet};
+use aurora_proto::Volume;
 
 use crate::error::Error;
 use crate::options::MemberRole;
@@ -41,7 +42,7 @@ impl Server {
             silent_reads = if has_read { 0 } else { silent_reads + 1 };
         }
         let detail = format!(
-            "it was silent for {:?}, so its locks were released",
+            "it was unresponsive for {:?}, so its locks were released",
             self.settings.lease()
         );
         self.cluster
@@ -81,7 +82,13 @@ impl Server {
                 set,
             }) => {
                 let named = (id, self.hub.engine_branch(branch));
+                let parts = self.cluster.parts();
+                let remote = parts.storage.remote.as_ref();
+                let remote = remote.map(|remote| (remote, parts.volume.numbered()));
                 let outcome = self.commit(peer, named, &set, token.as_deref())?;
+                if let (Some((remote, before)), Ok(commit)) = (remote, &outcome) {
+                    (remote.couriers).note_commit(peer.session, (before, commit.lsn));
+                }
                 batch.commits.push((id.slot, outcome.map(Some)));
             }
             ToOwner::Commit(CommitRequest::Resolve(id)) => {

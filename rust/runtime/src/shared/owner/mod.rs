@@ -6,6 +6,7 @@ mod hub;
 mod link;
 mod replies;
 mod roster;
+mod shares;
 
 use std::io;
 use std::net::Shutdown;
@@ -93,6 +94,7 @@ struct Server {
     draining: OnceLock<()>,
     stopped: OnceLock<Instant>,
     calls: AtomicUsize,
+    shares: shares::Shares,
     connections: Mutex<Vec<(Arc<Socket>, JoinHandle<()>)>>,
     acceptor: Mutex<Option<JoinHandle<()>>>,
     ticker: Mutex<Option<JoinHandle<()>>>,
@@ -185,6 +187,7 @@ impl Owner {
             draining: OnceLock::new(),
             stopped: OnceLock::new(),
             calls: AtomicUsize::new(0),
+            shares: shares::Shares::default(),
             connections: Mutex::default(),
             acceptor: Mutex::default(),
             ticker: Mutex::default(),

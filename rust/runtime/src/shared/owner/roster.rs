@@ -160,8 +160,8 @@ impl Server {
             (Some(returning), _) if returning.origin != self.cluster.parts().volume.origin() => {
                 return Err(Error::NotACluster {
                     path: dir.clone(),
-                    expected: "it to au.open() again".into(),
-                    got: "another cluster than the one that was opened".into(),
+                    expected: "it to au.open() again after closing this handle".into(),
+                    got: "now a different cluster".into(),
                 });
             }
             (Some(returning), _) if !is_reader => returning.number,
@@ -314,6 +314,7 @@ impl Server {
                 shown_ms_p99: f64::from(p99) / 1000.0,
                 rejoins: report.map_or(0, |report| report.rejoins),
                 connections: report.map_or(0, |report| report.connections),
+                direct_bytes: report.map_or(0, |report| report.direct_bytes),
                 cache: report.map(|report| report.cache).unwrap_or_default(),
             }
         };

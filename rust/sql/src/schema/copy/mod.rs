@@ -221,8 +221,8 @@ impl Ddl<'_> {
                     return fail(
                         BAD_FORMAT,
                         format!(
-                            "expected {} fields, got {}",
-                            names.len(),
+                            "expected {}, got {}",
+                            aurora_runtime::plural(names.len(), "field"),
                             record.fields.len()
                         ),
                     );

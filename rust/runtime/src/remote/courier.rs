@@ -1,0 +1,197 @@
+//! Lets another instance send the writer's messages to the nodes, so that the six copies use its network path.
+//!
+//! ```text
+//!   writer ── one copy ──> courier ── six copies ──> nodes ── answers ──> writer
+//! ```
+//! A courier gets the blobs of its own load, or the batches of its own commits. To the protocol it is only a slow and
+//! lossy link: the messages carry the writer's epoch and stamp, and the writer repeats what is not answered.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::sync::Arc;
+use std::sync::mpsc::{RecvTimeoutError, SyncSender, TrySendError, sync_channel};
+use std::time::{Duration, Instant};
+
+use aurora_control::placement::COPIES_PER_ZONE;
+use aurora_net::{Body, Frame};
+use aurora_node::{Caller, ToNode};
+use aurora_page::Lsn;
+use aurora_proto::{NodeSet, Volume};
+use aurora_redo::{PgBatch, PgId};
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
+
+use crate::remote::client::NodeClient;
+use crate::remote::endpoint::Lane;
+use crate::remote::{Remote, TICK};
+use crate::volume::EmbeddedVolume;
+
+/// The writer sends batches itself if they are not durable so long after a courier got them. All later commits wait meanwhile.
+const RESEND_AFTER: Duration = Duration::from_millis(10);
+/// So many deliveries wait for one courier. The writer sends further ones itself.
+const WAITING_MAX: usize = 8;
+
+/// A batch or a blob, and the nodes that are to get it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Parcel {
+    pub(crate) from: Caller,
+    pub(crate) to: NodeSet,
+    pub(crate) pg: PgId,
+    pub(crate) message: ToNode,
+}
+
+impl Parcel {
+    fn lane(&self) -> Lane {
+        self.last_lsn().map_or(Lane::Bulk, |_| Lane::Log)
+    }
+
+    fn last_lsn(&self) -> Option<Lsn> {
+        match &self.message {
+            ToNode::Batch(batch) => Some(batch.last_lsn()),
+            _ => None,
+        }
+    }
+}
+
+/// The instances that carry parcels now. Each has a ticket: its session for commits, or a number for one load.
+#[derive(Default)]
+pub(crate) struct Couriers {
+    queues: Mutex<FxHashMap<u64, Arc<SyncSender<Vec<Parcel>>>>>,
+    /// By the last LSN of a courier's commit that may be unsent: an LSN below its first, and the ticket.
+    commits: Mutex<BTreeMap<Lsn, (Lsn, u64)>>,
+}
+
+impl Couriers {
+    /// Notes that a session's commit has LSNs in `(after, last]`. It does nothing unless that session is a courier.
+    pub(crate) fn note_commit(&self, session: u64, (after, last): (Lsn, Lsn)) {
+        if last > after && self.queues.lock().contains_key(&session) {
+            self.commits.lock().insert(last, (after, session));
+        }
+    }
+
+    /// Gives each courier the records of its commits. Returns the rest of the round.
+    pub(super) fn hand_out(&self, round: Vec<Parcel>) -> Vec<Parcel> {
+        let mut commits = self.commits.lock();
+        if commits.is_empty() {
+            return round;
+        }
+        let origin = |lsn: Lsn| {
+            let (_, (after, session)) = commits.range(lsn..).next()?;
+            (*after < lsn).then_some(*session)
+        };
+        let mut shares = BTreeMap::<Option<u64>, Vec<Parcel>>::new();
+        for parcel in &round {
+            let ToNode::Batch(batch) = &parcel.message else {
+                shares.entry(None).or_default().push(parcel.clone());
+                continue;
+            };
+            for records in batch
+                .records
+                .chunk_by(|a, b| origin(a.lsn) == origin(b.lsn))
+            {
+                let part = PgBatch {
+                    records: records.to_vec(),
+                    ..**batch
+                };
+                let message = ToNode::Batch(Arc::new(part));
+                let share = shares.entry(origin(records[0].lsn)).or_default();
+                share.push(Parcel { message, ..*parcel });
+            }
+        }
+        let sent = round.iter().filter_map(Parcel::last_lsn).max();
+        commits.retain(|last, _| Some(*last) > sent);
+        drop(commits);
+        let refused = |(ticket, parcels)| self.give(ticket, parcels);
+        shares.into_iter().flat_map(refused).collect()
+    }
+
+    /// Gives a courier nothing more.
+    pub(super) fn dismiss(&self, ticket: Option<u64>) {
+        self.queues.lock().retain(|it, _| Some(*it) != ticket);
+    }
+
+    /// Returns the parcels if there is no such courier, or if it is busy.
+    pub(super) fn give(&self, ticket: Option<u64>, parcels: Vec<Parcel>) -> Vec<Parcel> {
+        let queues = self.queues.lock();
+        let Some(queue) = ticket.and_then(|ticket| queues.get(&ticket)) else {
+            return parcels;
+        };
+        match queue.try_send(parcels) {
+            Ok(()) => Vec::new(),
+            Err(TrySendError::Full(parcels) | TrySendError::Disconnected(parcels)) => parcels,
+        }
+    }
+}
+
+impl Remote {
+    /// Passes a courier's parcels to `send` until that fails or `has_left`. The first call has none, and says that it is registered.
+    pub(crate) fn serve_courier(
+        &self,
+        (volume, ticket): (&EmbeddedVolume, u64),
+        send: impl Fn(&[Parcel]) -> io::Result<()>,
+        has_left: impl Fn() -> bool,
+    ) {
+        let (queue, waiting) = sync_channel(WAITING_MAX);
+        let queue = Arc::new(queue);
+        self.couriers.queues.lock().insert(ticket, queue.clone());
+        let mut unanswered = VecDeque::<(Instant, Vec<Parcel>)>::new();
+        let resend = |mut parcels: Vec<Parcel>| {
+            parcels.retain(|it| it.last_lsn().is_none_or(|last| last > volume.vdl()));
+            self.client.deliver(&parcels);
+        };
+        let mut is_there = send(&[]).is_ok();
+        while is_there {
+            let due = unanswered.front().map(|(due, _)| *due);
+            let wait = due.map_or(TICK, |due| due.saturating_duration_since(Instant::now()));
+            match waiting.recv_timeout(wait) {
+                Ok(parcels) => {
+                    is_there = send(&parcels).is_ok();
+                    // The load repeats a blob that does not arrive.
+                    if !is_there || parcels.iter().any(|it| it.last_lsn().is_some()) {
+                        unanswered.push_back((Instant::now() + RESEND_AFTER, parcels));
+                    }
+                }
+                Err(RecvTimeoutError::Timeout) => is_there = !has_left(),
+                Err(RecvTimeoutError::Disconnected) => is_there = false,
+            }
+            let now = Instant::now();
+            let late = unanswered.partition_point(|(due, _)| *due <= now);
+            unanswered.drain(..late).for_each(|(_, it)| resend(it));
+        }
+        // The same session may have a newer connection already.
+        (self.couriers.queues.lock()).retain(|_, other| !Arc::ptr_eq(other, &queue));
+        let left = unanswered.into_iter().map(|(_, parcels)| parcels);
+        left.chain(waiting.try_iter()).for_each(resend);
+    }
+}
+
+impl NodeClient {
+    /// Whether it has links to enough of a parcel's nodes for a write quorum.
+    pub(crate) fn reaches_quorum(&self, parcel: &Parcel) -> bool {
+        let members = self.members().1;
+        let up = members.iter().filter(|it| it.is_up(parcel.lane()));
+        let up: NodeSet = up.map(|it| it.identity.node).collect();
+        parcel.to.difference(up).len() <= COPIES_PER_ZONE
+    }
+
+    /// Sends parcels to their nodes without waiting. Returns the bytes of all copies.
+    pub(crate) fn deliver(&self, parcels: &[Parcel]) -> u64 {
+        let bodies = (parcels.iter()).filter_map(|it| Some((it, Body::new(&it.message).ok()?)));
+        let bodies: Vec<(&Parcel, Body)> = bodies.collect();
+        // A delivery has only batches, or one blob.
+        let lane = parcels.first().map_or(Lane::Bulk, Parcel::lane);
+        let mut bytes = 0;
+        for route in self.members().1.iter().filter(|it| it.is_up(lane)) {
+            let node = route.identity.node;
+            let own = bodies.iter().filter(|(it, _)| it.to.contains(node));
+            bytes += own.clone().map(|(_, it)| it.bytes() as u64).sum::<u64>();
+            let frames = own.filter_map(|(parcel, body)| route.frame(parcel.from, body));
+            route
+                .endpoint
+                .link(lane)
+                .send(&frames.collect::<Vec<Frame>>());
+        }
+        bytes
+    }
+}

@@ -1,0 +1,63 @@
+//! Deletes a distributed cluster: marks its manifest, erases its nodes, and then removes the manifest.
+
+use std::collections::BTreeSet;
+
+use aurora_net::MEMBERS_KEY;
+use aurora_proto::MetaStore;
+
+use crate::error::Error;
+use crate::options::{OpenOptions, RemoteOptions};
+use crate::remote::Remote;
+use crate::remote::client::Route;
+use crate::remote::create::mark_dropped;
+use crate::remote::work::Work;
+
+/// Deletes a distributed cluster that nobody has open. Its servers become spares. After a failure it can be called again.
+///
+/// Returns the addresses of the nodes that were not erased, because they do not answer.
+///
+/// # Errors
+/// [`Error::WriterExists`], [`Error::NotACluster`], or [`Error::Unreachable`] for etcd.
+pub fn drop_cluster(at: &RemoteOptions) -> Result<Vec<String>, Error> {
+    let remote = Remote::connect(at, &OpenOptions::at(&at.url))?;
+    let dropped = remote.drop_volume();
+    remote.close();
+    dropped
+}
+
+impl Remote {
+    fn drop_volume(&self) -> Result<Vec<String>, Error> {
+        let store = self.manifest_store();
+        let Some(manifest) = store.read_latest()? else {
+            return Err(self.does_not_exist());
+        };
+        // The lease is free during a failover, while the instances still run.
+        if !self.etcd.list(MEMBERS_KEY)?.is_empty() {
+            let (url, holder) = (self.url(), "an instance that is about to take over".into());
+            return Err(Error::WriterExists { url, holder });
+        }
+        store.cas(manifest.version, &mark_dropped(&manifest))?;
+        self.list_servers()?;
+        let members = self.routes_of(&manifest);
+        self.probe(|_| false);
+        // A node that was replaced or drained has files of the volume too.
+        let mut left: BTreeSet<String> = members
+            .iter()
+            .map(|it| it.endpoint.address.clone())
+            .collect();
+        for endpoint in self.all_endpoints() {
+            let Some(report) = endpoint.report(self.silent_after) else {
+                continue;
+            };
+            left.remove(&endpoint.address);
+            if let Some(identity) = report.identity.filter(|it| it.cluster == manifest.cluster) {
+                self.work::<()>(&Route { identity, endpoint }, &Work::Erase)?;
+            }
+        }
+        if left.len() == members.len() {
+            return Err(self.unavailable("no storage node answers; start them, and repeat the drop with skip_final_snapshot=True"));
+        }
+        store.remove()?;
+        Ok(left.into_iter().collect())
+    }
+}

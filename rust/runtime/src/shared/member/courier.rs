@@ -1,0 +1,106 @@
+//! A member of a distributed cluster sends its loads, and optionally its commits, to the nodes. See `remote::courier`.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::Builder;
+use std::time::Duration;
+
+use crate::error::Error;
+use crate::remote::courier::Parcel;
+use crate::shared::member::call::Channel;
+use crate::shared::member::{Core, Member};
+use crate::shared::message::Call;
+use crate::util::interrupt::Interrupt;
+use crate::util::random::random_u64;
+
+/// The pause before a member offers again to send its commits.
+const OFFER_AGAIN: Duration = Duration::from_millis(500);
+
+/// Sends the blobs of one load until it is dropped.
+pub struct Courier {
+    /// For [`LoadOptions::courier`](crate::LoadOptions::courier).
+    pub ticket: u64,
+    has_ended: Arc<AtomicBool>,
+}
+
+impl Drop for Courier {
+    fn drop(&mut self) {
+        self.has_ended.store(true, Ordering::Release);
+    }
+}
+
+impl Member {
+    /// Starts to send the blobs of a load. `None` unless this process has its own network path to the nodes.
+    ///
+    /// # Errors
+    /// As [`Member::sync`].
+    pub fn courier(&self, interrupt: Interrupt<'_>) -> Result<Option<Courier>, Error> {
+        if !self.core.has_own_path() {
+            return Ok(None);
+        }
+        let (ticket, has_ended) = (random_u64()?, Arc::<AtomicBool>::default());
+        let channel = self.core.offer(ticket, interrupt)?;
+        let (core, ended) = (self.core.clone(), has_ended.clone());
+        self.core
+            .spawn("aurora-courier", move || {
+                core.carry(channel, &|| ended.load(Ordering::Acquire));
+            })
+            .map(|()| Some(Courier { ticket, has_ended }))
+    }
+}
+
+impl Core {
+    /// Starts the thread that sends this member's commits for one owner after another.
+    pub(super) fn start_commit_courier(self: &Arc<Self>) -> Result<(), Error> {
+        let core = self.clone();
+        self.spawn("aurora-courier", move || {
+            while core.check_open().is_ok() {
+                if core.has_own_path()
+                    && let Ok(channel) = core.offer(core.seeker.session, &|| !core.has_own_path())
+                {
+                    core.carry(channel, &|| false);
+                }
+                std::thread::sleep(OFFER_AGAIN);
+            }
+        })
+    }
+
+    /// Starts a thread that ends by itself soon after the member is closed.
+    pub(super) fn spawn(
+        &self,
+        name: &str,
+        body: impl FnOnce() + Send + 'static,
+    ) -> Result<(), Error> {
+        let thread = Builder::new().name(name.into()).spawn(body);
+        thread
+            .map(drop)
+            .map_err(|it| Error::io(&self.seeker.dir, it))
+    }
+
+    fn has_own_path(&self) -> bool {
+        self.direct.is_some() && self.owner.lock().is_none()
+    }
+
+    /// Registers with the owner.
+    fn offer(&self, ticket: u64, interrupt: Interrupt<'_>) -> Result<Channel, Error> {
+        let registered = |channel: &mut Channel| self.receive::<Vec<Parcel>>(channel, interrupt);
+        Ok(self
+            .until_answered(&Call::Carry(ticket), interrupt, registered)?
+            .0)
+    }
+
+    /// Returns when the owner has gone, or this member cannot reach the nodes. The owner sends whatever is lost here.
+    fn carry(&self, mut channel: Channel, has_ended: Interrupt<'_>) {
+        while let Ok(parcels) = self.receive::<Vec<Parcel>>(&mut channel, has_ended) {
+            let newest = parcels.iter().map(|it| it.pg).max().unwrap_or_default();
+            let Ok(Some((direct, _))) = self.map(newest, has_ended) else {
+                return;
+            };
+            if !parcels.iter().all(|it| direct.client.reaches_quorum(it)) {
+                return;
+            }
+            let bytes = direct.client.deliver(&parcels);
+            direct.sent_bytes.fetch_add(bytes, Ordering::Relaxed);
+        }
+    }
+}

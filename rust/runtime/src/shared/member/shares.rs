@@ -1,0 +1,179 @@
+//! Several replicas share one large query of a distributed cluster.
+//!
+//! ```text
+//!   head ── shares of the extents ──> owner ──> replicas ── tasks ──> nodes
+//!        <─────────────── one merged result from each ───── <── partial results ──
+//! ```
+//! The nodes scan in either case. The replicas take over the merge of the many partial results. The head runs any share
+//! that a replica does not answer.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::thread::Builder;
+use std::time::{Duration, Instant};
+
+use aurora_page::{Lsn, ObjectId};
+use aurora_redo::PgId;
+use aurora_scan::Job;
+use serde::{Deserialize, Serialize};
+
+use crate::error::Error;
+use crate::query::on_servers::{Gather, Share, encode_job, tasks_of};
+use crate::query::pace::micros;
+use crate::query::spill::Scanned;
+use crate::query::stats::NodeReport;
+use crate::remote::work::Folded;
+use crate::scan_cache::extent::UsedPages;
+use crate::shared::member::Core;
+use crate::shared::message::{Bytes, Call};
+use crate::shared::socket::{POLL, decode};
+use crate::util::interrupt::Interrupt;
+
+/// A replica gets at least so many tasks. Fewer leave it nothing to merge.
+const TASKS_MIN: usize = 2;
+/// A replica that is further behind refuses its share.
+const CATCH_UP_LIMIT: Duration = Duration::from_secs(1);
+/// It also refuses while it runs so many.
+const RUNNING_MAX: usize = 8;
+
+/// What a replica is asked to run. The head keeps the read point readable.
+#[derive(Debug, Serialize, Deserialize)]
+pub(in crate::shared) struct ShareRequest {
+    table: ObjectId,
+    at: Lsn,
+    job: Bytes,
+    parts: Vec<UsedPages>,
+    /// Those of the whole query. Long values may lie in any of them.
+    groups: Vec<PgId>,
+}
+
+impl Core {
+    /// Has the replicas run a query. Returns their results, and the parts that none of them has run.
+    pub(super) fn share(
+        &self,
+        (table, parts, groups): (ObjectId, Vec<UsedPages>, &[PgId]),
+        (job, at): (&Job, Lsn),
+        interrupt: Interrupt<'_>,
+    ) -> Result<(Vec<Share>, Vec<UsedPages>), Error> {
+        let tasks: Vec<&[UsedPages]> = tasks_of(self.volume.geometry, &parts).collect();
+        let Some(job) = encode_job(job).filter(|_| tasks.len() >= 2 * TASKS_MIN) else {
+            return Ok((Vec::new(), parts));
+        };
+        let mut replicas: Vec<String> = self.ask(&Call::Replicas, interrupt)?;
+        replicas.truncate(tasks.len() / TASKS_MIN);
+        if replicas.len() < 2 {
+            return Ok((Vec::new(), parts));
+        }
+        let cut = |place: usize| place * tasks.len() / replicas.len();
+        let request = |place: usize| ShareRequest {
+            table,
+            at,
+            job: Bytes(job.clone()),
+            parts: tasks[cut(place)..cut(place + 1)].concat(),
+            groups: groups.to_vec(),
+        };
+        let requests: Vec<ShareRequest> = (0..replicas.len()).map(request).collect();
+        let results = self.ask_replicas(&replicas, &requests, interrupt)?;
+        let unanswered = requests
+            .into_iter()
+            .zip(&results)
+            .filter(|(_, it)| it.is_none());
+        let left = unanswered.flat_map(|(request, _)| request.parts).collect();
+        Ok((results.into_iter().flatten().collect(), left))
+    }
+
+    /// Asks all at once. Only the calling thread may call `interrupt`.
+    fn ask_replicas(
+        &self,
+        replicas: &[String],
+        requests: &[ShareRequest],
+        interrupt: Interrupt<'_>,
+    ) -> Result<Vec<Option<Share>>, Error> {
+        let (stop, (done, answers)) = (AtomicBool::new(false), channel());
+        let mut results: Vec<Option<Share>> = replicas.iter().map(|_| None).collect();
+        std::thread::scope(|scope| {
+            for (place, (replica, request)) in replicas.iter().zip(requests).enumerate() {
+                let (done, stop) = (done.clone(), || stop.load(Ordering::Acquire));
+                let ask = move || done.send((place, self.ask_replica(replica, request, &stop)));
+                // Without a thread the head runs this share.
+                let _ = (Builder::new().name("aurora-share".into())).spawn_scoped(scope, ask);
+            }
+            drop(done);
+            loop {
+                match answers.recv_timeout(POLL) {
+                    Ok((place, result)) => results[place] = result,
+                    Err(RecvTimeoutError::Disconnected) => return Ok(results),
+                    Err(RecvTimeoutError::Timeout) if interrupt() => {
+                        stop.store(true, Ordering::Release);
+                        return Err(Error::Interrupted);
+                    }
+                    Err(RecvTimeoutError::Timeout) => {}
+                }
+            }
+        })
+    }
+
+    fn ask_replica(
+        &self,
+        name: &str,
+        request: &ShareRequest,
+        stop: Interrupt<'_>,
+    ) -> Option<Share> {
+        let (replica, request, begun) = (name.into(), Bytes::of(request).ok()?, Instant::now());
+        let result: Option<Bytes> = self.ask(&Call::Share { replica, request }, stop).ok()?;
+        let folded: Folded = decode(&result?.0).ok()?;
+        let report = NodeReport {
+            node: name.into(),
+            pages: folded.pages,
+            took_us: micros(begun.elapsed()),
+        };
+        Some((report, folded))
+    }
+
+    /// Runs a share in a thread of its own, because the link's thread must go on applying the feed.
+    pub(super) fn begin_share(self: &Arc<Self>, ticket: u64, request: Bytes) -> Result<(), Error> {
+        let (core, mut running) = (self.clone(), self.shares.lock());
+        let has_room = running.len() < RUNNING_MAX;
+        running.extend(has_room.then_some(ticket));
+        drop(running);
+        let run = move || {
+            let has_ended = || core.check_open().is_err() || !core.shares.lock().contains(&ticket);
+            let run = AssertUnwindSafe(|| core.run_share(&request.0, &has_ended));
+            let result = has_room.then(|| catch_unwind(run).ok()?).flatten();
+            core.end_share(ticket);
+            // The head waits for an answer for as long as this member's link lasts.
+            let answer = Call::Shared { ticket, result };
+            while core.ask::<()>(&answer, &|| false).is_err() && core.check_open().is_ok() {
+                std::thread::sleep(POLL);
+            }
+        };
+        self.spawn("aurora-share", run)
+            .inspect_err(|_| self.end_share(ticket))
+    }
+
+    pub(super) fn end_share(&self, ticket: u64) {
+        self.shares.lock().retain(|other| *other != ticket);
+    }
+
+    fn run_share(&self, request: &[u8], has_ended: Interrupt<'_>) -> Option<Bytes> {
+        let (request, begun) = (decode::<ShareRequest>(request).ok()?, Instant::now());
+        let job = Arc::new(Job::decode(&request.job.0)?);
+        (self.wait_durable(request.at, &|| begun.elapsed() > CATCH_UP_LIMIT)).ok()?;
+        let source = (request.table, &request.parts[..], &request.groups[..]);
+        let query = (&job, Gather::Unspilled, &[][..]);
+        let done = self.scan_on_nodes(source, query, request.at, (has_ended, &|_, _| ()));
+        let (Scanned::Whole(partial), report) = done.ok()?? else {
+            return None;
+        };
+        let folded = Folded {
+            extents: request.parts.len(),
+            partial: partial.into_wire(),
+            pages: report.nodes.iter().map(|node| node.pages).sum(),
+            pages_cached: report.pages_cached,
+            bytes_scanned: report.bytes_scanned,
+        };
+        Bytes::of(&folded).ok()
+    }
+}

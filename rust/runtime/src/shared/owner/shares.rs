@@ -1,0 +1,55 @@
+//! Passes the shares of a member's query to the replicas, and their results back. Members connect only to the owner.
+
+use std::sync::mpsc::{SyncSender, sync_channel};
+
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+
+use crate::options::MemberRole;
+use crate::shared::message::{Bytes, ToMember};
+use crate::shared::owner::{Server, Stage};
+use crate::shared::socket::{POLL, Socket};
+use crate::util::random::random_u64;
+
+/// The calls that wait for a replica, by their tickets.
+#[derive(Default)]
+pub(super) struct Shares(Mutex<FxHashMap<u64, SyncSender<Option<Bytes>>>>);
+
+impl Shares {
+    pub fn answer(&self, ticket: u64, result: Option<Bytes>) {
+        if let Some(call) = self.0.lock().remove(&ticket) {
+            // The call may just have been given up.
+            let _ = call.send(result);
+        }
+    }
+}
+
+impl Server {
+    /// The names of the replicas, without one that has become the owner.
+    pub(super) fn replicas(&self) -> Vec<String> {
+        let peers = self.hub.peers();
+        let replicas = (peers.iter())
+            .filter(|peer| peer.role == MemberRole::Replica && peer.session != self.own_session);
+        replicas.map(|peer| peer.name.clone()).collect()
+    }
+
+    /// Waits for a replica's result. `None` if it refuses or leaves, or if the member at `caller` gives up.
+    pub(super) fn share(&self, replica: &str, request: Bytes, caller: &Socket) -> Option<Bytes> {
+        let peer = self.hub.peers().into_iter().find(|it| it.name == replica)?;
+        // Random, because a result for an earlier owner may arrive here.
+        let (ticket, (call, results)) = (random_u64().ok()?, sync_channel(1));
+        self.shares.0.lock().insert(ticket, call);
+        peer.send(&ToMember::Share { ticket, request });
+        let mut result = None;
+        while result.is_none()
+            && !(caller.is_hung_up() || peer.outbox.socket.is_closed())
+            && self.stage() != Stage::Stopped
+        {
+            result = results.recv_timeout(POLL).ok();
+        }
+        if self.shares.0.lock().remove(&ticket).is_some() {
+            peer.send(&ToMember::CancelShare(ticket));
+        }
+        result.flatten()
+    }
+}
