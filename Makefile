@@ -191,7 +191,7 @@ bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY)),mariadb),mariadb) $(V
 
 .PHONY: bench-quick
 bench-quick: ## The README's figures only, in about five minutes; publishes nothing
-	$(MAKE) bench ONLY=commit1,random_keys,tpch,shared BENCH_ARGS="--rounds 3 $(BENCH_ARGS)"
+	$(MAKE) bench ONLY=commit1,tpch,shared BENCH_ARGS="--rounds 3 $(BENCH_ARGS)"
 
 .PHONY: bench-suite
 bench-suite: setup ## The pytest-benchmark suites, for comparing releases (--benchmark-compare)

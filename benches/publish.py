@@ -75,7 +75,7 @@ def headlines(rows: list[Row], env: dict[str, Any]) -> str:
     """Return the generated part of the README."""
     lines = [HEADER, ["---"] * len(HEADER), *_lines([row for row in rows if row.headline])]
     table = "\n".join(f"| {' | '.join(line[:4])} |" for line in lines)
-    return f"Default settings unless stated, on {_machine(env)}:\n\n{table}"
+    return f"With default settings, on {_machine(env)}:\n\n{table}"
 
 
 def put_into(document: str, text: str) -> str:

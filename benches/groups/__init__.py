@@ -27,7 +27,7 @@ SECTIONS = {
 }
 """The sections of the benchmark page, and the groups in each."""
 GROUPS = tuple(group for groups in SECTIONS.values() for group in groups)
-HEADLINE_GROUPS = ("commit1", "commit16", "random_keys", "tpch", "shared")
+HEADLINE_GROUPS = ("commit1", "commit16", "tpch", "shared")
 """The groups that have a row in the README."""
 
 

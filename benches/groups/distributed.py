@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import aurora_engine as au
+from benches.clients import Clients, Member
 from benches.lineitem import Lineitem
 from benches.measure import Sample, interleave, median, paired_ratio, run_one
 from benches.ours import Ours
@@ -31,6 +32,8 @@ CLIENTS = 16
 TURN_S = 5
 ROUND_TRIP_MS = 1.0
 LEASE_S = 2
+WRITERS = 3
+REPLICAS = 2
 SCRIPT = "\\set aid random(1, 100000)\nUPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid = :aid;\n"
 OWNER = """
 import sys, aurora_engine as au
@@ -100,6 +103,39 @@ def _latencies(context: Context, up: dict[str, Any]) -> Iterator[Row]:
     yield Row(GROUP, "commit p99 with one node stopped", median(stopped), "ms", *compared)
 
 
+def _commit_paths(context: Context, up: dict[str, Any]) -> Row:
+    """Compare who sends the six copies. This process is the owner, and three others commit."""
+    join = partial(Member, up["cluster_url"], tls=up["tls"])
+    paths = {"each writer sends": True, "the owner sends": False}
+    with au.open(up["cluster_url"], tls=up["tls"], shared=True), Clients(WRITERS) as clients:
+        for name, is_direct in paths.items():
+            clients.connect(name, [partial(join, direct_commits=is_direct)] * WRITERS)
+        slots = {name: partial(clients.rate, name, 3 * context.seconds, "add_with_retries") for name in paths}
+        direct, relayed = interleave(slots, context.rounds).values()
+        for name in paths:
+            clients.disconnect(name)
+    what = f"commits from {WRITERS} other writers with `direct_commits`"
+    return Row(GROUP, what, median(direct), "/s", "the default", median(relayed), paired_ratio(direct, relayed))
+
+
+def _shared_query(context: Context, up: dict[str, Any]) -> Row:
+    """Time a query whose many groups make the merge of the nodes' results expensive."""
+    join = partial(au.open, up["cluster_url"], tls=up["tls"], shared=True)
+    with join(), join(share_queries=True) as sharing, join() as alone, Clients(REPLICAS) as clients:
+        clients.connect("replicas", [partial(Member, up["cluster_url"], tls=up["tls"], role="replica")] * REPLICAS)
+        pair = [partial(_largest_suppliers, db) for db in (sharing, alone)]
+        check_same(*(ask() for ask in pair))
+        ours, theirs, ratio = timed_pairs(pair[0], pair[1], 3 * context.rounds)
+        clients.disconnect("replicas")
+    what = f"lineitem grouped by supplier, shared by {REPLICAS} replicas"
+    return Row(GROUP, what, ours * 1e3, "ms", "the default", theirs * 1e3, ratio)
+
+
+def _largest_suppliers(db: au.Cluster) -> Any:
+    totals = db.scan("lineitem").group_by("l_suppkey").agg(total=au.col("l_quantity").sum())
+    return totals.sort("total", "l_suppkey", descending=True).limit(10).to_arrow()
+
+
 def _loopback_bytes() -> int:
     """Return the bytes that all processes have sent over the loopback interface, with their headers."""
     line = next(it for it in Path("/proc/net/dev").read_text().splitlines() if it.split()[0] == "lo:")
@@ -153,4 +189,6 @@ def run(context: Context) -> Iterator[Row]:
         gap = median([_gap_ms(up) for _ in range(context.rounds)])
         what = f"gap in commits after the writer falls silent, beyond its lease of {LEASE_S} s"
         yield Row(GROUP, what, gap, "ms", budget=Budget("<=", 1000, "ours"))
+        yield _commit_paths(context, up)
         yield from _queries(context, up)
+        yield _shared_query(context, up)

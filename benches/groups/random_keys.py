@@ -5,7 +5,6 @@ from __future__ import annotations
 import random
 import sqlite3
 from contextlib import closing
-from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -111,7 +110,7 @@ def run(context: Context) -> Iterator[Row]:
         batches = [rows[first : first + BATCH] for first in range(0, ROWS, BATCH)]
         rates = [[BATCH / timed(partial(engine.insert, batch)) for engine in (ours, peer)] for batch in batches]
         mine, theirs = map(list, zip(*rates[-MEASURED_BATCHES:], strict=True))
-        yield replace(_row(f"inserts in transactions of {BATCH:,}", "rows/s", mine, theirs, 1), headline=True)
+        yield _row(f"inserts in transactions of {BATCH:,}", "rows/s", mine, theirs, 1)
         rng.shuffle(rows)
         for what, reads in (("point reads", (ours.get, peer.get)), ("index lookups", (ours.look_up, peer.look_up))):
             if any(read(rows[0]) is None for read in reads):

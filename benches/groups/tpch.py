@@ -27,7 +27,7 @@ def _load(data: Lineitem, rounds: int) -> Iterator[Row]:
         rows, size = db.scan(db.table("lineitem")).count(), median([node.bytes for node in db.status().nodes])
     ours, theirs = ([rows / seconds for seconds in column] for column in zip(*times, strict=True))
     what, ratio = "load of lineitem from Parquet, six copies against one", paired_ratio(ours, theirs)
-    yield Row(GROUP, what, median(ours), "rows/s", "DuckDB", median(theirs), ratio, Budget(">=", 0.8))
+    yield Row(GROUP, what, median(ours), "rows/s", "DuckDB", median(theirs), ratio, Budget(">=", 0.8), headline=True)
     what, peer = "size of lineitem per row and copy", data.duck_file.stat().st_size
     yield Row(GROUP, what, size / rows, "B", "DuckDB", peer / rows, size / peer, Budget("<=", 1.2))
 

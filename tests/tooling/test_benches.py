@@ -147,7 +147,7 @@ def test_a_table_of_the_page_names_its_usual_peer_once_and_marks_unmet_targets()
 
 
 def test_a_run_without_the_headline_figures_changes_no_document(checkout, monkeypatch):
-    with pytest.raises(ValueError, match="needs figures from random_keys, tpch"):
+    with pytest.raises(ValueError, match="needs figures from tpch"):
         publish_run(checkout, monkeypatch, "--only", "commit,shared")
     assert all((checkout / path).read_text() == (ROOT / path).read_text() for path in (publish.PAGE, publish.README))
 
