@@ -224,7 +224,7 @@ with au.open(sys.argv[1], tls=sys.argv[2], shared=True, lease={PATIENCE_S}):
     heir.stdout.readline()
     heir.send_signal(signal.SIGSTOP)
     owner.close()
-    with pytest.raises(ex.AlreadyOpen, match="about to take over"):
+    with pytest.raises(ex.AlreadyOpen, match=r"cannot drop .* it is open"):
         au.drop_cluster(cluster.url, tls=cluster.tls, name=cluster.url.rpartition("/")[2], skip_final_snapshot=True)
     heir.send_signal(signal.SIGCONT)
     assert keys(cluster.open(shared=True)) == [0, 1, 2]

@@ -18,7 +18,7 @@ from aurora_engine._util.arguments import cluster_place
 from aurora_engine._util.paths import location
 from aurora_engine._util.urls import is_url
 from aurora_engine.cluster.open import open as open_cluster
-from aurora_engine.exceptions import InvalidOption
+from aurora_engine.exceptions import AlreadyOpen, InvalidOption
 
 OF_NODE = re.compile(
     r"(identity|state|creating)(\.new)?|layers(\.list)?|blobs|log|manifest(-\d+|\.tmp)|\.damaged-\d+",
@@ -104,15 +104,22 @@ def _drop_distributed(
     url: str, tls: str, final_snapshot: str | os.PathLike[str] | None, *, skip_final_snapshot: bool
 ) -> Path | None:
     kept = None if final_snapshot is None else Path(location(final_snapshot)).resolve()
-    if kept is not None:
-        with open_cluster(url, tls=tls, create=False) as db:
-            db.clone(kept).close()
-    elif not skip_final_snapshot:
+    if kept is None and not skip_final_snapshot:
         message = (
             "the final snapshot of a distributed cluster has no default; pass final_snapshot or skip_final_snapshot"
         )
         raise InvalidOption(message, option="final_snapshot", expected="a new directory", got=None)
-    if left := drop_distributed(url, tls):
+    try:
+        if kept is not None:
+            with open_cluster(url, tls=tls, create=False) as db:
+                db.clone(kept).close()
+        left = drop_distributed(url, tls)
+    except AlreadyOpen as error:
+        message = (
+            f"cannot drop {url}: it is open; stop its SQL servers and close all handles, but leave the nodes running"
+        )
+        raise AlreadyOpen(message, path=error.path, pid=error.pid) from error
+    if left:
         message = f"the cluster is dropped, but {', '.join(left)} did not answer; empty the node directories there"
         warnings.warn(message, RuntimeWarning, stacklevel=3)
     return kept

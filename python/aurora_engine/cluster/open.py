@@ -122,7 +122,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         direct_commits: In a distributed, shared cluster: send this process's commits to the six nodes itself, once the
             owner has numbered them. That takes traffic off the owner's network, and adds a hop to each commit.
         share_queries: In a distributed, shared cluster: divide this process's large queries among the replicas. Each
-            merges the nodes' results for its share. It needs two replicas or more.
+            merges the nodes' results for its share. It needs two replicas, and about 128 MB to scan.
         takeover: Terminate the process that has the directory open, wait for it to exit, then open the cluster. In a
             shared cluster: terminate an owner whenever it has been unresponsive for a ``lease``. In a distributed
             cluster: fence that process instead of terminating it.

@@ -45,7 +45,8 @@ def shared_options(
     for option, flag in (("direct_commits", direct_commits), ("share_queries", share_queries)):
         check_flag(option, flag)
         if flag and not (shared and is_distributed):
-            message = f"option {option} applies to an instance of a distributed cluster; pass its URL and shared=True"
+            remedy = "also pass shared=True" if is_distributed else "leave it out"
+            message = f"option {option} applies to an instance of a distributed cluster; {remedy}"
             raise InvalidOption(message, option=option, expected="an aurora:// URL and shared=True", got=flag)
     if not shared:
         for option, value in given.items():
