@@ -91,6 +91,7 @@ def main(argv: list[str] | None = None) -> int:
     args = arguments(argv)
     sizes = {name: getattr(args, name) for name in SIZES}
     args.data.mkdir(parents=True, exist_ok=True)
+    options = {"command": command(args), "only": args.only, **sizes}
     rows: list[Row] = []
     for name in args.groups:
         folder = Path(tempfile.mkdtemp(prefix=f"{name}-", dir=args.data))
@@ -100,10 +101,11 @@ def main(argv: list[str] | None = None) -> int:
             shutil.rmtree(folder, ignore_errors=True)
             # The next group must not wait for the disk to free this one's files.
             os.sync()
+        # A run that is interrupted keeps the figures that it has.
+        report.write(args.out, rows, report.environment(args.data), options)
     print(report.table(rows))
     notes = [f"- {row.what}: {row.note}" for row in rows if row.note]
     print("\n".join(["", *notes, "", report.summary(rows)]))
-    report.write(args.out, rows, report.environment(args.data), {"command": command(args), "only": args.only, **sizes})
     if args.publish:
         try:
             publish.publish(args.out)
