@@ -47,20 +47,34 @@ EMBEDDED_ONLY = {
     "test_a_process_that_is_killed_in_the_middle_of_a_build_leaves_nothing_of_it",
     "test_what_does_not_fit_into_memory_is_sorted_in_files_that_are_gone",
     "test_kill_in_the_middle",
+    "test_changes_of_a_definition_survive_kills",
     "test_a_dropped_cluster_leaves_a_final_snapshot",
     # They clone into a directory or into memory, which only the owner can.
     "test_a_clone_goes_its_own_way",
+    "test_a_clone_of_the_past_reuses_no_value",
     "test_a_moment_that_a_backtrack_has_left",
     "test_on_disk",
     "test_changes_and_preview",
     "test_for_asyncio",
     "test_a_clone_in_memory_has_clones_of_what_was_loaded",
     "test_a_clone_in_memory_outlives_the_directory_of_its_source",
-    # They expect a transaction to begin without a wait.
+    # They expect a transaction or a statement to begin without a wait.
     "test_a_transaction_without_a_loop_still_answers",
     "test_a_held_error_needs_no_thread",
     "test_waiting_transactions_get_the_lock_in_their_order",
-    # It would start six nodes for each of its many examples.
+    "test_a_cancelled_wait_gives_its_place_up",
+    "test_an_index_is_read_by_column_from_everywhere",
+    "test_two_that_wait_for_each_other_for_unique_values_are_a_deadlock",
+    # They create a table in the embedded cluster of their module, so they can run only once.
+    "test_long_values_are_fetched",
+    "test_pages_of_an_earlier_definition",
+    "test_aggregates_whose_steps_are_larger_than_their_results",
+    # It injects a fault into the nodes' disks.
+    "test_nobody_is_told_that_nothing_happened_when_something_did",
+    # They would start six nodes for each of their many examples.
+    "test_an_index_is_read_by_condition_columns_and_limit",
+    "test_index_and_table_agree",
+    "test_loads_do_what_a_dict_does",
     "test_calls_in_any_order_do_what_a_dict_does",
 }
 

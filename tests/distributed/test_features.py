@@ -139,7 +139,7 @@ def test_commits_and_reads_survive_slow_and_lossy_links(cluster: Deployment) -> 
 
 
 def test_what_needs_the_nodes_in_this_process_is_refused(cluster: Deployment, tmp_path) -> None:
-    with pytest.raises(ex.NotACluster, match="a name that etcd does not know"):
+    with pytest.raises(ex.NotACluster, match="a name that has no manifest in etcd"):
         cluster.open(create=False)
     unsupported = {"tails": True, "wal": "zone", "salvage": True}
     for option, value in unsupported.items():

@@ -66,6 +66,8 @@ def test_four_writers_read_each_others_writes_and_share_locks(cluster: Deploymen
         cluster.open()
 
     assert writers[3].failover("replica-1").target == "replica-1"
+    # The others may reach the new owner a moment before its own handle does.
+    assert eventually(lambda: replica._own_instance()[1])
     insert(replica, range(12, 13))
     insert(writers[0], range(13, 14))
     assert keys(reader) == list(range(14))

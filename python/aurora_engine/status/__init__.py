@@ -146,6 +146,11 @@ class InstanceStatus:
     direct_bytes: int = 0
     """The bytes of loads and commits that it has sent to storage servers while another process was the owner."""
 
+    def __setstate__(self, state: list[Any]) -> None:
+        # The pickles of release 1 end before `direct_bytes`.
+        for field, value in zip(fields(self), [*state, 0], strict=False):
+            object.__setattr__(self, field.name, value)
+
 
 @dataclass(frozen=True, slots=True)
 class Event:
