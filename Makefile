@@ -237,6 +237,7 @@ NO_MICROMAMBA := MySQL 8 is installed with micromamba, which is not on PATH; ins
 .PHONY: mariadb
 mariadb: ## Install Debian's MariaDB, the peer of the MySQL benchmarks, and sysbench, if they are missing
 	@PATH="$$PATH:/usr/sbin" command -v mariadbd >/dev/null || $(call APT_INSTALL,mariadb-server-core)
+	@command -v my_print_defaults >/dev/null || $(call APT_INSTALL,mariadb-client-core)
 	@command -v sysbench >/dev/null || $(call APT_INSTALL,sysbench)
 
 .PHONY: etcd

@@ -8,11 +8,14 @@ from __future__ import annotations
 import argparse
 from collections import Counter
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from benches import report
 from benches.groups import GROUPS, HEADLINE_GROUPS, SECTIONS
 from benches.report import HEADER, ROOT, Row
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 PAGE = Path("docs/reference/benchmarks.md")
 README = Path("README.md")
@@ -55,12 +58,14 @@ def _machine(env: dict[str, Any]) -> str:
     return f"{env['cores']} cores of {env['cpu']}, with all files on one {env['filesystem']} file system"
 
 
-def results(rows: list[Row], env: dict[str, Any], command: str) -> str:
+def results(rows: list[Row], env: dict[str, Any], command: str, resumed: Sequence[str] = ()) -> str:
     """Return the generated part of the benchmark page."""
     names = {"kernel": "Linux", "python": "Python", "sqlite": "SQLite", "duckdb": "DuckDB"}
     versions = ", ".join(f"{name} {env[key]}" for key, name in names.items() if env.get(key))
     parts = [f"All figures come from one run on {_machine(env)}{f' ({versions})' if versions else ''}:"]
     parts.append(f"```console\n$ {command}\n```")
+    if resumed:
+        parts.append(f"The run was resumed with `--resume` for {', '.join(f'`{group}`' for group in resumed)}.")
     measured = {row.group for row in rows}
     if absent := [f"`{group}`" for group in GROUPS if group not in measured]:
         parts.append(f"The run did not include these groups, so they have no figures here: {', '.join(absent)}.")
@@ -97,7 +102,8 @@ def publish(saved: Path, root: Path = ROOT) -> None:
     """Rewrite both documents from a saved report, or neither of them."""
     rows, env, options = report.read(saved)
     check_groups({row.group for row in rows if row.headline})
-    texts = {root / PAGE: results(rows, env, options["command"]), root / README: headlines(rows, env)}
+    page = results(rows, env, options["command"], options.get("resumed", ()))
+    texts = {root / PAGE: page, root / README: headlines(rows, env)}
     documents = {path: put_into(path.read_text(), text) for path, text in texts.items()}
     for path, document in documents.items():
         path.write_text(document)

@@ -52,6 +52,9 @@ def arguments(argv: list[str] | None = None) -> argparse.Namespace:
         action=argparse.BooleanOptionalAction,
         help=f"replace all figures in {publish.PAGE} and {publish.README} (default: only after a run of all groups)",
     )
+    parser.add_argument(
+        "--resume", action="store_true", help="keep the groups that a saved report of this run completed"
+    )
     parser.add_argument("--strict", action="store_true", help="exit with 1 if a target is missed")
     args = parser.parse_args(argv)
     try:
@@ -86,14 +89,25 @@ def run_group(name: str, context: Context) -> list[Row]:
     return rows
 
 
+def completed(saved: Path, command: str) -> list[Row]:
+    """Return the rows of the groups that did not fail in a saved report of this command."""
+    rows, _, options = report.read(saved)
+    if options["command"] != command:
+        raise SystemExit(f"{saved} is the report of `{options['command']}`; resume it with the same flags")
+    failed = {row.group for row in rows if row.ours is None}
+    return [row for row in rows if row.group not in failed]
+
+
 def main(argv: list[str] | None = None) -> int:
     """Run the selected groups, print the table, save the report and publish it."""
     args = arguments(argv)
     sizes = {name: getattr(args, name) for name in SIZES}
     args.data.mkdir(parents=True, exist_ok=True)
     options = {"command": command(args), "only": args.only, **sizes}
-    rows: list[Row] = []
-    for name in args.groups:
+    rows = completed(args.out, command(args)) if args.resume else []
+    due = [name for name in args.groups if all(row.group != name for row in rows)]
+    options["resumed"] = due if args.resume else []
+    for name in due:
         folder = Path(tempfile.mkdtemp(prefix=f"{name}-", dir=args.data))
         try:
             rows += run_group(name, Context(folder, **sizes))

@@ -126,6 +126,20 @@ def test_a_published_run_replaces_every_figure_and_names_the_groups_it_lacks(che
     assert page.count(publish.MARKS[0]) == readme.count(publish.MARKS[0]) == 1
 
 
+def test_a_resumed_run_repeats_only_what_failed_and_says_so(checkout, monkeypatch):
+    publish_run(checkout, monkeypatch)
+    rows, env, options = report.read(checkout / "report.json")
+    kept = [
+        row(group=it.group, what="kept", headline=it.headline, ours=None if it.group == "clone" else 1) for it in rows
+    ]
+    report.write(checkout / "report.json", kept, env, options)
+    page, _ = publish_run(checkout, monkeypatch, "--resume")
+    assert [name for name in GROUPS if f"|{name} row|" in page] == ["clone"]
+    assert "resumed with `--resume` for `clone`." in page
+    with pytest.raises(SystemExit, match="resume it with the same flags"):
+        publish_run(checkout, monkeypatch, "--resume", "--rounds", "1")
+
+
 def test_a_table_of_the_page_names_its_usual_peer_once_and_marks_unmet_targets():
     rows = [
         row(group="reads", what="a", budget=Budget("<=", 0.6)),
