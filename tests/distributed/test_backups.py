@@ -6,6 +6,7 @@ import datetime as dt
 import shutil
 import signal
 import sys
+import warnings
 from functools import partial
 from pathlib import Path
 
@@ -209,6 +210,17 @@ def test_a_drop_that_reaches_no_node_can_be_repeated(cluster: Deployment) -> Non
         cluster.open()
     drop(skip_final_snapshot=True)
     assert [node["state"] for node in cluster.survey()["nodes"] if node["node"] is not None] == []
+
+
+def test_a_drop_finds_nodes_at_new_addresses(cluster: Deployment) -> None:
+    cluster.open().close()
+    cluster.kill(*NAMES)
+    cluster.start(*NAMES, moved=True)
+    with warnings.catch_warnings(action="error", category=RuntimeWarning):
+        au.drop_cluster(cluster.url, tls=cluster.tls, name=cluster.url.rpartition("/")[2], skip_final_snapshot=True)
+    assert not [file for name in NAMES for file in (cluster.directory / name).glob("*/*")]
+    with pytest.raises(ex.NotACluster):
+        cluster.open(create=False)
 
 
 def test_a_drop_is_refused_while_an_instance_is_about_to_take_over(cluster: Deployment) -> None:

@@ -38,8 +38,10 @@ impl Remote {
         }
         store.cas(manifest.version, &mark_dropped(&manifest))?;
         self.list_servers()?;
-        let members = self.routes_of(&manifest);
+        // This connects to the manifest's addresses. Only the reports tell which nodes have moved to another.
+        self.routes_of(&manifest);
         self.probe(|_| false);
+        let members = self.routes_of(&manifest);
         // A node that was replaced or drained has files of the volume too.
         let mut left: BTreeSet<String> = members
             .iter()
