@@ -258,12 +258,11 @@ impl Servers<'_> {
                 .max())
             .unwrap_or_default(),
         };
-        let mut groups: BTreeMap<_, _> =
-            groups.iter().map(|pg| (*pg, (self.locate)(*pg))).collect();
+        let groups: BTreeMap<_, _> = groups.iter().map(|pg| (*pg, (self.locate)(*pg))).collect();
         let task = |parts: &[UsedPages]| {
             let (segment, turn) = place(self.geometry, &parts[0]);
             let pg = PgId(segment as u32);
-            let (members, _) = *groups.entry(pg).or_insert_with(|| (self.locate)(pg));
+            let (members, _) = groups[&pg];
             let mut unasked: VecDeque<NodeId> = members.iter().collect();
             // With small segments many groups have the same turn.
             unasked.rotate_left((turn + segment) as usize % members.len().max(1));
