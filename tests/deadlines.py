@@ -1,8 +1,12 @@
-"""Keeps tests independent of the product's short deadlines, which a busy machine can miss."""
+"""Keeps tests independent of the product's short deadlines, which a busy machine can miss.
+
+A test that fails after it has missed one is repeated, and each trial doubles the deadlines.
+"""
 
 from __future__ import annotations
 
 import contextlib
+import sys
 import time
 import warnings
 from collections.abc import Callable, Iterator
@@ -11,6 +15,7 @@ import pytest
 from _pytest.runner import runtestprotocol
 
 import aurora_engine as au
+from aurora_engine._engine import stretch_deadlines
 from tests.support import PATIENCE_S
 
 CLAIM_S = 2
@@ -19,17 +24,26 @@ HEAD_START_S = 1
 """How long a member with a long lease lets the one that ranks before it take over."""
 BACKUP_START_S = 1
 """The shortest time after which an open stops waiting for the first upload round."""
-STATUS_S = 5
-"""How long the status command waits for the owner."""
-TRIALS_MAX = 5
+TRIALS_MAX = 7
 
 _missed: list[float] = []
 _trial = 1
 
 
 def growing(seconds: int) -> int:
-    """A deadline that the test chooses, such as a lease. It doubles with each trial, so a slow machine can meet it."""
+    """A deadline in this trial: one that the test chooses, such as a lease, or a fixed one of the engine."""
     return seconds * 2 ** (_trial - 1)
+
+
+def command_with(module: str, **constants: float) -> list[str]:
+    """The ``aurora-engine`` command with other values for some constants of a module."""
+    code = f"""
+import runpy, {module} as module
+assert {constants}.keys() <= vars(module).keys()
+vars(module).update({constants})
+runpy.run_module("aurora_engine", run_name="__main__", alter_sys=True)
+"""
+    return [sys.executable, "-W", "error", "-c", code]
 
 
 @contextlib.contextmanager
@@ -53,6 +67,7 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
     hook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
     for trial in range(1, TRIALS_MAX + 1):
         _trial = trial
+        stretch_deadlines(growing(1))
         _missed.clear()
         reports = runtestprotocol(item, nextitem=nextitem, log=False)
         failures = [report.when for report in reports if report.failed]

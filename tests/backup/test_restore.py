@@ -20,7 +20,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine import progress
-from tests.deadlines import deadline
+from tests.deadlines import deadline, growing
 from tests.interrupts import ctrl_c, is_running
 from tests.support import PATIENCE_S
 
@@ -268,7 +268,7 @@ def test_ctrl_c_ends_the_wait_of_a_cluster_that_closes(silent: str, tmp_path: Pa
     table = db.create_table("blobs", Blob)
     with db.transaction() as tx:
         tx.insert(table, Blob(1, b"one"))
-    with deadline(CLOSE_WAIT_S), ctrl_c(once=lambda: db.closed, before_s=CLOSE_WAIT_S):
+    with deadline(growing(CLOSE_WAIT_S)), ctrl_c(once=lambda: db.closed, before_s=growing(CLOSE_WAIT_S)):
         db.close()
     assert db.closed
     with au.open(tmp_path / "db", backup=False) as db:

@@ -11,13 +11,15 @@ import sys
 import tempfile
 import urllib.error
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 import psycopg
 
 from tests.support import PATIENCE_S, eventually
+
+PROGRAM = (sys.executable, "-W", "error", "-m", "aurora_engine")
 
 
 def connect(url: str, **options: Any) -> psycopg.Connection:
@@ -86,11 +88,13 @@ class Served:
 
 
 @contextlib.contextmanager
-def serving(directory: Path, *flags: str, password: str | None = None) -> Iterator[Served]:
+def serving(
+    directory: Path, *flags: str, password: str | None = None, program: Sequence[str] = PROGRAM
+) -> Iterator[Served]:
     environment = {name: value for name, value in os.environ.items() if name != "AURORA_PASSWORD"}
     if password is not None:
         environment["AURORA_PASSWORD"] = password
-    command = [sys.executable, "-W", "error", "-m", "aurora_engine", "serve", directory, "--json", "--pg-port", "0"]
+    command = [*program, "serve", directory, "--json", "--pg-port", "0"]
     with (
         tempfile.NamedTemporaryFile(dir=directory.parent) as log,
         subprocess.Popen([*command, *flags], stdout=subprocess.PIPE, stderr=log, env=environment, text=True) as process,

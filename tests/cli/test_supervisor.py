@@ -13,9 +13,10 @@ from concurrent.futures import ThreadPoolExecutor, wait
 import psycopg
 import pytest
 
+from aurora_engine._supervisor import supervisor
 from aurora_engine.cli import main
 from tests.cli.serving import ask, connect, get, has_exited, serving
-from tests.deadlines import deadline
+from tests.deadlines import command_with, deadline, growing
 from tests.sql.postgres import NOT_INSTALLED, find_programs
 from tests.support import PATIENCE_S, QUICK, eventually
 
@@ -101,14 +102,17 @@ def test_the_first_connection_after_a_kill_reaches_the_new_writer(served):
 @pytest.mark.slow
 @pytest.mark.crash
 @pytest.mark.skipif(QUICK, reason="runs in the full tier")
-def test_a_writer_that_hangs_is_unhealthy_and_then_replaced(served):
-    old = served.instances(*ROLES)[0]
-    os.kill(old["pid"], signal.SIGSTOP)
-    with deadline(15):
-        assert get(f"{served.http_url}/health")[0] == 503
-    with deadline(30):
-        assert ask(served.url, IS_REPLICA) is False
-    assert has_exited(old["pid"])
+def test_a_writer_that_hangs_is_unhealthy_and_then_replaced(tmp_path):
+    pings = growing(supervisor._UNANSWERED_PINGS_MAX)
+    program = command_with(supervisor.__name__, _UNANSWERED_PINGS_MAX=pings, _HOLD_S=growing(supervisor._HOLD_S))
+    with serving(tmp_path / "cluster", "--replicas", "2", "--trust", "--http-port", "0", program=program) as served:
+        old = served.instances(*ROLES)[0]
+        os.kill(old["pid"], signal.SIGSTOP)
+        with deadline(pings * supervisor._PING_S):
+            assert get(f"{served.http_url}/health")[0] == 503
+        with deadline(growing(supervisor._HOLD_S)):
+            assert ask(served.url, IS_REPLICA) is False
+        assert has_exited(old["pid"])
 
 
 def test_the_reader_endpoint_passes_over_a_replica_that_hangs(served):

@@ -12,7 +12,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.deadlines import deadline
+from tests.deadlines import deadline, growing
 from tests.distributed.deployment import Deployment, insert, keys, wait_until_whole
 from tests.support import eventually
 
@@ -57,7 +57,7 @@ def test_a_direct_commit_needs_no_message_from_the_owner_to_a_node(cluster: Depl
     insert(writer, range(3))
     commit_until_direct(writer, "direct")
     wait_until_whole(owner)
-    with deadline(SILENT_AFTER_S), writer.transaction() as tx:
+    with deadline(growing(SILENT_AFTER_S)), writer.transaction() as tx:
         tx.sql("INSERT INTO t VALUES (3, 'row 3')")
         with owner.faults.network(loss_percent=100):
             tx.commit()

@@ -23,6 +23,7 @@ from pathlib import Path
 from typing import Any, Self
 
 import aurora_engine as au
+from tests.deadlines import growing
 from tests.support import PATIENCE_S, eventually
 
 SHORT_LEASE_S = 1
@@ -239,7 +240,7 @@ class Processes:
 
     def __enter__(self) -> Self:
         self._leader = self._template.fork(self)
-        self._leader.run("os.setpgid(0, 0)")
+        self._leader.run(f"os.setpgid(0, 0); au._engine.stretch_deadlines({growing(1)})")
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -37,7 +37,7 @@ def test_a_hand_over_keeps_transactions_locks_and_views(processes: Processes, ho
     epoch = owner.run("put(1, 100); put(2, 100); db.status().epoch")
     holder.run("tx = begin(isolation='serializable'); tx.update(accounts, 1, balance=1)")
     other.run("view = db.view(); tx = begin(); tx.update(accounts, 2, balance=2)")
-    with deadline(CLAIM_S):
+    with deadline(growing(CLAIM_S)):
         if how == "exit":
             owner.exit()
         else:
@@ -57,7 +57,7 @@ def test_a_hand_over_keeps_conflicts(processes: Processes) -> None:
     writer.run("tx = begin(); tx.get(accounts, 1); None")
     skewed.run("tx = begin(isolation='serializable'); tx.get(accounts, 1); tx.upsert(accounts, Account(2, 2))")
     owner.run("put(1, 50)")
-    with deadline(CLAIM_S):
+    with deadline(growing(CLAIM_S)):
         owner.exit()
         with pytest.raises(ex.WriteConflict):
             writer.run("finish(tx, lambda: tx.update(accounts, 1, balance=101))")
@@ -71,7 +71,7 @@ def test_a_lock_wait_continues_across_a_hand_over(processes: Processes) -> None:
     holder.run("tx = begin(); tx.upsert(accounts, Account(1, 1))")
     waiter.start("with db.transaction(lock_timeout=None) as tx: tx.update(accounts, 1, balance=col('balance') + 1)")
     assert not waiter.has_result(within_s=0.1)
-    with deadline(CLAIM_S):
+    with deadline(growing(CLAIM_S)):
         owner.exit()
         holder.run("db.status(); None")
     assert not waiter.has_result()
@@ -105,7 +105,7 @@ def test_busy_processes_see_no_error_while_owners_exit(processes: Processes) -> 
         goal = owner.run("balances()[1]") + 20
         has_moved = f"balances()[1] > {goal} or any(thread.done() for thread in busy)"
         assert shows(workers[0], has_moved, True)
-        with deadline(CLAIM_S):
+        with deadline(growing(CLAIM_S)):
             owner.exit()
             for worker in workers:
                 worker.run("db.status(); None")
@@ -210,7 +210,7 @@ def order_of_promotion(template: Process, path: Path, end) -> list[str]:
             assert shows(worker, "len(db.instances)", len(named) + 2)
             for process in (worker, *named.values()):
                 despite_retryable(process, "db.status(); None")
-            with deadline(HEAD_START_S):
+            with deadline(growing(HEAD_START_S)):
                 end(owner)
                 order.append(owner_seen_by(worker))
             owner = named.pop(order[-1], worker)

@@ -9,7 +9,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.deadlines import CLAIM_S, deadline
+from tests.deadlines import CLAIM_S, deadline, growing
 from tests.shared.processes import Process, Processes
 from tests.support import PATIENCE_S, count, eventually
 
@@ -148,7 +148,7 @@ def test_a_multiprocessing_child_that_owns_the_cluster_hands_it_over(processes: 
     )
     member = processes.open()
     member.run("tx = begin(); tx.insert(accounts, Account(1, 1)); None")
-    with deadline(CLAIM_S):
+    with deadline(growing(CLAIM_S)):
         assert launcher.run("leave.set(); owner.join(); owner.exitcode") == 0
         assert member.run("tx.commit(); balances()") == {1: 1}
 

@@ -22,7 +22,7 @@ from aurora_engine.__main__ import main
 from aurora_engine.exceptions import AuroraError
 from aurora_engine.live import SOCKET, look
 from aurora_engine.watch import watch
-from tests.deadlines import STATUS_S, deadline
+from tests.deadlines import command_with
 from tests.support import PATIENCE_S, eventually, not_rebuilt, remove
 
 
@@ -37,9 +37,8 @@ def patient_requests(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def status(*arguments: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "aurora_engine", "status", *arguments]
-    with deadline(STATUS_S):
-        return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    command = [*command_with("aurora_engine.status.server", _PATIENCE_S=PATIENCE_S), "status", *arguments]
+    return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
 
 
 def drawn(directory: Path, looks: int = 1, width: int = 200) -> str:

@@ -14,6 +14,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from aurora_engine._engine import lock_waiters
 from tests.support import PATIENCE_S, eventually
 
 
@@ -70,9 +71,9 @@ class Threads:
             raise self._errors[0]
 
 
-def stands_in_line(tx: au.Transaction) -> Callable[[], bool]:
-    """Whether a transaction is inside an operation, which here means that it waits for a lock."""
-    return lambda: "in use by another thread" in repr(tx)
+def have_queued(db: au.Cluster, count: int = 1) -> bool:
+    """Waits until so many transactions wait for a lock."""
+    return eventually(lambda: lock_waiters(db) == count)
 
 
 def test_waiting_transactions_get_the_lock_in_their_order(db: au.Cluster, accounts: au.Table[Account]) -> None:
@@ -93,7 +94,7 @@ def test_waiting_transactions_get_the_lock_in_their_order(db: au.Cluster, accoun
                     tx.update(accounts, 1, balance=number + 1)
 
             threads.start(work)
-            assert eventually(stands_in_line(waiting))
+            assert have_queued(db, number + 1)
     threads.join()
     assert order == [0, 1, 2, 3, 4]
 
@@ -197,7 +198,7 @@ def test_a_deadlock_names_its_circle(db: au.Cluster, accounts: au.Table[Account]
 
         threads.start(work)
         locked.wait(timeout=PATIENCE_S)
-        assert eventually(stands_in_line(first))
+        assert have_queued(db)
         with pytest.raises(ex.Deadlock) as caught:
             second.update(accounts, 1, balance=0)
         a, b = first.id, second.id
@@ -431,7 +432,7 @@ def test_closing_the_cluster_ends_every_wait(db: au.Cluster, accounts: au.Table[
 
     registered = threading.Event()
     threads.start(block)
-    assert eventually(stands_in_line(waiting))
+    assert have_queued(db)
     threads.start(lambda: asyncio.run(wait()))
     registered.wait(timeout=PATIENCE_S)
     db.close()
@@ -624,7 +625,7 @@ def test_at_read_committed_a_unique_value_is_waited_for_and_then_a_duplicate() -
                     tx.upsert(coded, Coded(3, None))
 
             threads.start(work)
-            assert eventually(stands_in_line(second))
+            assert have_queued(db)
             getattr(first, ending)()
             threads.join()
             if ending == "commit":
@@ -652,7 +653,7 @@ def test_two_that_wait_for_each_other_for_unique_values_are_a_deadlock() -> None
                 first.insert(coded, Coded(3, "two"))
 
             threads.start(work)
-            assert eventually(stands_in_line(first))
+            assert have_queued(db)
             with pytest.raises(ex.Deadlock, match=r'coded\.by_code.*"two"|coded\.by_code.*"one"'):
                 second.insert(coded, Coded(4, "one"))
             second.rollback()
@@ -696,6 +697,6 @@ def test_a_cascade_leaves_a_row_that_has_another_parent_by_then(db: au.Cluster) 
     with db.transaction() as tx:
         tx.update(children, 10, parent=2)
         threads.start(work)
-        assert eventually(stands_in_line(deleting))
+        assert have_queued(db)
     threads.join()
     assert [(row.id, row.parent) for row in db.scan(children)] == [(10, 2)]

@@ -32,6 +32,7 @@
 //! | `changes` | the change log and region replicas |
 //! | `server` | the PostgreSQL server |
 //! | `node` | the storage server of a distributed cluster |
+//! | `testing` | functions that only the tests call |
 
 mod aio;
 mod changes;
@@ -51,6 +52,7 @@ mod session;
 mod sql;
 mod statement;
 mod table;
+mod testing;
 mod transaction;
 
 use pyo3::prelude::*;
@@ -135,6 +137,8 @@ mod _engine {
     use super::table::handle::PyTable;
     #[pymodule_export]
     use super::table::index::PyIndex;
+    #[pymodule_export]
+    use super::testing::{lock_waiters, stretch_deadlines};
     #[pymodule_export]
     use super::transaction::blocking::Transaction;
     #[pymodule_export]

@@ -14,6 +14,7 @@ use crate::io::memory;
 use crate::meta::layout::NodePlacement;
 use crate::meta::placement::ALL_HOLD;
 use crate::meta::wal_layout::WalMode;
+use crate::util::deadline::stretched;
 use crate::util::text::plural;
 
 /// The longest window, as in Aurora [UG].
@@ -253,7 +254,7 @@ impl OpenOptions {
             replicas: 0,
             detection: DETECTION_DEFAULT,
             rebuild_after: REBUILD_AFTER_DEFAULT,
-            silent_after: SILENT_AFTER_DEFAULT,
+            silent_after: stretched(SILENT_AFTER_DEFAULT),
             replace_after: REPLACE_AFTER_DEFAULT,
             repair_across_zones: false,
             narrow_after: NARROW_AFTER_DEFAULT,

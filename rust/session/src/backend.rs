@@ -204,6 +204,10 @@ impl Backend {
         either!(self, it => it.wait_lock(wait, limit, interrupt))
     }
 
+    pub fn lock_waiters(&self) -> usize {
+        either!(self, it => it.lock_waiters())
+    }
+
     pub fn notify_lock(&self, wait: &LockWait, id: u64) {
         either!(self, it => it.notify_lock(wait, id));
     }

@@ -26,6 +26,7 @@ use crate::storage::Storage;
 use crate::storage::site::Site;
 use crate::timeline::Timeline;
 use crate::util::clock::wall_us;
+use crate::util::deadline::stretched;
 use crate::util::worker::Rounds;
 use crate::volume::EmbeddedVolume;
 
@@ -198,7 +199,8 @@ impl Backups {
         }
         self.closed_at.get_or_init(|| self.volume.vdl());
         // A failed upload does not fail the close: the commits are durable here, and the status reports it.
-        let waited = self.await_backup(options, CLOSE_WAIT, interrupt, |wait| wait.last_commits());
+        let limit = stretched(CLOSE_WAIT);
+        let waited = self.await_backup(options, limit, interrupt, |wait| wait.last_commits());
         !matches!(waited, Err(Error::Interrupted))
     }
 

@@ -158,6 +158,11 @@ impl Cluster {
         self.parts().instances.forget_lock(wait);
     }
 
+    /// How many transactions of this process wait for a lock.
+    pub fn lock_waiters(&self) -> usize {
+        self.parts().instances.locks.count()
+    }
+
     /// Has another instance write: `to`, or whom policy chooses. Planned, it waits for what is under way and loses nothing; forced,
     /// it asks nobody. Without a replica the writer is made anew.
     ///

@@ -51,10 +51,14 @@ impl LockWaiters {
         self.waiting.lock().remove(&txn).is_some()
     }
 
+    pub(crate) fn count(&self) -> usize {
+        self.waiting.lock().len()
+    }
+
     /// How long a thread sleeps before it looks for an interrupt. Thousands that woke at the usual rate would leave the
     /// lock holders no CPU time.
     pub(crate) fn poll_interval(&self) -> Duration {
-        INTERRUPT_EVERY.max(POLL_PER_WAITER * self.waiting.lock().len() as u32)
+        INTERRUPT_EVERY.max(POLL_PER_WAITER * self.count() as u32)
     }
 
     /// Ends every wait: the cluster closes.

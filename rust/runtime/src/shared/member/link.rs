@@ -24,6 +24,7 @@ use crate::shared::owner::Owner;
 use crate::shared::presence::Presence;
 use crate::shared::socket::{Outbox, POLL, malformed};
 use crate::util::clock::wall_us;
+use crate::util::deadline::stretched;
 
 const REPORT_EVERY: Duration = Duration::from_millis(100);
 /// Each rank lets the one before it take over for this part of a lease, within these bounds.
@@ -246,7 +247,7 @@ impl Core {
         let settings = self.link.lock().settings.clone();
         let is_closed = || self.check_open().is_err();
         let rank_delay = settings.lease() / RANK_DELAY_LEASE_PART;
-        let head_start = rank_delay.clamp(RANK_DELAY.0, RANK_DELAY.1) * rank;
+        let head_start = stretched(rank_delay.clamp(RANK_DELAY.0, RANK_DELAY.1)) * rank;
         // Ranks count from the release of the lock: a large process takes long to die.
         let mut free_since = None;
         // This process's new sequencer, which gets the member's cached pages [19].

@@ -143,6 +143,11 @@ impl Member {
         }
     }
 
+    /// See [`crate::Cluster::lock_waiters`].
+    pub fn lock_waiters(&self) -> usize {
+        self.core.lock_waiters.count()
+    }
+
     /// See [`crate::Cluster::notify_lock`].
     pub fn notify_lock(&self, wait: &LockWait, id: u64) {
         let core = &self.core;

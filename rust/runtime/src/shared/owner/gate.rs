@@ -4,6 +4,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
+use crate::util::deadline::stretched;
+
 /// A member that takes longer has died or is stopped. If it returns, its open transactions get a retryable error.
 const CLAIM_WITHIN: Duration = Duration::from_secs(2);
 
@@ -19,7 +21,7 @@ impl Gate {
         Gate {
             awaited: Mutex::new(holders),
             opened: Condvar::new(),
-            deadline: Instant::now() + CLAIM_WITHIN,
+            deadline: Instant::now() + stretched(CLAIM_WITHIN),
         }
     }
 
