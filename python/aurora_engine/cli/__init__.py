@@ -16,8 +16,8 @@ __all__ = ["main"]
 _NOT_DONE, _INTERRUPTED = 2, 130
 
 
-def main(arguments: Sequence[str] | None = None) -> int:
-    """Runs a command. Returns 0 on success, 1 for corruption or a failed statement, and 2 if it could not run."""
+def build_parser() -> argparse.ArgumentParser:
+    """The parser of all commands."""
     parser = argparse.ArgumentParser(
         prog="aurora-engine",
         description="Serve, query and operate aurora-engine clusters.",
@@ -27,7 +27,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     commands = parser.add_subparsers(required=True, metavar="command")
     for topic in (serve, sql, load, status, failover, time_travel, backup, regions, distributed):
         topic.add_commands(commands)
-    options = parser.parse_args(arguments)
+    return parser
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Runs a command. Returns 0 on success, 1 for corruption or a failed statement, and 2 if it could not run."""
+    options = build_parser().parse_args(arguments)
     try:
         return int(options.run(options))
     except (AuroraError, OSError) as error:
