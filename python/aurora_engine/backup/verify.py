@@ -44,7 +44,7 @@ def verify(
 
     Args:
         url: A backup (a path, ``file://`` or ``s3://bucket/prefix``), or the directory of a cluster or of one storage
-            node. The cluster must not be open.
+            node. The cluster, or the storage server, must not be running.
         key: The backup's 32-byte encryption key, or a function that returns it.
         at: The point in time at which to rebuild the tables: a commit, an LSN, a timezone-aware datetime, a snapshot or
             a snapshot name. Defaults to the latest commit.

@@ -8,6 +8,12 @@
     <cluster>/log/                        or one WAL that all of them share
     <cluster>/az1/node1/ … az3/node6/     a storage node each; there may be more than six
     <node>/log/                           the hot log of a node on a device of its own
+
+The directory of a storage server has one node::
+
+    <server>/volume                       the newest manifest that it has heard
+    <server>/wal/                         its WAL
+    <server>/store/                       the node
 """
 
 from __future__ import annotations
@@ -22,13 +28,16 @@ from typing import Final
 from aurora_engine.exceptions import AlreadyOpen, Damaged, NotACluster, RestoreIncomplete
 from aurora_engine.verifier.checked import Checks, Told
 from aurora_engine.verifier.contents import Contents
-from aurora_engine.verifier.damage import Problem, within
+from aurora_engine.verifier.damage import Problem, check, within
 from aurora_engine.verifier.hotlog import FILE_BYTES, ZONE_FILE_BYTES, HotLog, name_below, read_log
 from aurora_engine.verifier.manifest import PREFIX, Manifest, Node
 from aurora_engine.verifier.node import NodeDirectory
+from aurora_engine.verifier.nodefiles import read_identity
 
 _LOCK: Final = "owner.lock"
 _RESTORING: Final = "restoring"
+_VOLUME: Final = "volume"
+_STORE: Final = "store"
 _PLACES: Final = 7
 
 
@@ -36,17 +45,46 @@ class Directory:
     """A cluster, or one node of it. Every file is checked as it is opened.
 
     Args:
-        path: The directory of a cluster, or of a node.
+        path: The directory of a cluster, of one of its nodes, or of a storage server.
         checks: Where the results go.
         told: Told of progress.
     """
 
     def __init__(self, path: Path, checks: Checks, told: Told) -> None:
         self._checks = checks
-        found = _manifests(path)
+        self.is_node = (path / "identity").is_file() or (path / _VOLUME).is_file()
+        if (path / _VOLUME).is_file():
+            self._open_server(path)
+        else:
+            self._open_embedded(path, told)
+
+    def _open_server(self, path: Path) -> None:
+        self.home = path
+        with _nobody_has_it_open(path):
+            with within(_VOLUME):
+                self.manifest = Manifest.decode((path / _VOLUME).read_bytes())
+            identity = path / _STORE / "identity"
+            with within(f"{_STORE}/identity"):
+                check(identity.is_file(), "file (identity)", "none")
+                own = read_identity(identity.read_bytes()).node
+                listed = [node for node in self.manifest.nodes if node.id == own]
+                check(bool(listed), "a node that the manifest lists", f"node {own}")
+            log = self._read_log(path / "wal", [own], FILE_BYTES)
+            node = NodeDirectory(path / _STORE, _STORE, listed[0], manifest=self.manifest, log=log, checks=self._checks)
+            self.nodes = [node]
+        if log.groups < self.manifest.wal_groups and not log.problems:
+            self._checks.problems.append(
+                Problem("wal", None, f"{self.manifest.wal_groups} writes or more", f"{log.groups}")
+            )
+        with within(_VOLUME):
+            # The tables would be those of an older timeline.
+            expected = f"the manifest of epoch {node.installed} (let the node run until it has heard the writer)"
+            check(node.installed <= self.manifest.epoch, expected, f"epoch {self.manifest.epoch}")
+
+    def _open_embedded(self, path: Path, told: Told) -> None:
+        found, is_node = _manifests(path), self.is_node
         if not found:
             raise _not_one(path)
-        is_node = (path / "identity").is_file()
         self.manifest = max(found, key=lambda manifest: manifest.version)
         self.home, wanted = (_home_of(path, self.manifest) if is_node else path), self.manifest.nodes
         if is_node:

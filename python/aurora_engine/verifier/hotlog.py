@@ -48,6 +48,8 @@ class Entry(NamedTuple):
     kind: int
     nodes: frozenset[int]
     batch: Batch | None
+    installed: int
+    """The epoch that it installs, or 0."""
 
 
 class _Fragment(NamedTuple):
@@ -214,4 +216,5 @@ def _entries(body: bytes) -> Iterator[Entry]:
         if kind not in (_BATCH, _FENCE, _INSTALL, _ANEW):
             raise damaged("an entry of kind 1 to 4", kind, at)
         members = frozenset(node for node in range(64) if nodes >> node & 1)
-        yield Entry(kind, members, read_batch(content) if kind == _BATCH else None)
+        installed = Cursor(content, "an install").varint() if kind == _INSTALL else 0
+        yield Entry(kind, members, read_batch(content) if kind == _BATCH else None, installed)

@@ -88,6 +88,9 @@ class Manifest:
     tails: frozenset[int]
     is_spread: bool
     doubtful_times: list[DoubtfulTimes]
+    epoch: int
+    wal_groups: int
+    """In the copy that a storage server keeps: its WAL has had at least so many groups."""
 
     @classmethod
     def decode(cls, data: bytes) -> Manifest:
@@ -105,7 +108,7 @@ class Manifest:
     @classmethod
     def _body(cls, body: Postcard) -> Manifest:
         number = body.varint
-        cluster, version, _, _, _ = number(128), number(), number(), number(), number()
+        cluster, version, epoch, _, _ = number(128), number(), number(), number(), number()
         present, since_us = History.decode(body.sized()), body.zigzag()
         eras = [*body.many(lambda: _abandoned(body)), Era(present, since_us, None)]
         snapshots = body.many(lambda: _snapshot(body))
@@ -143,6 +146,8 @@ class Manifest:
             tails,
             is_spread,
             doubtful,
+            epoch,
+            int(settings.get("node.marks", "0").split()[0]),
         )
 
     @property

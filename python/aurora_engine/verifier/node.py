@@ -49,7 +49,8 @@ class NodeDirectory:
             self._file("state", "state", self._read_state)
         layers, blobs = self._layers(), self._open_blobs()
         recent = [record for batch in log.batches_of(node.id) for record in batch.records]
-        floor, floor_commit, _ = self._state
+        floor, floor_commit = self._state.floor, self._state.floor_commit
+        self.installed = max([self._state.installed, *(entry.installed for entry in log.entries)])
         self.contents = Contents(
             name=name,
             manifest=manifest,

@@ -41,6 +41,8 @@ class State(NamedTuple):
     floor_commit: Commit | None
     begun: frozenset[int] = frozenset()
     """The groups of which it has the beginning: a copy that is being filled has an SCL of 0."""
+    installed: int = 0
+    """The newest epoch that a copy has installed."""
 
 
 def read_identity(data: bytes) -> Identity:
@@ -59,9 +61,10 @@ def read_state(data: bytes) -> State:
     if number():
         commit = Commit(number(), number(), cursor.zigzag())
     histories = [History.decode(cursor.sized()) for _ in range(number())]
-    begun = set()
+    begun, newest = set(), 0
     for _ in range(number()):
-        group, _, _, _, history, scl, _ = (number() for _ in range(7))
+        group, _, _, installed, history, scl, _ = (number() for _ in range(7))
+        newest = max(newest, installed)
         if scl:
             begun.add(group)
         check(history < len(histories), f"a timeline index below {len(histories)}", history)
@@ -71,7 +74,7 @@ def read_state(data: bytes) -> State:
         for _ in range(number()):
             number(), number()
     cursor.end()
-    return State(floor, commit, frozenset(begun))
+    return State(floor, commit, frozenset(begun), newest)
 
 
 def read_layer_list(data: bytes) -> list[int]:

@@ -62,9 +62,13 @@ class Verification:
     def _open(self, key: Key, cluster: str | None) -> tuple[str, Source | None]:
         path = _local(self._url)
         if path is not None and not is_backup(path):
-            directory = Directory(path, self._checks, self._told)
+            try:
+                directory = Directory(path, self._checks, self._told)
+            except Damaged as error:
+                self._checks.problems.append(Problem.of(error))
+                return "node", None
             best, notes = directory.best()
-            if (path / "identity").is_file():
+            if directory.is_node:
                 self._notes += notes
                 return "node", best
             self._notes += [f"tables were rebuilt from node {best.name}", *notes] if best else notes
