@@ -43,7 +43,7 @@ export AURORA_TEST_TIER ?= quick
 ifeq ($(AURORA_TEST_TIER),quick)
 # Not exported: `make test-full` starts in this tier, and would hand the small counts to its steps.
 PROPTEST := PROPTEST_CASES=$(or $(PROPTEST_CASES),24) PROPTEST_RNG_SEED=$(or $(PROPTEST_RNG_SEED),1)
-SEEDS ?= 31
+SEEDS ?= 32
 SEEDS_BEYOND ?= 10
 else
 SEEDS ?= 200

@@ -100,7 +100,7 @@ def cluster_dir(tmp_path: Path) -> Path:
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     ways = ways_to_open(metafunc.definition.nodeid)
-    if len(ways) > 1 and "module_db" not in metafunc.fixturenames:
+    if len(ways) > 1 and {"module_db", "query_db"}.isdisjoint(metafunc.fixturenames):
         metafunc.parametrize("opened_as", ways, indirect=True)
 
 
@@ -115,6 +115,18 @@ def module_db(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
     with Storage(path) as storage:
         where = {"path": path} if request.param == "follower" else {"path": storage.url_for(path), "tls": storage.tls}
         with au.open(**where, shared=True, lease=PATIENCE_S), au.open(**where, shared=True) as db:
+            yield db
+
+
+@pytest.fixture(scope="module", params=["exclusive"] if QUICK else ["exclusive", "distributed"])
+def query_db(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[au.Cluster]:
+    """The same at the writer, which has parallel query and its counters."""
+    with Storage(tmp_path_factory.mktemp("queried")) as storage:
+        is_embedded = request.param == "exclusive"
+        where = (
+            {"memory": True} if is_embedded else {"path": storage.url_for(""), "tls": storage.tls, "lease": PATIENCE_S}
+        )
+        with au.open(**where) as db:
             yield db
 
 

@@ -65,10 +65,6 @@ EMBEDDED_ONLY = {
     "test_a_cancelled_wait_gives_its_place_up",
     "test_an_index_is_read_by_column_from_everywhere",
     "test_two_that_wait_for_each_other_for_unique_values_are_a_deadlock",
-    # They create a table in the embedded cluster of their module, so they can run only once.
-    "test_long_values_are_fetched",
-    "test_pages_of_an_earlier_definition",
-    "test_aggregates_whose_steps_are_larger_than_their_results",
     # It injects a fault into the nodes' disks.
     "test_nobody_is_told_that_nothing_happened_when_something_did",
     # They would start six nodes for each of their many examples.

@@ -9,6 +9,7 @@ The rules:
 - The crates below the runtime depend on nothing that brings randomness, clocks or an executor, and their code does not
   name the clock, threads, files or sockets of `std`. Clippy's `disallowed-methods` (clippy.toml) sees calls; this
   check sees imports, types and Cargo.toml.
+- The instances of the runtime reach the storage nodes only through `NodeLink`.
 - Every test file is compiled by some test program. The other rules do not apply to tests.
 
 Usage: tools/check_layers.py [ROOT]. It prints one line per violation and exits with 1 if there is any.
@@ -285,6 +286,19 @@ def check_modules(source_dir: Path, root: Path) -> Iterator[Violation]:
                 yield Violation(f"{where}:{line}", f"imports {used}, but `{target}` is above `{module[0]}`")
 
 
+INSTANCE_MODULES = ("scan_cache", "instance", "query", "load", "shared")
+_NODE_ACCESS = re.compile(r"\bcrate::node\b|\.(?:node|nodes|living|devices|with_copies)\(|\.store\.")
+
+
+def check_node_access(source_dir: Path, root: Path) -> Iterator[Violation]:
+    """Find code of an instance that touches a storage node in its own process."""
+    for path, code in shipped_sources(source_dir):
+        if path.relative_to(source_dir).parts[0] in INSTANCE_MODULES:
+            for match in _NODE_ACCESS.finditer(code):
+                where = f"{path.relative_to(root)}:{code.count(chr(10), 0, match.start()) + 1}"
+                yield Violation(where, f"`{match.group()}` reaches a storage node directly: go through NodeLink")
+
+
 _MODULE = re.compile(r'^(?:#\[path = "(.+)"\]\n)?(?:pub(?:\(\w+\))? )?mod (\w+);', re.MULTILINE)
 
 
@@ -317,6 +331,8 @@ def check(root: Path) -> list[Violation]:
         layer, source_dir = layer_of(package["name"]), Path(package["manifest_path"]).parent / "src"
         if layer in LAYERED:
             violations += check_modules(source_dir, root.resolve())
+        if layer == "runtime":
+            violations += check_node_access(source_dir, root.resolve())
         if layer in SHELLS:
             continue
         for path, code in shipped_sources(source_dir):

@@ -266,7 +266,10 @@ class Faults:
         return self.start(DiskFailure(node, percent), interval=interval)
 
     def disk_full(self, node: str | None = None, *, interval: dt.timedelta | None = None) -> Fault:
-        """Makes one node's disk full, or all disks. If all are full, commits raise ``DiskFull`` or wait for space."""
+        """Makes one node's disk full, or all disks. If all are full, commits raise ``DiskFull`` or wait for space.
+
+        A storage server whose disk is full stops answering instead.
+        """
         return self.start(DiskFull(node), interval=interval)
 
     def replica_failure(self, to: str | None = None, *, interval: dt.timedelta | None = None) -> Fault:

@@ -13,6 +13,7 @@ from pymysqlreplication.row_event import WriteRowsEvent
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from aurora_engine.verifier.manifest import Manifest
 from tests.binlog.peers import log_end, read_events
 from tests.distributed.deployment import Deployment, insert, keys, wait_for_event, wait_until_whole
 from tests.mysql.servers import serving
@@ -141,19 +142,14 @@ def test_commits_and_reads_survive_slow_and_lossy_links(cluster: Deployment) -> 
 def test_what_needs_the_nodes_in_this_process_is_refused(cluster: Deployment, tmp_path) -> None:
     with pytest.raises(ex.NotACluster, match="a name that has no manifest in etcd"):
         cluster.open(create=False)
-    unsupported = {"tails": True, "wal": "zone", "salvage": True}
+    unsupported = {"tails": True, "wal": "zone"}
     for option, value in unsupported.items():
         with pytest.raises(ex.InvalidOption, match=f"option {option}: .*does not support"):
             cluster.open(**{option: value})
     db = cluster.open(region="north")
     insert(db, range(1))
-    calls = [
-        lambda: db.faults.disk_full("az1").__enter__(),
-        lambda: db.create_region_replica(tmp_path / "replica", region="south"),
-    ]
-    for call in calls:
-        with pytest.raises(ex.InvalidOption, match="distributed cluster"):
-            call()
+    with pytest.raises(ex.InvalidOption, match="distributed cluster"):
+        db.create_region_replica(tmp_path / "replica", region="south")
     db.close()
     with pytest.raises(ex.RegionMismatch):
         cluster.open(region="south")
@@ -188,3 +184,31 @@ def test_bad_certificates_are_refused_before_anything_is_reached(tmp_path, monke
     with pytest.raises(ex.InvalidOption, match="option listen applies to a distributed cluster"):
         au.open("shop", listen="127.0.0.1:0")
     assert list(tmp_path.iterdir()) == []
+
+
+def test_the_verifier_rebuilds_the_tables_from_a_stopped_server(cluster: Deployment) -> None:
+    db, directory = cluster.open(), cluster.directory / "az2-a"
+    insert(db, range(3))
+    db.snapshot("three")
+    good = db.vdl
+    insert(db, range(3, 6))
+    older_manifest = (directory / "volume").read_bytes()
+    db.backtrack(to=good)
+    db.load("loaded", pa.table({"id": range(5000)}), key="id")
+    insert(db, range(7, 9))
+    wait_until_whole(db)
+    with pytest.raises(ex.AlreadyOpen):
+        au.verify(directory)
+
+    # A node records a new manifest in the background.
+    assert eventually(lambda: Manifest.decode((directory / "volume").read_bytes()).epoch == db.status().epoch)
+    cluster.kill("az2-a")
+    report = au.verify(directory)
+    assert (report.ok, report.kind, report.tables["loaded"].rows) == (True, "node", 5000), report
+    assert report.table("t")["id"].to_pylist() == [0, 1, 2, 7, 8]
+    assert au.verify(directory, at="three").table("t")["id"].to_pylist() == [0, 1, 2]
+    (directory / "volume").write_bytes(older_manifest)
+    assert "volume" in [problem.object for problem in au.verify(directory).problems]
+    for name in ("store/identity", "volume"):
+        (directory / name).write_bytes(b"garbage")
+        assert [problem.object for problem in au.verify(directory).problems] == [name]

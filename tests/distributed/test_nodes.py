@@ -8,6 +8,7 @@ import signal
 import pyarrow as pa
 import pytest
 
+import aurora_engine as au
 from aurora_engine import exceptions as ex
 from tests.distributed.deployment import (
     NAMES,
@@ -142,6 +143,30 @@ def test_a_recovery_copies_records_between_nodes_that_have_all_moved(cluster: De
     assert keys(cluster.open()) == list(range(6))
 
 
+def test_a_salvage_opens_what_is_left_and_replaces_every_missing_node(cluster: Deployment) -> None:
+    with cluster.open() as db:
+        insert(db, range(3))
+        wait_until_whole(db)
+        cluster.kill("az1-a", "az1-b")
+        insert(db, range(3, 6))
+    cluster.kill(*NAMES[2:])
+    cluster.start("az1-a", "az1-b", "az2-c", "az2-d", "az3-c")
+    for salvage in (False, True):
+        with pytest.raises(ex.QuorumLost, match="an empty node in the zone of each and open with salvage=True"):
+            cluster.open(salvage=salvage)
+    cluster.start("az3-d")
+    with pytest.raises(ex.QuorumLost, match="2 of 6 copies left"):
+        cluster.open()
+    with cluster.open(salvage=True) as db:
+        assert keys(db) == list(range(3))
+        assert "2 of 6 copies left" in next(event.detail for event in db.events() if event.what == "salvaged")
+        insert(db, range(10, 12))
+        wait_until_whole(db)
+    # The old nodes have the lost rows, and no longer count.
+    cluster.start(*NAMES[2:])
+    assert keys(cluster.open()) == [0, 1, 2, 10, 11]
+
+
 def test_a_wal_whose_end_was_zeroed_does_not_count(cluster: Deployment) -> None:
     with cluster.open() as db:
         insert(db, range(50))
@@ -152,6 +177,7 @@ def test_a_wal_whose_end_was_zeroed_does_not_count(cluster: Deployment) -> None:
         data = segment.read_bytes()
         assert any(data[4096:8192])
         segment.write_bytes(data[:4096].ljust(len(data), b"\0"))
+    assert not au.verify(cluster.directory / "az1-a").ok
     cluster.start("az1-a")
     assert eventually(lambda: surveyed_states(cluster) == ["lost"] + ["up"] * 5, every_s=0.1)
 

@@ -13,7 +13,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
-from tests.distributed.deployment import NAMES, Deployment
+from tests.distributed.deployment import NAMES, Deployment, wait_until_whole
 from tests.support import eventually
 
 ROWS = 60_000
@@ -82,7 +82,7 @@ def test_the_nodes_give_the_answers_of_an_embedded_cluster(cluster: Deployment, 
 
 
 @pytest.mark.parametrize("shared", [False, True], ids=["writer", "member"])
-def test_the_nodes_filter_a_scan_that_returns_few_rows(cluster: Deployment, shared: bool) -> None:
+def test_the_nodes_filter_and_project_a_scan(cluster: Deployment, shared: bool) -> None:
     options = {"segment_bytes": 1 << 20, "page_bytes": 16 << 10}
     db = cluster.open(shared=shared, **options)
     db = cluster.open(shared=True, **options) if shared else db
@@ -92,14 +92,45 @@ def test_the_nodes_filter_a_scan_that_returns_few_rows(cluster: Deployment, shar
             # These leaves split, and their halves are not in key order on the nodes.
             each.sql("UPDATE items SET name = repeat('x', 3000) WHERE id % 500 = 0")
         few, many = (col("id") % 250 == 0) | (col("id") == 5), col("kind") != 1
-        for condition in (few, many):
-            ours, theirs = (each.scan("items").filter(condition).select("name", id="kind") for each in (db, embedded))
+        scans = [
+            lambda items: items.filter(few).select("name", id="kind"),
+            lambda items: items.filter(many).select("name", id="kind"),
+            lambda items: items.filter(col("price") == decimal.Decimal("1.23")).limit(40),
+            lambda items: items.filter(many & (col("id") > 777) & (col("id") <= 55_555)).select("weight"),
+            lambda items: items.select("kind", cost=col("price") * 2),
+        ]
+        for scan in scans:
+            ours, theirs = (scan(each.scan("items", parallel_query="force")) for each in (db, embedded))
             assert ours.to_arrow() == theirs.to_arrow()
-            assert bool(nodes_in(ours, cluster)) == (condition is few)
+            assert nodes_in(ours, cluster)
         query = "SELECT name, id FROM items WHERE price = 1.23"
         assert db.sql(query).to_list() == embedded.sql(query).to_list()
         with pytest.raises(ex.AuroraError, match="division by zero"):
             db.sql("SELECT id FROM items WHERE 1 / (id - 40000) > 0").to_list()
+
+        cluster.kill("az1-a")
+        cluster.signal(signal.SIGSTOP, "az2-a")
+        ours, theirs = (scans[-1](each.scan("items", parallel_query="force")) for each in (db, embedded))
+        assert ours.to_arrow() == theirs.to_arrow()
+        assert not nodes_in(ours, cluster) & {"az1-a", "az2-a"}
+
+
+@pytest.mark.parametrize("shared", [False, True], ids=["writer", "member"])
+def test_a_query_on_the_nodes_has_its_leaves_repacked(cluster: Deployment, shared: bool) -> None:
+    options = {"parallel_query": "force", "page_bytes": 16 << 10}
+    db = cluster.open(shared=shared, **options)
+    db = cluster.open(shared=True, **options) if shared else db
+    db.sql("CREATE TABLE wide (n int PRIMARY KEY, text text)")
+    db.insert_many("wide", [(n, f"{n:0600}") for n in range(9000)])
+
+    def has_blobs() -> bool:
+        assert db.sql("SELECT sum(n) FROM wide").to_list() == [(sum(range(9000)),)]
+        return any(cluster.directory.glob("*/store/blobs/blob-*"))
+
+    assert not has_blobs()
+    assert eventually(has_blobs, every_s=1)
+    wait_until_whole(db)
+    assert db.sql("SELECT count(*) FROM wide WHERE text = lpad(n::text, 600, '0')").to_list() == [(9000,)]
 
 
 def test_replicas_that_share_a_query_give_the_same_answers(cluster: Deployment) -> None:

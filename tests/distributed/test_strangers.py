@@ -25,7 +25,7 @@ def frame(body: bytes) -> bytes:
     return struct.pack("<I", len(body)) + body
 
 
-def hello(cluster: str, version: int = 3) -> bytes:
+def hello(cluster: str, version: int = 4) -> bytes:
     return frame(bytes([version, len(cluster)]) + cluster.encode() + b"\x00")
 
 
@@ -101,6 +101,6 @@ def test_a_writer_answers_only_members_and_survives_damaged_messages(cluster: De
     for certificates, data in ((None, own), (other, own), (cluster.tls, hello("another"))):
         assert not is_greeted(certificates, data)
     for _ in range(30):
-        assert is_greeted(cluster.tls, own + b"AURS\x06\0\0\0" + frame(dice.randbytes(40)))
+        assert is_greeted(cluster.tls, own + b"AURS\x07\0\0\0" + frame(dice.randbytes(40)))
     insert(cluster.open(shared=True), range(3))
     assert keys(db) == list(range(3))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from decimal import Decimal
 from typing import Annotated, Any
 
@@ -79,12 +79,11 @@ def computed(scan: au.Scan[Any]) -> au.Scan[Any]:
 
 
 @pytest.fixture(scope="module")
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        items = cluster.create_table("items", Item)
-        columns = {name: [getattr(row, name) for row in ITEMS] for name in Item.__annotations__}
-        cluster.load(items, pa.table(columns, schema=pa.schema(cluster.scan(items))), show_progress=False)
-        yield cluster
+def db(query_db: au.Cluster) -> au.Cluster:
+    items = query_db.create_table("items", Item)
+    columns = {name: [getattr(row, name) for row in ITEMS] for name in Item.__annotations__}
+    query_db.load(items, pa.table(columns, schema=pa.schema(query_db.scan(items))), show_progress=False)
+    return query_db
 
 
 @pytest.fixture

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime as dt
-from collections.abc import Iterator
 from decimal import Decimal
 from typing import Annotated, Any
 
@@ -57,12 +56,11 @@ def customers_data() -> dict[str, list[Any]]:
 
 
 @pytest.fixture(scope="module")
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        for name, row, data in (("orders", Order, orders_data()), ("customers", Customer, customers_data())):
-            table = cluster.create_table(name, row)  # type: ignore[arg-type]
-            cluster.load(table, pa.table(data, schema=pa.schema(cluster.scan(table))), show_progress=False)
-        yield cluster
+def db(query_db: au.Cluster) -> au.Cluster:
+    for name, row, data in (("orders", Order, orders_data()), ("customers", Customer, customers_data())):
+        table = query_db.create_table(name, row)  # type: ignore[arg-type]
+        query_db.load(table, pa.table(data, schema=pa.schema(query_db.scan(table))), show_progress=False)
+    return query_db
 
 
 JOINS: list[tuple[str, dict[str, Any]]] = [

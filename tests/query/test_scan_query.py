@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime as dt
-from collections.abc import Iterator
 from decimal import Decimal
 from pathlib import Path
 from typing import Annotated, Any
@@ -40,12 +39,11 @@ def order(n: int) -> Order:
 
 
 @pytest.fixture(scope="module")
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        orders = cluster.create_table("orders", Order)
-        columns = {name: [getattr(order(n), name) for n in range(ROWS)] for name in Order.__annotations__}
-        cluster.load(orders, pa.table(columns, schema=pa.schema(cluster.scan(orders))), show_progress=False)
-        yield cluster
+def db(query_db: au.Cluster) -> au.Cluster:
+    orders = query_db.create_table("orders", Order)
+    columns = {name: [getattr(order(n), name) for n in range(ROWS)] for name in Order.__annotations__}
+    query_db.load(orders, pa.table(columns, schema=pa.schema(query_db.scan(orders))), show_progress=False)
+    return query_db
 
 
 @pytest.fixture
@@ -280,7 +278,7 @@ def test_explain_says_where_and_why(db: au.Cluster, orders: au.Table[Order]) -> 
     analyzed = query("force").explain(analyze=True)
     assert "100 passed the filter, 3 returned" in analyzed
     assert "skipped by zone maps" in analyzed
-    assert "node az1/" in analyzed
+    assert "node az1/" in analyzed or "node 127.0.0.1:" in analyzed
     assert 'Not using parallel query: parallel_query is "off"' in query("off").explain()
     assert "use the B-tree" in db.scan(orders, 5, 9, parallel_query="force").agg(n=au.count()).explain()
 

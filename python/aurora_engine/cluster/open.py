@@ -131,6 +131,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         salvage: Open a cluster that has lost too many nodes or WAL files to be sure of its newest commits. It opens
             with what is left, and a ``salvaged`` event says what was lost. Damaged files are kept. Add
             ``read_only=True`` to look first. The option has no effect on a cluster that opens without it.
+            A distributed cluster cannot be looked at first. It needs an empty node for each missing one, and the old
+            nodes become spares, so copy their directories before you start them again.
         wal: ``"zone"`` (the default) gives each zone its own WAL, so that no single file can lose a commit.
             ``"shared"`` keeps one WAL for all nodes on the cluster directory's disk: commits are faster, but damage to
             that WAL loses the newest ones. A writable open converts the cluster, and the choice is remembered.

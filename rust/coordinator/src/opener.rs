@@ -78,6 +78,13 @@ impl Opener {
         })
     }
 
+    /// See [`Recovery::accept_loss`].
+    pub fn accept_loss(&mut self) {
+        if let Phase::Fencing(recovery) = &mut self.phase {
+            recovery.accept_loss();
+        }
+    }
+
     /// Its epoch.
     pub fn epoch(&self) -> u64 {
         self.epoch

@@ -57,10 +57,15 @@ impl Roster {
         own.is_some() && own <= self.retired.get(&node).copied()
     }
 
+    /// Whether this incarnation of a node is the one that the volume counts on.
+    pub fn is_member(&self, node: NodeId, incarnation: u64) -> bool {
+        let own = self.manifest.node(node).map(|info| info.incarnation);
+        own == Some(incarnation) && !self.is_retired(node)
+    }
+
     /// Whether an answer may be used. What is not a promise about stored data always may.
     pub fn counts(&self, reply: &Reply) -> bool {
-        let own = self.manifest.node(reply.node).map(|info| info.incarnation);
-        let is_member = own == Some(reply.incarnation) && !self.is_retired(reply.node);
+        let is_member = self.is_member(reply.node, reply.incarnation);
         inject_bug!(LateAckOfLostNode => let is_member = true);
         match &reply.message {
             ToInstance::Ack(ack) => {
@@ -107,6 +112,22 @@ impl Roster {
         self.stamp += 1;
         self.scls.remove(&(pg, node));
         self.dropped.insert((pg, node), self.stamp);
+    }
+
+    /// Starts to count new copies, once their nodes report a manifest of `version` or later. That manifest must list them
+    /// as receiving: a node then drops nothing more, and whatever it acknowledged before is ignored [20].
+    pub fn admit(
+        &mut self,
+        copies: &[(PgId, NodeId)],
+        version: u64,
+        reported: impl Fn(NodeId) -> Option<u64>,
+    ) -> bool {
+        let are_told = (copies.iter()).all(|(_, node)| reported(*node) >= Some(version));
+        inject_bug!(AdmittedUntold => let are_told = true);
+        if are_told {
+            (copies.iter()).for_each(|(pg, node)| self.drop_copy(*pg, *node));
+        }
+        are_told
     }
 
     /// How far a copy is known to be complete.

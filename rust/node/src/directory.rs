@@ -1,8 +1,7 @@
 //! The files of a storage server, which holds one node.
 //!
 //! ```text
-//!   volume   the manifest at the time of the assignment, for the page and segment sizes, with the node's marks;
-//!            written last and removed first
+//!   volume   the newest manifest that the node has heard, with its marks; written last and removed first
 //!   wal/     the node's WAL
 //!   store/   its identity, layers and blobs
 //!   seed/    the layers and blobs of a restore or a clone, until they become the store
@@ -100,6 +99,11 @@ impl Directory {
         &self.path
     }
 
+    /// The folder of its node's page store.
+    pub fn store_path(&self) -> PathBuf {
+        self.path.join(STORE)
+    }
+
     /// Whether it holds no node, not even a lost one.
     pub fn is_blank(&self) -> bool {
         !self.disk.exists(&self.path.join(VOLUME))
@@ -107,7 +111,7 @@ impl Directory {
 
     /// The zone that the volume has its node in, if that can be read.
     pub fn zone(&self) -> Option<String> {
-        let node = NodeIdentity::read(&*self.disk, &self.path.join(STORE))
+        let node = NodeIdentity::read(&*self.disk, &self.store_path())
             .ok()?
             .node;
         Some(self.read_volume().ok()?.node(node)?.az.clone())
@@ -128,7 +132,7 @@ impl Directory {
     }
 
     fn open_node(&self) -> Result<Found, HostError> {
-        let (file, dir) = (self.path.join(VOLUME), self.path.join(STORE));
+        let (file, dir) = (self.path.join(VOLUME), self.store_path());
         let bytes = atomic_file::read(&*self.disk, &file, VOLUME_BYTES_MAX);
         let manifest = match Manifest::decode(&bytes.map_err(io_error(&file))?) {
             Ok(manifest) => manifest,
@@ -166,9 +170,9 @@ impl Directory {
         ))
     }
 
-    /// Records the marks of the directory's node.
-    pub fn write_marks(&self, marks: Marks) -> io::Result<()> {
-        let mut manifest = self.read_volume()?;
+    /// Records the marks of the directory's node, and a `newer` manifest. The verifier takes its timelines from that.
+    pub fn write_marks(&self, marks: Marks, newer: Option<&Manifest>) -> io::Result<()> {
+        let mut manifest = newer.cloned().map_or_else(|| self.read_volume(), Ok)?;
         let text = format!("{} {}", marks.wal_groups, marks.seen_version);
         manifest.config.insert(MARKS_KEY.into(), text);
         self.write_volume(&manifest)
@@ -188,7 +192,7 @@ impl Directory {
     pub fn create(&self, identity: Identity, manifest: &Manifest) -> Result<Host, HostError> {
         self.clear()?;
         let wal = WalSet::create(self.wal(manifest, identity.node))?;
-        let (dir, config) = (self.path.join(STORE), node_config(manifest));
+        let (dir, config) = (self.store_path(), node_config(manifest));
         let store = NodeStore::create(self.disk.clone(), &dir, stored(identity), config)?;
         let mut node = Node::new(identity.node, Some(store));
         node.begin_empty(manifest)?;
@@ -205,7 +209,7 @@ impl Directory {
     pub fn adopt(&self, identity: Identity, seed: &Seed) -> Result<Host, HostError> {
         let manifest = self.read_volume().map_err(io_error(&self.path))?;
         self.erase(&[WAL, STORE])?;
-        let (received, dir) = (self.path.join(SEED), self.path.join(STORE));
+        let (received, dir) = (self.path.join(SEED), self.store_path());
         let renamed = self.disk.rename(&received, &dir);
         renamed.map_err(io_error(&received))?;
         let target = ForkTarget {

@@ -17,6 +17,7 @@
 //! | `codec` | serde adapters for pages and shared values |
 //! | `message` | what instances and nodes tell each other |
 //! | `node` | one node: its page store, its copies and the epochs that bind it |
+//! | `replay` | restoring its copies after a restart |
 //! | `host` | one WAL and the nodes that write to it; handles the messages |
 //! | `wire` | the frames of a connection, with those that manage a storage server |
 //! | `directory` | the files of a storage server |
@@ -26,14 +27,18 @@ mod directory;
 mod host;
 mod message;
 mod node;
+mod replay;
 pub mod wire;
 
+pub use aurora_store::CommitPoint;
 pub use directory::{Directory, Found, Marks, Seed};
 pub use host::blobs::{reference, referred_to};
 pub use host::log::Group;
 pub use host::upkeep::{Checkpoint, compact};
 pub use host::{Host, HostConfig, HostError, Task};
 pub use message::{
-    Blob, Caller, CommitQuery, NoPage, Out, Pages, ReadPoint, Reply, Scanned, ToInstance, ToNode,
+    Blob, Caller, CommitQuery, FoundCommit, NoPage, Out, Pages, ReadPoint, Reply, Scanned,
+    ToInstance, ToNode,
 };
 pub use node::Node;
+pub use replay::restore_members;

@@ -210,6 +210,15 @@ pub enum ToNode {
         /// The timeline to search.
         #[serde(with = "codec::shared")]
         history: Arc<History>,
+        /// The epoch that the node must have installed.
+        epoch: u64,
+        /// How far it must have a group for its answer to cover that group [21].
+        needs: Vec<(PgId, Lsn)>,
+    },
+    /// Tell the highest epoch that was promised.
+    Confirm {
+        /// The number that the answer repeats.
+        read: u64,
     },
 }
 
@@ -279,9 +288,38 @@ pub enum ToInstance {
     Commit {
         /// The number of the request.
         read: u64,
-        /// The commit, if the node has one that fits.
-        found: Result<Option<CommitPoint>, NoPage>,
+        /// What the node knows.
+        found: Result<FoundCommit, NoPage>,
     },
+    /// The answer to [`ToNode::Confirm`].
+    Promised {
+        /// The number of the request.
+        read: u64,
+        /// The epoch.
+        epoch: u64,
+    },
+}
+
+impl ToInstance {
+    /// The number of the request, if this answers one that has a number.
+    pub fn read(&self) -> Option<u64> {
+        match self {
+            ToInstance::Page { read, .. }
+            | ToInstance::Scanned { read, .. }
+            | ToInstance::Commit { read, .. }
+            | ToInstance::Promised { read, .. } => Some(*read),
+            _ => None,
+        }
+    }
+}
+
+/// One node's part of a search for a commit.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FoundCommit {
+    /// The best of the commits that end in its groups.
+    pub commit: Option<CommitPoint>,
+    /// Those of the groups asked for that it has as far as needed.
+    pub complete: Vec<PgId>,
 }
 
 /// A message to an instance, with its sender.

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId};
-use aurora_proto::{Copy, CopyState, Fresh, Gap, Manifest, NodeId};
+use aurora_proto::{Copy, CopyState, Fresh, Gap, Manifest, NodeId, VolumeState};
 use aurora_redo::{History, PgBatch, PgId};
-use aurora_store::{LogEntry, NodeStore, StoreError};
+use aurora_store::{NodeStore, StoreError};
 
 use crate::message::{Caller, Out, Reply, ToInstance};
 
@@ -135,10 +135,17 @@ impl Node {
         copy.is_some()
     }
 
+    /// Whether a manifest is of the node's epoch. Another epoch has another timeline.
+    pub fn follows(&self, manifest: &Manifest) -> bool {
+        manifest.state != VolumeState::Recovering
+            && (self.promised, self.installed) == (manifest.epoch, manifest.epoch)
+            && *self.history == manifest.history
+    }
+
     /// Drops the copies that a manifest puts on other nodes, and returns whether there were any. The states must then be
     /// written before any garbage collection, or a restart would take such a copy for complete.
     pub fn leave_groups(&mut self, manifest: &Manifest) -> bool {
-        if manifest.receiving().contains(self.id) {
+        if !self.follows(manifest) || manifest.receiving().contains(self.id) {
             return false;
         }
         let groups = (0..).map(PgId).zip(&manifest.pgs);
@@ -154,7 +161,7 @@ impl Node {
         !held.is_empty()
     }
 
-    fn blank(&self, pg: PgId) -> CopyState {
+    pub(crate) fn blank(&self, pg: PgId) -> CopyState {
         CopyState {
             pg,
             node: self.id,
@@ -194,13 +201,6 @@ impl Node {
         }
     }
 
-    /// The part of the WAL that belongs to this incarnation. Without an entry that marks its start, that is all of it.
-    fn since<'r>(&self, replay: &'r [LogEntry]) -> &'r [LogEntry] {
-        let own = self.incarnation();
-        let begins = |entry: &LogEntry| matches!(entry, LogEntry::Anew { node, incarnation } if *node == self.id && Some(*incarnation) == own);
-        &replay[replay.iter().rposition(begins).unwrap_or(0)..]
-    }
-
     /// The states to write before the WAL is trimmed. A node without copies keeps its promises in a blank state.
     pub fn states(&self) -> Vec<CopyState> {
         let promises = (self.promised > 0 && self.copies.is_empty()).then(|| self.blank(PgId(0)));
@@ -213,68 +213,6 @@ impl Node {
         let hints = self.copies.values().map(|copy| copy.state().vdl_hint);
         self.history.floor(hints.max().unwrap_or(Lsn::NONE))
     }
-
-    /// Restores the copies from the store and the WAL. Promises and installs apply in order, and records count
-    /// under the History that results.
-    pub fn restore(&mut self, replay: &[LogEntry]) -> Result<(), StoreError> {
-        let Some(store) = &self.store else {
-            return Ok(());
-        };
-        let mut states: BTreeMap<PgId, CopyState> =
-            store.states().into_iter().map(|s| (s.pg, s)).collect();
-        if let Some(newest) = states.values().max_by_key(|s| s.installed) {
-            let (installed, history) = (newest.installed, Arc::clone(&newest.history));
-            self.install(installed, &history);
-        }
-        if let Some(newest) = states.values().max_by_key(|s| s.epoch) {
-            let (epoch, history) = (newest.epoch, Arc::clone(&newest.history));
-            self.promise(epoch, &history);
-        }
-        let id = self.id;
-        let replay = self.since(replay);
-        for entry in replay.iter().filter(|entry| entry.nodes().contains(id)) {
-            match entry {
-                LogEntry::Batch { batch, .. } => {
-                    let blank = self.blank(batch.pg);
-                    states.entry(batch.pg).or_insert(blank);
-                    if let Some(store) = &self.store {
-                        store.ingest(Arc::clone(batch));
-                    }
-                }
-                LogEntry::Fence { epoch, history, .. } => {
-                    let history = Arc::new(history.clone());
-                    self.promise(*epoch, &history);
-                    states
-                        .values_mut()
-                        .for_each(|state| again(state, |copy| drop(copy.fence(*epoch, &history))));
-                }
-                LogEntry::Install { epoch, history, .. } if *epoch >= self.promised => {
-                    let history = Arc::new(history.clone());
-                    self.install(*epoch, &history);
-                    states.values_mut().for_each(|state| {
-                        again(state, |copy| drop(copy.install(*epoch, &history)))
-                    });
-                }
-                LogEntry::Install { .. } | LogEntry::Anew { .. } => {}
-            }
-        }
-        let Some(store) = &self.store else {
-            return Ok(());
-        };
-        for state in states.into_values() {
-            let floor = state.scl.min(state.vdl_hint);
-            let links = store.links(state.pg, floor)?;
-            self.copies.insert(state.pg, Copy::restore(state, links));
-        }
-        Ok(())
-    }
-}
-
-/// Does to a stored state what a copy did when the entry was logged.
-fn again(state: &mut CopyState, step: impl FnOnce(&mut Copy)) {
-    let mut copy = Copy::restore(state.clone(), []);
-    step(&mut copy);
-    *state = copy.state().clone();
 }
 
 /// The records of a batch that are new here.

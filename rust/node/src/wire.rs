@@ -15,7 +15,7 @@ use crate::codec;
 use crate::message::{Caller, Reply, ToNode};
 
 /// The version of the frames. Peers must have the same one.
-pub const VERSION: u32 = 3;
+pub const VERSION: u32 = 4;
 
 /// The first frame. Its encoding is the same in every version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,31 +79,22 @@ pub enum Request {
         #[serde(with = "codec::shared")]
         manifest: Arc<Manifest>,
     },
-    /// A request outside the storage protocol. The answer comes on the same connection.
+    /// A request for the server's worker threads: a part of a query, of a backup or of a restore. The answer comes on the
+    /// same connection.
     Call {
         /// The node that is meant.
         to: Identity,
         /// The number that the answer repeats.
         id: u64,
-        /// What is asked.
-        call: Call,
+        /// The encoded request.
+        #[serde(with = "aurora_page::wire::bytes")]
+        work: Vec<u8>,
     },
 }
 
-/// What a [`Request::Call`] asks.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Call {
-    /// The highest epoch that the node has promised.
-    Promised,
-    /// An encoded request for the server's worker threads: a part of a query, of a backup or of a restore.
-    Work(#[serde(with = "aurora_page::wire::bytes")] Vec<u8>),
-}
-
-/// The answer to a [`Call`].
+/// The answer to a [`Request::Call`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Called {
-    /// The epoch.
-    Promised(u64),
     /// The encoded result.
     Done(#[serde(with = "aurora_page::wire::bytes")] Vec<u8>),
     /// The server is not that node, or its queue is full.

@@ -183,11 +183,19 @@ pub enum Bug {
     LateAckOfLostNode,
     /// Coordinator: a late acknowledgement of a copy that moved away counts for the next copy on that node.
     LateAckOfMovedCopy,
+    /// Coordinator: a reference is logged when one copy has the blob.
+    ReferenceBeforeQuorum,
+    /// Coordinator: one node's answer confirms the writer's epoch.
+    EpochConfirmedByOne,
+    /// Coordinator: a search for a commit ends with the first answer.
+    AnyNodeKnowsTheCommit,
+    /// Coordinator: a new copy counts before its node was told to keep it.
+    AdmittedUntold,
 }
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 63] = [
+    pub const ALL: [Bug; 67] = [
         Bug::ReadOnlyAtNumbered,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -251,6 +259,10 @@ impl Bug {
         Bug::IncompleteCopyServes,
         Bug::LateAckOfLostNode,
         Bug::LateAckOfMovedCopy,
+        Bug::ReferenceBeforeQuorum,
+        Bug::EpochConfirmedByOne,
+        Bug::AnyNodeKnowsTheCommit,
+        Bug::AdmittedUntold,
     ];
 }
 

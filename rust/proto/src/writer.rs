@@ -514,6 +514,12 @@ impl Writer {
         self.pgs.get(pg.0 as usize).map(|pg| &pg.members)
     }
 
+    /// Whether some group has no write quorum without these nodes.
+    pub fn is_blocked_without(&self, nodes: NodeSet) -> bool {
+        let mut groups = (0..self.pgs() as u32).filter_map(|pg| self.membership(PgId(pg)));
+        groups.any(|members| members.write_quorum().blocked(nodes))
+    }
+
     /// How many groups there are.
     pub fn pgs(&self) -> usize {
         self.pgs.len()

@@ -28,6 +28,7 @@
 //! | `node` | one storage node, its copies and its fault gate | |
 //! | `volume` | the commit path: group commit, WAL devices, the redo stream [8][9] | [`EmbeddedVolume`] |
 //! | `remote` | the nodes of a distributed cluster, reached over the network | `Remote` |
+//! | `link` | the one way from an instance to the nodes, here or remote | `NodeLink` |
 //! | `storage` | the volume with its manifest and disk: page fetches, flush, growth | `Storage` |
 //! | `scan_cache` | leaves that scans have read | |
 //! | `instance` | the writer and its replicas; runs engine steps | `Instances` |
@@ -65,6 +66,7 @@ mod failover;
 mod faults;
 mod instance;
 mod io;
+mod link;
 mod load;
 mod maintenance;
 mod meta;
@@ -114,8 +116,9 @@ pub use load::{Ingest, LoadOptions, LoadPhase, Loaded, OnConflict};
 pub use meta::layout::NodePlacement;
 pub use meta::wal_layout::WalMode;
 pub use options::{MemberRole, OpenOptions, REPLICAS_MAX, RemoteOptions, SharedOptions};
+pub use query::leaf_batches::OrderedError;
 pub use query::on_servers::Gather;
-pub use query::ordered::{OrderedError, OrderedScan, Walk};
+pub use query::ordered::{OrderedScan, Walk};
 pub use query::pushdown::{Estimate, NotChosen, PqMode, Returns};
 pub use query::spill::{RowSort, RowsInOrder, Scanned, Spill, SpilledGroups, spill_share};
 pub use query::stats::{NodeReport, PqStatus, ScanReport};

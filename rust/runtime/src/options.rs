@@ -406,7 +406,6 @@ impl OpenOptions {
             return Ok(());
         };
         let given = [
-            ("salvage", self.salvage),
             ("wal", self.wal.is_some()),
             ("tails", self.tails == Some(true)),
             ("nodes", self.nodes.is_some()),

@@ -48,6 +48,7 @@ pub use arrow::export::{AppendError, BatchBuilder, ReadOverflow, ToArrowError};
 pub use arrow::import::{BatchRows, EncodedRow, FromArrowError, VALUE_BYTES_MAX, each_row};
 pub use arrow::requested::RequestedSchema;
 pub use arrow::schema::{ArrowSchemaError, from_arrow_field, from_arrow_schema, to_arrow_schema};
+pub use arrow::wire::WireBatch;
 pub use cpu::prefetch::prefetch_value;
 pub use error::{ReadLong, ScanError};
 pub use eval::row::long_value;

@@ -242,6 +242,11 @@ fn output_schema(columns: Vec<(String, DataType)>) -> Result<Schema, ExprError> 
 }
 
 impl BoundPlan {
+    /// The schema of the table that it reads.
+    pub fn input(&self) -> &Schema {
+        &self.schema
+    }
+
     /// Columns of the result; each may be null, and the key means nothing.
     pub fn output(&self) -> &Schema {
         &self.output

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_engine::{Attempt, LockWait, OverflowReader, Stop};
+use aurora_engine::{Attempt, LeafWalk, LockWait, OverflowReader, Stop};
 use aurora_page::{Lsn, OverflowRef};
 use aurora_runtime::{
-    Cluster, CompletionQueue, Error, Instance, Member, Owner, RemoteOptions, RowSort, Spill,
-    wall_us,
+    Cluster, CompletionQueue, Error, Instance, Member, OrderedScan, Owner, RemoteOptions, RowSort,
+    Spill, wall_us,
 };
 use aurora_scan::Job;
 
@@ -222,6 +222,15 @@ impl Backend {
 
     pub fn forget_lock(&self, wait: &LockWait) {
         either!(self, it => it.forget_lock(wait));
+    }
+
+    pub fn ordered_scan(
+        &self,
+        walk: LeafWalk,
+        job: Option<Arc<Job>>,
+        interrupt: Interrupt<'_>,
+    ) -> Result<OrderedScan, Error> {
+        either!(self, it => it.ordered_scan(walk, job, interrupt))
     }
 
     pub fn spill(&self, job: &Arc<Job>) -> Spill {

@@ -313,7 +313,7 @@ pub fn is_full(source: &io::Error) -> bool {
 pub fn is_refusal(source: &io::Error) -> bool {
     let is_kind = matches!(
         source.kind(),
-        io::ErrorKind::PermissionDenied | io::ErrorKind::OutOfMemory
+        io::ErrorKind::PermissionDenied | io::ErrorKind::OutOfMemory | io::ErrorKind::ResourceBusy
     );
     is_kind || is_full(source)
 }

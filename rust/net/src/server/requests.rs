@@ -3,8 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
-use aurora_node::wire::{Call, Called, Identity, Request, Response};
-use aurora_node::{Caller, Out, ToInstance, ToNode};
+use aurora_node::wire::{Request, Response};
+use aurora_node::{Caller, Out, ToNode};
 
 use crate::connection::{Connection, Frame, Input};
 use crate::server::state::{Served, Slot, State};
@@ -64,8 +64,13 @@ impl Session<'_> {
                 return self.on_message(served, from, message);
             }
             (Request::Message { .. }, _) => return false,
-            (Request::Call { to, id, call }, slot) => {
-                self.on_call(slot, (to, id), call);
+            (Request::Call { to, id, work }, _) => {
+                self.state.work.push(Work {
+                    connection: self.connection.clone(),
+                    to,
+                    id,
+                    request: work,
+                });
                 return false;
             }
             (Request::Configure(manifest), Slot::Served(served))
@@ -93,24 +98,6 @@ impl Session<'_> {
         let report = Response::Report(self.state.report(&slot));
         self.connection.send_all(&Frame::new(&report));
         false
-    }
-
-    fn on_call(&self, slot: &Slot, (to, id): (Identity, u64), call: Call) {
-        let called = match (call, slot) {
-            (Call::Work(request), _) => {
-                return self.state.work.push(Work {
-                    connection: self.connection.clone(),
-                    to,
-                    id,
-                    request,
-                });
-            }
-            (Call::Promised, Slot::Served(served)) if served.identity == to => {
-                Called::Promised(served.promised(&served.host.lock()))
-            }
-            (Call::Promised, _) => Called::Refused,
-        };
-        (self.connection).send_all(&Frame::new(&Response::Called(id, called)));
     }
 
     fn on_message(&self, served: &Served, from: Caller, message: ToNode) -> bool {
@@ -152,12 +139,7 @@ pub(super) fn send(state: &State, served: &Served, outs: Vec<Out>, request: Opti
     for out in outs {
         match out {
             Out::Reply(reply) => {
-                let is_read = matches!(
-                    reply.message,
-                    ToInstance::Page { .. }
-                        | ToInstance::Scanned { .. }
-                        | ToInstance::Commit { .. }
-                );
+                let is_read = reply.message.read().is_some();
                 let instance = reply.to.instance;
                 match (Frame::new(&Response::Reply(reply)), request) {
                     (Ok(frame), Some(connection)) if is_read => connection.send(&frame),

@@ -88,7 +88,9 @@ impl Served {
     /// Writes the marks if there is a new manifest or, `with_wal`, if the WAL has grown.
     pub(super) fn mark(&self, directory: &Directory, with_wal: bool) -> io::Result<()> {
         let before = *self.marks.lock();
-        let seen_version = before.seen_version.max(self.peers.lock().version());
+        let newer = self.peers.lock().manifest.clone();
+        let newer = newer.filter(|it| it.version > before.seen_version);
+        let seen_version = newer.as_ref().map_or(before.seen_version, |it| it.version);
         if seen_version == before.seen_version && !with_wal {
             return Ok(());
         }
@@ -102,7 +104,7 @@ impl Served {
             seen_version,
         };
         if marks != before {
-            directory.write_marks(marks)?;
+            directory.write_marks(marks, newer.as_deref())?;
             *self.marks.lock() = marks;
         }
         Ok(())

@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use aurora_node::{Caller, HostError, Node, ToNode, compact};
-use aurora_proto::{Manifest, VolumeState};
+use aurora_node::{Caller, HostError, ToNode, compact};
 use aurora_redo::PgId;
 use aurora_store::{NodeStore, Roots};
 
@@ -133,29 +132,21 @@ fn tend(served: &Served, turn: &mut Turn, is_slow: bool) -> Result<(), String> {
     Ok(())
 }
 
-/// The manifest, if it is of the node's epoch. Another epoch has another timeline.
-fn current_manifest(served: &Served, node: &Node) -> Option<Arc<Manifest>> {
-    served.peers.lock().manifest.clone().filter(|manifest| {
-        manifest.state != VolumeState::Recovering
-            && (node.promised, node.installed) == (manifest.epoch, manifest.epoch)
-            && *node.history == manifest.history
-    })
-}
-
 /// Drops the copies that have moved to other nodes. Returns whether there were any.
 fn leave_groups(served: &Served) -> bool {
     // The host stays locked, so nothing is acknowledged under a later manifest before this has ended.
     let mut host = served.host.lock();
-    host.nodes.values_mut().any(|node| {
-        current_manifest(served, node).is_some_and(|it| it.is_spread() && node.leave_groups(&it))
-    })
+    let manifest = served.peers.lock().manifest.clone();
+    let manifest = manifest.filter(|it| it.is_spread());
+    manifest.is_some_and(|it| host.nodes.values_mut().any(|node| node.leave_groups(&it)))
 }
 
 /// What must be kept.
 fn roots(served: &Served) -> Option<Roots> {
     let host = served.host.lock();
     let node = host.nodes.get(&served.identity.node)?;
-    let manifest = current_manifest(served, node).filter(|_| !host.has_pending_reference())?;
+    let manifest = served.peers.lock().manifest.clone();
+    let manifest = manifest.filter(|it| node.follows(it) && !host.has_pending_reference())?;
     Some(Roots {
         histories: manifest.histories().cloned().map(Arc::new).collect(),
         vdl: node.vdl_hint(),

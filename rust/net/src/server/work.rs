@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use aurora_node::wire::{Called, Identity, Response};
-use aurora_node::{HostError, ReadPoint, Seed};
+use aurora_node::{HostError, Seed};
 use aurora_page::Lsn;
 use aurora_redo::{History, PgId};
 use aurora_store::{NodeFile, NodeStore};
@@ -112,14 +112,10 @@ impl LocalNode<'_> {
         self.with(|served| {
             let (host, id) = (served.host.lock(), self.identity.node);
             let node = host.nodes.get(&id).filter(|it| it.installed == epoch)?;
-            let serves = |(pg, need): &&(PgId, Lsn)| {
-                let (at, need) = (*need, *need);
-                host.serves_group(id, *pg, ReadPoint { at, need, epoch })
-            };
             Some(NodeView {
                 store: node.store.clone()?,
                 history: node.history.clone(),
-                complete: needs.iter().filter(serves).map(|(pg, _)| *pg).collect(),
+                complete: host.complete_groups(id, epoch, needs),
             })
         })
     }

@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 use thiserror::Error;
 
 use crate::host::log::Accepted;
-use crate::message::{Caller, Out, ToNode};
+use crate::message::{Caller, Out, ToInstance, ToNode};
 use crate::node::Node;
 
 /// A failure of a host's disk.
@@ -197,7 +197,17 @@ impl Host {
                 read,
                 query,
                 history,
-            } => return self.find_commit(at, read, query, history),
+                epoch,
+                needs,
+            } => return self.find_commit(at, read, (query, history), (epoch, &needs)),
+            ToNode::Confirm { read } => {
+                let node = self.nodes.get(&id)?;
+                let epoch = node.promised;
+                outs.push(
+                    node.sender()
+                        .reply(from, ToInstance::Promised { read, epoch }),
+                );
+            }
         }
         None
     }

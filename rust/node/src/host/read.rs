@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use aurora_page::{PageId, inject_bug};
+use aurora_page::{Lsn, PageId, inject_bug};
 use aurora_proto::NodeId;
 use aurora_redo::{History, PgId};
 use aurora_store::{NodeStore, StoreError};
 
 use crate::host::{At, Host, Task};
-use crate::message::{CommitQuery, NoPage, Out, ReadPoint, Scanned, ToInstance};
+use crate::message::{CommitQuery, FoundCommit, NoPage, Out, ReadPoint, Scanned, ToInstance};
 use crate::node::Sender;
 
 /// What a read needs of a node, so that it can run without the host.
@@ -54,17 +54,23 @@ impl Host {
     }
 
     /// Whether a node may answer a read of a group [21].
-    pub fn serves_group(&self, id: NodeId, pg: PgId, point: ReadPoint) -> bool {
+    fn serves_group(&self, id: NodeId, pg: PgId, (epoch, need): (u64, Lsn)) -> bool {
         self.nodes.get(&id).is_some_and(|node| {
-            let is_complete = node.scl(pg) >= point.need;
+            let is_complete = node.scl(pg) >= need;
             inject_bug!(IncompleteCopyServes => let is_complete = true);
-            is_complete && node.installed == point.epoch
+            is_complete && node.installed == epoch
         })
+    }
+
+    /// Those of some groups that a node may serve under an epoch. `needs` says how far each must be complete.
+    pub fn complete_groups(&self, id: NodeId, epoch: u64, needs: &[(PgId, Lsn)]) -> Vec<PgId> {
+        let served = (needs.iter()).filter(|(pg, need)| self.serves_group(id, *pg, (epoch, *need)));
+        served.map(|(pg, _)| *pg).collect()
     }
 
     fn serves(&self, id: NodeId, page: PageId, point: ReadPoint) -> Result<(), NoPage> {
         let pg = u32::try_from(page.0 / self.config.segment_pages);
-        match pg.is_ok_and(|pg| self.serves_group(id, PgId(pg), point)) {
+        match pg.is_ok_and(|pg| self.serves_group(id, PgId(pg), (point.epoch, point.need))) {
             true => Ok(()),
             false => Err(NoPage::NotReady),
         }
@@ -107,12 +113,13 @@ impl Host {
         &self,
         at: At,
         read: u64,
-        query: CommitQuery,
-        history: Arc<History>,
+        (query, history): (CommitQuery, Arc<History>),
+        (epoch, needs): (u64, &[(PgId, Lsn)]),
     ) -> Option<Task> {
+        let complete = self.complete_groups(at.0, epoch, needs);
         self.reading(at, move |reader| {
             let found = query.ask(&reader.store, &history);
-            let found = reader.answer(found);
+            let found = reader.answer(found.map(|commit| FoundCommit { commit, complete }));
             ToInstance::Commit { read, found }
         })
     }

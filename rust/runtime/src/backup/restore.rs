@@ -103,7 +103,7 @@ pub(crate) fn upload(
         stream: &|put| image.stream(put).and_then(|()| image.commit()),
     };
     let manifest = remote.create((&store, found), new, Some(files))?;
-    startup::remote::recover(remote, store, manifest)
+    startup::remote::recover(remote, store, manifest, false)
 }
 
 fn parent_of(image: &dyn Image) -> Result<(Manifest, Seed), Error> {

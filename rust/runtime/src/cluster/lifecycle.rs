@@ -21,6 +21,7 @@ use crate::instance::Instance;
 use crate::instance::registry::Registry;
 use crate::instance::set::{Instances, ReplicaSpec, cache_bytes};
 use crate::instance::volume::InstanceVolume;
+use crate::link::NodeLink;
 use crate::maintenance::Maintenance;
 use crate::meta::clean_shutdown;
 use crate::meta::manifest_store::Meta;
@@ -59,8 +60,7 @@ impl Cluster {
             return Err(Error::embedded_only("read_only", fault));
         }
         let remote = Remote::connect(&at, &options)?;
-        // Only a scan in the writer's process finds the rows to repack.
-        (options.path, options.repack) = (Some(remote.scratch.clone()), false);
+        options.path = Some(remote.scratch.clone());
         let started = open(&remote, &options)
             .and_then(|opened| Cluster::start_on(options, opened, Some(remote.clone()), prepare));
         started.inspect_err(|_| remote.close())
@@ -157,6 +157,7 @@ impl Cluster {
             geometry.page_bytes,
             options.disk_cache_bytes,
         );
+        let link = Arc::new(NodeLink::new(volume.clone(), remote.clone()));
         let storage = Arc::new(Storage {
             disk: site.disk,
             disk_faults: site.disk_faults,
@@ -164,7 +165,8 @@ impl Cluster {
             in_memory: options.path.is_none(),
             options,
             volume,
-            fetcher: Arc::new(Fetcher::new(disk_cache, remote.clone())),
+            link: link.clone(),
+            fetcher: Arc::new(Fetcher { link, disk_cache }),
             remote,
             meta: Mutex::new(Meta {
                 store: opened.meta,
@@ -275,7 +277,7 @@ impl Handle {
         instances.join_threads();
         volume.delayed.join();
         instances.prefetcher.close();
-        parts.query.close();
+        storage.link.close();
         for thread in self.threads.lock().drain(..) {
             // A thread that panicked has been reported on standard error; closing goes on.
             let _ = thread.join();

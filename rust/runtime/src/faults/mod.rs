@@ -185,12 +185,6 @@ impl Faults {
 
     /// The nodes that a name stands for.
     pub(crate) fn nodes_of(&self, target: Option<&str>) -> Result<NodeSet, Error> {
-        let fault = "faults cannot be injected into the disks of a distributed cluster; use faults.node_down() or faults.network()";
-        self.storage.check_embedded(fault)?;
-        self.nodes_named(target)
-    }
-
-    fn nodes_named(&self, target: Option<&str>) -> Result<NodeSet, Error> {
         let names = self.storage.names();
         let Some(target) = target else {
             return Ok(names.iter().map(|(id, _)| *id).collect());
@@ -251,7 +245,6 @@ impl Faults {
                     "an embedded cluster",
                 ));
             }
-            other if other.on_link().is_some() => (self.nodes_named(other.target())?, Vec::new()),
             other => (self.nodes_of(other.target())?, Vec::new()),
         })
     }
@@ -287,7 +280,7 @@ impl Faults {
     ) -> Result<FaultInfo, Error> {
         let (nodes, replicas) = self.meant_by(&fault)?;
         let text = fault.text();
-        if matches!(fault, Fault::DiskCongestion { .. }) {
+        if matches!(fault, Fault::DiskCongestion { .. }) && self.storage.remote.is_none() {
             let storage = self.storage.clone();
             self.volume
                 .start_delayed_delivery(move || storage.is_closed())?;
@@ -357,17 +350,12 @@ impl Faults {
     fn apply(&self, inner: &Inner) {
         let (mut rules, devices) = (Vec::new(), self.volume.devices());
         for node in self.volume.nodes().iter() {
-            let mut condition = Condition::default();
-            let here = inner.active.iter().filter(|a| a.nodes.contains(node.id()));
-            here.for_each(|active| active.fault.add_to(&mut condition));
-            if condition.full || condition.percent > 0 || condition.delay.is_some() {
-                rules.push(DiskRule {
-                    dir: node.dir.clone(),
-                    delay: condition.delay,
-                    percent: condition.percent,
-                    full: condition.full,
-                });
-            }
+            let mut condition = condition_of(node.id(), &inner.active);
+            rules.extend(condition.of_disk().map(|fault| DiskRule {
+                dir: node.dir.clone(),
+                fault,
+                until: None,
+            }));
             // Where no node of a device has room, the device has none: its commits are held, and say so.
             let everywhere = |device: &&Arc<Device>| device.nodes().contains(node.id());
             let device = devices.iter().find(everywhere);
@@ -381,7 +369,10 @@ impl Faults {
         }
         self.storage.disk_faults.set(rules);
         if let Some(remote) = &self.storage.remote {
-            remote.set_link_faults(link_faults(&inner.active));
+            let of_disk = |node| Some((node, condition_of(node, &inner.active).of_disk()?));
+            let nodes = inner.active.iter().flat_map(|active| active.nodes);
+            let disks = nodes.filter_map(of_disk).collect();
+            remote.set_faults(link_faults(&inner.active), disks);
         }
         for replica in self.instances.replicas() {
             let failing = |active: &Active| active.replicas.iter().any(|n| n == replica.name());
@@ -417,6 +408,13 @@ impl Faults {
         self.volume.wake_waiters();
         self.storage.background.wake();
     }
+}
+
+fn condition_of(node: NodeId, faults: &[Active]) -> Condition {
+    let mut condition = Condition::default();
+    let here = faults.iter().filter(|active| active.nodes.contains(node));
+    here.for_each(|active| active.fault.add_to(&mut condition));
+    condition
 }
 
 /// The worst delay and loss of each node's link.

@@ -78,7 +78,10 @@ impl Maintenance {
         }
         let history = self.volume.history();
         // A node that cannot answer only keeps the floor where it is.
-        let found = self.timeline.ask(CommitQuery::AtTime(start_us), &history);
+        let found = self
+            .storage
+            .link
+            .find_commit(CommitQuery::AtTime(start_us), &history);
         let Some(window_start) = found.ok().flatten().map(|point| point.lsn) else {
             return Ok(());
         };

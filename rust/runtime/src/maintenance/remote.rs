@@ -46,6 +46,7 @@ impl Maintenance {
             };
             self.storage
                 .note_failure(self.repair.rebalance_around(&absent));
+            self.repack_some(&mut turn.next_repack);
             self.timeline.check_clock();
             if turn.gc_advanced.elapsed() >= self.gc_every() && !self.volume.lacks_quorum() {
                 turn.gc_advanced = Instant::now();

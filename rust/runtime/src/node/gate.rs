@@ -25,7 +25,26 @@ pub(crate) struct Condition {
     pub(crate) delay: Option<Delay>,
 }
 
+/// What is wrong with the disk of a node. The default is nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub(crate) struct DiskFault {
+    pub(crate) delay: Option<Delay>,
+    /// So many of a hundred I/Os fail.
+    pub(crate) percent: u8,
+    pub(crate) full: bool,
+}
+
 impl Condition {
+    /// The part of it that concerns the disk, if there is any.
+    pub(crate) fn of_disk(&self) -> Option<DiskFault> {
+        let fault = DiskFault {
+            delay: self.delay,
+            percent: self.percent,
+            full: self.full,
+        };
+        (fault != DiskFault::default()).then_some(fault)
+    }
+
     fn flags(&self) -> u8 {
         let flag = |on: bool, flag: u8| if on { flag } else { 0 };
         flag(self.away, AWAY)

@@ -2,14 +2,14 @@
 
 pub(crate) mod fold;
 pub(crate) mod head;
+mod hedge;
+pub(crate) mod leaf_batches;
 pub(crate) mod on_servers;
 pub(crate) mod ordered;
 pub(crate) mod ordered_pages;
-pub(crate) mod pace;
 pub(crate) mod partition;
 pub(crate) mod pushdown;
-pub(crate) mod read_pool;
-pub(crate) mod routing;
+pub(crate) mod rows_on_servers;
 pub(crate) mod scan;
 pub(crate) mod spill;
 pub(crate) mod stats;
@@ -17,7 +17,6 @@ pub(crate) mod stats;
 use std::sync::Arc;
 
 use crate::instance::set::Instances;
-use crate::query::read_pool::ReadPool;
 use crate::query::stats::PqCounters;
 use crate::storage::Storage;
 use crate::volume::EmbeddedVolume;
@@ -27,7 +26,6 @@ pub(crate) struct Query {
     storage: Arc<Storage>,
     volume: Arc<EmbeddedVolume>,
     instances: Arc<Instances>,
-    read_pool: Arc<ReadPool>,
     pq: PqCounters,
 }
 
@@ -37,13 +35,7 @@ impl Query {
             volume: storage.volume.clone(),
             storage,
             instances,
-            read_pool: Arc::default(),
             pq: PqCounters::default(),
         }
-    }
-
-    /// Stops the read threads.
-    pub(crate) fn close(&self) {
-        self.read_pool.close();
     }
 }

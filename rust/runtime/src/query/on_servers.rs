@@ -15,14 +15,15 @@ use aurora_engine::{EngineError, Table};
 use aurora_node::wire::Called;
 use aurora_page::{Geometry, Lsn, ObjectId};
 use aurora_proto::{NodeId, NodeSet, Volume};
-use aurora_redo::PgId;
+use aurora_redo::{History, PgId};
 use aurora_scan::{Job, Partial};
 
 use crate::error::Error;
+use crate::link::pace::micros;
 use crate::query::Query;
 use crate::query::fold::Failed;
 use crate::query::head::Head;
-use crate::query::pace::micros;
+use crate::query::hedge::{NextCopy, late_after, next_copy};
 use crate::query::spill::{Scanned, Spill, spill_share};
 use crate::query::stats::{NodeReport, ScanReport};
 use crate::remote::client::{Exchange, NodeClient, Route};
@@ -37,15 +38,10 @@ const IN_FLIGHT_MAX: usize = 4;
 /// A larger plan, as with the keys of a large join, would cost more to send than the pages.
 const JOB_BYTES_MAX: usize = 4 << 20;
 /// A task names so many other groups of the table, in which the node may read long values.
-const OTHER_GROUPS_MAX: usize = 64;
-/// A task is late after so many times as long as the slowest so far took, within these bounds.
-const LATE_TIMES: u32 = 3;
-const LATE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
-/// A task that every copy has had for so long is given up.
-const TASK_LIMIT: Duration = Duration::from_secs(30);
+pub(super) const OTHER_GROUPS_MAX: usize = 64;
 /// Rows are few if they are at most so many, plus one in so many of those that were scanned.
 const FEW_ROWS: (u64, u64) = (16 << 10, 16);
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+pub(super) const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 pub(crate) type Caller<'c> = (&'c dyn Fn() -> bool, &'c (dyn Fn(u64, u64) + Sync));
 pub(crate) type Outcome = Result<Option<(Scanned, ScanReport)>, Failed>;
@@ -74,7 +70,9 @@ pub(crate) struct Servers<'s> {
     pub(crate) locate: &'s dyn Fn(PgId) -> (NodeSet, Lsn),
     /// Nodes that are asked last.
     pub(crate) slow: NodeSet,
-    pub(crate) spill: &'s dyn Fn() -> Spill,
+    pub(crate) spill: &'s dyn Fn(&Arc<Job>) -> Spill,
+    /// Takes the leaves that the nodes had to read whole.
+    pub(crate) repack: &'s dyn Fn(Vec<UsedPages>),
 }
 
 struct Task {
@@ -157,7 +155,7 @@ impl Servers<'_> {
             return Ok(false);
         }
         if is_full {
-            spill.get_or_insert_with(self.spill).take(total)?;
+            spill.get_or_insert_with(|| (self.spill)(job)).take(total)?;
         }
         report.parts += folded.extents as u64;
         report.pages_cached += folded.pages_cached;
@@ -190,7 +188,7 @@ impl Servers<'_> {
             }
         }
         let all = merged.report.parts + parts.len() as u64;
-        let mut nodes = BTreeMap::<NodeId, (u64, u64)>::new();
+        let (mut nodes, mut loose) = (BTreeMap::<NodeId, (u64, u64)>::new(), Vec::new());
         while !run.tasks.is_empty() {
             tell(merged.report.parts, all);
             if interrupt() {
@@ -208,6 +206,12 @@ impl Servers<'_> {
             if !self.merge(&mut merged, &folded, (job, gather))? {
                 return Ok(None);
             }
+            let used = |&(extent, first, bits)| UsedPages {
+                extent,
+                first,
+                bits,
+            };
+            loose.extend(folded.loose.iter().map(used));
             if let Called::Done(bytes) = called {
                 merged.report.bytes_returned += bytes.len() as u64;
             }
@@ -219,20 +223,15 @@ impl Servers<'_> {
             spill,
             report,
         } = merged;
-        let named = |(node, (pages, took_us))| {
-            let node = run.routes[&node].endpoint.address.clone();
-            NodeReport {
-                node,
-                pages,
-                took_us,
-            }
-        };
+        (self.repack)(loose);
+        let threads = (nodes.len() + shares.len()) as u64;
+        let named = |(node, done)| (&*run.routes[&node].endpoint.address, done);
         let report = ScanReport {
             at: self.at,
-            threads: (nodes.len() + shares.len()) as u64,
+            threads,
             counters: total.counters,
             spilled: spill.is_some(),
-            nodes: nodes.into_iter().map(named).collect(),
+            nodes: NodeReport::of_all(nodes.into_iter().map(named)),
             took_us: micros(begun.elapsed()),
             ..report
         };
@@ -298,7 +297,7 @@ impl Run<'_> {
     fn send_due(&mut self) -> Result<bool, Error> {
         let up = self.routes.iter().filter(|(_, it)| it.is_up(Lane::Bulk));
         let up: NodeSet = up.map(|(node, _)| *node).collect();
-        let late = (self.slowest).map_or(LATE.1, |it| (it * LATE_TIMES).max(LATE.0));
+        let late = late_after(self.slowest);
         let mut load = BTreeMap::<NodeId, usize>::new();
         for node in self
             .tasks
@@ -316,17 +315,16 @@ impl Run<'_> {
                 continue;
             }
             self.slow = self.slow.union(task.awaited);
-            let quick = task.unasked.iter().position(|it| !self.slow.contains(*it));
-            // Where every node is slow, a second request would only add to their work.
-            let is_stuck = task.awaited.is_empty() || task.sent.elapsed() >= LATE.1.max(late);
-            let next = quick
-                .or(is_stuck.then_some(0))
-                .filter(|at| *at < task.unasked.len());
-            let Some(at) = next else {
-                if task.awaited.is_empty() || task.sent.elapsed() >= TASK_LIMIT {
-                    return Ok(false);
-                }
-                continue;
+            let waited = (!task.awaited.is_empty()).then(|| task.sent.elapsed());
+            let at = match next_copy(
+                task.unasked.iter().copied(),
+                self.slow,
+                waited,
+                self.slowest,
+            ) {
+                NextCopy::At(at) => at,
+                NextCopy::Wait => continue,
+                NextCopy::NoneLeft => return Ok(false),
             };
             let load = load.entry(task.unasked[at]).or_default();
             if (*load < IN_FLIGHT_MAX || !task.awaited.is_empty())
@@ -371,7 +369,7 @@ impl Run<'_> {
             extents: task.extents.clone(),
         });
         let attempt = (number, task.extents.len(), node, Instant::now());
-        (self.exchange).send(&self.routes[&node], Lane::Bulk, work.call()?, attempt);
+        (self.exchange).send(&self.routes[&node], work.encode()?, attempt);
         Ok(())
     }
 
@@ -408,14 +406,33 @@ impl Query {
         at: Lsn,
         (interrupt, tell): Caller<'_>,
     ) -> Outcome {
-        let (Some(remote), volume) = (&self.storage.remote, &self.volume) else {
+        if self.storage.link.servers().is_none() {
+            return Ok(None);
+        }
+        self.volume.wait(at, interrupt)?;
+        let history = self.volume.history();
+        let parts = self.used_pages(source, at, interrupt)?;
+        let groups = groups_of(self.volume.geometry(), &parts);
+        let (table, query) = (
+            (source.0.id, &parts[..], &groups[..]),
+            (job, gather, &[][..]),
+        );
+        self.on_servers((at, &history), |it| {
+            it.scan(table, query, (interrupt, tell))
+        })
+    }
+
+    /// Runs a request to the servers, for a durable read point of a timeline. `None` in an embedded cluster.
+    pub(super) fn on_servers<T, E: From<Error>>(
+        &self,
+        (at, history): (Lsn, &History),
+        request: impl FnOnce(&Servers<'_>) -> Result<Option<T>, E>,
+    ) -> Result<Option<T>, E> {
+        let (Some(remote), volume) = (self.storage.link.servers(), &self.volume) else {
             return Ok(None);
         };
-        volume.wait(at, interrupt)?;
-        let history = volume.history();
-        let parts = self.used_pages(source, at, interrupt)?;
         let all: NodeSet = volume.members.read().iter().map(|info| info.id).collect();
-        let servers = Servers {
+        let done = request(&Servers {
             client: &remote.client,
             geometry: volume.geometry(),
             epoch: volume.epoch(),
@@ -426,14 +443,9 @@ impl Query {
                 (writer.recipients(pg), read_point(&writer, pg, at).0.need)
             },
             slow: all.difference(remote.responsive()),
-            spill: &|| Spill::new(&self.storage, job),
-        };
-        let groups = groups_of(volume.geometry(), &parts);
-        let done = servers.scan(
-            (source.0.id, &parts, &groups),
-            (job, gather, &[]),
-            (interrupt, tell),
-        )?;
+            spill: &|job| Spill::new(&self.storage, job),
+            repack: &|loose| self.offer_for_repack(loose, at),
+        })?;
         // The nodes read on the timeline of their epoch.
         match history.common_prefix(&volume.history()) < at {
             true => Err(Error::from(EngineError::Branched { at }).into()),

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use aurora_engine::{LeafPlace, Table};
-use aurora_page::{Lsn, Page, PageId};
+use aurora_page::{Lsn, OverflowRef, Page, PageId};
 use aurora_proto::Volume;
 use aurora_redo::{History, PgId};
 use aurora_scan::{PageReader, prefetch_value};
@@ -16,18 +16,23 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use crate::error::Error;
+use crate::link::pace::Turn;
+use crate::link::scan::ScanReads;
 use crate::query::Query;
 use crate::query::head::used_of;
-use crate::query::ordered::Held;
-use crate::query::pace::Turn;
-use crate::query::routing::ScanReads;
+use crate::query::leaf_batches::{Held, Leaves};
+use crate::query::on_servers::Servers;
+use crate::query::ordered::ScanHead;
+use crate::query::rows_on_servers::{Answer, ReachesServers};
+use crate::query::stats::{NodeReport, ScanReport};
 use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
+use crate::util::interrupt::Interrupt;
 
 /// See the module.
 pub(crate) struct LeafPages {
     query: Arc<Query>,
     table: Arc<Table>,
-    pub(crate) reads: ScanReads,
+    reads: ScanReads,
     /// The scan's number in the cache.
     number: u64,
     /// Extent maps that were looked at.
@@ -62,53 +67,11 @@ impl LeafPages {
     ) -> LeafPages {
         let number = query.instances.begin_scan();
         LeafPages {
-            reads: ScanReads::new(&query, history, at),
+            reads: ScanReads::new(query.storage.link.clone(), history, at),
             query,
             table,
             number,
             maps: Mutex::default(),
-        }
-    }
-
-    /// A leaf, where `next` come after it.
-    pub(crate) fn get(
-        &self,
-        place: LeafPlace,
-        next: &VecDeque<LeafPlace>,
-        last: &mut Option<LastExtent>,
-    ) -> Result<Held, Error> {
-        let id = place.page;
-        let geometry = self.query.volume.geometry();
-        let Some(number) = geometry.extent_of(id).filter(|_| !place.is_cut) else {
-            // Its rows are searched by key, which the plain form can.
-            return self.resident_or_read(id).map(Held::Pooled);
-        };
-        if last.as_ref().is_none_or(|last| last.number != number) {
-            let extent = self.query.instances.scans.get(number, self.number);
-            *last = extent.map(|extent| LastExtent { number, extent });
-        }
-        let kept = last.as_ref().map(|last| &last.extent);
-        if let Some(page) = kept.and_then(|kept| kept.page(id, &self.point())) {
-            return held(page);
-        }
-        if let Some(page) = self.query.instances.writer().resident(id, self.reads.at) {
-            return Ok(Held::Pooled(page));
-        }
-        let wanted = next
-            .iter()
-            .take_while(|place| geometry.extent_of(place.page) == Some(number));
-        if wanted.count() as u64 >= geometry.page_range(number).count() as u64 / 2
-            && let Some(extent) = self.extent(number, kept)?
-        {
-            let found = extent.page(id, &self.point());
-            *last = Some(LastExtent { number, extent });
-            if let Some(page) = found {
-                return held(page);
-            }
-        }
-        match self.read(number, &[id])?.pop() {
-            Some(Scanned::Page(_, page) | Scanned::LeafOfRun(_, page)) => held(Arc::new(page)),
-            _ => unreachable!("a read without a choice of columns gives each page"),
         }
     }
 
@@ -189,13 +152,69 @@ impl LeafPages {
     }
 }
 
-/// A page whose rows lie in the order of the key: those of a leaf with patches do not.
-fn held(page: Arc<ScanPage>) -> Result<Held, Error> {
-    match &*page {
-        ScanPage::Patched(leaf) => {
-            let plain = leaf.unseal().map_err(Error::corrupt)?;
-            Ok(Held::Unsealed(Arc::new(plain)))
+impl Leaves for LeafPages {
+    fn get(
+        &self,
+        place: LeafPlace,
+        next: &VecDeque<LeafPlace>,
+        last: &mut Option<LastExtent>,
+        _: Interrupt<'_>,
+    ) -> Result<Held, Error> {
+        self.query.storage.check_open()?;
+        let id = place.page;
+        let geometry = self.query.volume.geometry();
+        let Some(number) = geometry.extent_of(id).filter(|_| !place.is_cut) else {
+            // Its rows are searched by key, which the plain form can.
+            return self.resident_or_read(id).map(Held::Pooled);
+        };
+        if last.as_ref().is_none_or(|last| last.number != number) {
+            let extent = self.query.instances.scans.get(number, self.number);
+            *last = extent.map(|extent| LastExtent { number, extent });
         }
-        ScanPage::Sealed { .. } | ScanPage::Plain(_) => Ok(Held::Scanned(page)),
+        let kept = last.as_ref().map(|last| &last.extent);
+        if let Some(page) = kept.and_then(|kept| kept.page(id, &self.point())) {
+            return Held::of(page);
+        }
+        if let Some(page) = self.query.instances.writer().resident(id, self.reads.at) {
+            return Ok(Held::Pooled(page));
+        }
+        let wanted = next
+            .iter()
+            .take_while(|place| geometry.extent_of(place.page) == Some(number));
+        if wanted.count() as u64 >= geometry.page_range(number).count() as u64 / 2
+            && let Some(extent) = self.extent(number, kept)?
+        {
+            let found = extent.page(id, &self.point());
+            *last = Some(LastExtent { number, extent });
+            if let Some(page) = found {
+                return Held::of(page);
+            }
+        }
+        match self.read(number, &[id])?.pop() {
+            Some(Scanned::Page(_, page) | Scanned::LeafOfRun(_, page)) => Held::of(Arc::new(page)),
+            _ => unreachable!("a read without a choice of columns gives each page"),
+        }
+    }
+
+    fn long(&self, reference: OverflowRef, _: Interrupt<'_>) -> Result<Vec<u8>, Error> {
+        self.query.instances.read_long(reference, self.reads.at)
+    }
+}
+
+impl ReachesServers for LeafPages {
+    fn has_servers(&self) -> bool {
+        self.query.storage.link.servers().is_some()
+    }
+
+    fn ask(&self, _: PageId, _: Interrupt<'_>, request: &dyn Fn(&Servers<'_>) -> Answer) -> Answer {
+        self.query.storage.check_open()?;
+        (self.query).on_servers((self.reads.at, &self.reads.history), request)
+    }
+}
+
+impl ScanHead for LeafPages {
+    fn report(&self, report: &mut ScanReport) {
+        report.nodes = NodeReport::of_all(self.reads.names().zip(self.reads.totals()));
+        report.pages_elsewhere = self.reads.pages_elsewhere();
     }
 }

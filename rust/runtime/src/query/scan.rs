@@ -20,12 +20,12 @@ use aurora_scan::{Job, Partial, ScanError};
 use parking_lot::Mutex;
 
 use crate::error::Error;
+use crate::link::pace::{Turn, micros};
+use crate::link::scan::ScanReads;
 use crate::query::Query;
 use crate::query::fold::{Failed, Folder};
 use crate::query::head::Head;
 use crate::query::on_servers::{Caller, Gather};
-use crate::query::pace::{Turn, micros};
-use crate::query::routing::ScanReads;
 use crate::query::spill::{Scanned, Spill, spill_share};
 use crate::query::stats::{NodeReport, PqRequest, ScanReport};
 use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
@@ -115,7 +115,7 @@ impl Scan<'_> {
             has_column_runs: false,
             loose: Vec::new(),
             // A distributed cluster has no nodes here, and counts everything in the first place.
-            nodes: vec![(0, 0); self.reads.nodes.len().max(1)],
+            nodes: vec![(0, 0); self.reads.names().len().max(1)],
         };
         while !self.stop.load(Ordering::Acquire) {
             let index = self.next.fetch_add(1, Ordering::Relaxed);
@@ -150,7 +150,7 @@ impl Scan<'_> {
             holders: &part.nodes,
             number: index / (self.parts.len() / TURNS_MIN).clamp(1, STRIDE_MAX),
         };
-        let node = self.reads.node(turn);
+        let node = self.reads.place(turn);
         let extent = self.read(part, turn, worker, interrupt)?;
         worker.has_column_runs |= !extent.column_runs.is_empty();
         let loose = extent.loose_leaves(self.table.id);
@@ -192,7 +192,7 @@ impl Scan<'_> {
             job: Some(self.job),
         };
         let (node, used) = (
-            self.reads.node(turn),
+            self.reads.place(turn),
             u64::from(part.used.bits.count_ones()),
         );
         let kept = cache.get(part.used.extent, self.number);
@@ -261,7 +261,7 @@ impl Query {
             query: self,
             job,
             table,
-            reads: ScanReads::new(self, history, at),
+            reads: ScanReads::new(self.storage.link.clone(), history, at),
             parts: Vec::new(),
             next: AtomicUsize::new(0),
             stop: AtomicBool::new(false),
@@ -305,8 +305,7 @@ impl Query {
         let mut total = Partial::new(job.clone());
         let mut spill = scan.spill.into_inner();
         report.spilled = spill.is_some();
-        let all = &scan.reads.nodes;
-        let mut nodes = vec![(0, 0); all.len()];
+        let mut nodes = vec![(0, 0); scan.reads.names().len()];
         for mut worker in workers {
             report.counters.add(&worker.partial.counters);
             report.bytes_returned += worker.given + worker.partial.bytes() as u64;
@@ -321,15 +320,7 @@ impl Query {
                 *took += us;
             }
         }
-        let named = all.iter().zip(nodes);
-        report.nodes = named
-            .filter(|(_, (pages, _))| *pages > 0)
-            .map(|(node, (pages, took_us))| NodeReport {
-                node: node.info.path.clone(),
-                pages,
-                took_us,
-            })
-            .collect();
+        report.nodes = NodeReport::of_all(scan.reads.names().zip(nodes));
         let scanned = match spill {
             Some(spill) => spill.finish()?,
             None => Scanned::Whole(Box::new(total)),
@@ -340,13 +331,18 @@ impl Query {
 
     /// Starts the background work that makes the next query of the table cheaper.
     fn prepare_next_scan(&self, workers: &[Worker], at: Lsn) {
-        let (cache, storage) = (&self.instances.scans, &self.storage);
         if workers.iter().any(|worker| worker.has_column_runs) {
-            cache.redo.follow(&self.volume);
+            self.instances.scans.redo.follow(&self.volume);
         }
+        let loose = workers.iter().flat_map(|worker| &worker.loose);
+        self.offer_for_repack(loose.copied().collect(), at);
+    }
+
+    /// Takes the leaves that a query at `at` had to read whole.
+    pub(crate) fn offer_for_repack(&self, loose: Vec<UsedPages>, at: Lsn) {
+        let storage = &self.storage;
         if storage.options.repack && !storage.in_memory && storage.read_only.is_none() {
-            let loose = workers.iter().flat_map(|worker| &worker.loose).copied();
-            cache.loose.offer(loose.collect(), at, Instant::now());
+            (self.instances.scans.loose).offer(loose, at, Instant::now());
         }
     }
 }

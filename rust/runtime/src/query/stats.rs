@@ -20,6 +20,20 @@ pub struct NodeReport {
     pub took_us: u64,
 }
 
+impl NodeReport {
+    /// The reports of those nodes that have scanned anything, from their names, pages and microseconds.
+    pub(crate) fn of_all<'n>(
+        nodes: impl Iterator<Item = (&'n str, (u64, u64))>,
+    ) -> Vec<NodeReport> {
+        let report = |(node, (pages, took_us)): (&str, _)| NodeReport {
+            node: node.into(),
+            pages,
+            took_us,
+        };
+        nodes.map(report).filter(|it| it.pages > 0).collect()
+    }
+}
+
 /// How a scan went.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct ScanReport {

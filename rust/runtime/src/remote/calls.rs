@@ -3,12 +3,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_coordinator::{next_copy, read_point};
+use aurora_coordinator::{CommitSearch, EpochCheck, Next, Read, Upload, read_point};
 use aurora_net::Body;
-use aurora_node::wire::{self, Called};
-use aurora_node::{Blob, CommitQuery, NoPage, ReadPoint, Scanned, ToInstance, ToNode};
+use aurora_node::{Blob, CommitQuery, NoPage, ReadPoint, Reply, Scanned, ToInstance, ToNode};
 use aurora_page::{Lsn, Page, PageId};
-use aurora_proto::{NodeId, NodeSet, Volume};
+use aurora_proto::{NodeSet, Volume};
 use aurora_redo::{History, PgId};
 use aurora_store::{CommitPoint, ScanPage};
 
@@ -112,131 +111,96 @@ impl Remote {
         take: impl Fn(ToInstance) -> Result<T, NoPage>,
     ) -> Result<T, Error> {
         let pg = PgId(volume.geometry().segment_of(page) as u32);
-        let (read, call) = self.client.calls.begin_read();
-        let (mut asked, mut unreadable, mut too_old) = (NodeSet::EMPTY, NodeSet::EMPTY, false);
-        let mut sent: Vec<(NodeId, Instant)> = Vec::new();
+        let ((number, call), mut read) = (self.client.calls.begin_read(), Read::default());
+        let router = &self.client.router;
         loop {
             let (point, complete) = read_point(&volume.writer.lock(), pg, at);
             let complete = complete.difference(volume.lost());
-            let candidates = complete.difference(unreadable);
-            if candidates.is_empty() && !complete.is_empty() {
-                return Err(match too_old {
-                    true => Error::lsn_outside(at, self.floor(), volume.vdl()),
-                    false => Error::corrupt(format!(
+            call.check(volume, !complete.is_empty(), || volume.unreadable(at))?;
+            let next = read.next(&mut router.lock(), complete, call.now_us());
+            let patience = match next {
+                Next::Ask(node, hedge_us) => {
+                    let body = Body::new(&request(number, point)).map_err(Error::corrupt)?;
+                    self.client.ask(NodeSet::one(node), (lane, false), &body);
+                    match lane {
+                        Lane::Bulk => BULK_AGAIN,
+                        _ => Duration::from_micros(hedge_us),
+                    }
+                }
+                Next::Wait(pause_us) => Duration::from_micros(pause_us),
+                Next::Failed(NoPage::TooOld) => {
+                    return Err(Error::lsn_outside(at, self.floor(), volume.vdl()));
+                }
+                Next::Failed(_) => {
+                    return Err(Error::corrupt(format!(
                         "no copy of page {page} is readable at LSN {at}; bring back any missing nodes"
-                    )),
-                });
-            }
-            call.check(volume, !candidates.is_empty(), || volume.unreadable(at))?;
-            let (node, hedge_us) =
-                next_copy(&mut self.client.router.lock(), candidates, &mut asked);
-            if let Some(node) = node {
-                sent.push((node, Instant::now()));
-                let body = Body::new(&request(read, point)).map_err(Error::corrupt)?;
-                self.client.ask(NodeSet::one(node), (lane, false), &body);
-            }
-            let patience = match (lane, node) {
-                (Lane::Bulk, Some(_)) => BULK_AGAIN,
-                _ => Duration::from_micros(hedge_us),
+                    )));
+                }
             };
-            let Ok((node, answer)) = call.answers.recv_timeout(patience) else {
+            let Ok(Reply { node, message, .. }) = call.answers.recv_timeout(patience) else {
                 continue;
             };
-            match take(answer) {
+            match take(message) {
                 Ok(found) => {
-                    self.client.note_latency(lane, node, &sent);
+                    let is_typical = !matches!(lane, Lane::Bulk);
+                    read.on_found(&mut router.lock(), node, is_typical, call.now_us());
                     volume.meter.read();
                     return Ok(found);
                 }
-                Err(NoPage::NotReady) => {}
-                Err(fault) => {
-                    too_old |= fault == NoPage::TooOld;
-                    unreadable.insert(node);
-                }
+                Err(why) => _ = read.on_refusal(&mut router.lock(), node, why),
             }
-            self.client.router.lock().on_error(node);
         }
     }
 
-    /// Looks up a commit. A commit ends in one group, so a complete copy of every group must answer.
+    /// Runs a [`CommitSearch`].
     pub(crate) fn find_commit(
         &self,
         volume: &EmbeddedVolume,
         query: CommitQuery,
         history: &History,
     ) -> Result<Option<CommitPoint>, Error> {
-        let (read, call) = self.client.calls.begin_read();
-        let history = Arc::new(history.clone());
-        let informed = self.informed_of(&history);
-        let body = Body::new(&ToNode::FindCommit {
-            read,
-            query,
-            history,
-        })
-        .map_err(Error::corrupt)?;
-        let (vdl, mut found) = (volume.vdl(), Vec::new());
-        // For each group that no answer covers yet: the copies that were complete before they were asked.
-        let mut open: Vec<(PgId, NodeSet)> = Vec::new();
-        open.extend((0..volume.segments() as u32).map(|pg| (PgId(pg), NodeSet::EMPTY)));
-        let mut asked = NodeSet::EMPTY;
-        while !open.is_empty() {
-            let mut due = NodeSet::EMPTY;
-            for (pg, complete) in &mut open {
-                let now = volume
-                    .readable(*pg, vdl)
-                    .intersection(informed)
-                    .difference(volume.lost());
-                *complete = complete.union(now.difference(asked));
-                due = due.union(complete.intersection(now));
-            }
-            call.check(volume, !due.is_empty(), || volume.unreadable(vdl))?;
-            asked = asked.union(due);
-            self.client.ask(due, (Lane::Read, true), &body);
-            while let Some((node, answer)) = (!open.is_empty())
-                .then(|| call.answers.recv_timeout(TICK).ok())
-                .flatten()
+        let ((read, call), informed) = (self.client.calls.begin_read(), self.informed_of(history));
+        let mut search = CommitSearch::new(query, history.clone().into(), &volume.writer.lock());
+        while !search.is_done() {
+            let (request, nodes) = search.request(&volume.writer.lock(), read);
+            let nodes = nodes.intersection(informed).difference(volume.lost());
+            call.check(volume, !nodes.is_empty(), || {
+                volume.unreadable(volume.vdl())
+            })?;
+            let body = Body::new(&request).map_err(Error::corrupt)?;
+            self.client.ask(nodes, (Lane::Read, true), &body);
+            while !search.is_done()
+                && let Ok(reply) = call.answers.recv_timeout(TICK)
             {
-                if let ToInstance::Commit {
-                    found: Ok(commit), ..
-                } = answer
-                {
-                    found.extend(commit);
-                    open.retain(|(_, complete)| !complete.contains(node));
+                if let ToInstance::Commit { found: Ok(it), .. } = reply.message {
+                    search.on_found(&volume.writer.lock(), reply.node, &it);
                 }
             }
         }
-        Ok(query.best(found))
+        Ok(search.best())
     }
 
-    /// Succeeds only if no other writer had acknowledged a commit when the call began [18]. That writer would have fenced
-    /// a write quorum, so it is enough to hear from nodes without which there is none.
+    /// Runs an [`EpochCheck`].
     pub(crate) fn confirm_epoch(&self, volume: &EmbeddedVolume) -> Result<(), Error> {
-        let (mut exchange, begun) = (self.client.exchange(), Instant::now());
-        let mut confirmed = NodeSet::EMPTY;
-        while begun.elapsed() < OUTAGE_LIMIT {
-            volume.check()?;
-            for route in self.client.members().1.iter() {
-                let node = route.identity.node;
-                if !confirmed.contains(node) && route.endpoint.link(Lane::Read).is_idle() {
-                    exchange.send(route, Lane::Read, wire::Call::Promised, node);
-                }
-            }
-            while let Some((node, called)) = exchange.next(TICK) {
-                // A backtrack of this writer raises the epoch too, so a higher one is left to the heartbeats.
-                if matches!(called, Called::Promised(epoch) if epoch <= volume.epoch()) {
-                    confirmed.insert(node);
-                }
-                if volume.is_blocked_without(confirmed) {
+        let ((read, call), mut check) = (self.client.calls.begin_read(), EpochCheck::default());
+        let body = Body::new(&ToNode::Confirm { read }).map_err(Error::corrupt)?;
+        loop {
+            call.check(volume, false, || volume.quorum_lost())?;
+            let members = self.client.members().1;
+            let nodes = members.iter().map(|it| it.identity.node);
+            let nodes = nodes.filter(|node| check.awaits(*node)).collect();
+            self.client.ask(nodes, (Lane::Read, true), &body);
+            while let Ok(Reply { node, message, .. }) = call.answers.recv_timeout(TICK) {
+                if let ToInstance::Promised { epoch, .. } = message
+                    && check.on_promised(&volume.writer.lock(), node, epoch)
+                {
                     return Ok(());
                 }
             }
         }
-        Err(volume.quorum_lost())
     }
 
-    /// Stores a blob on a write quorum of its group. The other copies get it from their peers if they miss it.
-    ///
-    /// The `courier` of this ticket makes the first attempt, if there is one.
+    /// Runs an [`Upload`]. The `courier` of this ticket makes the first attempt, if there is one.
     pub(crate) fn store_blob(
         &self,
         volume: &EmbeddedVolume,
@@ -244,8 +208,8 @@ impl Remote {
         courier: Option<u64>,
     ) -> Result<(), Error> {
         let (call, pg) = (self.client.calls.begin(Key::Blob(blob.id)), blob.pg);
-        let (blob, epoch) = (Arc::new(blob), volume.epoch());
-        let message = ToNode::PutBlob { blob, epoch };
+        let mut upload = Upload::new(blob.into());
+        let message = upload.request(volume.epoch());
         let first = Parcel {
             from: self.client.members().0,
             to: volume.members_of(pg),
@@ -254,26 +218,23 @@ impl Remote {
         };
         self.client
             .deliver(&self.couriers.give(courier, vec![first]));
-        let (mut stored, mut sent) = (NodeSet::EMPTY, Instant::now());
-        while !volume.is_write_quorum(pg, stored) {
+        let mut sent = Instant::now();
+        loop {
+            let lacking = self.with_roster(|it| upload.lacking(it, &volume.writer.lock()));
+            // There is no roster during a recovery.
+            let Some(lacking) = lacking.unwrap_or(Some(NodeSet::EMPTY)) else {
+                return Ok(());
+            };
             call.check(volume, !volume.lacks_quorum(), || volume.quorum_lost())?;
             if sent.elapsed() >= BULK_AGAIN {
                 self.couriers.dismiss(courier);
                 let body = Body::new(&message).map_err(Error::corrupt)?;
-                let lacking = volume.members_of(pg).difference(stored);
                 self.client.ask(lacking, (Lane::Bulk, true), &body);
                 sent = Instant::now();
             }
-            stored = stored.union(
-                call.answers
-                    .recv_timeout(TICK)
-                    .iter()
-                    .map(|(node, _)| *node)
-                    .collect(),
-            );
-            // A node that is being rebuilt has lost it.
-            stored = stored.difference(volume.mute());
+            if let Ok(reply) = call.answers.recv_timeout(TICK) {
+                upload.on_stored(reply.node, reply.incarnation);
+            }
         }
-        Ok(())
     }
 }

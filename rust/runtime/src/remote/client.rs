@@ -6,9 +6,9 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 
 use aurora_net::{Body, Frame, LinkState};
-use aurora_node::wire::{self, Called, Identity, Request};
+use aurora_node::wire::{Called, Identity, Request};
 use aurora_node::{Caller, Reply, ToInstance};
-use aurora_proto::{NodeId, NodeSet, ReadRouter};
+use aurora_proto::{NodeSet, ReadRouter};
 use aurora_redo::BlobId;
 use parking_lot::{Mutex, RwLock};
 use rustc_hash::FxHashMap;
@@ -77,21 +77,6 @@ impl NodeClient {
         }
     }
 
-    /// Tells the router how long each copy took. One that was overtaken took at least as long as it was waited for.
-    pub(super) fn note_latency(&self, lane: Lane, winner: NodeId, sent: &[(NodeId, Instant)]) {
-        let mut router = self.router.lock();
-        for (node, since) in sent {
-            match lane {
-                // The time of a scan says nothing about that of a page.
-                Lane::Bulk if *node == winner => {}
-                _ => router.on_reply(*node, since.elapsed().as_micros() as u64),
-            }
-            if *node == winner {
-                return;
-            }
-        }
-    }
-
     /// Starts a set of calls outside the storage protocol.
     pub(crate) fn exchange<T>(&self) -> Exchange<'_, T> {
         let (sender, answers) = channel();
@@ -115,7 +100,7 @@ pub(super) enum Key {
 #[derive(Default)]
 pub(super) struct Calls {
     last: AtomicU64,
-    waiting: Mutex<FxHashMap<Key, Sender<(NodeId, ToInstance)>>>,
+    waiting: Mutex<FxHashMap<Key, Sender<Reply>>>,
     exchanges: Mutex<FxHashMap<u64, Sender<(u64, Called)>>>,
 }
 
@@ -123,8 +108,15 @@ pub(super) struct Calls {
 pub(super) struct Call<'c> {
     calls: &'c Calls,
     key: Key,
-    pub(super) answers: Receiver<(NodeId, ToInstance)>,
+    pub(super) answers: Receiver<Reply>,
     pub(super) begun: Instant,
+}
+
+impl Call<'_> {
+    /// The clock of the coordinator's procedures.
+    pub(super) fn now_us(&self) -> u64 {
+        self.begun.elapsed().as_micros() as u64
+    }
 }
 
 impl Drop for Call<'_> {
@@ -151,17 +143,15 @@ impl Calls {
     }
 
     /// Passes an answer to its call, if that still waits.
-    pub(super) fn deliver(&self, Reply { node, message, .. }: Reply) {
-        let key = match &message {
-            ToInstance::Page { read, .. }
-            | ToInstance::Scanned { read, .. }
-            | ToInstance::Commit { read, .. } => Key::Read(*read),
-            ToInstance::BlobStored { blob } => Key::Blob(*blob),
-            _ => return,
+    pub(super) fn deliver(&self, reply: Reply) {
+        let key = match reply.message {
+            ToInstance::BlobStored { blob } => Some(Key::Blob(blob)),
+            _ => reply.message.read().map(Key::Read),
         };
-        if let Some(call) = self.waiting.lock().get(&key) {
+        let waiting = self.waiting.lock();
+        if let Some(call) = key.and_then(|key| waiting.get(&key)) {
             // The receiver lives as long as its entry.
-            let _ = call.send((node, message));
+            let _ = call.send(reply);
         }
     }
 
@@ -181,14 +171,14 @@ pub(crate) struct Exchange<'c, T> {
 }
 
 impl<T> Exchange<'_, T> {
-    pub(crate) fn send(&mut self, route: &Route, lane: Lane, call: wire::Call, tag: T) {
+    pub(crate) fn send(&mut self, route: &Route, work: Vec<u8>, tag: T) {
         let (to, id) = (
             route.identity,
             self.calls.last.fetch_add(1, Ordering::Relaxed),
         );
         self.calls.exchanges.lock().insert(id, self.sender.clone());
         self.tags.insert(id, tag);
-        (route.endpoint.link(lane)).send(&Frame::new(&Request::Call { to, id, call }));
+        (route.endpoint.link(Lane::Bulk)).send(&Frame::new(&Request::Call { to, id, work }));
     }
 
     /// The next answer, or `None` after `limit`.

@@ -129,7 +129,9 @@ fn receive(calls: &Calls, heard: &Mutex<Heard>, responses: Vec<Response>) -> Vec
         match response {
             Response::Reply(reply) => match reply.message {
                 // A node checks itself that it can serve a read [21].
-                ToInstance::Page { .. } | ToInstance::Scanned { .. } => calls.deliver(reply),
+                ToInstance::Page { .. }
+                | ToInstance::Scanned { .. }
+                | ToInstance::Promised { .. } => calls.deliver(reply),
                 _ => replies.push(reply),
             },
             Response::Called(id, called) => calls.deliver_called(id, called),

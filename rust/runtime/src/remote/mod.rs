@@ -13,6 +13,7 @@
 //! | `placement` | which server is, or becomes, which node |
 //! | `calls` | the writer's reads, scans, commit times and blobs |
 //! | `writing` | acknowledgements, heartbeats and reminders |
+//! | `faults` | injected faults of the links and of the servers' disks |
 //! | `create` | creating a volume, empty or from the files of another |
 //! | `drop` | deleting a volume |
 //! | `recover` | recovery |
@@ -28,6 +29,7 @@ pub(crate) mod courier;
 pub(crate) mod create;
 pub(crate) mod drop;
 mod endpoint;
+pub(crate) mod faults;
 mod moves;
 mod placement;
 pub(crate) mod reader;
@@ -45,8 +47,7 @@ use std::thread::Builder;
 use std::time::Duration;
 
 use aurora_coordinator::{Opener, Roster};
-use aurora_net::{Claim, ClusterUrl, Dialer, Etcd, Inlet, LinkFault, Tls};
-use aurora_proto::NodeId;
+use aurora_net::{Claim, ClusterUrl, Dialer, Etcd, Inlet, Tls};
 use aurora_store::Disk;
 use parking_lot::{Condvar, Mutex, RwLock};
 
@@ -57,6 +58,7 @@ use crate::options::{OpenOptions, RemoteOptions};
 use crate::remote::client::NodeClient;
 use crate::remote::courier::Couriers;
 use crate::remote::endpoint::Endpoint;
+use crate::remote::faults::Injected;
 use crate::remote::writing::Watch;
 use crate::util::random::random_u64;
 use crate::volume::{EmbeddedVolume, Failure};
@@ -86,7 +88,7 @@ pub(crate) struct Remote {
     endpoints: RwLock<BTreeMap<String, Arc<Endpoint>>>,
     pub(crate) client: NodeClient,
     pub(crate) couriers: Couriers,
-    link_faults: Mutex<BTreeMap<NodeId, LinkFault>>,
+    faults: Mutex<Injected>,
     phase: Mutex<Phase>,
     /// Signalled when a report or an answer has changed what a waiter for `phase` sees.
     changed: Condvar,
@@ -133,7 +135,7 @@ impl Remote {
             endpoints: RwLock::default(),
             client: NodeClient::default(),
             couriers: Couriers::default(),
-            link_faults: Mutex::default(),
+            faults: Mutex::default(),
             phase: Mutex::new(Phase::Idle),
             changed: Condvar::new(),
             volume: OnceLock::new(),

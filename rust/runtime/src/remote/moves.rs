@@ -52,29 +52,20 @@ impl Remote {
         Ok(next)
     }
 
-    /// Starts to count new copies, once their nodes have a manifest of `version` or later. That manifest must list
-    /// them as receiving: a node then drops nothing more, and whatever it acknowledged before is ignored [20].
+    /// See [`aurora_coordinator::Roster::admit`].
     pub(crate) fn admit(&self, copies: &[(PgId, NodeId)], version: u64) -> bool {
         let members = self.client.members().1;
-        let is_told = |(_, node): &(PgId, NodeId)| {
-            let route = members.iter().find(|it| it.identity.node == *node);
-            route.is_some_and(|route| {
-                let report = route.endpoint.report(self.silent_after);
-                report.is_some_and(|it| {
-                    it.identity == Some(route.identity) && it.manifest_version >= version
-                })
-            })
+        let reported = |node| {
+            let route = members.iter().find(|it| it.identity.node == node)?;
+            let report = route.endpoint.report(self.silent_after)?;
+            (report.identity == Some(route.identity)).then_some(report.manifest_version)
         };
-        match &mut *self.phase.lock() {
-            Phase::Writing(roster) if copies.iter().all(is_told) => {
-                for &(pg, node) in copies {
-                    roster.drop_copy(pg, node);
-                }
-                self.route(roster);
-                true
-            }
-            _ => false,
-        }
+        let Phase::Writing(roster) = &mut *self.phase.lock() else {
+            return false;
+        };
+        let is_admitted = roster.admit(copies, version, reported);
+        self.route(roster);
+        is_admitted
     }
 
     /// Whether a copy is known to be complete up to an LSN.

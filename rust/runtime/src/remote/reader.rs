@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_coordinator::next_copy;
+use aurora_coordinator::{Next, Read};
 use aurora_net::{Body, Dialer};
 use aurora_node::wire::Identity;
-use aurora_node::{ReadPoint, ToInstance, ToNode};
+use aurora_node::{ReadPoint, Reply, ToInstance, ToNode};
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::NodeSet;
 use aurora_redo::{History, PgId};
@@ -85,7 +85,7 @@ impl NodeClient {
         self.routes.write().members = Arc::default();
     }
 
-    /// Pages of one group, in their order. Each copy is asked once at most, when the one before it is late or has failed.
+    /// Pages of one group, in their order. It makes one round of the copies, because the owner can be asked next.
     ///
     /// The result ends before the first page that no copy has given.
     pub(crate) fn read_pages(
@@ -94,43 +94,46 @@ impl NodeClient {
         point: ReadPoint,
         copies: NodeSet,
     ) -> Vec<Page> {
-        let (members, (read, call)) = (self.members().1, self.calls.begin_read());
+        let (members, (number, call)) = (self.members().1, self.calls.begin_read());
         let connected = members.iter().filter(|it| it.is_up(Lane::Read));
-        let mut unasked = copies.intersection(connected.map(|it| it.identity.node).collect());
-        let (mut found, mut awaited): (Vec<Option<Page>>, _) =
-            (vec![None; pages.len()], NodeSet::EMPTY);
-        let mut sent = Vec::new();
-        while found.iter().any(Option::is_none) && !unasked.union(awaited).is_empty() {
-            let (next, hedge_us) =
-                next_copy(&mut self.router.lock(), unasked, &mut { NodeSet::EMPTY });
-            if let Some(node) = next {
-                (unasked, awaited) = (unasked.without(node), awaited.with(node));
-                sent.push((node, Instant::now()));
-                for (&page, _) in pages.iter().zip(&found).filter(|(_, it)| it.is_none()) {
-                    if let Ok(body) = Body::new(&ToNode::Read { read, page, point }) {
-                        self.ask(NodeSet::one(node), (Lane::Read, false), &body);
+        let copies = copies.intersection(connected.map(|it| it.identity.node).collect());
+        let (mut found, mut read) = (vec![None::<Page>; pages.len()], Read::default());
+        let mut is_last = false;
+        while !is_last && found.iter().any(Option::is_none) {
+            let next = read.next(&mut self.router.lock(), copies, call.now_us());
+            let patience = match next {
+                Next::Ask(node, hedge_us) => {
+                    for (&page, _) in pages.iter().zip(&found).filter(|(_, it)| it.is_none()) {
+                        let read = number;
+                        if let Ok(body) = Body::new(&ToNode::Read { read, page, point }) {
+                            self.ask(NodeSet::one(node), (Lane::Read, false), &body);
+                        }
                     }
+                    Duration::from_micros(hedge_us)
                 }
-            }
-            let patience = next.map_or(LAST_WAIT, |_| Duration::from_micros(hedge_us));
-            while found.iter().any(Option::is_none) {
-                match call.answers.recv_timeout(patience) {
-                    Ok((node, ToInstance::Page { page: Ok(page), .. })) => {
-                        self.note_latency(Lane::Read, node, &std::mem::take(&mut sent));
+                Next::Wait(_) | Next::Failed(_) => {
+                    is_last = true;
+                    LAST_WAIT
+                }
+            };
+            while found.iter().any(Option::is_none)
+                && read.is_awaiting()
+                && let Ok(Reply { node, message, .. }) = call.answers.recv_timeout(patience)
+            {
+                let router = &mut self.router.lock();
+                match message {
+                    ToInstance::Page { page: Ok(page), .. } => {
+                        read.on_found(router, node, true, call.now_us());
                         if let Some(at) = pages.iter().position(|id| *id == page.id()) {
                             found[at] = Some(Arc::unwrap_or_clone(page));
                         }
                     }
-                    Ok((node, _)) if awaited.contains(node) => {
-                        self.router.lock().on_error(node);
-                        awaited.remove(node);
+                    ToInstance::Page { page: Err(why), .. }
+                        if read.on_refusal(router, node, why) && !is_last =>
+                    {
                         break;
                     }
-                    Ok(_) => {}
-                    Err(_) => {
-                        awaited = next.map_or(NodeSet::EMPTY, |_| awaited);
-                        break;
-                    }
+                    _ => {}
                 }
             }
         }

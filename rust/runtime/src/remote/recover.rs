@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aurora_backup::record_salvage;
 use aurora_coordinator::{Opener, Patience, Progress};
 use aurora_node::wire::Request;
 use aurora_node::{Caller, Reply, ToInstance};
@@ -26,6 +27,9 @@ const ATTEMPTS_MAX: u32 = 10;
 /// A recovery gives up after so many attempts in which no node has stored anything.
 const FRUITLESS_ATTEMPTS_MAX: u32 = 2;
 
+/// The nodes to rebuild, the spare of each, and the loss of a salvage.
+type Surveyed = (Vec<Replacement>, Vec<Spare>, Option<Error>);
+
 impl Remote {
     /// Waits for a report of every server. Once `is_enough`, it waits for the others only briefly.
     pub(super) fn probe(&self, is_enough: impl Fn(&Remote) -> bool) {
@@ -44,17 +48,25 @@ impl Remote {
     }
 
     /// Fences the last writer and opens the volume under a new epoch. Lost nodes are rebuilt on the way.
+    ///
+    /// With `salvage`, fewer nodes than a read quorum will do. The loss is then passed to that function.
     pub(crate) fn recover(
         &self,
         meta: &mut Meta,
         in_flight_max: u64,
+        mut salvage: Option<&mut dyn FnMut(Error)>,
     ) -> Result<WriterStart, Error> {
         *self.phase.lock() = Phase::Idle;
         let mut fruitless = 0;
         for attempt in 0..ATTEMPTS_MAX {
             self.list_servers()?;
-            let (replace, spares) = self.survey(&meta.manifest)?;
-            meta.advance(meta.manifest.recovering())?;
+            let (replace, spares, loss) = self.survey(&meta.manifest, salvage.is_some())?;
+            let (mut recovering, accepts_loss) = (meta.manifest.recovering(), loss.is_some());
+            if let Some((loss, accept)) = loss.zip(salvage.as_mut()) {
+                record_salvage(&mut recovering);
+                accept(loss);
+            }
+            meta.advance(recovering)?;
             let rebuilt: Vec<NodeInfo> = replace.iter().map(|it| it.with.clone()).collect();
             let opening = meta.manifest.renewed(&rebuilt);
             self.assign(&opening, &spares)?;
@@ -71,8 +83,11 @@ impl Remote {
                 write_quorum_us: u64::MAX,
                 copying_us: (ATTEMPT_LIMIT.as_micros() as u64) << attempt,
             };
-            let opener =
+            let mut opener =
                 Opener::new(&meta.manifest, &replace, patience, 0).map_err(Error::corrupt)?;
+            if accepts_loss {
+                opener.accept_loss();
+            }
             let stored = self.stored_bytes();
             let peers = self.addressed(opening, meta.manifest.version);
             if let Some(opener) = self.drive(opener, &peers)?
@@ -134,7 +149,9 @@ impl Remote {
     }
 
     /// Finds the nodes, and the spares to rebuild those that are missing. Nothing is changed if they are too few.
-    fn survey(&self, manifest: &Manifest) -> Result<(Vec<Replacement>, Vec<Spare>), Error> {
+    ///
+    /// Also returns the loss that it has accepted, if it `may_salvage`.
+    fn survey(&self, manifest: &Manifest, may_salvage: bool) -> Result<Surveyed, Error> {
         let serving =
             |remote: &Remote| Remote::serving(&remote.routes_of(manifest), self.silent_after);
         let is_quorum = |nodes| {
@@ -147,6 +164,10 @@ impl Remote {
         self.probe(|remote| is_quorum(serving(remote)));
         self.check_is_newest(manifest)?;
         let alive = serving(self);
+        let mut groups = manifest.pgs.iter();
+        let can_read = groups.clone().all(|pg| pg.write_quorum().blocked(alive));
+        let has_copies = groups.all(|pg| !pg.nodes().intersection(alive).is_empty());
+        let is_salvage = may_salvage && !can_read && has_copies;
         let (mut spares, mut members) = (self.spares_of(manifest), alive);
         let (mut replace, mut chosen) = (Vec::new(), Vec::new());
         // A node whose own server has lost it comes first. One that does not answer may return, unless it is needed now.
@@ -155,8 +176,9 @@ impl Remote {
                 let fits = |it: &Spare| {
                     it.report.zone == info.az && (!is_own || it.endpoint.address == info.path)
                 };
-                let needs_it =
-                    |pg: &Membership| pg.holds(info.id) && !pg.write_quorum().satisfied(members);
+                let needs_it = |pg: &Membership| {
+                    pg.holds(info.id) && (is_salvage || !pg.write_quorum().satisfied(members))
+                };
                 if !members.contains(info.id)
                     && manifest.pgs.iter().any(needs_it)
                     && let Some(at) = spares.iter().position(fits)
@@ -171,20 +193,29 @@ impl Remote {
                 }
             }
         }
-        let can_read = manifest
-            .pgs
-            .iter()
-            .all(|pg| pg.write_quorum().blocked(alive));
-        match can_read && is_quorum(members) {
-            true => Ok((replace, chosen)),
-            false => Err(self.too_few(manifest, alive)),
+        if can_read && is_quorum(members) {
+            return Ok((replace, chosen, None));
         }
+        let mut loss = self.too_few(manifest, alive);
+        // No missing node may come back after a salvage: it could have other records under the LSNs that follow.
+        if is_salvage && manifest.members().is_subset(members) {
+            return Ok((replace, chosen, Some(loss)));
+        }
+        if let Error::QuorumLost { hint, .. } = &mut loss
+            && !can_read
+            && has_copies
+        {
+            *hint = "start these nodes, or restore a backup; as a last resort, start an empty node in the zone of each \
+                     and open with salvage=True, which may lose the newest commits"
+                .into();
+        }
+        Err(loss)
     }
 
     /// Whether a recovery could bring back a write quorum that the writer has lost, by rebuilding nodes.
     pub(super) fn can_recover(&self, manifest: &Manifest) -> bool {
-        self.survey(manifest)
-            .is_ok_and(|(replace, _)| !replace.is_empty())
+        self.survey(manifest, false)
+            .is_ok_and(|(replace, ..)| !replace.is_empty())
     }
 
     fn too_few(&self, manifest: &Manifest, alive: NodeSet) -> Error {

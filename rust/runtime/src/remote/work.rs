@@ -3,15 +3,16 @@
 use std::time::{Duration, Instant};
 
 use aurora_node::Seed;
-use aurora_node::wire::{self, Call, Called};
+use aurora_node::wire::{self, Called};
 use aurora_page::{Lsn, ObjectId, PageId};
 use aurora_redo::{BlobId, History, PgId};
-use aurora_scan::WirePartial;
+use aurora_scan::{Counters, WireBatch, WirePartial};
 use aurora_store::{CommitPoint, NodeFile};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
+use crate::node::gate::DiskFault;
 use crate::remote::client::Route;
 pub(crate) use crate::remote::endpoint::Lane;
 use crate::remote::{Remote, TICK};
@@ -26,6 +27,8 @@ const WORK_LIMIT: Duration = Duration::from_secs(300);
 pub(crate) enum Work {
     /// Runs a plan over some extents: [`Folded`].
     Fold(Fold),
+    /// Runs a plan over some leaves, in their order: [`RowsMade`].
+    Rows(Rows),
     /// See `NodeStore::records_in`: the records, and the LSN up to which they are complete.
     Records {
         state: Needs,
@@ -58,6 +61,13 @@ pub(crate) enum Work {
     Adopt(Seed),
     /// Erases the node, because its cluster is dropped: `()`.
     Erase,
+    /// Starts, renews or ends an injected fault: `()`. The version is the writer, and its count of changes.
+    DiskFault {
+        version: (u64, u64),
+        fault: Option<DiskFault>,
+    },
+    /// Overwrites a sector of one of the node's layers: `Option<Corruption>`.
+    Corrupt,
 }
 
 /// The epoch that a node must have installed, and how far it must have each of some groups [21].
@@ -97,6 +107,30 @@ pub(crate) struct Folded {
     pub(crate) pages: u64,
     pub(crate) pages_cached: u64,
     pub(crate) bytes_scanned: u64,
+    /// The number of each extent with leaves outside column runs, its first page, and a bit for each such leaf.
+    pub(crate) loose: Vec<(u64, PageId, u64)>,
+}
+
+/// A part of an ordered scan.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Rows {
+    /// The groups of the leaves, and others in which long values may lie.
+    pub(crate) state: Needs,
+    pub(crate) at: Lsn,
+    pub(crate) table: ObjectId,
+    pub(crate) job: Bytes,
+    /// The lowest key of the scan's range, and the first one above it.
+    pub(crate) bounds: [Option<Vec<u8>>; 2],
+    /// Each leaf, and whether it may have rows outside the range.
+    pub(crate) leaves: Vec<(PageId, bool)>,
+}
+
+/// The result of a [`Rows`].
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct RowsMade {
+    pub(crate) batches: Vec<WireBatch>,
+    pub(crate) counters: Counters,
+    pub(crate) bytes_scanned: u64,
 }
 
 /// `aurora_store::Sealed`, with the name and the length of each layer.
@@ -112,9 +146,8 @@ pub(crate) struct SealedLayers {
 pub(crate) struct Bytes(#[serde(with = "aurora_page::wire::bytes")] pub(crate) Vec<u8>);
 
 impl Work {
-    pub(crate) fn call(&self) -> Result<Call, Error> {
-        let encoded = wire::encode(self, Vec::new());
-        encoded.map(Call::Work).map_err(Error::corrupt)
+    pub(crate) fn encode(&self) -> Result<Vec<u8>, Error> {
+        wire::encode(self, Vec::new()).map_err(Error::corrupt)
     }
 }
 
@@ -122,7 +155,7 @@ impl Work {
 pub(crate) fn result_of<T: DeserializeOwned>(called: &Called) -> Option<Result<T, String>> {
     match called {
         Called::Done(bytes) => Some(wire::decode(bytes).unwrap_or_else(|it| Err(it.to_string()))),
-        Called::Promised(_) | Called::Refused => None,
+        Called::Refused => None,
     }
 }
 
@@ -139,14 +172,14 @@ impl Remote {
         nodes: &[Route],
         work: &Work,
     ) -> Result<Vec<T>, Error> {
-        let (call, mut exchange, begun) = (work.call()?, self.client.exchange(), Instant::now());
+        let (call, mut exchange, begun) = (work.encode()?, self.client.exchange(), Instant::now());
         let mut results: Vec<Option<T>> = nodes.iter().map(|_| None).collect();
         let failed = |at: usize, fault: &str| {
             let address = &nodes[at].endpoint.address;
             self.unavailable(format!("the node at {address} {fault}"))
         };
         // A second one of these would be refused, possibly before the first is answered.
-        let is_repeatable = !matches!(work, Work::Adopt(_) | Work::Erase);
+        let is_repeatable = !matches!(work, Work::Adopt(_) | Work::Erase | Work::Corrupt);
         let mut sent = None::<Instant>;
         while results.iter().any(Option::is_none) {
             let is_late = |sent: Instant| sent.elapsed() >= REPEAT_AFTER + (sent - begun);
@@ -159,7 +192,7 @@ impl Remote {
                     return Err(failed(at, "does not answer; check it and the network"));
                 }
                 if is_due && (sent.is_none() || link.is_idle()) {
-                    exchange.send(route, Lane::Bulk, call.clone(), at);
+                    exchange.send(route, call.clone(), at);
                 }
             }
             sent = is_due.then(Instant::now).or(sent);
@@ -177,8 +210,8 @@ impl Remote {
 
     /// Sends work whose result does not matter.
     pub(crate) fn tell(&self, node: &Route, work: &Work) {
-        if let Ok(call) = work.call() {
-            self.client.exchange().send(node, Lane::Bulk, call, ());
+        if let Ok(call) = work.encode() {
+            self.client.exchange().send(node, call, ());
         }
     }
 }
@@ -195,6 +228,7 @@ mod tests {
         let decode = |bytes: &[u8]| {
             let _ = wire::decode::<Work>(bytes);
             let _ = wire::decode::<Result<Folded, String>>(bytes);
+            let _ = wire::decode::<Result<RowsMade, String>>(bytes);
             let _ = wire::decode::<Result<SealedLayers, String>>(bytes);
         };
         let (at, bytes) = (Lsn(300), Bytes(vec![7; 20]));
@@ -215,6 +249,14 @@ mod tests {
                 table: ObjectId(5),
                 job: bytes.clone(),
                 extents: vec![extent; 2],
+            }),
+            Work::Rows(Rows {
+                state: state.clone(),
+                at,
+                table: ObjectId(5),
+                job: bytes.clone(),
+                bounds: [None, Some(vec![1, 2])],
+                leaves: vec![(PageId(256), true)],
             }),
             Work::Records {
                 state: state.clone(),

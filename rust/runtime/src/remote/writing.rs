@@ -1,11 +1,9 @@
 //! Sends batches, takes the answers of the nodes, and repeats what was lost.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_coordinator::Roster;
-use aurora_net::LinkFault;
 use aurora_node::wire::{Report, Request};
 use aurora_node::{Reply, ToInstance, ToNode};
 use aurora_page::Lsn;
@@ -116,7 +114,7 @@ impl Remote {
         let all = roster.manifest.nodes.iter().map(|info| info.id);
         let mute = all.filter(|id| !serving.contains(*id) || roster.is_retired(*id));
         let mute = mute.collect();
-        let faults = self.link_faults.lock().clone();
+        let faults = self.faults.lock().links.clone();
         for route in &members {
             let fault = faults.get(&route.identity.node).copied();
             route.endpoint.set_fault(fault.unwrap_or_default());
@@ -176,6 +174,7 @@ impl Remote {
     /// One heartbeat.
     pub(super) fn tick(&self, watch: &mut Watch) {
         let writer = self.volume().and_then(|volume| self.watch(&volume, watch));
+        self.renew_disk_faults();
         for endpoint in self.all_endpoints() {
             endpoint.listen(TICK);
             // Heartbeats would pile up behind what a silent server has not taken.
@@ -244,12 +243,6 @@ impl Remote {
     /// The nodes that have answered one of the last few heartbeats.
     pub(crate) fn responsive(&self) -> NodeSet {
         self.heard_within(TICK * 5)
-    }
-
-    /// Sets the injected faults of the links to the nodes.
-    pub(crate) fn set_link_faults(&self, faults: BTreeMap<NodeId, LinkFault>) {
-        *self.link_faults.lock() = faults;
-        self.with_roster(|roster| self.route(roster));
     }
 
     pub(super) fn with_roster<T>(&self, read: impl FnOnce(&Roster) -> T) -> Option<T> {

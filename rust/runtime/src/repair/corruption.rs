@@ -47,17 +47,14 @@ impl Repair {
         let is_late = |begun: Instant| {
             self.storage.is_closed() || limit.is_some_and(|limit| begun.elapsed() >= limit)
         };
-        let (begun, mut pages) = (
-            Instant::now(),
-            self.storage.fetcher.take_damaged().into_iter(),
-        );
+        let (begun, mut pages) = (Instant::now(), self.storage.link.take_damaged().into_iter());
         for (id, page) in pages.by_ref() {
             self.refetch_page(id, page);
             if is_late(begun) {
                 break;
             }
         }
-        self.storage.fetcher.put_back_damaged(pages);
+        self.storage.link.put_back_damaged(pages);
         for node in self.storage.living() {
             for blob in node.store.take_damaged_blobs() {
                 self.repair_blob(&node, blob);

@@ -73,7 +73,7 @@ pub(crate) fn create_empty_node(
         // Half a node would be set aside as if it had been one; when it cannot even be removed, it is.
         let _ = layout::clear_node(&*site.disk, &dir);
     })?;
-    let copies = restore_copies(manifest, info.id, &store, &[])?;
+    let copies = restore_copies(manifest, &store, &[])?;
     let device = site.disk.device_of(&dir).map_err(io)?;
     Ok(Node::new(info.clone(), dir, device, store, copies))
 }

@@ -298,7 +298,7 @@ mod tests {
         drain_until(parts, "az1/spare", |group| group.holds(node.id()));
 
         let manifest = parts.storage.manifest();
-        let restored = restore_copies(&manifest, node.id(), &node.store, &[]).unwrap();
+        let restored = restore_copies(&manifest, &node.store, &[]).unwrap();
         assert!(restored[0].scl().is_none(), "{:?}", restored[0].state());
     }
 

@@ -23,20 +23,26 @@ struct Waiting {
     since: Instant,
 }
 
+/// Those of a query's loose leaves that are worth the work.
+pub(crate) fn worth_repacking(mut extents: Vec<UsedPages>) -> Vec<UsedPages> {
+    extents.retain(|leaves| leaves.bits.count_ones() >= EXTENT_LEAVES_MIN);
+    extents.truncate(EXTENTS_MAX);
+    let leaves: u32 = extents.iter().map(|it| it.bits.count_ones()).sum();
+    if leaves < LEAVES_MIN {
+        extents.clear();
+    }
+    extents
+}
+
 /// The leaves by extent.
 #[derive(Default)]
 pub(crate) struct LooseLeaves(Mutex<BTreeMap<u64, Waiting>>);
 
 impl LooseLeaves {
     /// Takes the loose leaves that a query has read at `at`.
-    pub(crate) fn offer(&self, mut extents: Vec<UsedPages>, at: Lsn, now: Instant) {
-        extents.retain(|leaves| leaves.bits.count_ones() >= EXTENT_LEAVES_MIN);
-        let count = |sum: u32, leaves: &UsedPages| sum.saturating_add(leaves.bits.count_ones());
-        if extents.iter().fold(0, count) < LEAVES_MIN {
-            return;
-        }
+    pub(crate) fn offer(&self, extents: Vec<UsedPages>, at: Lsn, now: Instant) {
         let mut waiting = self.0.lock();
-        for leaves in extents
+        for leaves in worth_repacking(extents)
             .into_iter()
             .take(EXTENTS_MAX.saturating_sub(waiting.len()))
         {

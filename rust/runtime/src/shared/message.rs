@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::status::CacheStatus;
 use crate::error::Error;
 use crate::options::SharedOptions;
+use crate::scan_cache::extent::UsedPages;
 use crate::shared::settings::Settings;
 
 /// The first message of a connection.
@@ -146,6 +147,8 @@ pub(super) enum Call {
     },
     /// Where the copies of a distributed volume are.
     Map,
+    /// Leaves that the nodes had to read whole for a query at this LSN.
+    Repack(Vec<UsedPages>, Lsn),
     /// Makes the member the courier of this ticket. From then on the connection has only parcels for it.
     Carry(u64),
     /// The names of the replicas that can share a query.

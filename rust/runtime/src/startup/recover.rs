@@ -219,7 +219,7 @@ fn open_node(
         Err(error) if !error.is_loss() => return Err(error),
         Err(_) => return Ok(None),
     };
-    let copies = match restore_copies(manifest, info.id, &store, entries) {
+    let copies = match restore_copies(manifest, &store, entries) {
         Ok(copies) => copies,
         Err(error) if !error.is_loss() => return Err(error),
         Err(_) => return Ok(None),

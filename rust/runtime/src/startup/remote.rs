@@ -12,6 +12,7 @@ use crate::options::OpenOptions;
 use crate::remote::Remote;
 use crate::remote::create::{is_finished, is_unfinished_copy};
 use crate::startup::create::new_manifest;
+use crate::startup::loss::note_salvage;
 use crate::startup::open::{Opened, check_against};
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
 
@@ -59,7 +60,7 @@ fn open_from(
         None if !options.create => return Err(remote.does_not_exist()),
         found => remote.create((&store, found), |nodes| new_manifest(options, nodes), None)?,
     };
-    recover(remote, store, manifest)
+    recover(remote, store, manifest, options.salvage)
 }
 
 /// Takes the next epoch of a volume that exists.
@@ -67,13 +68,18 @@ pub(crate) fn recover(
     remote: &Remote,
     store: EtcdMetaStore,
     manifest: Manifest,
+    may_salvage: bool,
 ) -> Result<Opened, Error> {
     let store = ManifestStore::Etcd(store);
     let mut meta = Meta { store, manifest };
-    let writer = remote.recover(&mut meta, BYTES_IN_FLIGHT_MAX)?;
-    let disk = Arc::new(ModeDisk::new(FileMode::PRIVATE));
+    let (mut loss, disk) = (None, Arc::new(ModeDisk::new(FileMode::PRIVATE)));
+    let accept: &mut dyn FnMut(Error) = &mut |error| loss = Some(error);
+    let salvage = may_salvage.then_some(accept);
+    let writer = remote.recover(&mut meta, BYTES_IN_FLIGHT_MAX, salvage)?;
+    let mut site = Site::new(disk, remote.scratch.clone(), None);
+    loss.inspect(|loss| note_salvage(&mut site, loss));
     Ok(Opened {
-        site: Site::new(disk, remote.scratch.clone(), None),
+        site,
         meta: meta.store,
         manifest: meta.manifest,
         writer,

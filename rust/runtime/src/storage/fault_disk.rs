@@ -1,7 +1,7 @@
 //! A disk wrapper that makes node directories slow, failing or full. Without a fault it costs one atomic load.
 //!
-//! Logs are left alone: nodes share one, and a node's share of it fails at the node's [`Gate`](crate::node::gate::Gate). What happens
-//! here is what a node's own files meet: layers, blobs, its state and its copy of the manifest.
+//! The WALs of an embedded cluster are left alone: nodes share them, and a node's share fails at its
+//! [`Gate`](crate::node::gate::Gate). A storage server's WAL is its own, and has the faults of its other files.
 
 use std::io;
 use std::ops::Range;
@@ -9,21 +9,23 @@ use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 use aurora_store::{Disk, DiskFile, OpenMode, forward};
 use parking_lot::{Condvar, Mutex};
 
 use crate::io::watchdog_disk::{Watchdogs, WatchedDisk};
 use crate::meta::layout::LOG_DIR;
-use crate::util::rng::{Delay, Rng};
+use crate::node::gate::DiskFault;
+use crate::util::rng::Rng;
 
 /// What the files below a directory meet.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DiskRule {
     pub(crate) dir: PathBuf,
-    pub(crate) delay: Option<Delay>,
-    pub(crate) percent: u8,
-    pub(crate) full: bool,
+    pub(crate) fault: DiskFault,
+    /// Set on a storage server, whose writer may be gone before it ends the fault.
+    pub(crate) until: Option<Instant>,
 }
 
 /// The faults of one disk.
@@ -61,22 +63,31 @@ impl DiskFaults {
             Err(_) => false,
         };
         let mut rules = self.rules.lock();
+        rules.retain(|rule| rule.until.is_none_or(|until| Instant::now() < until));
+        self.on.store(!rules.is_empty(), Ordering::Release);
         let Some(rule) = rules.iter().find(of).cloned() else {
             return Ok(());
         };
-        if let Some(delay) = rule.delay.and_then(|delay| self.rng.delay(delay)) {
+        if let Some(delay) = rule.fault.delay.and_then(|delay| self.rng.delay(delay)) {
             // The delay ends early with its fault.
             let is_slow = |rules: &mut Vec<DiskRule>| {
-                rules.iter().filter(of).any(|rule| rule.delay.is_some())
+                rules
+                    .iter()
+                    .filter(of)
+                    .any(|rule| rule.fault.delay.is_some())
             };
             self.changed.wait_while_for(&mut rules, is_slow, delay);
         }
         drop(rules);
-        if rule.full && writes {
+        if rule.fault.full && writes {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        if self.rng.percent(rule.percent) {
-            return Err(io::Error::other("injected disk failure"));
+        if self.rng.percent(rule.fault.percent) {
+            // A server that reopens its node must not take the files for lost, or they would be erased for a rebuild.
+            let kind = rule
+                .until
+                .map_or(io::ErrorKind::Other, |_| io::ErrorKind::ResourceBusy);
+            return Err(io::Error::new(kind, "injected disk failure"));
         }
         Ok(())
     }

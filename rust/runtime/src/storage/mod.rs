@@ -26,6 +26,7 @@ use aurora_store::{Disk, Roots};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::error::Error;
+use crate::link::NodeLink;
 use crate::meta::manifest_store::Meta;
 use crate::options::OpenOptions;
 use crate::remote::Remote;
@@ -48,7 +49,9 @@ pub(crate) struct Storage {
     pub(crate) in_memory: bool,
     pub(crate) options: OpenOptions,
     pub(crate) volume: Arc<EmbeddedVolume>,
-    /// The nodes of a distributed cluster. `dir` then holds only temporary files.
+    /// How instances reach the nodes.
+    pub(crate) link: Arc<NodeLink>,
+    /// The nodes of a distributed cluster, for their administration. `dir` then holds only temporary files.
     pub(crate) remote: Option<Arc<Remote>>,
     pub(crate) fetcher: Arc<Fetcher>,
     pub(crate) meta: Mutex<Meta>,

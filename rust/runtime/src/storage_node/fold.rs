@@ -82,6 +82,7 @@ impl Scanner {
         let (cache, table, at) = (&self.cache, task.table, task.at);
         let (folder, mut partial) = (Folder { cache, job, table }, Partial::new(job.clone()));
         let (mut extents, mut pages, mut pages_read, mut bytes_scanned) = (0, 0, 0, 0);
+        let mut loose = Vec::new();
         for extent in &task.extents {
             let Extent {
                 number,
@@ -120,6 +121,8 @@ impl Scanner {
                 Some(kept) if kept.serves(used, &point) => kept,
                 kept => cache.renew(used, kept.as_ref(), &point, read)?,
             };
+            let leaves = cached.loose_leaves(table).bits;
+            loose.extend((leaves != 0).then_some((number, first, leaves)));
             let mut long = |reference| read_long(view, reference, at);
             bytes_scanned += folder.fold((number, &cached), &mut partial, &mut long)?;
             (extents, pages) = (extents + 1, pages + u64::from(bits.count_ones()));
@@ -133,12 +136,17 @@ impl Scanner {
             pages,
             pages_cached: pages - pages_read,
             bytes_scanned,
+            loose,
         })
     }
 }
 
 /// A long value, if all of its pages are in groups that the node has.
-fn read_long(view: &NodeView, reference: OverflowRef, at: Lsn) -> Result<Vec<u8>, String> {
+pub(super) fn read_long(
+    view: &NodeView,
+    reference: OverflowRef,
+    at: Lsn,
+) -> Result<Vec<u8>, String> {
     let read = OverflowReader::new(reference, at).read_from(|page| {
         let has = view.complete.contains(&view.store.group_of(page));
         let found = has.then(|| view.store.materialise(page, at, &view.history).ok());

@@ -1,6 +1,8 @@
 //! The commands of a distributed cluster that need no writer: a storage server, its certificates, and a survey.
 
+mod faults;
 mod fold;
+mod rows;
 mod worker;
 
 use std::ops::Deref;
@@ -17,6 +19,8 @@ use crate::error::Error;
 use crate::io::dir_lock::{DirectoryLock, LOCK_FILE};
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::options::OpenOptions;
+use crate::storage::fault_disk::FaultDisk;
+use crate::storage_node::faults::ServerFaults;
 use crate::storage_node::worker::NodeWorker;
 
 /// How a storage node runs.
@@ -54,7 +58,7 @@ impl StorageNode {
         }
         let mut fitted = OpenOptions::memory();
         fitted.fit_cache_to_machine();
-        let worker = NodeWorker::new(options.cache_bytes.unwrap_or(fitted.cache_bytes));
+        let cache_bytes = options.cache_bytes.unwrap_or(fitted.cache_bytes);
         let options = ServerOptions {
             zone: options.zone.into(),
             listen: options.listen.into(),
@@ -84,7 +88,9 @@ impl StorageNode {
         let dir = dir.canonicalize().map_err(io)?;
         crate::meta::layout::sync_name(&disk, &dir).map_err(io)?;
         let lock = DirectoryLock::take(&dir, false, FileMode::PRIVATE)?;
-        let directory = Directory::new(Arc::new(disk), dir);
+        let disk = FaultDisk::over(Arc::new(disk));
+        let directory = Directory::new(disk.0.clone(), dir);
+        let worker = NodeWorker::new(cache_bytes, ServerFaults::new(directory.clone(), disk));
         // The writer would go on counting it for its old zone [10].
         if let Some(zone) = directory.zone().filter(|zone| *zone != options.zone) {
             let expected =

@@ -11,7 +11,9 @@ use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::remote::work::{Bytes, Needs, SealedLayers, Work};
+use crate::storage_node::faults::ServerFaults;
 use crate::storage_node::fold::Scanner;
+use crate::storage_node::rows::rows;
 
 /// A seal keeps deleted layers on disk. One that a writer has forgotten ends with its epoch, or after so many newer ones.
 const SEALS_MAX: usize = 8;
@@ -22,6 +24,7 @@ type Done<T> = Option<Result<T, String>>;
 
 pub(super) struct NodeWorker {
     scanner: Scanner,
+    faults: ServerFaults,
     /// The epoch, the number and the files of each seal, oldest first.
     seals: Mutex<VecDeque<(u64, u64, Arc<Sealed>)>>,
 }
@@ -33,6 +36,7 @@ impl Worker for NodeWorker {
                 let view = self.view(node, &fold.state)?;
                 encode(self.scanner.fold(&view, &fold))
             }
+            Work::Rows(task) => encode(rows(&self.view(node, &task.state)?, &task)),
             Work::Records {
                 state,
                 range,
@@ -80,6 +84,14 @@ impl Worker for NodeWorker {
                 bytes,
             } => encode(node.receive(file, offset, &bytes.0).map(text)),
             Work::Adopt(seed) => encode(node.adopt(&seed).map(text)),
+            Work::DiskFault { version, fault } => {
+                self.faults.set(version, fault);
+                encode(Some(Ok(())))
+            }
+            Work::Corrupt => {
+                node.flush()?;
+                encode(node.store().map(|it| text(self.faults.corrupt(&it))))
+            }
             Work::Erase => {
                 self.seals.lock().clear();
                 encode(node.erase().map(text))
@@ -89,9 +101,10 @@ impl Worker for NodeWorker {
 }
 
 impl NodeWorker {
-    pub(super) fn new(cache_bytes: u64) -> NodeWorker {
+    pub(super) fn new(cache_bytes: u64, faults: ServerFaults) -> NodeWorker {
         NodeWorker {
             scanner: Scanner::new(cache_bytes),
+            faults,
             seals: Mutex::default(),
         }
     }

@@ -206,7 +206,7 @@ impl Branching<'_> {
         let volume = &self.timeline.volume;
         self.write(next)?;
         let recovered = remote
-            .recover(&mut self.meta, BYTES_IN_FLIGHT_MAX)
+            .recover(&mut self.meta, BYTES_IN_FLIGHT_MAX, None)
             .and_then(|start| {
                 let manifest = self.meta.manifest.clone();
                 if start.vdl != at {

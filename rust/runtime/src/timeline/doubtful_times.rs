@@ -119,7 +119,10 @@ impl Timeline {
     ) -> Result<Option<(Lsn, i64)>, Error> {
         let mut newest = None;
         for history in manifest.histories() {
-            let found = self.ask(CommitQuery::AtTime(time_us), history)?;
+            let found = self
+                .storage
+                .link
+                .find_commit(CommitQuery::AtTime(time_us), history)?;
             newest = newest.max(found.map(|commit| (commit.lsn, commit.time_us)));
         }
         Ok(newest)

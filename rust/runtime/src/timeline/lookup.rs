@@ -2,7 +2,7 @@
 
 use aurora_node::CommitQuery;
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, Volume};
+use aurora_proto::{Manifest, Membership, NodeId, Volume};
 use aurora_redo::History;
 use aurora_store::CommitPoint;
 use serde::{Deserialize, Serialize};
@@ -101,7 +101,10 @@ impl Timeline {
             false => None,
         };
         let history = past.map_or(&manifest.history, |(_, past)| &past.history);
-        let found = self.ask(CommitQuery::AtTime(time_us), history)?;
+        let found = self
+            .storage
+            .link
+            .find_commit(CommitQuery::AtTime(time_us), history)?;
         // A commit above the VDL is not readable yet; the VDL is a commit too, and an earlier one.
         let vdl = self.volume.vdl();
         let lsn = found.map_or(earliest, |commit| commit.lsn);
@@ -160,19 +163,9 @@ impl Timeline {
             return Vec::new();
         };
         let complete = &manifest.abandoned[*past].complete;
-        let (nodes, mute) = (self.volume.nodes(), self.volume.mute());
-        let here: Vec<&NodeInfo> = match self.storage.remote {
-            Some(_) => (manifest.nodes.iter().filter(|it| !mute.contains(it.id))).collect(),
-            None => (nodes
-                .iter()
-                .filter(|it| it.acknowledges())
-                .map(|it| &it.info))
-            .collect(),
-        };
-        let same = here
-            .iter()
-            .filter(|it| complete.contains(&(it.id, it.incarnation)));
-        let known: Vec<NodeId> = same.map(|it| it.id).collect();
+        let here = self.storage.link.acknowledging(manifest).into_iter();
+        let same = here.filter(|node| complete.contains(node));
+        let known: Vec<NodeId> = same.map(|(id, _)| id).collect();
         // Tails alone could not give a page of it.
         let gives = |id: &NodeId| !self.volume.is_tail(*id);
         let is_there = |pg: &Membership| known.iter().any(|id| gives(id) && pg.holds(*id));
@@ -216,7 +209,9 @@ impl Timeline {
     pub(crate) fn earliest(&self, manifest: &Manifest) -> Result<(Lsn, i64), Error> {
         let floor = manifest.collection_floor;
         let found = if floor.is_none() {
-            self.ask(CommitQuery::Oldest, &manifest.history)?
+            self.storage
+                .link
+                .find_commit(CommitQuery::Oldest, &manifest.history)?
         } else {
             self.commit_at(floor, &manifest.history)?
         };
@@ -264,35 +259,9 @@ impl Timeline {
         lsn: Lsn,
         history: &History,
     ) -> Result<Option<CommitPoint>, Error> {
-        self.ask(CommitQuery::AtLsn(lsn), history)
-    }
-
-    /// The best of what the living nodes answer: a copy that is damaged or behind knows less than the others.
-    pub(crate) fn ask(
-        &self,
-        query: CommitQuery,
-        history: &History,
-    ) -> Result<Option<CommitPoint>, Error> {
-        if let Some(remote) = &self.storage.remote {
-            return remote.find_commit(&self.volume, query, history);
-        }
-        let (mut best, mut answered, mut failed) = (None, false, None);
-        for node in self.storage.full() {
-            match query.ask(&node.store, history) {
-                Ok(found) => {
-                    answered = true;
-                    best = query.best(best.into_iter().chain(found));
-                }
-                // The others wait for the same object.
-                Err(error) if error.is_away() && !answered => return Err(error.into()),
-                Err(error) => failed = Some(error),
-            }
-        }
-        match failed {
-            _ if answered => Ok(best),
-            Some(error) => Err(error.into()),
-            None => Err(self.volume.quorum_lost()),
-        }
+        self.storage
+            .link
+            .find_commit(CommitQuery::AtLsn(lsn), history)
     }
 }
 

@@ -35,6 +35,8 @@ struct Queue<P, M> {
     /// Number of the first slot: they are numbered in their order.
     first: u64,
     helpers: usize,
+    /// Whether the reader leaves all parts to the helpers, if there are any.
+    only_waits: bool,
 }
 
 /// What the reader and its helpers share.
@@ -55,6 +57,7 @@ impl<P: Send + 'static, M: Send + 'static> Parts<P, M> {
             slots: VecDeque::new(),
             first: 0,
             helpers: 0,
+            only_waits: false,
         };
         Parts(Arc::new(Shared {
             make: Box::new(make),
@@ -73,17 +76,24 @@ impl<P: Send + 'static, M: Send + 'static> Parts<P, M> {
         self.0.queue.lock().slots.push_back(Slot::Waiting(part));
     }
 
-    /// Does a part here and now that is in no order with the others.
-    pub(crate) fn make(&self, part: P) -> M {
-        (self.0.make)(part, &self.0.stop)
+    /// Puts in what is left of the part that was taken out last, to come next.
+    pub(crate) fn push_rest(&self, part: P) {
+        let mut queue = self.0.queue.lock();
+        queue.slots.push_front(Slot::Waiting(part));
+        queue.first -= 1;
+    }
+
+    /// Leaves all parts to the helpers. The reader then notices an interrupt while a part waits for the network.
+    pub(crate) fn only_wait(&self) {
+        self.0.queue.lock().only_waits = true;
     }
 
     /// Starts helpers for the parts that wait.
     pub(crate) fn help(&self, helpers_max: usize) {
         let mut queue = self.0.queue.lock();
         let waiting = queue.slots.iter().filter(|slot| slot.is_waiting()).count();
-        // One is for the reader itself.
-        let wanted = waiting.saturating_sub(1).min(helpers_max);
+        let own = usize::from(!queue.only_waits);
+        let wanted = waiting.saturating_sub(own).min(helpers_max);
         while queue.helpers < wanted {
             let helper = self.0.clone();
             let name = Builder::new().name("aurora-ordered".into());
@@ -112,7 +122,8 @@ impl<P: Send + 'static, M: Send + 'static> Parts<P, M> {
                 }
                 Some(slot) => queue.slots.push_front(slot),
             }
-            if let Some((number, part)) = queue.begin() {
+            let works = !queue.only_waits || queue.helpers == 0;
+            if let Some((number, part)) = works.then(|| queue.begin()).flatten() {
                 drop(queue);
                 let made = (shared.make)(part, &shared.stop);
                 shared.end(number, Ok(made));

@@ -42,7 +42,7 @@ impl Rng {
 }
 
 /// A random delay that applies to a share of all cases.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Delay {
     pub(crate) least: Duration,
     pub(crate) most: Duration,

@@ -1,7 +1,6 @@
 //! Why a volume takes no commits, who is told, and when it goes on.
 
 use aurora_proto::{NodeSet, Volume};
-use aurora_redo::PgId;
 use aurora_store::Shortage;
 
 use super::{EmbeddedVolume, IN_DOUBT};
@@ -121,11 +120,7 @@ impl EmbeddedVolume {
     }
 
     pub(crate) fn is_blocked_without(&self, nodes: NodeSet) -> bool {
-        let writer = self.writer.lock();
-        (0..writer.pgs()).any(|pg| {
-            let members = writer.membership(PgId(pg as u32));
-            members.is_some_and(|members| members.write_quorum().blocked(nodes))
-        })
+        self.writer.lock().is_blocked_without(nodes)
     }
 
     /// Room was found again, on a device at least.

@@ -7,3 +7,4 @@ pub(crate) mod import;
 pub(crate) mod requested;
 pub(crate) mod schema;
 pub(crate) mod unpack;
+pub(crate) mod wire;

@@ -83,11 +83,10 @@ impl Scan {
         }
     }
 
-    /// Whether this process can have the storage nodes run the scan. A member gets no stream from them.
+    /// Whether this process can have the storage nodes run the scan. A member needs servers, and a plan to send them.
     fn reaches_nodes(&self) -> Result<bool> {
         let cluster = self.txn.database().cluster()?;
-        let is_gathered = self.query.is_collected() || self.may_return_few();
-        Ok(cluster.member().is_none() || cluster.is_distributed() && is_gathered)
+        Ok(cluster.member().is_none() || cluster.is_distributed() && !self.is_plain())
     }
 
     /// Whether it is a filter over the whole table. With a limit, a stream may end much sooner.
@@ -232,13 +231,12 @@ impl Scan {
             }
         }
         let builder = BatchBuilder::new(&schema, None, BATCH_ROWS).map_err(Error::internal)?;
-        let push = |walk| {
-            waiter.block(|interrupt| cluster.local()?.ordered_scan(walk, job.clone(), interrupt))
-        };
+        let push =
+            |walk| waiter.block(|interrupt| cluster.ordered_scan(walk, job.clone(), interrupt));
         let pushed = source
             .leaf_walk()
             .ok()
-            .filter(|_| is_pushed && cluster.member().is_none())
+            .filter(|_| is_pushed)
             .map(push)
             .transpose()?;
         let reader = BatchReader::new(

@@ -139,7 +139,8 @@ impl NodeStore {
         Ok(false)
     }
 
-    fn geometry(&self) -> Geometry {
+    /// How the volume is divided.
+    pub fn geometry(&self) -> Geometry {
         Geometry::new(self.config.page_bytes, self.config.segment_pages)
     }
 }

@@ -10,7 +10,7 @@ use aurora_redo::BlobId;
 
 use crate::blob;
 use crate::blob::Checked;
-use crate::error::StoreError;
+use crate::error::{StoreError, is_refusal};
 use crate::layer::footer::BlockEntry;
 use crate::layer::iter::{Images, LayerRecords, Merge, Records};
 use crate::layer::{DeltaWriter, ImageWriter, Layer, Meta};
@@ -127,6 +127,8 @@ impl NodeStore {
                         return Ok(());
                     }
                 }
+                // The next pass reads it again.
+                Err(StoreError::Io { source, .. }) if is_refusal(&source) => {}
                 Err(_) => report.blobs.push(blob),
             }
             cursor.blob = Some(blob);

@@ -44,6 +44,9 @@ pub enum Kind {
     ZoneWals,
     /// Followers in several processes, which lock and commit at a sequencer that changes.
     Shared,
+    /// A world like `Wide` whose nodes act as storage servers: they drop copies by a manifest that they hear late, and
+    /// the writers ask them for their epochs and for commits.
+    Servers,
 }
 
 impl Kind {
@@ -68,13 +71,14 @@ impl Kind {
             Kind::EmbeddedLoading,
             Kind::ZoneWals,
             Kind::Shared,
+            Kind::Servers,
         ])
     }
 
     /// What clients do, where there are any.
     pub fn workload(self) -> Option<Workload> {
         match self {
-            Kind::Pages | Kind::Backup | Kind::Wide | Kind::Managed => None,
+            Kind::Pages | Kind::Backup | Kind::Wide | Kind::Managed | Kind::Servers => None,
             Kind::Branches | Kind::Tails | Kind::WideTails | Kind::Mending => None,
             Kind::MendingTails | Kind::Embedded | Kind::ZoneWals | Kind::Shared => None,
             Kind::Database(workload) => Some(workload),
@@ -150,6 +154,7 @@ impl Kind {
             Kind::EmbeddedLoading => "embeddedloading".to_owned(),
             Kind::ZoneWals => "zonewals".to_owned(),
             Kind::Shared => "shared".to_owned(),
+            Kind::Servers => "servers".to_owned(),
             Kind::Database(workload) => format!("{workload:?}").to_lowercase(),
         }
     }
@@ -305,7 +310,7 @@ impl Config {
                 ..Config::draw(seed)
             },
             Kind::Database(workload) => Config::database(seed, workload),
-            Kind::Wide => Config::draw(seed).spread(kind),
+            Kind::Wide | Kind::Servers => Config::draw(seed).spread(kind),
             Kind::WideTails => Config::of(seed, Kind::Tails).spread(kind),
             Kind::Together => Config::database(seed, Workload::Replicas).spread(kind),
             Kind::Managed => Config {

@@ -34,8 +34,6 @@ pub enum InjectedBug {
     CommitInTwoParts,
     /// Pages are read from copies that may not have them yet.
     ReadAnywhere,
-    /// A reference is logged when one copy has the blob.
-    ReferenceBeforeQuorum,
     /// A replica becomes the writer before it has applied everything.
     PromotedBehind,
     /// Replicas get an MTR in two parts.
@@ -124,7 +122,7 @@ pub enum InjectedBug {
 
 impl InjectedBug {
     /// Those of the shell.
-    pub const SHELL: [InjectedBug; 53] = [
+    pub const SHELL: [InjectedBug; 52] = [
         InjectedBug::AcknowledgeBeforeSync,
         InjectedBug::QuorumOfThree,
         InjectedBug::FenceNotPersisted,
@@ -136,7 +134,6 @@ impl InjectedBug {
         InjectedBug::CopyDiverges,
         InjectedBug::CommitInTwoParts,
         InjectedBug::ReadAnywhere,
-        InjectedBug::ReferenceBeforeQuorum,
         InjectedBug::PromotedBehind,
         InjectedBug::RedoInParts,
         InjectedBug::ManifestBeforeObjects,
@@ -215,6 +212,9 @@ impl InjectedBug {
             }
             InjectedBug::In(Bug::ForkForgetsMemory | Bug::ForkWithoutBlobs) => Some(Kind::Branches),
             InjectedBug::In(Bug::LoadsForgotten) => Some(Kind::Database(Workload::Followed)),
+            InjectedBug::In(
+                Bug::EpochConfirmedByOne | Bug::AnyNodeKnowsTheCommit | Bug::AdmittedUntold,
+            ) => Some(Kind::Servers),
             InjectedBug::TierIgnored => Some(Kind::Service),
             InjectedBug::SilenceUnnoticed
             | InjectedBug::HangUnnoticed

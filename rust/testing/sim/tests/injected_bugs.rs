@@ -24,7 +24,25 @@ const fn known(bug: InjectedBug, kind: Kind, seed: u64, says: &'static str) -> K
 
 /// One world for each mistake, found by `aurora-sim --mutations --planted NAME --kind KIND`. What a seed means changes with whatever
 /// changes a history: then another is looked for, and the checker that finds it is compared with the one that did.
-const KNOWN: [Known; 116] = [
+const KNOWN: [Known; 119] = [
+    known(
+        InjectedBug::In(Bug::EpochConfirmedByOne),
+        Kind::Servers,
+        0,
+        "[18] i# confirms its epoch after a commit",
+    ),
+    known(
+        InjectedBug::In(Bug::AnyNodeKnowsTheCommit),
+        Kind::Servers,
+        0,
+        "[21] i# finds the commit",
+    ),
+    known(
+        InjectedBug::In(Bug::AdmittedUntold),
+        Kind::Servers,
+        3,
+        "[20] n# drops pg#, on which the writer counts",
+    ),
     known(
         InjectedBug::In(Bug::LateAckOfLostNode),
         Kind::Mending,
@@ -40,7 +58,7 @@ const KNOWN: [Known; 116] = [
     known(
         InjectedBug::In(Bug::IncompleteCopyServes),
         Kind::Database(Workload::Append),
-        15,
+        31,
         "[5] record # of page # follows",
     ),
     known(
@@ -352,11 +370,11 @@ const KNOWN: [Known; 116] = [
     known(
         InjectedBug::ReadAnywhere,
         Kind::Database(Workload::Append),
-        0,
+        10,
         "append: refused: table \"aurora.tables\" does not exist at",
     ),
     known(
-        InjectedBug::ReferenceBeforeQuorum,
+        InjectedBug::In(Bug::ReferenceBeforeQuorum),
         Kind::Database(Workload::Load),
         0,
         "record # refers to blob #b#, which",
@@ -466,7 +484,7 @@ const KNOWN: [Known; 116] = [
     known(
         InjectedBug::In(Bug::LockNotKept),
         Kind::Database(Workload::Ring),
-        0,
+        1,
         "[6] ring: at # the ring closes",
     ),
     known(
@@ -478,7 +496,7 @@ const KNOWN: [Known; 116] = [
     known(
         InjectedBug::In(Bug::AfterForgotten),
         Kind::Database(Workload::Append),
-        0,
+        2,
         "append: G-single: T# did not see what was",
     ),
     known(
@@ -490,13 +508,13 @@ const KNOWN: [Known; 116] = [
     known(
         InjectedBug::In(Bug::ReadPointIgnored),
         Kind::Database(Workload::Snapshots),
-        0,
+        24,
         "snapshots: # was collected while it was",
     ),
     known(
         InjectedBug::In(Bug::FetchOverNewer),
         Kind::Database(Workload::Large),
-        0,
+        3,
         "the engine of i# reads: page # is corrupt at",
     ),
     known(
@@ -550,7 +568,7 @@ const KNOWN: [Known; 116] = [
     known(
         InjectedBug::In(Bug::LoadsForgotten),
         Kind::Database(Workload::Followed),
-        50,
+        22,
         "structure at #: page # of extent # is reached from",
     ),
     known(
@@ -610,7 +628,7 @@ const KNOWN: [Known; 116] = [
     known(
         InjectedBug::In(Bug::CrcIgnored),
         Kind::Database(Workload::Ddl),
-        29,
+        172,
         "n# cannot read page # at #: page #: page #: checksum mismatch: expected CRC-",
     ),
     known(
@@ -635,7 +653,7 @@ const KNOWN: [Known; 116] = [
         InjectedBug::In(Bug::BlobCollectedEarly),
         Kind::Database(Workload::Load),
         0,
-        "n# told that it has blob #c#, and",
+        "n# told that it has blob",
     ),
     known(
         InjectedBug::In(Bug::RangeCutShort),
@@ -664,7 +682,7 @@ const KNOWN: [Known; 116] = [
     known(
         InjectedBug::In(Bug::BranchBelowFloor),
         Kind::Backup,
-        10,
+        8,
         "[backup] restore of manifest # to Snapshot(\"s#\"):",
     ),
     known(

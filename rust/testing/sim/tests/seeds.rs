@@ -211,6 +211,10 @@ fn groups_move_and_nothing_is_lost() {
         ],
     );
     cover(
+        worlds(Kind::Servers, 0..10),
+        &[("MTRs", &|report| report.acknowledged as u64, 500)],
+    );
+    cover(
         worlds(Kind::Together, 0..4),
         &[("commits", &|report| report.clients[0], 400)],
     );

@@ -18,6 +18,7 @@ pub(crate) mod courier;
 mod join;
 mod link;
 mod locator;
+mod ordered;
 mod shares;
 mod storage;
 mod wait;

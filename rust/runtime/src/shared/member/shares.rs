@@ -20,8 +20,8 @@ use aurora_scan::Job;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
+use crate::link::pace::micros;
 use crate::query::on_servers::{Gather, Share, encode_job, tasks_of};
-use crate::query::pace::micros;
 use crate::query::spill::Scanned;
 use crate::query::stats::NodeReport;
 use crate::remote::work::Folded;
@@ -168,6 +168,7 @@ impl Core {
             return None;
         };
         let folded = Folded {
+            loose: Vec::new(),
             extents: request.parts.len(),
             partial: partial.into_wire(),
             pages: report.nodes.iter().map(|node| node.pages).sum(),

@@ -18,17 +18,18 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use crate::error::Error;
+use crate::link::pace::micros;
 use crate::query::fold::Failed;
 use crate::query::head::Head;
 use crate::query::on_servers::{Caller, Gather, Outcome, Servers, Share, groups_of};
 use crate::query::ordered::Walk;
-use crate::query::pace::micros;
 use crate::query::pushdown::{Estimate, Returns};
 use crate::query::spill::{Scanned, Spill};
 use crate::query::stats::ScanReport;
 use crate::remote::client::NodeClient;
 use crate::remote::reader::VolumeMap;
 use crate::scan_cache::extent::UsedPages;
+use crate::scan_cache::loose::worth_repacking;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::Call;
 use crate::util::interrupt::Interrupt;
@@ -55,7 +56,7 @@ struct State {
     tails: FxHashMap<PgId, Lsn>,
 }
 
-fn group_of(geometry: Geometry, page: PageId) -> PgId {
+pub(super) fn group_of(geometry: Geometry, page: PageId) -> PgId {
     PgId(geometry.segment_of(page) as u32)
 }
 
@@ -161,22 +162,40 @@ impl Core {
         at: Lsn,
         caller: Caller<'_>,
     ) -> Outcome {
-        let geometry = self.volume.geometry;
-        let newest = groups.iter().copied().max();
-        let Some((direct, map)) = self.map_for((at, newest.unwrap_or_default()), caller.0)? else {
+        let newest = groups.iter().copied().max().unwrap_or_default();
+        self.on_servers((at, newest), caller.0, |servers| {
+            servers.scan((table, parts, groups), (job, gather, shares), caller)
+        })
+    }
+
+    /// Runs a request to the servers for the groups up to `newest`, if they can serve the read point.
+    pub(super) fn on_servers<T, E: From<Error>>(
+        &self,
+        (at, newest): (Lsn, PgId),
+        interrupt: Interrupt<'_>,
+        request: impl FnOnce(&Servers<'_>) -> Result<Option<T>, E>,
+    ) -> Result<Option<T>, E> {
+        let Some((direct, map)) = self.map_for((at, newest), interrupt)? else {
             return Ok(None);
         };
-        let servers = Servers {
+        let repack = |loose| {
+            let loose = worth_repacking(loose);
+            if !loose.is_empty() {
+                // The next query offers them again.
+                let _ = self.ask::<()>(&Call::Repack(loose, at), interrupt);
+            }
+        };
+        request(&Servers {
             client: &direct.client,
-            geometry,
+            geometry: self.volume.geometry,
             epoch: map.epoch,
             at,
             changes: &direct.changes,
             locate: &|pg| direct.locate(map.epoch, pg, at),
             slow: NodeSet::EMPTY,
-            spill: &|| Spill::temporary(job),
-        };
-        servers.scan((table, parts, groups), (job, gather, shares), caller)
+            spill: &Spill::temporary,
+            repack: &repack,
+        })
     }
 
     /// The first of these pages and some that follow, from the nodes. It is empty if they do not give the first.

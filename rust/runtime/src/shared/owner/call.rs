@@ -173,6 +173,10 @@ impl Server {
                             .and_then(|it| it.map(&parts.volume)),
                     )
                 }
+                Call::Repack(loose, at) => {
+                    self.cluster.parts().query.offer_for_repack(loose, at);
+                    Bytes::of(&())
+                }
                 Call::Carry(ticket) => return self.serve_courier(socket, ticket),
                 Call::Replicas => Bytes::of(&self.replicas()),
                 Call::Share { replica, request } => {

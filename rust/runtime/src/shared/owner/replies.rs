@@ -143,9 +143,8 @@ impl Server {
         };
         let replies: Vec<ToMember> = batch.commits.into_iter().filter_map(confirm).collect();
         let (mut ticket, durable) = batch.sync.unwrap_or_default();
-        let parts = cluster.parts();
-        let remote = parts.storage.remote.as_ref().filter(|_| batch.confirms);
-        match remote.map(|remote| remote.confirm_epoch(&parts.volume)) {
+        let link = &cluster.parts().storage.link;
+        match batch.confirms.then(|| link.confirm_epoch()) {
             // The member asks the next owner.
             _ if self.is_replaced() => ticket = 0,
             Some(Err(error)) => {

@@ -1,13 +1,11 @@
 //! Who the members are: admission, the order of promotion, and their status.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use aurora_page::{Lsn, PageId};
-use aurora_proto::{NodeSet, Volume};
-use aurora_redo::PgId;
+use aurora_proto::Volume;
 use parking_lot::{Mutex, RwLock};
 
 use crate::cluster::status::InstanceStatus;
@@ -112,21 +110,12 @@ impl Server {
 
     /// The pages that a member missed with the last owner's final commits, if it missed few and storage can tell.
     fn pages_changed(&self, applied: Lsn, upto: Lsn) -> Option<Vec<PageId>> {
-        let (volume, storage) = (&self.cluster.parts().volume, &self.cluster.parts().storage);
+        let storage = &self.cluster.parts().storage;
         let is_short = applied < upto && upto.0 - applied.0 <= MISSED_RECORDS_MAX;
         if !is_short || applied.is_none() || storage.is_restoring() {
             return None;
         }
-        let (mut asked, mut pages) = (NodeSet::EMPTY, BTreeSet::new());
-        for group in (0..volume.segments() as u32).map(PgId) {
-            let complete = volume.readable(group, upto).difference(volume.lost());
-            if !complete.iter().any(|id| asked.contains(id)) {
-                let id = complete.iter().next()?;
-                asked.insert(id);
-                pages.extend(volume.node(id)?.store.pages_changed(applied, upto).ok()??);
-            }
-        }
-        Some(pages.into_iter().collect())
+        storage.link.pages_changed(applied, upto)
     }
 
     /// The owner's own member joins first, because it gives the owner its name and hands over for it.

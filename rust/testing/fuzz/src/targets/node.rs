@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_node::wire::{self, Call, Called, Hello, Identity, Report, Request, Response};
+use aurora_node::wire::{self, Called, Hello, Identity, Report, Request, Response};
 use aurora_node::{Blob, Caller, Pages, ReadPoint, Reply, ToInstance, ToNode};
 use aurora_page::{Lsn, VolumeId};
 use aurora_proto::{ClusterId, Job, NodeId};
@@ -63,9 +63,9 @@ fn requests() -> Vec<Request> {
     };
     let from = Caller::default();
     let messages = messages.map(|message| Request::Message { to, from, message });
-    let calls =
-        [Call::Promised, Call::Work(vec![1, 2, 3])].map(|call| Request::Call { to, id: 9, call });
-    messages.into_iter().chain(calls).collect()
+    let work = vec![1, 2, 3];
+    let call = Request::Call { to, id: 9, work };
+    messages.into_iter().chain([call]).collect()
 }
 
 fn responses() -> Vec<Response> {

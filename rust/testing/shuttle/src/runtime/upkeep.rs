@@ -91,7 +91,7 @@ impl Site {
             let store =
                 NodeStore::open(left.clone(), &node.dir, manifest.cluster, node.id(), config);
             let store = store.expect("a node");
-            let copies = restore_copies(&manifest, node.id(), &store, &replay.entries);
+            let copies = restore_copies(&manifest, &store, &replay.entries);
             let scl = copies.expect("copies")[0].scl();
             assert!(
                 scl >= acked,

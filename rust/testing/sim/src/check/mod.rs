@@ -29,6 +29,8 @@ impl World {
         self.repair_damage();
         self.mend_tails();
         self.leave_groups();
+        self.tend_servers();
+        self.ask_questions();
         self.check_given_up();
         self.note_healed();
         self.compare_sample();

@@ -16,9 +16,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::task::{Context, Waker};
 
+use aurora_coordinator::Upload;
 use aurora_engine::LockWait;
 use aurora_page::Lsn;
-use aurora_proto::{MetaStore, NodeSet, ReadRouter, Volume};
+use aurora_proto::{MetaStore, ReadRouter, Volume};
 
 use crate::database::reads::Read;
 use crate::database::scans::Scanning;
@@ -258,8 +259,7 @@ impl World {
                     session: session.clone(),
                     page,
                     at,
-                    asked: NodeSet::EMPTY,
-                    too_old: false,
+                    copies: Default::default(),
                     began_us: self.queue.now_us(),
                 };
                 base.reads.insert(ticket, read);
@@ -272,8 +272,7 @@ impl World {
                     pages,
                     at,
                     found: Vec::new(),
-                    asked: NodeSet::EMPTY,
-                    too_old: false,
+                    copies: Default::default(),
                     began_us: self.queue.now_us(),
                 };
                 base.scans.insert(ticket, scanning);
@@ -284,8 +283,7 @@ impl World {
                     task,
                     ticket,
                     session: session.clone(),
-                    blob,
-                    stored: NodeSet::EMPTY,
+                    upload: Upload::new(blob),
                     began_us: self.queue.now_us(),
                 };
                 base.stores.insert(ticket, storing);

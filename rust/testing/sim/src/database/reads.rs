@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use aurora_coordinator::{next_copy, read_point};
+use aurora_coordinator::{Next, read_point};
 use aurora_node::{NoPage, ToNode};
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::{NodeId, NodeSet};
@@ -12,6 +12,7 @@ use aurora_redo::PgId;
 use crate::database::TaskId;
 use crate::database::members::Member;
 use crate::database::session::{Response, Session};
+use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
 use crate::world::World;
 use crate::world::messages::Event;
@@ -28,9 +29,7 @@ pub(crate) struct Read {
     pub(crate) member: Rc<Member>,
     pub(crate) page: PageId,
     pub(crate) at: Lsn,
-    pub(crate) asked: NodeSet,
-    /// Copies that have failed since somebody was last asked anew.
-    pub(crate) too_old: bool,
+    pub(crate) copies: aurora_coordinator::Read,
     pub(crate) began_us: u64,
 }
 
@@ -53,17 +52,34 @@ impl World {
         }
         let candidates = candidates.difference(self.tails);
         drop(writer);
-        let (node, delay) = next_copy(&mut base.router, candidates, &mut read.asked);
+        let next = (read.copies).next(&mut base.router, candidates, self.queue.now_us());
         let (from, page) = (read.session.id, read.page);
-        self.queue.after(delay, Event::AskAgain(ticket));
-        if let Some(node) = node {
-            let message = ToNode::Read {
-                read: ticket,
-                page,
-                point,
-            };
-            self.send(from, vec![(node, message)]);
+        let request = ToNode::Read {
+            read: ticket,
+            page,
+            point,
+        };
+        if let Some(response) = self.take_step((from, ticket), next, request) {
+            self.end_read(ticket, response);
         }
+    }
+
+    /// Does what the coordinator says of a read. Returns the client's response if the read has failed.
+    pub(crate) fn take_step(
+        &mut self,
+        (from, ticket): (InstanceId, u64),
+        next: Next,
+        request: ToNode,
+    ) -> Option<Response> {
+        match next {
+            Next::Ask(node, again_us) => {
+                self.queue.after(again_us, Event::AskAgain(ticket));
+                self.send(from, vec![(node, request)]);
+            }
+            Next::Wait(again_us) => self.queue.after(again_us, Event::AskAgain(ticket)),
+            Next::Failed(why) => return Some(given_up(why == NoPage::TooOld)),
+        }
+        None
     }
 
     pub(crate) fn on_ask_again(&mut self, ticket: u64) {
@@ -73,7 +89,8 @@ impl World {
             return self.ask_to_scan(ticket);
         };
         if now - read.began_us > READ_US_MAX {
-            return self.end_read(ticket, Response::Gone);
+            let response = given_up(read.copies.is_too_old());
+            return self.end_read(ticket, response);
         }
         self.ask_copy(ticket);
     }
@@ -95,19 +112,22 @@ impl World {
         };
         match page {
             Ok(page) => {
-                base.router.on_reply(node, now - read.began_us);
+                read.copies.on_found(&mut base.router, node, true, now);
                 let installed = read.member.install(read.page, (*page).clone(), read.at);
                 if let Err(error) = installed {
                     return self.fail(format!("{node} sends a page that cannot be: {error}"));
                 }
                 self.end_read(ticket, Response::Done);
             }
-            Err(NoPage::TooOld) if read.too_old => self.end_read(ticket, Response::TooOld),
-            Err(no_page) => {
-                base.router.on_error(node);
-                // One copy may have been told of a floor for another time: ask a second one.
-                read.too_old |= no_page == NoPage::TooOld;
-            }
+            Err(why) => _ = read.copies.on_refusal(&mut base.router, node, why),
         }
+    }
+}
+
+/// What the client of a read is told that no copy has served.
+pub(crate) fn given_up(is_too_old: bool) -> Response {
+    match is_too_old {
+        true => Response::TooOld,
+        false => Response::Gone,
     }
 }

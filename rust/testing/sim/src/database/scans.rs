@@ -6,19 +6,18 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use aurora_coordinator::{next_copy, read_point};
-use aurora_node::{NoPage, Scanned, ToNode};
+use aurora_coordinator::{Read, read_point};
+use aurora_node::{Scanned, ToNode};
 use aurora_page::{Lsn, PageId};
-use aurora_proto::{NodeId, NodeSet};
+use aurora_proto::NodeId;
 use aurora_redo::PgId;
 use aurora_store::ScanPage;
 
-use crate::database::reads::READ_US_MAX;
+use crate::database::reads::{READ_US_MAX, given_up};
 use crate::database::session::{Response, Session};
 use crate::database::{Base, TaskId};
 use crate::injected_bug::InjectedBug;
 use crate::world::World;
-use crate::world::messages::Event;
 
 /// Pages in one answer: few, so that copies die in the middle of a part.
 const PAGES_MAX: usize = 4;
@@ -31,8 +30,7 @@ pub(crate) struct Scanning {
     pub(crate) pages: Vec<PageId>,
     pub(crate) at: Lsn,
     pub(crate) found: Vec<(PageId, Arc<ScanPage>)>,
-    pub(crate) asked: NodeSet,
-    pub(crate) too_old: bool,
+    pub(crate) copies: Read,
     pub(crate) began_us: u64,
 }
 
@@ -55,7 +53,8 @@ impl World {
             return;
         };
         if now - scanning.began_us > READ_US_MAX {
-            return self.end_scan(ticket, Response::Gone);
+            let response = given_up(scanning.copies.is_too_old());
+            return self.end_scan(ticket, response);
         }
         let pages: Vec<PageId> = scanning.missing().take(PAGES_MAX).collect();
         let Some(first) = pages.first() else {
@@ -65,16 +64,11 @@ impl World {
         let writer = scanning.session.volume.writer();
         let (point, candidates) = read_point(&writer, pg, scanning.at);
         drop(writer);
-        let (node, delay) = next_copy(&mut base.router, candidates, &mut scanning.asked);
-        let from = scanning.session.id;
-        self.queue.after(delay, Event::AskAgain(ticket));
-        if let Some(node) = node {
-            let message = ToNode::Scan {
-                read: ticket,
-                pages,
-                point,
-            };
-            self.send(from, vec![(node, message)]);
+        let next = scanning.copies.next(&mut base.router, candidates, now);
+        let (from, read) = (scanning.session.id, ticket);
+        let request = ToNode::Scan { read, pages, point };
+        if let Some(response) = self.take_step((from, ticket), next, request) {
+            self.end_scan(ticket, response);
         }
     }
 
@@ -100,27 +94,20 @@ impl World {
         let Some(scanning) = scans.get_mut(&ticket) else {
             return;
         };
-        let (mut failed, mut too_old) = (false, false);
+        let mut refusal = None;
         for Scanned(id, page) in pages {
             match page {
                 Ok(page) if twice || scanning.lacks(id) => scanning.found.push((id, page)),
                 Ok(_) => {}
-                Err(no_page) => {
-                    failed = true;
-                    too_old |= no_page == NoPage::TooOld;
-                }
+                Err(why) => refusal = Some(why),
             }
         }
-        if !failed {
-            router.on_reply(node, now - scanning.began_us);
-            // It may go on with the part.
-            scanning.asked.remove(node);
-            return self.ask_to_scan(ticket);
+        match refusal {
+            Some(why) => _ = scanning.copies.on_refusal(router, node, why),
+            None => {
+                scanning.copies.on_found(router, node, false, now);
+                self.ask_to_scan(ticket);
+            }
         }
-        router.on_error(node);
-        if too_old && scanning.too_old {
-            return self.end_scan(ticket, Response::TooOld);
-        }
-        scanning.too_old |= too_old;
     }
 }

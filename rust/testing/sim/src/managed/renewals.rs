@@ -96,7 +96,6 @@ impl World {
             acknowledge_again(writing, ids);
         }
         writing.roster.retire(ids);
-        self.forget_stored(ids);
         true
     }
 

@@ -7,9 +7,9 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::sync::Arc;
 
-use aurora_node::{Blob, ToNode, reference};
+use aurora_coordinator::{Send, Upload};
+use aurora_node::reference;
 use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::{BlobId, PgId, Record};
 use aurora_store::{NodeStore, StoreError};
@@ -17,10 +17,10 @@ use aurora_store::{NodeStore, StoreError};
 use crate::database::TaskId;
 use crate::database::session::{Response, Session};
 use crate::env::net::InstanceId;
-use crate::injected_bug::InjectedBug;
 use crate::managed::Occurrence;
 use crate::world::World;
 use crate::world::messages::Event;
+use crate::writer::instance::Writing;
 
 /// Copies that have not answered are sent the blob again after so long.
 const STORE_AGAIN_US: u64 = 100_000;
@@ -35,8 +35,7 @@ pub(crate) struct Storing {
     pub(crate) task: TaskId,
     pub(crate) ticket: u64,
     pub(crate) session: Rc<Session>,
-    pub(crate) blob: Arc<Blob>,
-    pub(crate) stored: NodeSet,
+    pub(crate) upload: Upload,
     pub(crate) began_us: u64,
 }
 
@@ -47,17 +46,23 @@ impl World {
         let Some(storing) = base.stores.get(&ticket) else {
             return;
         };
-        let (from, epoch) = (storing.session.id, storing.session.epoch);
-        let latest = self.meta.latest();
-        let members = latest.membership(storing.blob.pg);
-        let members = members.map_or(NodeSet::EMPTY, |members| members.nodes());
-        let put = |node: NodeId| {
-            let blob = Arc::clone(&storing.blob);
-            (node, ToNode::PutBlob { blob, epoch })
-        };
-        let sends = members.difference(storing.stored).iter().map(put).collect();
-        self.send(from, sends);
+        let from = storing.session.id;
+        match self.lacking_requests(from, &storing.upload) {
+            Some(sends) => self.send(from, sends),
+            None => return self.end_store(ticket, Response::Done),
+        }
         self.queue.after(STORE_AGAIN_US, Event::StoreAgain(ticket));
+    }
+
+    /// The requests that an upload still needs, or `None` once a write quorum has its blob.
+    pub(crate) fn lacking_requests(&self, by: InstanceId, upload: &Upload) -> Option<Vec<Send>> {
+        let instance = &self.instances[&by];
+        let Some(writing) = instance.written() else {
+            return Some(Vec::new());
+        };
+        let lacking = upload.lacking(&writing.roster, &writing.writer())?;
+        let request = |node| (node, upload.request(instance.epoch));
+        Some(lacking.iter().map(request).collect())
     }
 
     pub(crate) fn on_store_again(&mut self, ticket: u64) {
@@ -82,35 +87,22 @@ impl World {
     }
 
     /// A copy has a blob on disk; once a write quorum has it, its load goes on.
-    pub(crate) fn on_blob_stored(&mut self, to: InstanceId, node: NodeId, blob: BlobId) {
-        let one_is_enough = self.config.has(InjectedBug::ReferenceBeforeQuorum);
-        let latest = self.meta.latest();
+    pub(crate) fn on_blob_stored(&mut self, to: InstanceId, from: (NodeId, u64), blob: BlobId) {
         let Some(base) = &mut self.base else {
-            return self.on_load_stored(to, node, blob);
+            return self.on_load_stored(to, from, blob);
         };
-        let mut due = None;
-        for (ticket, storing) in &mut base.stores {
-            if storing.session.id != to || storing.blob.id != blob {
-                continue;
-            }
-            storing.stored.insert(node);
-            let members = latest.membership(storing.blob.pg);
-            if one_is_enough || members.is_some_and(|m| m.write_quorum().satisfied(storing.stored))
-            {
-                due = Some(*ticket);
-            }
-        }
-        if let Some(ticket) = due {
+        let mut stores = base.stores.values_mut();
+        let Some(storing) = stores.find(|it| it.session.id == to && it.upload.blob.id == blob)
+        else {
+            return;
+        };
+        storing.upload.on_stored(from.0, from.1);
+        let is_stored = |it: &Writing| storing.upload.lacking(&it.roster, &it.writer()).is_none();
+        if self.instances[&to].written().is_some_and(is_stored) {
+            let ticket = storing.ticket;
             self.count_if_moving(Occurrence::LoadWhileMoving);
             self.end_store(ticket, Response::Done);
         }
-    }
-
-    /// These nodes are made anew: no blob counts as stored there any more.
-    pub(crate) fn forget_stored(&mut self, ids: NodeSet) {
-        self.loads.iter_mut().for_each(|loads| loads.forget(ids));
-        let stores = self.base.iter_mut().flat_map(|base| &mut base.stores);
-        stores.for_each(|(_, storing)| storing.stored = storing.stored.difference(ids));
     }
 
     /// References were numbered: a write quorum of their group must have said before that it has their blob.

@@ -73,6 +73,7 @@ fn kind(event: &Event) -> &'static str {
             ToNode::Read { .. } => "a read",
             ToNode::Scan { .. } => "a scan",
             ToNode::FindCommit { .. } => "a search for a commit",
+            ToNode::Confirm { .. } => "a check of the epoch",
         },
         Event::ToInstance(reply) => match reply.message {
             ToInstance::Ack(_) => "an acknowledgement",
@@ -83,6 +84,7 @@ fn kind(event: &Event) -> &'static str {
             ToInstance::Page { .. } => "a page",
             ToInstance::Scanned { .. } => "pages for a scan",
             ToInstance::Commit { .. } => "a commit that was found",
+            ToInstance::Promised { .. } => "a promised epoch",
         },
         Event::Sync { .. } => "a sync",
         Event::Boot { .. } => "a start",

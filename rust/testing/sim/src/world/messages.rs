@@ -136,5 +136,6 @@ pub(crate) fn name(message: &ToNode) -> String {
         ToNode::Read { page, point, .. } => format!("read page {page} at {}", point.at),
         ToNode::Scan { pages, point, .. } => format!("scan pages {pages:?} at {}", point.at),
         ToNode::FindCommit { query, .. } => format!("find {query:?}"),
+        ToNode::Confirm { read } => format!("confirm {read}"),
     }
 }

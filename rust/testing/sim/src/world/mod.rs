@@ -36,7 +36,9 @@ use crate::world::messages::Event;
 use crate::world::trace::Trace;
 use crate::writer::instance::{Instance, Phase, Step, Writing};
 use crate::writer::loads::Loads;
+use crate::writer::questions::Questions;
 use crate::writer::rebalance::Regrouping;
+use crate::writer::servers::Servers;
 
 /// The origin of every record of a world.
 pub const ORIGIN: VolumeId = VolumeId(1);
@@ -73,6 +75,8 @@ pub struct World {
     pub(crate) backup: Option<Backup>,
     pub(crate) clones: Option<Clones>,
     pub(crate) loads: Option<Loads>,
+    pub(crate) servers: Option<Servers>,
+    pub(crate) questions: Option<Questions>,
     pub(crate) ends: BTreeMap<u64, End>,
     pub(crate) ends_begun: u64,
     pub(crate) paused: BTreeMap<Process, u64>,
@@ -182,6 +186,8 @@ impl World {
             backup: None,
             clones: None,
             loads: None,
+            servers: None,
+            questions: None,
             ends: BTreeMap::new(),
             ends_begun: 0,
             paused: BTreeMap::new(),
@@ -204,6 +210,10 @@ impl World {
         }
         if world.config.kind.loads() {
             world.loads = Some(Loads::new(rng.fork()));
+        }
+        if world.config.kind == Kind::Servers {
+            world.servers = Some(Servers::new(rng.fork()));
+            world.questions = Some(Questions::new(rng.fork()));
         }
         if world.config.kind.is_managed() {
             world.queue.after(0, Event::Look);

@@ -135,6 +135,10 @@ impl World {
 
     pub(crate) fn on_instance_message(&mut self, reply: Reply) {
         let (to, node) = (InstanceId::from(reply.to), reply.node);
+        // A writer that has ended checks its epoch too.
+        if matches!(reply.message, ToInstance::Promised { .. }) {
+            return self.on_answer(reply);
+        }
         let Some(instance) = self
             .instances
             .get_mut(&to)
@@ -170,10 +174,12 @@ impl World {
                 }
                 (Step::Nothing, format!("{message:?}"))
             }
-            ToInstance::Commit { found, .. } => (Step::Nothing, format!("has {found:?}")),
+            ToInstance::Commit { .. } | ToInstance::Promised { .. } => {
+                return self.on_answer(reply);
+            }
             ToInstance::BlobStored { blob } => {
                 self.note(format_args!("{to} <- {node} has blob {blob}"));
-                return self.on_blob_stored(to, node, blob);
+                return self.on_blob_stored(to, (node, reply.incarnation), blob);
             }
             ToInstance::Page { read, page } => {
                 let what = page.as_ref().err().copied();

@@ -7,16 +7,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use aurora_coordinator::Upload;
 use aurora_node::Blob;
-use aurora_node::ToNode;
 use aurora_page::{Lsn, PageId, seal};
-use aurora_proto::{NodeId, NodeSet};
+use aurora_proto::NodeId;
 use aurora_redo::{BlobId, Mtr, PgId, Prev};
 
 use crate::check::model::{Change, Content, Row};
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
-use crate::injected_bug::InjectedBug;
 use crate::world::World;
 use crate::writer::instance::Instance;
 use crate::writer::random_mtrs::Draft;
@@ -37,9 +36,8 @@ pub(crate) struct Loads {
 #[derive(Debug)]
 struct Load {
     by: InstanceId,
-    blob: Arc<Blob>,
+    upload: Upload,
     pages: Vec<(PageId, Vec<Row>)>,
-    stored: NodeSet,
 }
 
 impl Loads {
@@ -47,13 +45,6 @@ impl Loads {
         Loads {
             rng,
             ..Loads::default()
-        }
-    }
-
-    /// These nodes have no blob any more.
-    pub(crate) fn forget(&mut self, ids: NodeSet) {
-        for load in self.open.values_mut() {
-            load.stored = load.stored.difference(ids);
         }
     }
 
@@ -114,9 +105,8 @@ impl World {
         self.note(format_args!("{id} loads blob {} into {pg}", blob.id));
         let load = Load {
             by: id,
-            blob: Arc::clone(&blob),
+            upload: Upload::new(Arc::clone(&blob)),
             pages,
-            stored: NodeSet::EMPTY,
         };
         loads.open.insert(blob.id, load);
         self.go_on(loads, id, blob.id);
@@ -127,19 +117,7 @@ impl World {
         let Some(load) = loads.open.get(&blob) else {
             return;
         };
-        let latest = self.meta.latest();
-        let Some(members) = latest.membership(load.blob.pg) else {
-            return;
-        };
-        let one_is_enough =
-            self.config.has(InjectedBug::ReferenceBeforeQuorum) && !load.stored.is_empty();
-        if !one_is_enough && !members.write_quorum().satisfied(load.stored) {
-            let put = |node: NodeId| {
-                let (blob, epoch) = (Arc::clone(&load.blob), latest.epoch);
-                (node, ToNode::PutBlob { blob, epoch })
-            };
-            let others = members.nodes().difference(load.stored);
-            let sends = others.iter().map(put).collect();
+        if let Some(sends) = self.lacking_requests(id, &load.upload) {
             return self.send(id, sends);
         }
         if let Some(load) = loads.open.remove(&blob) {
@@ -156,7 +134,7 @@ impl World {
             after: BTreeMap::new(),
         };
         for (index, (page, rows)) in load.pages.into_iter().enumerate() {
-            let change = Change::Refer(rows.clone(), load.blob.id, index as u32);
+            let change = Change::Refer(rows.clone(), load.upload.blob.id, index as u32);
             let op = self.table.op(&change);
             draft.mtr.push(page, Prev::Lsn(Lsn::NONE), op);
             draft.changes.push((page, change));
@@ -166,13 +144,13 @@ impl World {
     }
 
     /// A copy has a blob of a load on disk.
-    pub(crate) fn on_load_stored(&mut self, to: InstanceId, node: NodeId, blob: BlobId) {
+    pub(crate) fn on_load_stored(&mut self, to: InstanceId, from: (NodeId, u64), blob: BlobId) {
         let load = self
             .loads
             .as_mut()
             .and_then(|loads| loads.open.get_mut(&blob));
         if let Some(load) = load.filter(|load| load.by == to) {
-            load.stored.insert(node);
+            load.upload.on_stored(from.0, from.1);
         }
     }
 }

@@ -4,6 +4,8 @@ pub(crate) mod appended;
 pub(crate) mod backtrack;
 pub mod instance;
 pub(crate) mod loads;
+pub(crate) mod questions;
 pub mod random_mtrs;
 pub(crate) mod rebalance;
+pub(crate) mod servers;
 pub mod volume;

@@ -40,6 +40,8 @@ pub(crate) struct Regrouping {
     writer: InstanceId,
     change: Change,
     looks: u32,
+    /// The version of the manifest that storage servers must report before their new copies count.
+    admission: Option<u64>,
 }
 
 impl Change {
@@ -76,7 +78,8 @@ impl Change {
             }
         };
         let newcomers = self.newcomers().into_iter().map(|(_, to)| to);
-        Some(newcomers.fold(next?, Manifest::with_newcomer))
+        let next = next?.with_receiving(NodeSet::EMPTY);
+        Some(newcomers.fold(next, Manifest::with_newcomer))
     }
 }
 
@@ -155,7 +158,15 @@ impl World {
     }
 
     pub(crate) fn prepare_change(&mut self, writer: InstanceId, change: Change) {
-        for (pg, to) in change.newcomers() {
+        let (newcomers, mut admission) = (change.newcomers(), None);
+        for &(pg, to) in &newcomers {
+            if self.servers.is_some() {
+                admission = self.announce(writer, to);
+                if admission.is_none() {
+                    return;
+                }
+                continue;
+            }
             // An empty copy, which takes part from now on and counts for nothing.
             let machine = &mut self.machines[self.home[&to]];
             let Some(node) = machine.alive(to) else {
@@ -164,17 +175,41 @@ impl World {
             node.copy(pg);
         }
         self.note(format_args!("{writer} prepares {change:?}"));
-        let newcomers = change.newcomers();
         self.regrouping = Some(Regrouping {
             writer,
             change,
             looks: 0,
+            admission,
         });
         self.regroup();
-        for (pg, to) in newcomers {
+        if admission.is_none() {
+            self.check_newcomers(writer, &newcomers);
+        }
+    }
+
+    fn check_newcomers(&mut self, writer: InstanceId, newcomers: &[(PgId, NodeId)]) {
+        for &(pg, to) in newcomers {
             self.repeat_old_acks(to, Some(pg));
             self.check_counted(writer, to, Some(pg));
         }
+    }
+
+    /// Whether the change that waits may go on. It is given up if its newcomers do not report in time.
+    fn admit_newcomers(&mut self) -> bool {
+        let Some(mut waiting) = self.regrouping.take() else {
+            return false;
+        };
+        if let Some(version) = waiting.admission {
+            let newcomers = waiting.change.newcomers();
+            waiting.looks += 1;
+            if self.admit(waiting.writer, &newcomers, version) {
+                (waiting.admission, waiting.looks) = (None, 0);
+                self.check_newcomers(waiting.writer, &newcomers);
+            } else if waiting.looks > PATIENCE {
+                return false;
+            }
+        }
+        self.regrouping.insert(waiting).admission.is_none()
     }
 
     /// Who fills up gets it from its peers, and the writer, which has nothing to send to a quiet group, hears nothing of it unless it
@@ -246,7 +281,7 @@ impl World {
     /// Copies of groups that went to other nodes go, and what is in no manifest yet where its change was given up. As in the product, whoever
     /// does this sees all nodes.
     pub(crate) fn leave_groups(&mut self) {
-        if !self.config.regroup {
+        if !self.config.regroup || self.servers.is_some() {
             return;
         }
         let latest = self.meta.latest();
@@ -288,6 +323,9 @@ impl World {
 
     /// Goes on with the change that waits: the writer's periodic work.
     pub(crate) fn regroup(&mut self) {
+        if !self.admit_newcomers() {
+            return;
+        }
         let Some(Regrouping { writer, change, .. }) = self.regrouping.clone() else {
             return;
         };

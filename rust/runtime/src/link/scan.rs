@@ -10,12 +10,11 @@ use aurora_redo::{History, PgId};
 use aurora_store::{ColumnChoice, ScanPage, Scanned};
 
 use crate::error::Error;
+use crate::link::pace::{Paces, Turn};
+use crate::link::read_pool::{Batch, PageRead};
+use crate::link::{NodeLink, Nodes};
 use crate::node::Node;
-use crate::query::Query;
-use crate::query::pace::{Paces, Turn};
-use crate::query::read_pool::{Batch, PageRead, ReadPool};
-use crate::query::stats::NodeReport;
-use crate::storage::fetch::Fetcher;
+use crate::remote::Remote;
 use crate::volume::EmbeddedVolume;
 
 /// A page or a column run, and the place of the node that gave it: none if it had to be looked for among the others.
@@ -27,9 +26,9 @@ pub(crate) struct NodePage {
 /// Reads the pages of one scan.
 pub(crate) struct ScanReads {
     volume: Arc<EmbeddedVolume>,
-    fetcher: Arc<Fetcher>,
-    helpers: Arc<ReadPool>,
-    pub(crate) nodes: Arc<[Arc<Node>]>,
+    link: Arc<NodeLink>,
+    /// The nodes in this process, in the order of their places.
+    nodes: Arc<[Arc<Node>]>,
     paces: Paces,
     pages_elsewhere: AtomicU64,
     pub(crate) history: Arc<History>,
@@ -37,12 +36,11 @@ pub(crate) struct ScanReads {
 }
 
 impl ScanReads {
-    pub(crate) fn new(query: &Query, history: Arc<History>, at: Lsn) -> ScanReads {
-        let nodes = query.volume.nodes();
+    pub(crate) fn new(link: Arc<NodeLink>, history: Arc<History>, at: Lsn) -> ScanReads {
+        let nodes = link.volume.nodes();
         ScanReads {
-            volume: query.volume.clone(),
-            fetcher: query.storage.fetcher.clone(),
-            helpers: query.read_pool.clone(),
+            volume: link.volume.clone(),
+            link,
             paces: Paces::new(nodes.len()),
             pages_elsewhere: AtomicU64::new(0),
             nodes,
@@ -51,13 +49,18 @@ impl ScanReads {
         }
     }
 
+    /// The names of the nodes, by their places.
+    pub(crate) fn names(&self) -> impl ExactSizeIterator<Item = &str> {
+        self.nodes.iter().map(|node| &*node.info.path)
+    }
+
     /// The nodes that have all pages of a group, by their places.
     pub(crate) fn holders(&self, pg: PgId) -> Arc<[usize]> {
         self.volume.full_holders(&self.nodes, pg)
     }
 
     /// The place of the node that should read next.
-    pub(crate) fn node(&self, turn: Turn<'_>) -> usize {
+    pub(crate) fn place(&self, turn: Turn<'_>) -> usize {
         self.paces.choose(turn)
     }
 
@@ -70,21 +73,13 @@ impl ScanReads {
         turn: Turn<'_>,
         goes_on: &dyn Fn() -> Result<(), Error>,
     ) -> Result<Vec<NodePage>, Error> {
-        if let Some(remote) = &self.fetcher.remote {
-            let found = remote.scan(&self.volume, pages, self.at)?;
-            // The nodes read on the timeline of their epoch.
-            if self.history.common_prefix(&self.volume.history()) < self.at {
-                return Err(EngineError::Branched { at: self.at }.into());
-            }
-            let page = |(id, page)| NodePage {
-                found: Scanned::Page(id, page),
-                from: None,
-            };
-            return Ok(found.into_iter().map(page).collect());
-        }
+        let helpers = match &self.link.nodes {
+            Nodes::Local(local) => &local.read_pool,
+            Nodes::Remote(remote) => return self.remote_pages(remote, pages),
+        };
         let (mut read, mut missing) = (Vec::new(), pages.to_vec());
         while let Some(next) = missing.first() {
-            let place = self.node(turn);
+            let place = self.place(turn);
             if let Some(node) = self.able(place, *next) {
                 let batch = Batch {
                     node: node.clone(),
@@ -94,7 +89,7 @@ impl ScanReads {
                     choice: choice.clone(),
                 };
                 let leaves = |waited| goes_on().map(|()| self.paces.leaves(place, waited, turn));
-                let (came, is_over) = self.helpers.read(batch, leaves)?;
+                let (came, is_over) = helpers.read(batch, leaves)?;
                 for PageRead { found, took } in came {
                     let pages = found.pages();
                     self.paces.note(place, pages.len(), took);
@@ -114,15 +109,22 @@ impl ScanReads {
         Ok(read)
     }
 
-    /// What each node has read so far.
-    pub(crate) fn by_node(&self) -> Vec<NodeReport> {
-        let report = |(node, (pages, took_us)): (&Arc<Node>, _)| NodeReport {
-            node: node.info.path.clone(),
-            pages,
-            took_us,
+    fn remote_pages(&self, remote: &Remote, pages: &[PageId]) -> Result<Vec<NodePage>, Error> {
+        let found = remote.scan(&self.volume, pages, self.at)?;
+        // The nodes read on the timeline of their epoch.
+        if self.history.common_prefix(&self.volume.history()) < self.at {
+            return Err(EngineError::Branched { at: self.at }.into());
+        }
+        let page = |(id, page)| NodePage {
+            found: Scanned::Page(id, page),
+            from: None,
         };
-        let all = self.nodes.iter().zip(self.paces.totals()).map(report);
-        all.filter(|node| node.pages > 0).collect()
+        Ok(found.into_iter().map(page).collect())
+    }
+
+    /// The pages that each node has read so far, and its microseconds, by their places.
+    pub(crate) fn totals(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.paces.totals()
     }
 
     /// Pages that the node whose turn it was could not give.
@@ -140,7 +142,7 @@ impl ScanReads {
 
     /// From any node that has it, by the rules of every other read.
     fn elsewhere(&self, page: PageId) -> Result<NodePage, Error> {
-        let plain = self.fetcher.page(&self.volume, page, self.at)?;
+        let plain = self.link.page(page, (self.at, &self.history), None)?.page;
         self.pages_elsewhere.fetch_add(1, Ordering::Relaxed);
         Ok(NodePage {
             found: Scanned::Page(page, ScanPage::Plain(plain)),

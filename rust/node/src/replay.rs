@@ -1,0 +1,149 @@
+//! Restores a node's copies from its last checkpoint and the WAL, on a storage server and in an embedded cluster.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use aurora_page::Lsn;
+use aurora_proto::{Copy, CopyState, Manifest, NodeId};
+use aurora_redo::{History, PgId};
+use aurora_store::{LogEntry, NodeStore, StoreError};
+
+use crate::node::Node;
+
+type States = BTreeMap<PgId, CopyState>;
+
+impl Node {
+    /// Restores every copy that the store or the WAL knows.
+    pub fn restore(&mut self, entries: &[LogEntry]) -> Result<(), StoreError> {
+        if let Some(store) = self.store.clone() {
+            let states = self.replay(&store, entries);
+            let copies = with_links(&store, states.into_values().collect())?;
+            (self.copies).extend(copies.into_iter().map(|it| (it.state().pg, it)));
+        }
+        Ok(())
+    }
+
+    /// Gives the store what only the WAL has, and returns the states of the copies. Promises and installs apply in
+    /// order, and records count under the History that results.
+    fn replay(&mut self, store: &NodeStore, entries: &[LogEntry]) -> States {
+        let mut states: States = store.states().into_iter().map(|s| (s.pg, s)).collect();
+        if let Some(newest) = states.values().max_by_key(|s| s.installed) {
+            self.install(newest.installed, &newest.history);
+        }
+        if let Some(newest) = states.values().max_by_key(|s| (s.epoch, s.installed)) {
+            self.promise(newest.epoch, &newest.history);
+        }
+        let (id, incarnation) = (self.id, store.identity().incarnation);
+        let entries = of_incarnation(entries, id, incarnation).iter();
+        for entry in entries.filter(|entry| entry.nodes().contains(id)) {
+            match entry {
+                LogEntry::Batch { batch, .. } => {
+                    let state = states
+                        .entry(batch.pg)
+                        .or_insert_with(|| self.blank(batch.pg));
+                    state.vdl_hint = state.vdl_hint.max(batch.vdl);
+                    if !batch.records.is_empty() {
+                        store.ingest(Arc::clone(batch));
+                    }
+                }
+                LogEntry::Fence { epoch, history, .. } => {
+                    let history = Arc::new(history.clone());
+                    self.promise(*epoch, &history);
+                    again(&mut states, |copy| drop(copy.fence(*epoch, &history)));
+                }
+                LogEntry::Install { epoch, history, .. } if *epoch >= self.promised => {
+                    let history = Arc::new(history.clone());
+                    self.install(*epoch, &history);
+                    again(&mut states, |copy| drop(copy.install(*epoch, &history)));
+                }
+                LogEntry::Install { .. } | LogEntry::Anew { .. } => {}
+            }
+        }
+        states
+    }
+}
+
+/// Restores the copies that a manifest puts on the node of a store, and no others.
+pub fn restore_members(
+    manifest: &Manifest,
+    store: &NodeStore,
+    entries: &[LogEntry],
+) -> Result<Vec<Copy>, StoreError> {
+    let mut node = Node::new(store.identity().node, None);
+    node.install(0, &Arc::new(History::new(manifest.origin)));
+    let mut states = node.replay(store, entries);
+    let groups = (0..).map(PgId).zip(&manifest.pgs);
+    let own = groups.filter(|(_, members)| members.holds(node.id));
+    // A group that has had no record began under what the node had promised and installed for the others.
+    let own = own.map(|(pg, _)| states.remove(&pg).unwrap_or_else(|| node.blank(pg)));
+    with_links(store, own.collect())
+}
+
+/// The part of a WAL that belongs to one incarnation of a node. Earlier records came with blobs that it does not have.
+/// It begins at the entry that says so, if there is one, and ends where the next incarnation begins.
+fn of_incarnation(entries: &[LogEntry], id: NodeId, own: u64) -> &[LogEntry] {
+    let begun = |entry: &LogEntry| match entry {
+        LogEntry::Anew { node, incarnation } if *node == id => Some(*incarnation),
+        _ => None,
+    };
+    let begin = entries.iter().rposition(|it| begun(it) == Some(own));
+    let entries = &entries[begin.unwrap_or(0)..];
+    let end = entries.iter().position(|it| begun(it) > Some(own));
+    &entries[..end.unwrap_or(entries.len())]
+}
+
+/// Does to the stored states what the copies did when an entry was logged.
+fn again(states: &mut States, step: impl Fn(&mut Copy)) {
+    for state in states.values_mut() {
+        let mut copy = Copy::restore(state.clone(), []);
+        step(&mut copy);
+        *state = copy.state().clone();
+    }
+}
+
+/// Makes copies of states, which ascend by their groups, with the links of the records that are not settled.
+fn with_links(store: &NodeStore, states: Vec<CopyState>) -> Result<Vec<Copy>, StoreError> {
+    let mut links = store.links_of_all(&in_their_places(&states))?;
+    let restored = states.into_iter().map(|state| {
+        let links = links.get_mut(state.pg.0 as usize).map(std::mem::take);
+        Copy::restore(state, links.unwrap_or_default())
+    });
+    Ok(restored.collect())
+}
+
+/// The states of some groups as those of the first ones, which the store goes by. Of a group without a copy here nothing is looked for.
+fn in_their_places(states: &[CopyState]) -> Vec<CopyState> {
+    let mut places: Vec<CopyState> = Vec::with_capacity(states.len());
+    for state in states {
+        let others = places.len() as u32..state.pg.0;
+        places.extend(others.map(|pg| CopyState {
+            pg: PgId(pg),
+            scl: Lsn::MAX,
+            vdl_hint: Lsn::MAX,
+            ..state.clone()
+        }));
+        places.push(state.clone());
+    }
+    places
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_incarnation_has_its_own_part_of_a_shared_wal() {
+        let begins = |node, incarnation| LogEntry::Anew {
+            node: NodeId(node),
+            incarnation,
+        };
+        // The second incarnation was made twice, and what its first attempt got went with its directory.
+        let wal = [(1, 9), (0, 2), (1, 10), (0, 2), (1, 11), (0, 3)].map(|it| begins(it.0, it.1));
+        let part = |own| {
+            let part = of_incarnation(&wal, NodeId(0), own).as_ptr_range();
+            let within = (0..wal.len()).filter(|at| part.contains(&&raw const wal[*at]));
+            within.collect::<Vec<_>>()
+        };
+        assert_eq!([1, 2, 3].map(part), [vec![0], vec![3, 4], vec![5]]);
+    }
+}

@@ -1,0 +1,150 @@
+//! Stores a blob at the copies of its group, part by part.
+
+use std::sync::Arc;
+
+use aurora_node::Blob;
+use aurora_proto::NodeSet;
+use aurora_redo::{BlobId, PgId};
+use aurora_store::{BlobLayout, BlobPart, BlobWriter, StoreError};
+use bytes::Bytes;
+
+use crate::error::Error;
+use crate::link::{NodeLink, Nodes};
+use crate::node::Node;
+
+/// A blob that is being stored.
+pub(crate) struct Storing {
+    blob: BlobId,
+    pg: PgId,
+    layout: BlobLayout,
+    /// The nodes in this process that have all of it so far.
+    copies: Vec<Copy>,
+    /// For servers: its pages so far. They are sent together with the last part.
+    unsent: Vec<Bytes>,
+    /// It is of no use any more, and its load was told so.
+    is_given_up: bool,
+}
+
+/// What matters when a part is the last one of its blob.
+#[derive(Clone, Copy)]
+pub(crate) struct LastPart {
+    /// Whether the blob stays in the page cache of the nodes in this process.
+    pub(crate) stays_cached: bool,
+    /// See [`crate::LoadOptions::courier`].
+    pub(crate) courier: Option<u64>,
+}
+
+/// A blob at one of its copies.
+struct Copy {
+    node: Arc<Node>,
+    /// None before the first part, and after the last.
+    writer: Option<BlobWriter>,
+}
+
+/// How the last part ends a blob.
+#[derive(Clone, Copy)]
+struct Ending {
+    epoch: u64,
+    stays_cached: bool,
+}
+
+impl Copy {
+    /// Writes a part; with the last one comes the epoch, and the blob is durable here.
+    fn take(
+        mut self,
+        (blob, layout): (BlobId, &BlobLayout),
+        part: &BlobPart,
+        last: Option<Ending>,
+    ) -> Result<Copy, StoreError> {
+        let writer = match self.writer.take() {
+            Some(writer) => writer,
+            None => self.node.store.begin_blob(blob)?,
+        };
+        writer.write(part)?;
+        match last {
+            Some(last) if last.stays_cached => _ = writer.finish(layout, last.epoch)?,
+            Some(last) => _ = writer.finish_uncached(layout, last.epoch)?,
+            None => self.writer = Some(writer),
+        }
+        Ok(self)
+    }
+}
+
+impl Storing {
+    /// Writes a part at every living copy, all at once. A copy that fails has no such blob; the last failure is given back.
+    fn write(&mut self, part: &BlobPart, last: Option<Ending>) -> Option<Error> {
+        let mut failed = None;
+        let mut copies = std::mem::take(&mut self.copies);
+        copies.retain(|copy| copy.node.answers() && copy.node.is_alive());
+        let storing = (self.blob, &self.layout);
+        std::thread::scope(|scope| {
+            let taking = copies.into_iter().map(|copy| {
+                let node = copy.node.id();
+                (node, scope.spawn(move || copy.take(storing, part, last)))
+            });
+            for (node, taken) in taking.collect::<Vec<_>>() {
+                match taken.join() {
+                    Ok(Ok(copy)) => self.copies.push(copy),
+                    Ok(Err(error)) => failed = Some(Error::from(error)),
+                    Err(_) => {
+                        let detail = format!("storing blob {} at {node} panicked", self.blob);
+                        failed = Some(Error::Corrupt { detail });
+                    }
+                }
+            }
+        });
+        failed
+    }
+}
+
+impl NodeLink {
+    /// A blob of which nothing is stored yet.
+    pub(crate) fn begin_blob(&self, blob: BlobId, pg: PgId) -> Storing {
+        let nodes = self.volume.nodes();
+        let copies = nodes.iter().filter(|node| node.holds(pg)).cloned();
+        Storing {
+            blob,
+            pg,
+            layout: BlobLayout::default(),
+            copies: copies.map(|node| Copy { node, writer: None }).collect(),
+            unsent: Vec::new(),
+            is_given_up: false,
+        }
+    }
+
+    /// Stores the next sealed pages. Returns the blob once all of it is durable at a write quorum, because only then
+    /// may a reference be logged. A copy that has missed it gets it from its peers before it takes the reference.
+    pub(crate) fn store_pages(
+        &self,
+        storing: &mut Storing,
+        sealed: Vec<Bytes>,
+        last: Option<LastPart>,
+    ) -> Result<Option<BlobId>, Error> {
+        let (id, pg) = (storing.blob, storing.pg);
+        if storing.is_given_up {
+            return Ok(None);
+        }
+        if let Nodes::Remote(remote) = &self.nodes {
+            storing.unsent.extend(sealed);
+            if let Some(LastPart { courier, .. }) = last {
+                let pages = std::mem::take(&mut storing.unsent);
+                remote.store_blob(&self.volume, Blob { id, pg, pages }, courier)?;
+            }
+            return Ok(last.map(|_| id));
+        }
+        let part = storing.layout.add(&sealed);
+        drop(sealed);
+        let ending = last.map(|LastPart { stays_cached, .. }| Ending {
+            // As it is now: under an older one a copy could collect the blob before a record refers to it.
+            epoch: self.volume.epoch(),
+            stays_cached,
+        });
+        let failed = storing.write(&part, ending);
+        let nodes: NodeSet = storing.copies.iter().map(|copy| copy.node.id()).collect();
+        if !self.volume.is_write_quorum(pg, nodes) {
+            (storing.is_given_up, storing.copies) = (true, Vec::new());
+            return Err(failed.unwrap_or_else(|| self.volume.quorum_lost()));
+        }
+        Ok(last.map(|_| id))
+    }
+}

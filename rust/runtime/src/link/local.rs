@@ -1,0 +1,191 @@
+//! Reads from the nodes in this process: from one copy, and from another when that one fails.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Instant;
+
+use aurora_node::CommitQuery;
+use aurora_page::{Lsn, Page, PageId};
+use aurora_proto::{NodeId, NodeSet, ReadRouter, Volume};
+use aurora_redo::{History, PgId};
+use aurora_store::{CaughtUp, CommitPoint, NodeStore, StoreError};
+use parking_lot::Mutex;
+
+use crate::error::Error;
+use crate::link::Fetched;
+use crate::link::read_pool::ReadPool;
+use crate::node::{Node, is_fatal};
+use crate::remote::PROBE_EVERY;
+use crate::volume::EmbeddedVolume;
+
+/// This many records in memory are applied faster than the page is written to the disk cache again.
+const REPLAYED_MAX: usize = 16;
+
+/// Remembers which copies are fast and which are corrupt.
+pub(super) struct LocalNodes {
+    volume: Arc<EmbeddedVolume>,
+    router: Mutex<ReadRouter>,
+    pub(super) read_pool: ReadPool,
+    /// Pages whose copy at a node was found corrupt. The maintenance thread rewrites them from a peer.
+    pub(super) damaged: Mutex<BTreeSet<(NodeId, PageId)>>,
+}
+
+impl LocalNodes {
+    pub(super) fn new(volume: Arc<EmbeddedVolume>) -> LocalNodes {
+        LocalNodes {
+            volume,
+            router: Mutex::new(ReadRouter::new(PROBE_EVERY)),
+            read_pool: ReadPool::default(),
+            damaged: Mutex::default(),
+        }
+    }
+
+    pub(super) fn page(
+        &self,
+        page: PageId,
+        (at, history): (Lsn, &History),
+        mut older: Option<(Page, Lsn)>,
+    ) -> Result<Fetched, Error> {
+        let volume = &self.volume;
+        let pg = PgId(volume.geometry().segment_of(page) as u32);
+        let mut candidates = volume.readable(pg, at).difference(volume.lost());
+        let mut failures: Vec<(NodeId, StoreError)> = Vec::new();
+        loop {
+            // A statement of its own: a guard in a loop's head would live as long as its body.
+            let chosen = self.router.lock().choose(candidates);
+            let Some(id) = chosen else { break };
+            candidates.remove(id);
+            let Some(node) = volume.node(id) else {
+                continue;
+            };
+            let asked = Instant::now();
+            match read(&node.store, (page, older.take()), at, history) {
+                Ok(found) => {
+                    let took_us = u64::try_from(asked.elapsed().as_micros()).unwrap_or(u64::MAX);
+                    self.router.lock().on_reply(id, took_us);
+                    volume.meter.read();
+                    for (node, error) in failures {
+                        if matches!(
+                            error,
+                            StoreError::Corrupt { .. }
+                                | StoreError::Gap { .. }
+                                | StoreError::BlobMissing { .. }
+                        ) {
+                            self.damaged.lock().insert((node, page));
+                        }
+                    }
+                    return Ok(found);
+                }
+                Err(error) => {
+                    self.router.lock().on_error(id);
+                    if is_fatal(&error) && !node.is_alive() {
+                        volume.lose(&node, &error.to_string());
+                    }
+                    let away = error.is_away();
+                    failures.push((id, error));
+                    if away {
+                        // The others wait for the same object.
+                        break;
+                    }
+                }
+            }
+        }
+        Err(self.failed(page, at, failures))
+    }
+
+    fn failed(&self, page: PageId, at: Lsn, mut failures: Vec<(NodeId, StoreError)>) -> Error {
+        if failures.is_empty() {
+            return self.volume.unreadable(at);
+        }
+        // What is on its way, or has no room where it should go, is not damaged.
+        let wanting =
+            |error: &StoreError| error.is_away() || matches!(error, StoreError::Full { .. });
+        if let Some(at) = failures.iter().position(|(_, error)| wanting(error)) {
+            return failures.swap_remove(at).1.into();
+        }
+        let below = failures.iter().find_map(|(_, error)| match error {
+            StoreError::BelowFloor { floor, .. } => Some(*floor),
+            _ => None,
+        });
+        if let Some(floor) = below {
+            return Error::lsn_outside(at, floor, self.volume.vdl());
+        }
+        let tried: Vec<String> = failures
+            .iter()
+            .map(|(node, error)| format!("{node}: {error}"))
+            .collect();
+        Error::corrupt(format!(
+            "no copy of page {page} is readable at LSN {at} ({}); bring back any missing nodes, or restore a backup",
+            tried.join("; ")
+        ))
+    }
+
+    /// The best of what the living nodes answer: a copy that is corrupt or behind knows less than the others.
+    pub(super) fn find_commit(
+        &self,
+        query: CommitQuery,
+        history: &History,
+    ) -> Result<Option<CommitPoint>, Error> {
+        let (mut best, mut answered, mut failed) = (None, false, None);
+        let full = |node: &Arc<Node>| !self.volume.is_tail(node.id());
+        for node in self.volume.living().into_iter().filter(full) {
+            match query.ask(&node.store, history) {
+                Ok(found) => {
+                    answered = true;
+                    best = query.best(best.into_iter().chain(found));
+                }
+                // The others wait for the same object.
+                Err(error) if error.is_away() && !answered => return Err(error.into()),
+                Err(error) => failed = Some(error),
+            }
+        }
+        match failed {
+            _ if answered => Ok(best),
+            Some(error) => Err(error.into()),
+            None => Err(self.volume.quorum_lost()),
+        }
+    }
+
+    pub(super) fn pages_changed(&self, after: Lsn, upto: Lsn) -> Option<Vec<PageId>> {
+        let volume = &self.volume;
+        let (mut asked, mut pages) = (NodeSet::EMPTY, BTreeSet::new());
+        for group in (0..volume.segments() as u32).map(PgId) {
+            let complete = volume.readable(group, upto).difference(volume.lost());
+            if !complete.iter().any(|id| asked.contains(id)) {
+                let id = complete.iter().next()?;
+                asked.insert(id);
+                pages.extend(volume.node(id)?.store.pages_changed(after, upto).ok()??);
+            }
+        }
+        Some(pages.into_iter().collect())
+    }
+
+    pub(super) fn acknowledging(&self) -> Vec<(NodeId, u64)> {
+        let nodes = self.volume.nodes();
+        let here = nodes.iter().filter(|node| node.acknowledges());
+        here.map(|it| (it.info.id, it.info.incarnation)).collect()
+    }
+}
+
+/// The page from one copy, which builds on an older version if there is one.
+fn read(
+    store: &NodeStore,
+    (id, older): (PageId, Option<(Page, Lsn)>),
+    at: Lsn,
+    history: &History,
+) -> Result<Fetched, StoreError> {
+    // Only a read without the older version tells whether the copy is at fault.
+    let caught_up = older.and_then(|older| store.catch_up(older, at, history).ok());
+    let (page, is_worth_keeping) = match caught_up {
+        Some(CaughtUp {
+            page,
+            records,
+            layers,
+        }) => (page, layers > 0 || !(1..=REPLAYED_MAX).contains(&records)),
+        None => (store.materialise(id, at, history)?, true),
+    };
+    Ok(Fetched {
+        page,
+        is_worth_keeping,
+    })
+}

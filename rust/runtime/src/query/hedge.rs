@@ -1,0 +1,62 @@
+//! When a task of a query is late at a storage server, and which copy gets it next.
+
+use std::time::Duration;
+
+use aurora_proto::{NodeId, NodeSet};
+
+/// A task is late after so many times as long as it should take.
+const LATE_TIMES: u32 = 3;
+const LATE_MIN: Duration = Duration::from_millis(50);
+/// The same for a task of which nothing is known.
+const LATE_UNKNOWN: Duration = Duration::from_secs(2);
+/// A task that every copy has had for so long is given up.
+const TASK_LIMIT: Duration = Duration::from_secs(30);
+
+pub(super) enum NextCopy {
+    /// The place of the copy among those that were not asked.
+    At(usize),
+    Wait,
+    NoneLeft,
+}
+
+/// The time after which a task is late.
+pub(super) fn late_after(expected: Option<Duration>) -> Duration {
+    expected.map_or(LATE_UNKNOWN, |it| (it * LATE_TIMES).max(LATE_MIN))
+}
+
+/// Chooses a copy for a task that no node has, or for which a late node has been `waited` for.
+pub(super) fn next_copy(
+    mut unasked: impl ExactSizeIterator<Item = NodeId>,
+    slow: NodeSet,
+    waited: Option<Duration>,
+    expected: Option<Duration>,
+) -> NextCopy {
+    let has_any = unasked.len() > 0;
+    // Where every node is slow, a second request would only add to their work.
+    let is_stuck = waited.is_none_or(|it| it >= late_after(expected).max(LATE_UNKNOWN));
+    match unasked.position(|node| !slow.contains(node)) {
+        Some(at) => NextCopy::At(at),
+        None if has_any && is_stuck => NextCopy::At(0),
+        None if waited.is_some_and(|it| has_any || it < TASK_LIMIT) => NextCopy::Wait,
+        None => NextCopy::NoneLeft,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_task_is_not_repeated_or_given_up_quickly_when_every_node_is_slow() {
+        let (slow, expected) = (NodeSet::one(NodeId(1)), Some(Duration::from_millis(1)));
+        let after = |unasked: &[u16], seconds| {
+            let nodes = unasked.iter().map(|id| NodeId(*id));
+            next_copy(nodes, slow, Some(Duration::from_secs(seconds)), expected)
+        };
+        assert!(matches!(after(&[1, 2], 1), NextCopy::At(1)));
+        assert!(matches!(after(&[1], 1), NextCopy::Wait));
+        assert!(matches!(after(&[1], 2), NextCopy::At(0)));
+        assert!(matches!(after(&[], 29), NextCopy::Wait));
+        assert!(matches!(after(&[], 30), NextCopy::NoneLeft));
+    }
+}

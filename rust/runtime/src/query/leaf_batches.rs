@@ -1,0 +1,272 @@
+//! Makes record batches of leaves in the order of the key, at an instance and on a storage server.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use arrow_array::RecordBatch;
+use aurora_engine::LeafPlace;
+use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, Page, PageId, PageKind, Schema};
+use aurora_scan::{
+    BatchBuilder, Counters, Job, PageReader, PageRows, PageRowsError, PageView, ScanError,
+    ToArrowError,
+};
+use aurora_store::ScanPage;
+use parking_lot::Mutex;
+
+use crate::error::Error;
+use crate::query::ordered_pages::LastExtent;
+use crate::scan_cache::runs::leaf_bytes;
+use crate::util::cpu_yield::yield_cpu;
+use crate::util::interrupt::Interrupt;
+
+/// Rows of a batch: enough for the consumer's loops to run hot.
+const BATCH_ROWS: usize = 64 << 10;
+/// Bytes that a column of varying length has in one batch: what lies in overflow pages may be long.
+const VAR_BYTES_MAX: usize = 32 << 20;
+
+/// Why there is no next batch.
+#[derive(Debug, thiserror::Error)]
+pub enum OrderedError {
+    /// Of the cluster.
+    #[error(transparent)]
+    Cluster(#[from] Error),
+    /// A row that the filter or an expression has no result for.
+    #[error(transparent)]
+    Scan(#[from] ScanError),
+    /// Rows that are not the table's, or no Arrow arrays.
+    #[error(transparent)]
+    Rows(#[from] ToArrowError),
+}
+
+impl From<PageRowsError<Error>> for OrderedError {
+    fn from(error: PageRowsError<Error>) -> OrderedError {
+        match error {
+            PageRowsError::Scan(error) => OrderedError::Scan(error),
+            PageRowsError::Rows(error) => OrderedError::Rows(error),
+            PageRowsError::Overflow(error) => OrderedError::Cluster(error),
+        }
+    }
+}
+
+/// A page that is being read.
+pub(crate) enum Held {
+    Scanned(Arc<ScanPage>),
+    Pooled(Arc<Page>),
+    /// Made of a sealed leaf and its patches.
+    Unsealed(Arc<Page>),
+}
+
+impl Held {
+    /// A page whose rows lie in the order of the key. Those of a leaf with patches do not.
+    pub(crate) fn of(page: Arc<ScanPage>) -> Result<Held, Error> {
+        match &*page {
+            ScanPage::Patched(leaf) => {
+                let plain = leaf.unseal().map_err(Error::corrupt)?;
+                Ok(Held::Unsealed(Arc::new(plain)))
+            }
+            ScanPage::Sealed { .. } | ScanPage::Plain(_) => Ok(Held::Scanned(page)),
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        match self {
+            Held::Scanned(page) => leaf_bytes(page),
+            Held::Pooled(page) | Held::Unsealed(page) => page.bytes().len(),
+        }
+    }
+}
+
+/// Where the leaves of a scan come from.
+pub(crate) trait Leaves: Send + Sync {
+    /// A leaf, where `next` come after it. One that is cut must be plain, because its rows are searched by key.
+    fn get(
+        &self,
+        place: LeafPlace,
+        next: &VecDeque<LeafPlace>,
+        last: &mut Option<LastExtent>,
+        gone: Interrupt<'_>,
+    ) -> Result<Held, Error>;
+
+    /// A value that lies in overflow pages.
+    fn long(&self, reference: OverflowRef, gone: Interrupt<'_>) -> Result<Vec<u8>, Error>;
+}
+
+/// Leaves of which a batch is made, and how far that has come.
+pub(crate) struct Part {
+    pub(crate) leaves: VecDeque<LeafPlace>,
+    open: Option<(Held, PageRows)>,
+    /// Leaves that it began with.
+    len: usize,
+}
+
+impl Part {
+    pub(crate) fn new(leaves: VecDeque<LeafPlace>) -> Part {
+        let (open, len) = (None, leaves.len());
+        Part { leaves, open, len }
+    }
+
+    /// Whether some rows of a leaf are in a batch already, and others are not.
+    pub(crate) fn is_within_leaf(&self) -> bool {
+        self.open.is_some()
+    }
+}
+
+/// What was made of a part.
+pub(crate) struct Made {
+    pub(crate) batches: Vec<RecordBatch>,
+    /// What did not fit into them.
+    pub(crate) rest: Option<Part>,
+    pub(crate) leaves: usize,
+    pub(crate) counters: Counters,
+    pub(crate) bytes_scanned: u64,
+}
+
+/// What a batch is made with.
+pub(crate) struct BatchMaker {
+    pub(crate) reader: PageReader,
+    pub(crate) table: ObjectId,
+    pub(crate) low: Option<KeyBuf>,
+    pub(crate) high: Option<KeyBuf>,
+    pub(crate) at: Lsn,
+    builders: Mutex<Vec<BatchBuilder>>,
+}
+
+impl BatchMaker {
+    /// Makes batches of the rows of a table within `bounds`, filtered and projected by `job` if there is one.
+    pub(crate) fn new(
+        (table, schema): (ObjectId, &Schema),
+        job: Option<Arc<Job>>,
+        (low, high): (Option<KeyBuf>, Option<KeyBuf>),
+        at: Lsn,
+    ) -> BatchMaker {
+        BatchMaker {
+            reader: PageReader::new(schema, job),
+            table,
+            low,
+            high,
+            at,
+            builders: Mutex::default(),
+        }
+    }
+
+    /// A batch of a part, as much as fits. It ends early when the reader has gone.
+    pub(crate) fn make(
+        &self,
+        source: &dyn Leaves,
+        mut part: Part,
+        gone: &dyn Fn() -> bool,
+    ) -> Result<Made, OrderedError> {
+        let known = self.builders.lock().pop();
+        let mut builder = match known {
+            Some(builder) => builder,
+            None => self
+                .reader
+                .builder(BATCH_ROWS)?
+                .with_var_bytes_max(VAR_BYTES_MAX),
+        };
+        let (mut extent, mut counters, mut bytes_scanned) = (None, Counters::default(), 0);
+        let long = |reference| source.long(reference, gone);
+        while !builder.is_full() {
+            let (held, mut rows) = match part.open.take() {
+                Some(open) => open,
+                None => {
+                    let Some(place) = part.leaves.pop_front() else {
+                        break;
+                    };
+                    if gone() {
+                        return Err(Error::Interrupted.into());
+                    }
+                    let held = source.get(place, &part.leaves, &mut extent, gone)?;
+                    extent
+                        .iter()
+                        .for_each(|last| last.look_ahead(place.page, &self.reader));
+                    let rows = self.with_page(&held, |page| {
+                        let rows = self.begin_page(page, place, &long)?;
+                        self.reader.count(page, &rows, &mut counters);
+                        Ok(rows)
+                    })?;
+                    counters.pages_patched += u64::from(matches!(held, Held::Unsealed(_)));
+                    bytes_scanned += held.bytes() as u64;
+                    yield_cpu();
+                    (held, rows)
+                }
+            };
+            self.with_page(&held, |page| {
+                Ok((self.reader).append(&mut builder, page, &mut rows, &mut &long)?)
+            })?;
+            if !rows.is_done() {
+                part.open = Some((held, rows));
+                break;
+            }
+        }
+        let batches = match builder.is_empty() {
+            true => Vec::new(),
+            false => vec![builder.finish()?],
+        };
+        self.builders.lock().push(builder);
+        let left = part.leaves.len() + usize::from(part.open.is_some());
+        let leaves = part.len - left.min(part.len);
+        part.len = left;
+        Ok(Made {
+            batches,
+            rest: (left > 0).then_some(part),
+            leaves,
+            counters,
+            bytes_scanned,
+        })
+    }
+
+    /// The rows of a leaf that are of the range and pass.
+    fn begin_page(
+        &self,
+        page: &PageView<'_>,
+        place: LeafPlace,
+        mut long: &dyn Fn(OverflowRef) -> Result<Vec<u8>, Error>,
+    ) -> Result<PageRows, ScanError> {
+        let ranks = match page {
+            PageView::Leaf(leaf) if place.is_cut => {
+                let bound = |key: &KeyBuf| leaf.lower_bound(key);
+                let start = self.low.as_ref().map_or(0, bound);
+                let end = self.high.as_ref().map_or(leaf.len(), bound);
+                start..end.max(start)
+            }
+            _ => 0..page.rows(),
+        };
+        self.reader.begin(page, ranks, &mut long)
+    }
+
+    fn with_page<T>(
+        &self,
+        held: &Held,
+        work: impl FnOnce(&PageView<'_>) -> Result<T, OrderedError>,
+    ) -> Result<T, OrderedError> {
+        let page = match held {
+            Held::Pooled(page) | Held::Unsealed(page) => page,
+            Held::Scanned(scanned) => match &**scanned {
+                ScanPage::Sealed { leaf, .. } if leaf.header().object == self.table => {
+                    return work(&PageView::Sealed(leaf));
+                }
+                ScanPage::Sealed { leaf, .. } => {
+                    let header = leaf.header();
+                    return Err(self.wrong(header.id, header.kind, header.object).into());
+                }
+                ScanPage::Plain(page) => page,
+                ScanPage::Patched(_) => unreachable!("a leaf is unsealed before it is held"),
+            },
+        };
+        if page.kind() != PageKind::Leaf || page.object() != self.table {
+            return Err(self.wrong(page.id(), page.kind(), page.object()).into());
+        }
+        let leaf = LeafRef::new(page).map_err(Error::corrupt)?;
+        work(&PageView::Leaf(&leaf))
+    }
+
+    #[cold]
+    fn wrong(&self, page: PageId, kind: PageKind, object: ObjectId) -> Error {
+        let detail = format!(
+            "page {page} at {}: expected a leaf of object {}, got {kind:?} of {object}",
+            self.at, self.table
+        );
+        Error::Corrupt { detail }
+    }
+}

@@ -1,0 +1,200 @@
+//! An ordered scan on storage servers: the plan and a list of leaves go out, and record batches come back.
+//!
+//! The instance reads the pages of a part itself if no copy gives its rows, which also yields the exact error for a row
+//! that the plan has no value for. It does so for all further parts after a node has failed to make the rows, or once
+//! they have proved larger than their pages.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use aurora_page::PageId;
+use aurora_proto::NodeSet;
+use aurora_redo::PgId;
+use aurora_scan::Job;
+use parking_lot::Mutex;
+
+use crate::error::Error;
+use crate::link::pace::micros;
+use crate::query::hedge::{NextCopy, late_after, next_copy};
+use crate::query::leaf_batches::{BatchMaker, Made, OrderedError, Part};
+use crate::query::on_servers::{LOOK_EVERY, OTHER_GROUPS_MAX, Servers, encode_job};
+use crate::query::stats::NodeReport;
+use crate::remote::client::Route;
+use crate::remote::work::{Bytes, Lane, Needs, Rows, RowsMade, Work, result_of};
+use crate::util::interrupt::Interrupt;
+
+/// The rows of a part, with the address of their node. `None` if no copy has given them.
+pub(crate) type Answer = Result<Option<(RowsMade, String)>, Error>;
+
+/// An instance that may send plans to storage servers.
+pub(crate) trait ReachesServers {
+    fn has_servers(&self) -> bool;
+
+    /// Runs a request if the servers can serve the scan's read point, for the pages up to `last`.
+    fn ask(
+        &self,
+        last: PageId,
+        gone: Interrupt<'_>,
+        request: &dyn Fn(&Servers<'_>) -> Answer,
+    ) -> Answer;
+}
+
+/// What the parts of one scan share.
+pub(crate) struct ServerRows {
+    job: Bytes,
+    turn: AtomicUsize,
+    prefers_pages: AtomicBool,
+    seen: Mutex<Seen>,
+}
+
+#[derive(Default)]
+struct Seen {
+    /// Nodes that were late, and are asked last.
+    slow: NodeSet,
+    /// The longest time that an answer took, for each of its leaves.
+    slowest: Option<Duration>,
+    /// Pages and microseconds, by the node's address.
+    nodes: BTreeMap<String, (u64, u64)>,
+}
+
+impl ServerRows {
+    /// `None` if the plan is too large to send.
+    pub(crate) fn new(job: &Job) -> Option<ServerRows> {
+        Some(ServerRows {
+            job: Bytes(encode_job(job)?),
+            turn: AtomicUsize::new(0),
+            prefers_pages: AtomicBool::new(false),
+            seen: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn by_node(&self) -> Vec<NodeReport> {
+        let seen = self.seen.lock();
+        NodeReport::of_all(seen.nodes.iter().map(|(node, done)| (&**node, *done)))
+    }
+
+    /// The batches of a part. `None` if the caller must make them.
+    pub(crate) fn make(
+        &self,
+        head: &dyn ReachesServers,
+        maker: &BatchMaker,
+        part: &Part,
+        gone: Interrupt<'_>,
+    ) -> Result<Option<Made>, OrderedError> {
+        let is_wanted = !part.is_within_leaf() && !self.prefers_pages.load(Ordering::Relaxed);
+        let last = part.leaves.iter().map(|leaf| leaf.page).max();
+        let Some(last) = last.filter(|_| is_wanted) else {
+            return Ok(None);
+        };
+        let begun = Instant::now();
+        let answer = head.ask(last, gone, &|it| self.request(it, (maker, part), gone))?;
+        let is_whole = |(rows, _): &(RowsMade, _)| rows.counters.pages == part.leaves.len() as u64;
+        let Some((rows, node)) = answer.filter(is_whole) else {
+            return Ok(None);
+        };
+        let bytes: usize = rows.batches.iter().map(|batch| batch.bytes()).sum();
+        if bytes as u64 > rows.bytes_scanned {
+            self.prefers_pages.store(true, Ordering::Relaxed);
+        }
+        let builder = maker.reader.builder(1)?;
+        let batches = rows.batches.iter().map(|it| it.decode(builder.schema()));
+        let Some(batches) = batches.collect() else {
+            return Ok(None);
+        };
+        let mut seen = self.seen.lock();
+        let (pages, took_us) = seen.nodes.entry(node).or_default();
+        (*pages, *took_us) = (
+            *pages + rows.counters.pages,
+            *took_us + micros(begun.elapsed()),
+        );
+        Ok(Some(Made {
+            batches,
+            rest: None,
+            leaves: part.leaves.len(),
+            counters: rows.counters,
+            bytes_scanned: rows.bytes_scanned,
+        }))
+    }
+
+    /// Asks the copy whose turn it is, and the next one whenever the last is late or has refused.
+    fn request(
+        &self,
+        servers: &Servers<'_>,
+        (maker, part): (&BatchMaker, &Part),
+        gone: Interrupt<'_>,
+    ) -> Answer {
+        let group = |page| PgId(servers.geometry.segment_of(page) as u32);
+        let groups: BTreeSet<PgId> = part.leaves.iter().map(|it| group(it.page)).collect();
+        let holders: Vec<_> = groups.iter().map(|pg| (servers.locate)(*pg).0).collect();
+        // Long values lie mostly in groups near their leaves.
+        let (first, reach) = (
+            groups.first().map_or(0, |pg| pg.0),
+            OTHER_GROUPS_MAX as u32 / 2,
+        );
+        let near = (first.saturating_sub(reach)..first.saturating_add(reach)).map(PgId);
+        let needs = near.chain(groups).collect::<BTreeSet<_>>().into_iter();
+        let needs = needs
+            .map(|pg| (pg, (servers.locate)(pg)))
+            .filter(|(_, (copies, _))| !copies.is_empty());
+        let work = Work::Rows(Rows {
+            state: Needs {
+                epoch: servers.epoch,
+                groups: needs.map(|(pg, (_, need))| (pg, need)).collect(),
+            },
+            at: maker.at,
+            table: maker.table,
+            job: self.job.clone(),
+            bounds: [&maker.low, &maker.high].map(|key| key.as_deref().map(<[u8]>::to_vec)),
+            leaves: part.leaves.iter().map(|it| (it.page, it.is_cut)).collect(),
+        });
+        let (work, members) = (work.encode()?, servers.client.members().1);
+        let has_all = |node| holders.iter().all(|copies| copies.contains(node));
+        let able = (members.iter()).filter(|it| has_all(it.identity.node) && it.is_up(Lane::Bulk));
+        let mut routes: Vec<_> = able.collect();
+        let turn = self.turn.fetch_add(1, Ordering::Relaxed) % routes.len().max(1);
+        routes.rotate_left(turn);
+        let (mut exchange, leaves) = (servers.client.exchange(), part.leaves.len() as u32);
+        let (mut awaited, mut sent) = (Vec::<&Route>::new(), Instant::now());
+        while !gone() {
+            awaited.retain(|it| it.is_up(Lane::Bulk));
+            let mut seen = self.seen.lock();
+            let expected = seen.slowest.map(|it| it * leaves);
+            if awaited.is_empty() || sent.elapsed() >= late_after(expected) {
+                let late = awaited.iter().map(|it| it.identity.node).collect();
+                seen.slow = seen.slow.union(servers.slow).union(late);
+                let nodes = routes.iter().map(|it| it.identity.node);
+                let waited = (!awaited.is_empty()).then(|| sent.elapsed());
+                match next_copy(nodes, seen.slow, waited, expected) {
+                    NextCopy::At(at) => {
+                        let route = routes.remove(at);
+                        sent = Instant::now();
+                        exchange.send(route, work.clone(), (route, sent));
+                        awaited.push(route);
+                    }
+                    NextCopy::Wait => {}
+                    NextCopy::NoneLeft => return Ok(None),
+                }
+            }
+            drop(seen);
+            let Some(((from, since), called)) = exchange.next(LOOK_EVERY) else {
+                continue;
+            };
+            awaited.retain(|it| it.identity != from.identity);
+            match result_of::<RowsMade>(&called) {
+                Some(Ok(rows)) => {
+                    let mut seen = self.seen.lock();
+                    seen.slow.remove(from.identity.node);
+                    seen.slowest = seen.slowest.max(Some(since.elapsed() / leaves));
+                    return Ok(Some((rows, from.endpoint.address.clone())));
+                }
+                Some(Err(_)) => {
+                    self.prefers_pages.store(true, Ordering::Relaxed);
+                    return Ok(None);
+                }
+                None => {}
+            }
+        }
+        Err(Error::Interrupted)
+    }
+}

@@ -1,0 +1,76 @@
+//! Injected faults: those of links act in this process, and those of disks in the storage servers.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use aurora_net::LinkFault;
+use aurora_proto::{NodeId, NodeSet};
+
+use crate::node::gate::DiskFault;
+use crate::remote::Remote;
+use crate::remote::work::{Lane, Work};
+
+/// A server ends a disk fault that was not renewed for this long, so that it does not outlive its writer.
+pub(crate) const DISK_FAULT_LASTS: Duration = Duration::from_secs(3);
+/// How long a change of the faults waits for the servers to confirm it.
+const CONFIRM_WITHIN: Duration = Duration::from_secs(1);
+
+/// The faults that are on.
+#[derive(Default)]
+pub(super) struct Injected {
+    pub(super) links: BTreeMap<NodeId, LinkFault>,
+    disks: BTreeMap<NodeId, DiskFault>,
+    /// Counts the changes, because a server may run its requests in any order.
+    changes: u64,
+}
+
+impl Remote {
+    /// Replaces all faults.
+    pub(crate) fn set_faults(
+        &self,
+        links: BTreeMap<NodeId, LinkFault>,
+        disks: BTreeMap<NodeId, DiskFault>,
+    ) {
+        let mut faults = self.faults.lock();
+        let known = faults.disks.keys().chain(disks.keys()).copied();
+        let changed = known.filter(|node| faults.disks.get(node) != disks.get(node));
+        let (changed, changes) = (changed.collect(), faults.changes + 1);
+        *faults = Injected {
+            links,
+            disks,
+            changes,
+        };
+        drop(faults);
+        self.with_roster(|roster| self.route(roster));
+        self.send_disk_faults(changed, CONFIRM_WITHIN);
+    }
+
+    pub(super) fn renew_disk_faults(&self) {
+        let nodes = self.faults.lock().disks.keys().copied().collect();
+        self.send_disk_faults(nodes, Duration::ZERO);
+    }
+
+    fn send_disk_faults(&self, nodes: NodeSet, patience: Duration) {
+        let (mut exchange, begun, mut awaited) = (self.client.exchange(), Instant::now(), 0);
+        let members = self.client.members().1;
+        for route in members.iter().filter(|it| nodes.contains(it.identity.node)) {
+            let faults = self.faults.lock();
+            let work = Work::DiskFault {
+                version: (self.instance, faults.changes),
+                fault: faults.disks.get(&route.identity.node).copied(),
+            };
+            drop(faults);
+            if let Some(work) = work.encode().ok().filter(|_| route.is_up(Lane::Bulk)) {
+                exchange.send(route, work, ());
+                awaited += 1;
+            }
+        }
+        while awaited > 0
+            && exchange
+                .next(patience.saturating_sub(begun.elapsed()))
+                .is_some()
+        {
+            awaited -= 1;
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! The faults that a writer injects into a storage server's disk.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use aurora_node::Directory;
+use aurora_store::{Disk, NodeStore};
+use parking_lot::Mutex;
+
+use crate::error::Error;
+use crate::faults::corrupt::{Corruption, corrupt_one, layers_of};
+use crate::node::gate::DiskFault;
+use crate::remote::faults::DISK_FAULT_LASTS;
+use crate::storage::fault_disk::{DiskFaults, DiskRule};
+
+/// See the module.
+pub(super) struct ServerFaults {
+    directory: Directory,
+    disk: Arc<dyn Disk>,
+    faults: Arc<DiskFaults>,
+    /// The writer that has set the fault, and its count of changes then.
+    version: Mutex<(u64, u64)>,
+}
+
+impl ServerFaults {
+    pub(super) fn new(
+        directory: Directory,
+        (disk, faults): (Arc<dyn Disk>, Arc<DiskFaults>),
+    ) -> ServerFaults {
+        ServerFaults {
+            directory,
+            disk,
+            faults,
+            version: Mutex::default(),
+        }
+    }
+
+    /// Replaces the fault, unless a later change of the same writer has come first.
+    pub(super) fn set(&self, version: (u64, u64), fault: Option<DiskFault>) {
+        let mut known = self.version.lock();
+        if known.0 == version.0 && known.1 > version.1 {
+            return;
+        }
+        *known = version;
+        let rule = |fault| DiskRule {
+            dir: self.directory.path().into(),
+            fault,
+            until: Some(Instant::now() + DISK_FAULT_LASTS),
+        };
+        self.faults.set(fault.map(rule).into_iter().collect());
+    }
+
+    pub(super) fn corrupt(&self, store: &NodeStore) -> Result<Option<Corruption>, Error> {
+        let files = layers_of(store, &self.directory.store_path());
+        corrupt_one(&*self.disk, files, &self.faults.rng)
+    }
+}

@@ -1,0 +1,100 @@
+//! A storage server's part of an ordered scan.
+
+use std::collections::VecDeque;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use aurora_engine::LeafPlace;
+use aurora_net::NodeView;
+use aurora_page::{KeyBuf, Lsn, OverflowRef, PageId};
+use aurora_scan::{Job, WireBatch};
+use aurora_store::{ScanPage, Scanned};
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+
+use crate::error::Error;
+use crate::query::leaf_batches::{BatchMaker, Held, Leaves, Part};
+use crate::query::ordered_pages::LastExtent;
+use crate::remote::work::{Rows, RowsMade};
+use crate::storage_node::fold::read_long;
+use crate::storage_node::worker::text;
+use crate::util::interrupt::Interrupt;
+
+/// A larger result is refused, and the instance streams that part from its pages.
+const RESULT_BYTES_MAX: usize = 16 << 20;
+
+/// `None` if the node's copy is not complete for the read point [21], or the plan is not valid.
+pub(super) fn rows(view: &NodeView, task: &Rows) -> Option<Result<RowsMade, String>> {
+    let has = |(page, _): &(PageId, _)| view.complete.contains(&view.store.group_of(*page));
+    let job = Job::decode(&task.job.0).filter(|it| !it.plan().is_grouped())?;
+    (task.leaves.iter().all(has)).then(|| make(view, task, Arc::new(job)))
+}
+
+fn make(view: &NodeView, task: &Rows, job: Arc<Job>) -> Result<RowsMade, String> {
+    let [low, high] = (task.bounds.each_ref()).map(|key| key.as_deref().map(KeyBuf::from_slice));
+    let table = (task.table, job.plan().input());
+    let maker = BatchMaker::new(table, Some(job.clone()), (low, high), task.at);
+    let source = StoredLeaves {
+        view,
+        at: task.at,
+        read: Mutex::default(),
+    };
+    let place = |&(page, is_cut)| LeafPlace { page, is_cut };
+    let mut rest = Some(Part::new(task.leaves.iter().map(place).collect()));
+    let mut all = RowsMade::default();
+    while let Some(part) = rest {
+        let made = text(maker.make(&source, part, &|| false))?;
+        all.batches.extend(made.batches.iter().map(WireBatch::of));
+        all.counters.add(&made.counters);
+        (all.bytes_scanned, rest) = (all.bytes_scanned + made.bytes_scanned, made.rest);
+        if all.batches.iter().map(WireBatch::bytes).sum::<usize>() > RESULT_BYTES_MAX {
+            return Err("the rows are too large".into());
+        }
+    }
+    Ok(all)
+}
+
+/// The leaves in a node's page store.
+struct StoredLeaves<'v> {
+    view: &'v NodeView,
+    at: Lsn,
+    /// Leaves that come next, and were read together with an earlier one of their extent.
+    read: Mutex<FxHashMap<PageId, ScanPage>>,
+}
+
+impl Leaves for StoredLeaves<'_> {
+    fn get(
+        &self,
+        place: LeafPlace,
+        next: &VecDeque<LeafPlace>,
+        _: &mut Option<LastExtent>,
+        _: Interrupt<'_>,
+    ) -> Result<Held, Error> {
+        let NodeView { store, history, .. } = self.view;
+        let (mut read, geometry) = (self.read.lock(), store.geometry());
+        let extent = geometry.extent_of(place.page);
+        if !place.is_cut && !read.contains_key(&place.page) {
+            let is_near = |it: &&LeafPlace| !it.is_cut && geometry.extent_of(it.page) == extent;
+            let near = next.iter().take_while(is_near).map(|it| it.page);
+            let mut pages: Vec<PageId> = near.chain([place.page]).collect();
+            pages.sort_unstable();
+            pages.dedup();
+            store.scan_pages(&pages, (self.at, history), None, &mut |found| {
+                if let Scanned::Page(id, page) | Scanned::LeafOfRun(id, page) = found {
+                    read.insert(id, page);
+                }
+                ControlFlow::Continue(())
+            })?;
+        }
+        match read.remove(&place.page) {
+            Some(page) => Held::of(Arc::new(page)),
+            None => Ok(Held::Pooled(Arc::new(
+                store.materialise(place.page, self.at, history)?,
+            ))),
+        }
+    }
+
+    fn long(&self, reference: OverflowRef, _: Interrupt<'_>) -> Result<Vec<u8>, Error> {
+        read_long(self.view, reference, self.at).map_err(Error::corrupt)
+    }
+}

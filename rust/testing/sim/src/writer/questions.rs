@@ -1,0 +1,151 @@
+//! The last writers check their epochs, and the present one looks up commits. The model checks the answers.
+//!
+//! A writer that has ended goes on checking. It stands for one that was stopped, and has not heard of its successor.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use aurora_coordinator::{CommitSearch, EpochCheck};
+use aurora_node::{CommitQuery, Reply, ToInstance, ToNode};
+use aurora_page::Lsn;
+use aurora_proto::NodeSet;
+
+use crate::env::net::InstanceId;
+use crate::env::rng::Rng;
+use crate::world::World;
+use crate::writer::volume::SimVolume;
+
+/// A question is given up after so many requests, so that a later one can begin.
+const ROUNDS_MAX: u32 = 2;
+const WRITERS_MAX: usize = 2;
+
+/// The questions of a world.
+#[derive(Debug)]
+pub(crate) struct Questions {
+    rng: Rng,
+    writers: BTreeMap<InstanceId, Arc<SimVolume>>,
+    asked: u64,
+    /// By the number that the answers repeat.
+    open: BTreeMap<u64, Open>,
+}
+
+#[derive(Debug)]
+struct Open {
+    by: InstanceId,
+    volume: Arc<SimVolume>,
+    rounds: u32,
+    question: Question,
+}
+
+#[derive(Debug)]
+enum Question {
+    /// With the later epoch that had acknowledged a commit when it began, if there was one.
+    Epoch(EpochCheck, Option<u64>),
+    /// With the commit that it must find.
+    Commit(CommitSearch, Lsn),
+}
+
+impl Questions {
+    pub(crate) fn new(rng: Rng) -> Questions {
+        Questions {
+            rng,
+            writers: BTreeMap::new(),
+            asked: 0,
+            open: BTreeMap::new(),
+        }
+    }
+}
+
+impl World {
+    /// Begins new questions, and repeats the requests of open ones.
+    pub(crate) fn ask_questions(&mut self) {
+        let Some(mut questions) = self.questions.take() else {
+            return;
+        };
+        let present = self.writer();
+        let volume = |id| Some((id, Arc::clone(&self.instances[&id].written()?.volume)));
+        questions.writers.extend(present.and_then(volume));
+        if questions.writers.len() > WRITERS_MAX {
+            questions.writers.pop_first();
+        }
+        for (&by, volume) in questions.writers.iter().filter(|_| !self.ending) {
+            let searches = Some(by) == present && questions.rng.chance(700);
+            let search = searches.then(|| self.search(&mut questions.rng)).flatten();
+            let open = Open {
+                by,
+                volume: Arc::clone(volume),
+                rounds: 0,
+                question: search.unwrap_or_else(|| self.epoch_check(volume)),
+            };
+            questions.asked += 1;
+            questions.open.insert(questions.asked, open);
+        }
+        questions.open.retain(|_, open| open.rounds < ROUNDS_MAX);
+        for (&read, open) in &mut questions.open {
+            open.rounds += 1;
+            let (request, nodes): (_, NodeSet) = match &open.question {
+                Question::Epoch(check, _) => {
+                    let nodes = self.home.keys().copied().filter(|it| check.awaits(*it));
+                    (ToNode::Confirm { read }, nodes.collect())
+                }
+                Question::Commit(search, _) => search.request(&open.volume.writer(), read),
+            };
+            let sends = nodes.iter().map(|node| (node, request.clone()));
+            self.send(open.by, sends.collect());
+        }
+        self.questions = Some(questions);
+    }
+
+    fn epoch_check(&self, volume: &SimVolume) -> Question {
+        let acknowledged = self.model.mtrs().filter(|mtr| mtr.acknowledged);
+        let later = acknowledged.map(|mtr| mtr.epoch).max();
+        let later = later.filter(|epoch| *epoch > volume.writer().epoch());
+        Question::Epoch(EpochCheck::default(), later)
+    }
+
+    /// A search for a recent commit, which some copies lack.
+    fn search(&self, rng: &mut Rng) -> Option<Question> {
+        let (id, vdl, history) = self.writer_position()?;
+        let at = Lsn(vdl.0.saturating_sub(rng.below(20)));
+        let commits = self.model.mtrs().filter(|mtr| mtr.last <= at);
+        let commits = commits.filter(|mtr| history.contains(mtr.origin, mtr.last));
+        let expected = commits.map(|mtr| mtr.last).max()?;
+        let writer = self.instances[&id].written()?.writer();
+        let search = CommitSearch::new(CommitQuery::AtLsn(at), history, &writer);
+        Some(Question::Commit(search, expected))
+    }
+
+    /// A node has answered a question.
+    pub(crate) fn on_answer(&mut self, Reply { node, message, .. }: Reply) {
+        self.note(format_args!("{node} answers {message:?}"));
+        let (Some(questions), Some(read)) = (&mut self.questions, message.read()) else {
+            return;
+        };
+        let Some(open) = questions.open.get_mut(&read) else {
+            return;
+        };
+        let (by, writer) = (open.by, open.volume.writer());
+        let violation = match (&mut open.question, message) {
+            (Question::Epoch(check, later), ToInstance::Promised { epoch, .. }) => {
+                if !check.on_promised(&writer, node, epoch) {
+                    return;
+                }
+                later.map(|it| format!("[18] {by} confirms its epoch after a commit of e{it}"))
+            }
+            (Question::Commit(search, expected), ToInstance::Commit { found: Ok(it), .. }) => {
+                search.on_found(&writer, node, &it);
+                if !search.is_done() {
+                    return;
+                }
+                let found = search.best().map(|commit| commit.lsn);
+                let is_kept = *expected >= self.meta.latest().collection_floor;
+                (is_kept && found != Some(*expected))
+                    .then(|| format!("[21] {by} finds the commit {found:?} instead of {expected}"))
+            }
+            _ => return,
+        };
+        drop(writer);
+        questions.open.remove(&read);
+        violation.into_iter().for_each(|what| self.fail(what));
+    }
+}

@@ -1,0 +1,96 @@
+//! Nodes as storage servers: each drops the copies that its own manifest, which may be old, puts elsewhere.
+
+use std::collections::BTreeMap;
+
+use aurora_proto::{Manifest, MetaStore, NodeId, NodeSet};
+use aurora_redo::PgId;
+
+use crate::env::net::InstanceId;
+use crate::env::rng::Rng;
+use crate::world::World;
+use crate::writer::instance::Instance;
+
+/// What the servers have heard.
+#[derive(Debug)]
+pub(crate) struct Servers {
+    rng: Rng,
+    /// Each one's manifest, with the start of its machine since which it has that.
+    manifests: BTreeMap<NodeId, (u64, Manifest)>,
+}
+
+impl Servers {
+    pub(crate) fn new(rng: Rng) -> Servers {
+        let manifests = BTreeMap::new();
+        Servers { rng, manifests }
+    }
+}
+
+impl World {
+    /// Some servers hear the writer's manifest, and all act on the one that they have.
+    pub(crate) fn tend_servers(&mut self) {
+        let Some(mut servers) = self.servers.take() else {
+            return;
+        };
+        let (latest, silent) = (self.writer().map(|_| self.meta.latest()), self.silent());
+        for (id, machine) in self.home.clone() {
+            let (is_up, boot) = (self.machines[machine].up, self.machines[machine].boot);
+            let manifests = &mut servers.manifests;
+            manifests.retain(|node, (since, _)| *node != id || is_up && *since == boot);
+            if let Some(latest) = &latest
+                && !silent.contains(id)
+                && servers.rng.chance(400)
+            {
+                manifests.insert(id, (boot, latest.clone()));
+            }
+            if let Some((_, manifest)) = manifests.get(&id) {
+                self.leave_by(id, manifest);
+            }
+        }
+        self.servers = Some(servers);
+    }
+
+    fn leave_by(&mut self, id: NodeId, manifest: &Manifest) {
+        let machine = &mut self.machines[self.home[&id]];
+        let Some(node) = machine.alive(id) else {
+            return;
+        };
+        let mut gone: Vec<PgId> = node.copies.keys().copied().collect();
+        node.leave_groups(manifest);
+        gone.retain(|pg| !node.copies.contains_key(pg));
+        gone.iter().for_each(|pg| _ = machine.leave(id, *pg));
+        for pg in gone {
+            self.note(format_args!("{id} drops {pg}"));
+            let writing = self.writer().and_then(|it| self.instances[&it].written());
+            if writing.is_some_and(|it| it.writer().recipients(pg).contains(id)) {
+                self.fail(format!("[20] {id} drops {pg}, on which the writer counts"));
+            }
+        }
+    }
+
+    /// Lists a node as receiving. Returns the version of that manifest.
+    pub(crate) fn announce(&mut self, writer: InstanceId, node: NodeId) -> Option<u64> {
+        let latest = self.meta.latest();
+        let next = latest.with_nodes(latest.nodes.clone());
+        let next = next.with_receiving(NodeSet::one(node));
+        self.meta.cas(latest.version, &next).ok()?;
+        let roster = &mut self.writing_of(writer)?.roster;
+        roster.manifest = next;
+        Some(roster.manifest.version)
+    }
+
+    /// See [`aurora_coordinator::Roster::admit`].
+    pub(crate) fn admit(
+        &mut self,
+        writer: InstanceId,
+        copies: &[(PgId, NodeId)],
+        version: u64,
+    ) -> bool {
+        let (silent, servers) = (self.silent(), self.servers.as_ref());
+        let reported = |node| {
+            let heard = servers?.manifests.get(&node)?;
+            (!silent.contains(node)).then_some(heard.1.version)
+        };
+        let writing = self.instances.get_mut(&writer).and_then(Instance::writing);
+        writing.is_some_and(|it| it.roster.admit(copies, version, reported))
+    }
+}

@@ -1,0 +1,91 @@
+"""Faults that the writer injects into the disks of storage servers."""
+
+import contextlib
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pyarrow as pa
+import pytest
+
+from aurora_engine import exceptions as ex
+from aurora_engine.faults import DiskFailure, DiskFull, Spec
+from tests.distributed.deployment import Deployment, insert, keys, wait_for_event, wait_until_whole
+from tests.support import eventually
+
+
+def test_a_commit_waits_for_a_slow_disk_only_if_the_quorum_needs_it(cluster: Deployment) -> None:
+    db = cluster.open()
+    insert(db, range(1))
+    with db.faults.disk_congestion(60_000, 60_000, node="az1"):
+        insert(db, range(1, 4))
+        status = db.status()
+        assert all(node.complete_to < status.points.vdl for node in status.nodes if node.az == "az1")
+        with db.faults.disk_congestion(100, 100, node="az2"):
+            began = time.monotonic()
+            insert(db, range(4, 5))
+            assert time.monotonic() - began >= 0.1
+    wait_until_whole(db)
+    assert keys(db) == list(range(5))
+
+
+@pytest.mark.parametrize("fault", [DiskFull("az2"), DiskFailure("az2", 100)], ids=["full", "failing"])
+def test_nodes_keep_their_data_through_a_failure_of_their_disks(cluster: Deployment, fault: Spec) -> None:
+    db = cluster.open()
+    insert(db, range(3))
+    with db.faults.start(fault):
+        insert(db, range(3, 6))
+        wait_for_event(db, "node unreachable", 2)
+        assert eventually(lambda: "the disk has failed" in cluster.log("az2-a"))
+    wait_until_whole(db)
+    assert "node replaced" not in [event.what for event in db.events()]
+    cluster.kill("az1-a", "az1-b")
+    insert(db, range(6, 8))
+    assert keys(db) == list(range(8))
+
+
+@pytest.mark.crash
+def test_a_disk_fault_does_not_outlive_its_writer(cluster: Deployment) -> None:
+    program = """
+import os, sys, aurora_engine as au
+db = au.open(sys.argv[1], tls=sys.argv[2])
+db.sql("CREATE TABLE t (id int PRIMARY KEY, text text)")
+db.faults.disk_failure(100)
+os.kill(os.getpid(), 9)
+"""
+    assert subprocess.run([sys.executable, "-c", program, cluster.url, cluster.tls], check=False).returncode == -9
+    opened = []
+
+    def opens() -> bool:
+        with contextlib.suppress(ex.QuorumLost):
+            opened.append(cluster.open(takeover=True))
+        return bool(opened)
+
+    assert eventually(opens)
+    insert(opened[0], range(2))
+    wait_until_whole(opened[0])
+
+
+def test_a_read_that_fails_is_not_taken_for_corruption(cluster: Deployment) -> None:
+    db = cluster.open()
+    db.load("loaded", pa.table({"id": range(200_000)}), key="id")
+    wait_until_whole(db)
+    with db.faults.disk_failure(100, node="az1-a"):
+        # The node scrubs its blobs ten times a second.
+        time.sleep(1)
+    insert(db, range(1))
+    wait_until_whole(db)
+    assert eventually(lambda: {node["state"] for node in cluster.survey()["nodes"]} == {"up"}, every_s=0.1)
+    assert cluster.log("az1-a").count("created node") == 1
+
+
+def test_a_node_finds_a_corrupt_page_and_is_rebuilt(cluster: Deployment) -> None:
+    db = cluster.open()
+    insert(db, range(20))
+    wait_until_whole(db)
+    corruption = db.faults.corrupt_page("az3-a")
+    assert cluster.directory.resolve() in Path(corruption.path).parents
+    wait_for_event(db, "node replaced")
+    wait_until_whole(db)
+    assert keys(db) == list(range(20))
