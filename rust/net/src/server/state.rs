@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use aurora_node::wire::{Identity, Report};
 use aurora_node::{Checkpoint, Directory, Found, Host, HostError, Marks, Out, Seed};
-use aurora_proto::Manifest;
+use aurora_proto::{Manifest, VolumeState};
 use parking_lot::{Condvar, Mutex, RwLock};
 
 use crate::connection::Connection;
@@ -104,6 +104,8 @@ impl Served {
             seen_version,
         };
         if marks != before {
+            // The manifest of a recovery has the new epoch, and still the old timeline.
+            let newer = newer.filter(|it| it.state != VolumeState::Recovering);
             directory.write_marks(marks, newer.as_deref())?;
             *self.marks.lock() = marks;
         }

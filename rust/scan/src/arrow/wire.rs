@@ -2,7 +2,7 @@
 
 use arrow_array::{Array, RecordBatch, RecordBatchOptions, make_array};
 use arrow_buffer::Buffer;
-use arrow_data::ArrayData;
+use arrow_data::{ArrayData, BufferSpec, layout};
 use arrow_schema::SchemaRef;
 use serde::{Deserialize, Serialize};
 
@@ -54,6 +54,11 @@ impl WireBatch {
             Buffer::from(&bytes.0[..])
         });
         let arrays = self.columns.iter().zip(schema.fields()).map(|(it, field)| {
+            // Arrow's validation panics at a buffer that ends within a value.
+            let is_cut = |(spec, bytes): (&BufferSpec, &Bytes)| matches!(spec, BufferSpec::FixedWidth { byte_width, .. } if !bytes.0.len().is_multiple_of(*byte_width));
+            if layout(field.data_type()).buffers.iter().zip(&it.buffers).any(is_cut) {
+                return None;
+            }
             let buffers = it.buffers.iter().map(buffer).collect();
             let (kind, nulls) = (field.data_type().clone(), it.nulls.as_ref().map(buffer));
             let data = ArrayData::try_new(kind, rows, nulls, 0, buffers, Vec::new());
