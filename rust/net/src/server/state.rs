@@ -104,7 +104,7 @@ impl Served {
             seen_version,
         };
         if marks != before {
-            // The manifest of a recovery has the new epoch, and still the old timeline.
+            // The manifest of a recovery has the new epoch, but not yet its timeline.
             let newer = newer.filter(|it| it.state != VolumeState::Recovering);
             directory.write_marks(marks, newer.as_deref())?;
             *self.marks.lock() = marks;
