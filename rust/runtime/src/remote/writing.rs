@@ -62,7 +62,7 @@ impl RemoteNodes for Remote {
 }
 
 impl Remote {
-    /// Starts to write under a manifest that a recovery has opened. Returns when every group can be read.
+    /// Starts to write under a manifest that a recovery has opened. Returns when every group can be read and written.
     pub(crate) fn attach(
         &self,
         volume: &Arc<EmbeddedVolume>,
@@ -82,8 +82,10 @@ impl Remote {
         self.remind(sends);
         let is_readable = |pg| !volume.readable(PgId(pg), Lsn::MAX).is_empty();
         let is_ready = |phase: &Phase| {
+            // A node that has just restarted installs the epoch before its next report. Until then commits are refused.
+            let unready = |roster: &Roster| roster.uninstalled.union(self.mute());
             let has_quorum =
-                matches!(phase, Phase::Writing(it) if !volume.is_blocked_without(it.uninstalled));
+                matches!(phase, Phase::Writing(it) if !volume.is_blocked_without(unready(it)));
             volume.failure().is_some()
                 || has_quorum && (0..volume.segments() as u32).all(is_readable)
         };
