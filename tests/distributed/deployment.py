@@ -16,6 +16,7 @@ from typing import Any
 
 import aurora_engine as au
 from aurora_engine.status.survey import survey
+from tests.distributed.forked import Forked
 from tests.support import PATIENCE_S, eventually, remove
 
 ZONES = ("az1", "az2", "az3")
@@ -93,7 +94,7 @@ class Deployment:
     def __init__(self, directory: Path, etcd: Etcd, tls: Path) -> None:
         self.directory, self.tls, self.name = directory, tls, f"test-{next(self._numbers)}"
         self.url = etcd.url(self.name)
-        self.nodes: dict[str, subprocess.Popen] = {}
+        self.nodes: dict[str, Forked | subprocess.Popen] = {}
         self.addresses: dict[str, str] = {}
         self.stack = contextlib.ExitStack()
 
@@ -101,6 +102,11 @@ class Deployment:
         """Starts a process that ends with the test."""
         with (self.directory / f"{name}.log").open("ab") as log:
             process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True)
+        self.stack.callback(lambda: process.stdout.closed or kill(process))
+        return process
+
+    def run_node(self, name: str, command: list[str]) -> Forked | subprocess.Popen:
+        process = Forked(command[len(COMMAND) :], self.directory / f"{name}.log")
         self.stack.callback(lambda: process.stdout.closed or kill(process))
         return process
 
@@ -116,7 +122,7 @@ class Deployment:
         """Starts nodes. One that ran before gets its old port, unless it has moved."""
         for name in names:
             port = self.addresses[name].rpartition(":")[2] if name in self.addresses and not moved else 0
-            self.nodes[name] = self.run(name, *self.node_command(name, port))
+            self.nodes[name] = self.run_node(name, self.node_command(name, port))
         for name in names:
             try:
                 self.addresses[name] = announced(self.nodes[name])["address"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import multiprocessing
 import os
 import signal
@@ -96,10 +97,13 @@ def test_a_member_reads_its_pages_from_the_nodes(cluster: Deployment) -> None:
 def test_a_reader_needs_a_writer_and_an_exclusive_writer_admits_only_readers(cluster: Deployment) -> None:
     with pytest.raises(ex.ClusterUnreachable, match="has no writer to attach to"):
         cluster.open(read_only=True)
-    (port,) = free_ports(1)
     with pytest.raises(ex.InvalidOption, match="option listen: expected the HOST:PORT at which"):
         cluster.open(listen="0.0.0.0:0")
-    db = cluster.open(listen=f"127.0.0.1:{port}")
+    # Another test may take a port first.
+    for port in free_ports(5):
+        with contextlib.suppress(ex.InvalidOption):
+            db = cluster.open(listen=f"127.0.0.1:{port}")
+            break
     insert(db, range(3))
     reader = cluster.open(read_only=True)
     with pytest.raises(ex.AlreadyOpen):

@@ -53,6 +53,9 @@ class Hosts(Deployment):
     def run(self, name: str, *command: str) -> subprocess.Popen:
         return super().run(name, *self.place(name)[1], *command)
 
+    def run_node(self, name: str, command: list[str]) -> subprocess.Popen:
+        return self.run(name, *command)
+
     @contextlib.contextmanager
     def cut(self, senders: list[str], receivers: list[str]) -> Iterator[None]:
         """Drops the packets from these members to those. Packets in the other direction still arrive."""
