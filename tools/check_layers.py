@@ -38,7 +38,7 @@ ALLOWED: dict[str, set[str]] = {
     "control": {"page", "redo", "proto"},
     "store": {"page", "redo", "proto", "control"},
     "node": {"page", "redo", "proto", "store"},
-    "coordinator": {"page", "redo", "proto", "node"},
+    "coordinator": {"page", "redo", "proto", "control", "node"},
     "fork": set(),
     "net": {"page", "redo", "proto", "store", "node", "fork"},
     "scan": {"page"},

@@ -1663,6 +1663,7 @@ class Cluster:
         repack: bool = True,
         remote: tuple[str, float | None, str | None] | None = None,
         replace_after_s: float | None = None,
+        narrow_after_s: float | None = None,
     ) -> Self: ...
     def close(self) -> None:
         """Closes the cluster and releases its directory lock. Acknowledged commits are already durable."""

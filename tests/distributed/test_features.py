@@ -142,10 +142,8 @@ def test_commits_and_reads_survive_slow_and_lossy_links(cluster: Deployment) -> 
 def test_what_needs_the_nodes_in_this_process_is_refused(cluster: Deployment, tmp_path) -> None:
     with pytest.raises(ex.NotACluster, match="a name that has no manifest in etcd"):
         cluster.open(create=False)
-    unsupported = {"tails": True, "wal": "zone"}
-    for option, value in unsupported.items():
-        with pytest.raises(ex.InvalidOption, match=f"option {option}: .*does not support"):
-            cluster.open(**{option: value})
+    with pytest.raises(ex.InvalidOption, match=r"option wal: .*does not support"):
+        cluster.open(wal="zone")
     db = cluster.open(region="north")
     insert(db, range(1))
     with pytest.raises(ex.InvalidOption, match="distributed cluster"):

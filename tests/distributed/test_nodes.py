@@ -53,6 +53,24 @@ def test_a_zone_may_fail_and_one_more_node_loses_nothing(cluster: Deployment) ->
     assert keys(db) == list(range(25))
 
 
+def test_a_zone_that_stays_away_leaves_the_quorum(cluster: Deployment) -> None:
+    db = cluster.open(exclude_zone_after=0.2)
+    insert(db, range(3))
+    cluster.kill("az1-a", "az1-b")
+    assert eventually(lambda: [event.who for event in db.events() if event.what == "zone out"][-1:] == ["az1"])
+    cluster.kill("az2-a")
+    insert(db, range(3, 6))
+    db.close()
+    db = cluster.open()
+    insert(db, range(6, 9))
+    cluster.start("az1-a", "az1-b", "az2-a")
+    wait_for_event(db, "zone back")
+    wait_until_whole(db)
+    cluster.kill("az3-a", "az3-b")
+    insert(db, range(9, 12))
+    assert keys(db) == list(range(12))
+
+
 def test_stopped_nodes_delay_neither_commits_nor_reads(cluster: Deployment) -> None:
     with cluster.open() as db:
         insert(db, range(10))

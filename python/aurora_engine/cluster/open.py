@@ -73,6 +73,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     nodes: Sequence[tuple[str, str | os.PathLike[str]]] | None = None,
     repair_across_zones: bool = False,
     replace_after: dt.timedelta | float | None = None,
+    exclude_zone_after: dt.timedelta | float | None = None,
     background_bytes_per_s: int = 64 * MIB,
     repair_bytes_per_s: int = 2048 * MIB,
     parallel_query: Literal["off", "auto", "force"] = "auto",
@@ -161,6 +162,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             the zone with three copies; losing that zone and one more node can lose a commit. ``status().fault_domains``
             reports this state.
         replace_after: How long a node may be unreachable before a spare node gets its copies. Defaults to 60 seconds.
+        exclude_zone_after: How long a whole zone may be unreachable before it leaves the quorum. Writes then need three
+            of the other four copies, and so survive the loss of one more node. Defaults to 10 minutes. A distributed
+            cluster does this only if it has never had more than six nodes.
         background_bytes_per_s: The I/O rate limit for compaction and scrubbing.
         repair_bytes_per_s: The rate limit for filling copies that are lost, behind, or moving to another node. A lower
             limit disturbs commits less, but leaves a copy missing for longer. Commits are least affected at 128 MiB or
@@ -243,6 +247,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         where,
         remote=remote,
         replace_after_s=None if replace_after is None else seconds_of("replace_after", replace_after),
+        narrow_after_s=None if exclude_zone_after is None else seconds_of("exclude_zone_after", exclude_zone_after),
         create=create,
         read_only=read_only,
         shared=sharing,

@@ -39,7 +39,7 @@ _GROWING: Final = "log-00000000"
 _HEADER: Final = struct.Struct("<4sIHBBHHQQQ")
 _FRAGMENT: Final = struct.Struct("<IIHHIQ")
 _LAST: Final = 1
-_BATCH, _FENCE, _INSTALL, _ANEW = 1, 2, 3, 4
+_BATCH, _FENCE, _INSTALL, _NEW_INCARNATION = 1, 2, 3, 4
 
 
 class Entry(NamedTuple):
@@ -75,10 +75,10 @@ class HotLog:
     groups: int = 0
 
     def batches_of(self, node: int) -> list[Batch]:
-        """The batches for a node; when it was made anew, what came before was for the copy that was lost."""
+        """The batches for the node's latest incarnation."""
         found: list[Batch] = []
         for entry in self.entries:
-            if node in entry.nodes and entry.kind == _ANEW:
+            if node in entry.nodes and entry.kind == _NEW_INCARNATION:
                 found.clear()
             elif node in entry.nodes and entry.batch is not None:
                 found.append(entry.batch)
@@ -213,7 +213,7 @@ def _entries(body: bytes) -> Iterator[Entry]:
     cursor = Cursor(body, "a WAL group")
     while cursor:
         at, kind, nodes, content = cursor.at, cursor.u8(), cursor.varint(), cursor.sized()
-        if kind not in (_BATCH, _FENCE, _INSTALL, _ANEW):
+        if kind not in (_BATCH, _FENCE, _INSTALL, _NEW_INCARNATION):
             raise damaged("an entry of kind 1 to 4", kind, at)
         members = frozenset(node for node in range(64) if nodes >> node & 1)
         installed = Cursor(content, "an install").varint() if kind == _INSTALL else 0

@@ -17,6 +17,7 @@
 //! | `degraded_quorum` | whether writes need four of six copies, or three of four |
 //! | `repair` | how lost nodes are rebuilt: order, budget and back-off |
 //! | `moves` | which copies start to move next, and how moves end |
+//! | `nodes` | which kind a new node is, what the manifest forgets of a removed one, and who holds a new group |
 
 pub mod backup;
 pub mod clock;
@@ -28,6 +29,7 @@ pub mod health;
 pub mod liveness;
 pub mod load_balancing;
 pub mod moves;
+pub mod nodes;
 pub mod placement;
 pub mod promotion;
 pub mod repair;

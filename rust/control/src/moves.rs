@@ -1,10 +1,6 @@
 //! Which copies begin to move next, and how moves under way end. [`crate::placement`] says where copies belong.
 //!
-//! The driver's duties:
-//! 1. Ask [`Mover::next_steps`] whenever no steps wait, and give the newcomer of each step that begins a move an empty copy.
-//! 2. Make the steps by one compare-and-swap, in the order that `aurora_proto::membership` describes, as long as each [`Step::applies`].
-//! 3. Fill newcomers, and drop the copies that have left.
-//! 4. Let no acknowledgement of a dropped copy reach the writer once its node gets the group again: it would count for the empty copy.
+//! `aurora_coordinator::MemberChange` makes the steps.
 
 use std::collections::BTreeSet;
 
@@ -45,7 +41,7 @@ pub struct Step {
 }
 
 impl Step {
-    /// Whether it can still be made. While it waited for its quorums a zone may have gone out, or its newcomer been drained or removed.
+    /// Whether it can still be made. Its newcomer may have been drained or removed while it waited for its quorums.
     pub fn applies(&self, manifest: &Manifest) -> bool {
         let stays = |id| manifest.node(id).is_some() && !manifest.draining().contains(id);
         let now = manifest.membership(self.pg);

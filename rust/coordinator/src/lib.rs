@@ -1,7 +1,7 @@
-//! The writer's side of the storage protocol, for nodes that are reached by messages.
+//! The writer's procedures for its volume.
 //!
-//! Time is an argument, and messages are returned instead of sent. The runtime drives this code over
-//! TCP, and the simulator drives it over a network that loses, repeats and delays messages.
+//! Time is an argument. A procedure returns its messages, or acts through a trait that its driver implements. The
+//! runtime drives this code with real nodes, and the simulator with a network that loses, repeats and delays messages.
 //!
 //! A module imports only from those listed before it.
 //!
@@ -12,17 +12,32 @@
 //! | `reads` | which copy a read goes to next, and what that copy must have [21] |
 //! | `upload` | a blob on its way to a write quorum |
 //! | `questions` | whether the writer's epoch is the newest [18], and which commit belongs to a time or an LSN |
+//! | `members` | a change of the members of groups: moves, and a zone that leaves or rejoins the quorum |
+//! | `rebuild` | putting empty nodes in the place of lost ones |
+//! | `group` | what a copy that is far behind needs, and who can give it |
+//! | `repairs` | the queue of such repairs |
+//! | `tails` | what log-only copies may drop or skip |
 
+mod group;
+mod members;
 mod opener;
 mod questions;
 mod reads;
+mod rebuild;
+mod repairs;
 mod roster;
+mod tails;
 mod upload;
 
+pub use group::{CopyStatus, Group, by_pages};
+pub use members::{Change, MemberChange, Members, Outcome};
 pub use opener::{Opener, Patience, Progress};
 pub use questions::{CommitSearch, EpochCheck};
 pub use reads::{Next, Read, read_point};
+pub use rebuild::{Rebuilder, rebuild};
+pub use repairs::{RepairQueue, RepairTask, Stepped, Verdict};
 pub use roster::Roster;
+pub use tails::{FULL_COPIES_MIN, TailFacts, TailTrim, release_point};
 pub use upload::Upload;
 
 /// A message and the node that it is for.

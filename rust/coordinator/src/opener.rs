@@ -1,4 +1,4 @@
-//! Drives [`Recovery`] with messages, which are repeated at every tick until they are answered.
+//! Drives [`Recovery`] with messages, which are repeated until they are answered.
 //!
 //! The caller writes the manifests: `recovering()` before [`Opener::new`], and `opened()` after [`Progress::Ready`].
 
@@ -13,6 +13,9 @@ use aurora_proto::{
 use aurora_redo::{PgBatch, PgId};
 
 use crate::Send;
+
+/// A job is requested at least so often before its attempt has stalled.
+const REQUESTS_MIN: u64 = 8;
 
 /// How long a recovery waits, in microseconds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -55,6 +58,31 @@ pub struct Opener {
     incarnations: BTreeMap<NodeId, u64>,
     /// How far the targets of jobs have come.
     copied: BTreeMap<(PgId, NodeId), Lsn>,
+    /// The last request of each job, by its group, its target and its end.
+    requests: BTreeMap<(PgId, NodeId, Lsn), Request>,
+}
+
+/// The request for a part of a job. A source reads and sends megabytes for each, so repeats at a fixed rate would pile
+/// up at a slow one until it gets nothing done.
+#[derive(Debug)]
+struct Request {
+    after: Lsn,
+    sent_us: u64,
+    pause_us: u64,
+}
+
+impl Request {
+    /// Whether the part above `after` is requested now. The pause doubles with each repeat, and halves with each new part.
+    fn is_due(&mut self, after: Lsn, now_us: u64, pause_us_max: u64) -> bool {
+        let waited_us = now_us - self.sent_us;
+        self.pause_us = match after == self.after {
+            true if waited_us < self.pause_us => return false,
+            true => (2 * waited_us).min(pause_us_max),
+            false => self.pause_us / 2,
+        };
+        (self.after, self.sent_us) = (after, now_us);
+        true
+    }
 }
 
 impl Opener {
@@ -75,6 +103,7 @@ impl Opener {
             tails: recovering.tails(),
             incarnations: nodes.map(|info| (info.id, info.incarnation)).collect(),
             copied: BTreeMap::new(),
+            requests: BTreeMap::new(),
         })
     }
 
@@ -137,7 +166,27 @@ impl Opener {
                 let mut seen = BTreeSet::new();
                 let jobs = plan.open_jobs();
                 let due = jobs.filter(|job| seen.insert((job.pg, job.to)) || !job.pages);
-                sends.extend(due.filter_map(|job| self.start(plan, job)));
+                let starts: Vec<_> = due.filter_map(|job| self.start(plan, job)).collect();
+                let pause_us_max = self.patience.copying_us / REQUESTS_MIN;
+                for (
+                    Job {
+                        pg,
+                        to,
+                        after,
+                        upto,
+                        ..
+                    },
+                    send,
+                ) in starts
+                {
+                    let first = Request {
+                        after,
+                        sent_us: now_us,
+                        pause_us: 0,
+                    };
+                    let request = self.requests.entry((pg, to, upto)).or_insert(first);
+                    sends.extend(request.is_due(after, now_us, pause_us_max).then_some(send));
+                }
                 Ok(match waited_us > self.patience.copying_us {
                     true => Progress::Stalled,
                     false => Progress::Waiting,
@@ -175,8 +224,8 @@ impl Opener {
         }
     }
 
-    /// The message that does the next part of a job.
-    fn start(&self, plan: &Plan, job: &Job) -> Option<Send> {
+    /// The next part of a job, and the message that does it.
+    fn start(&self, plan: &Plan, job: &Job) -> Option<(Job, Send)> {
         let (mut job, epoch, resume) = (*job, self.epoch, None);
         if !job.pages {
             let copied = self.copied.get(&(job.pg, job.to));
@@ -184,7 +233,7 @@ impl Opener {
             job.after = within.copied().unwrap_or(job.after);
         }
         if !(job.pages && self.tails.contains(job.to)) {
-            return Some((job.from, ToNode::Give { job, epoch, resume }));
+            return Some((job, (job.from, ToNode::Give { job, epoch, resume })));
         }
         // A log-only copy takes no pages. It skips the range once the full copies have it.
         let batch = Arc::new(PgBatch {
@@ -194,7 +243,7 @@ impl Opener {
             records: Vec::new(),
         });
         let pages = Pages::default();
-        (plan.may_pass(&job)).then_some((job.to, ToNode::Replicate { job, batch, pages }))
+        (plan.may_pass(&job)).then_some((job, (job.to, ToNode::Replicate { job, batch, pages })))
     }
 
     /// Takes an answer to a fence. An answer to the fence of an earlier attempt is ignored.
@@ -224,5 +273,31 @@ impl Opener {
             let copied = self.copied.entry((ack.pg, ack.node)).or_default();
             *copied = ack.scl.max(*copied);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A request came every 50 ms. A source that needed longer for one fell further behind with each, and was silent.
+    #[test]
+    fn a_slow_source_is_not_buried_in_repeated_requests() {
+        let mut request = Request {
+            after: Lsn(0),
+            sent_us: 0,
+            pause_us: 0,
+        };
+        // It takes a second for each request, in their order.
+        let (mut queue, mut copied) = (std::collections::VecDeque::new(), 0);
+        for now_us in (0..60_000_000).step_by(50_000) {
+            if request.is_due(Lsn(copied), now_us, 4_000_000) {
+                queue.push_back(copied);
+            }
+            if now_us % 1_000_000 == 950_000 {
+                copied = copied.max(queue.pop_front().map_or(0, |part| part + 1));
+            }
+        }
+        assert!(copied >= 25 && queue.len() <= 3, "{copied} {queue:?}");
     }
 }

@@ -30,7 +30,7 @@ impl EpochCheck {
             self.confirmed.insert(node);
             inject_bug!(EpochConfirmedByOne => return true);
         }
-        writer.is_blocked_without(self.confirmed)
+        writer.blocks_successors(self.confirmed)
     }
 }
 
@@ -95,5 +95,74 @@ impl CommitSearch {
     /// The best commit so far.
     pub fn best(&self) -> Option<CommitPoint> {
         self.best
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aurora_page::VolumeId;
+    use aurora_proto::{ClusterId, Manifest, Membership, NewCluster, NodeInfo, WriterStart};
+
+    use super::*;
+
+    /// The writer of one empty group, which is on the first six of seven nodes.
+    fn writer() -> Writer {
+        let node = |id| NodeInfo {
+            id: NodeId(id),
+            az: format!("az{}", id % 3),
+            path: format!("n{id}"),
+            device: 1,
+            incarnation: 1,
+        };
+        let mut manifest = Manifest::create(NewCluster {
+            cluster: ClusterId(1),
+            origin: VolumeId(1),
+            region: "local".into(),
+            page_bytes: 32 << 10,
+            segment_pages: 64,
+            window: 100,
+            nodes: (0..7).map(node).collect(),
+            config: Default::default(),
+            created_us: 0,
+        });
+        manifest.pgs = vec![Membership::new(1, (0..6).map(NodeId))];
+        Writer::new(WriterStart::of_branch(
+            &manifest,
+            Lsn::NONE,
+            &[Lsn::NONE],
+            u64::MAX,
+        ))
+    }
+
+    /// The manifest that excludes a zone may have been written. A successor then needs only three of the other four.
+    #[test]
+    fn an_epoch_check_allows_for_a_change_of_members_in_doubt() {
+        let (mut writer, mut check) = (writer(), EpochCheck::default());
+        let zone = [4, 5].map(NodeId).into_iter().collect();
+        let narrow = writer
+            .membership(PgId(0))
+            .unwrap()
+            .without_zone(zone)
+            .unwrap();
+        writer.prepare(PgId(0), narrow);
+        let confirmed =
+            [5, 4, 3, 2].map(|id| check.on_promised(&writer, NodeId(id), writer.epoch()));
+        assert_eq!(confirmed, [false, false, false, true]);
+    }
+
+    /// Every node is complete for a group without a record on the present timeline. A node that has no copy of the group
+    /// ended the search, and a commit on an abandoned timeline was missed.
+    #[test]
+    fn only_a_member_answers_for_a_group() {
+        let writer = writer();
+        let mut search = CommitSearch::new(CommitQuery::Oldest, Arc::default(), &writer);
+        let found = FoundCommit {
+            commit: None,
+            complete: vec![PgId(0)],
+        };
+        search.on_found(&writer, NodeId(6), &found);
+        assert!(!search.is_done());
+        search.on_found(&writer, NodeId(5), &found);
+        assert!(search.is_done());
     }
 }

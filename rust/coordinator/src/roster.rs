@@ -74,7 +74,9 @@ impl Roster {
                 inject_bug!(LateAckOfMovedCopy => let is_current = true);
                 is_member && is_current
             }
-            ToInstance::BlobStored { .. } | ToInstance::Commit { .. } => is_member,
+            ToInstance::BlobStored { .. }
+            | ToInstance::Commit { .. }
+            | ToInstance::Settled { .. } => is_member,
             _ => true,
         }
     }
@@ -137,12 +139,12 @@ impl Roster {
 
     /// The message that makes a node install the epoch, and then acknowledge these groups.
     pub fn install(&self, node: NodeId, pgs: Vec<PgId>) -> ToNode {
-        let info = self.manifest.node(node);
-        let recalled = info.map(|info| self.manifest.recalled(node, info.incarnation));
+        let incarnation = self.manifest.node(node).map_or(0, |info| info.incarnation);
         ToNode::Install {
             epoch: self.manifest.epoch,
             history: Arc::clone(&self.history),
-            recalled: recalled.unwrap_or(Lsn::NONE),
+            incarnation,
+            recalled: self.manifest.recalled(node, incarnation),
             pgs,
         }
     }
@@ -168,6 +170,15 @@ impl Roster {
                 let batches = writer.resend(pg, self.scl(pg, node)).into_iter();
                 sends.extend(batches.map(|batch| (node, ToNode::Batch(batch))));
             }
+        }
+    }
+
+    /// Adds a request for the acknowledgements of a node that seems to be behind. A quiet group has no batch that would
+    /// tell what gossip has brought the node, or that it has lost the epoch in a crash.
+    pub fn ask_if_behind(&self, writer: &Writer, node: NodeId, sends: &mut Vec<Send>) {
+        let behind = self.behind(writer, node);
+        if !behind.is_empty() && !self.uninstalled.contains(node) {
+            sends.push((node, self.install(node, behind)));
         }
     }
 

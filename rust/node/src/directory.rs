@@ -205,29 +205,34 @@ impl Directory {
         file.write(&*self.disk, &self.path.join(SEED), offset, bytes)
     }
 
-    /// Replaces the directory's empty node with one of the files that were received. A crash on the way leaves it blank.
+    /// Replaces the directory's empty node with one of the files that were received. A log-only node needs none.
+    /// A crash on the way leaves the directory blank.
     pub fn adopt(&self, identity: Identity, seed: &Seed) -> Result<Host, HostError> {
         let manifest = self.read_volume().map_err(io_error(&self.path))?;
         self.erase(&[WAL, STORE])?;
-        let (received, dir) = (self.path.join(SEED), self.store_path());
-        let renamed = self.disk.rename(&received, &dir);
-        renamed.map_err(io_error(&received))?;
         let target = ForkTarget {
             disk: self.disk.clone(),
-            dir,
+            dir: self.store_path(),
             identity: stored(identity),
             config: node_config(&manifest),
             blobs: None,
         };
         let tails = vec![seed.at; manifest.pgs.len()];
         let states = manifest.branch_states(identity.node, seed.at, &tails);
-        let store = NodeStore::adopt(
-            &target,
-            &seed.layers,
-            seed.floor,
-            seed.floor_commit,
-            &states,
-        )?;
+        let store = if manifest.tails().contains(identity.node) {
+            NodeStore::create_released(&target, &states)?
+        } else {
+            let received = self.path.join(SEED);
+            let renamed = self.disk.rename(&received, &target.dir);
+            renamed.map_err(io_error(&received))?;
+            NodeStore::adopt(
+                &target,
+                &seed.layers,
+                seed.floor,
+                seed.floor_commit,
+                &states,
+            )?
+        };
         let wal = WalSet::create(self.wal(&manifest, identity.node))?;
         let mut node = Node::new(identity.node, Some(store));
         node.restore(&[])?;
@@ -280,7 +285,7 @@ fn host(manifest: &Manifest, wal: WalSet, node: Node) -> Host {
         export_bytes: PART_BYTES,
         blobs_at_once: 4,
     });
-    host.log = Some(Arc::new(wal));
+    (host.log, host.tails) = (Some(Arc::new(wal)), manifest.tails());
     host.insert(node);
     host
 }

@@ -16,12 +16,14 @@
 //! |---|---|
 //! | `codec` | serde adapters for pages and shared values |
 //! | `message` | what instances and nodes tell each other |
+//! | `asking` | how often a copy asks its peers for the same data |
 //! | `node` | one node: its page store, its copies and the epochs that bind it |
 //! | `replay` | restoring its copies after a restart |
 //! | `host` | one WAL and the nodes that write to it; handles the messages |
 //! | `wire` | the frames of a connection, with those that manage a storage server |
 //! | `directory` | the files of a storage server |
 
+mod asking;
 mod codec;
 mod directory;
 mod host;

@@ -110,8 +110,8 @@ pub enum ToNode {
         /// The next part of a transfer of pages that has begun.
         resume: Option<PageId>,
     },
-    /// The records that were asked for.
-    Answer(Answer),
+    /// The records that were asked for, and their sender.
+    Answer(NodeId, Answer),
     /// Pages instead, because the records were garbage collected.
     Hydrate {
         /// The sender.
@@ -161,6 +161,8 @@ pub enum ToNode {
         /// Its timeline.
         #[serde(with = "codec::shared")]
         history: Arc<History>,
+        /// The incarnation that `recalled` speaks of.
+        incarnation: u64,
         /// As in a fence, which may not have reached the node.
         recalled: Lsn,
         /// Groups of which the node holds a copy.
@@ -219,6 +221,41 @@ pub enum ToNode {
     Confirm {
         /// The number that the answer repeats.
         read: u64,
+    },
+    /// Write down a VDL, before log-only copies drop or skip what lies below it.
+    Settle {
+        /// The epoch that the node must have installed.
+        epoch: u64,
+        /// The number that the answer repeats.
+        round: u64,
+        /// The VDL.
+        vdl: Lsn,
+        /// The ends of the ranges that are to be skipped.
+        ends: Vec<(PgId, Lsn)>,
+    },
+    /// For a log-only copy: count as having a group up to an LSN, and acknowledge that.
+    Skip {
+        /// The epoch that the node must have installed.
+        epoch: u64,
+        /// The VDL that the full copies have written down.
+        vdl: Lsn,
+        /// The group.
+        pg: PgId,
+        /// The LSN.
+        upto: Lsn,
+        /// The group's last record up to there.
+        last: Lsn,
+    },
+    /// For a log-only node: drop the layers that all full copies have.
+    Release {
+        /// The epoch that the node must have installed.
+        epoch: u64,
+        /// The VDL that the full copies have written down.
+        vdl: Lsn,
+        /// They have everything up to here.
+        upto: Lsn,
+        /// The timelines that are kept.
+        histories: Vec<History>,
     },
 }
 
@@ -297,6 +334,15 @@ pub enum ToInstance {
         read: u64,
         /// The epoch.
         epoch: u64,
+    },
+    /// The answer to [`ToNode::Settle`].
+    Settled {
+        /// The epoch of the request.
+        epoch: u64,
+        /// Its number.
+        round: u64,
+        /// From a full copy, the last record of each range where it knows that. From a log-only copy, what it has dropped.
+        lasts: Vec<(PgId, Lsn)>,
     },
 }
 

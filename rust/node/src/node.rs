@@ -1,14 +1,15 @@
 //! One storage node: its page store, its copies, and the epochs that bind it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId};
 use aurora_proto::{Copy, CopyState, Fresh, Gap, Manifest, NodeId, VolumeState};
-use aurora_redo::{History, PgBatch, PgId};
+use aurora_redo::{BlobId, History, PgBatch, PgId};
 use aurora_store::{NodeStore, StoreError};
 
-use crate::message::{Caller, Out, Reply, ToInstance};
+use crate::asking::Asking;
+use crate::message::{Caller, Out, Reply, ToInstance, ToNode};
 
 /// A storage node while its host runs.
 #[derive(Debug)]
@@ -31,6 +32,10 @@ pub struct Node {
     pub(crate) asked: u16,
     /// The transfers of pages that have begun. A restart begins them again.
     pub(crate) filling: BTreeMap<PgId, Filling>,
+    /// The transfers that wait for blobs.
+    pub(crate) fetching: BTreeMap<PgId, Fetching>,
+    /// The copies that have asked a peer for what they lack.
+    pub(crate) asking: BTreeMap<PgId, Asking>,
     /// The newest ticket of a dropped copy, so that its late tokens match no ticket of a new copy.
     spent: u64,
 }
@@ -43,6 +48,17 @@ pub(crate) struct Filling {
     pub(crate) gap: Gap,
     /// Where the next part begins.
     pub(crate) next: PageId,
+}
+
+/// The blobs that a part of a transfer refers to, and that are not here yet.
+#[derive(Debug)]
+pub(crate) struct Fetching {
+    pub(crate) source: NodeId,
+    /// Those that were asked for, and the others.
+    pub(crate) awaited: BTreeSet<BlobId>,
+    pub(crate) missing: BTreeSet<BlobId>,
+    /// The request for the part.
+    pub(crate) again: ToNode,
 }
 
 /// A node as the sender of answers.
@@ -78,6 +94,8 @@ impl Node {
             aligned,
             asked: 0,
             filling: BTreeMap::new(),
+            fetching: BTreeMap::new(),
+            asking: BTreeMap::new(),
             spent: 0,
         }
     }
@@ -126,6 +144,8 @@ impl Node {
     /// Drops the copy of a group that has moved to another node. Returns whether there was one.
     pub fn leave(&mut self, pg: PgId) -> bool {
         self.filling.remove(&pg);
+        self.fetching.remove(&pg);
+        self.asking.remove(&pg);
         let copy = self.copies.remove(&pg);
         self.spent = copy
             .iter()
@@ -173,10 +193,28 @@ impl Node {
         }
     }
 
+    /// A blob has arrived. Returns the message with which its transfer goes on.
+    pub(crate) fn on_fetched(&mut self, pg: PgId, blob: BlobId) -> Option<(NodeId, ToNode)> {
+        let fetching = self.fetching.get_mut(&pg)?;
+        fetching.awaited.take(&blob)?;
+        self.asking.entry(pg).or_default().on_progress();
+        if let Some(blob) = fetching.missing.pop_first() {
+            fetching.awaited.insert(blob);
+            let asker = self.id;
+            return Some((fetching.source, ToNode::WantBlob { asker, pg, blob }));
+        }
+        let ended = fetching
+            .awaited
+            .is_empty()
+            .then(|| self.fetching.remove(&pg))?;
+        ended.map(|it| (it.source, it.again))
+    }
+
     /// A copy of this node has promised an epoch.
     pub(crate) fn promise(&mut self, epoch: u64, history: &Arc<History>) {
         if epoch >= self.promised {
             (self.promised, self.aligned) = (epoch, Arc::clone(history));
+            self.asking.clear();
         }
     }
 

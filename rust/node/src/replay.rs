@@ -56,7 +56,7 @@ impl Node {
                     self.install(*epoch, &history);
                     again(&mut states, |copy| drop(copy.install(*epoch, &history)));
                 }
-                LogEntry::Install { .. } | LogEntry::Anew { .. } => {}
+                LogEntry::Install { .. } | LogEntry::NewIncarnation { .. } => {}
             }
         }
         states
@@ -83,7 +83,7 @@ pub fn restore_members(
 /// It begins at the entry that says so, if there is one, and ends where the next incarnation begins.
 fn of_incarnation(entries: &[LogEntry], id: NodeId, own: u64) -> &[LogEntry] {
     let begun = |entry: &LogEntry| match entry {
-        LogEntry::Anew { node, incarnation } if *node == id => Some(*incarnation),
+        LogEntry::NewIncarnation { node, incarnation } if *node == id => Some(*incarnation),
         _ => None,
     };
     let begin = entries.iter().rposition(|it| begun(it) == Some(own));
@@ -133,7 +133,7 @@ mod tests {
 
     #[test]
     fn each_incarnation_has_its_own_part_of_a_shared_wal() {
-        let begins = |node, incarnation| LogEntry::Anew {
+        let begins = |node, incarnation| LogEntry::NewIncarnation {
             node: NodeId(node),
             incarnation,
         };

@@ -15,7 +15,7 @@ use crate::codec;
 use crate::message::{Caller, Reply, ToNode};
 
 /// The version of the frames. Peers must have the same one.
-pub const VERSION: u32 = 4;
+pub const VERSION: u32 = 5;
 
 /// The first frame. Its encoding is the same in every version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -191,11 +191,27 @@ pub enum Bug {
     AnyNodeKnowsTheCommit,
     /// Coordinator: a new copy counts before its node was told to keep it.
     AdmittedUntold,
+    /// Coordinator: members change before what is durable has met the quorums of both memberships.
+    StepUnsettled,
+    /// Coordinator: a node is rebuilt before a write quorum of the others has everything.
+    RenewedBeforeQuorum,
+    /// Coordinator: repairs run in the order in which they were found.
+    RepairsUnordered,
+    /// Coordinator: one copy is repaired at a time.
+    RepairsOneByOne,
+    /// Coordinator: a repair that has failed is never tried again.
+    FailedRepairForgotten,
+    /// Coordinator: a repair that has failed asks the same source again.
+    FailedSourceKept,
+    /// Coordinator: the repair of a full copy waits for a source, although only log-only copies have what it lacks.
+    LostSourceAwaited,
+    /// Coordinator: a log-only copy drops what is durable, although a full copy lacks it.
+    TailReleasesAll,
 }
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 67] = [
+    pub const ALL: [Bug; 75] = [
         Bug::ReadOnlyAtNumbered,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -263,6 +279,14 @@ impl Bug {
         Bug::EpochConfirmedByOne,
         Bug::AnyNodeKnowsTheCommit,
         Bug::AdmittedUntold,
+        Bug::StepUnsettled,
+        Bug::RenewedBeforeQuorum,
+        Bug::RepairsUnordered,
+        Bug::RepairsOneByOne,
+        Bug::FailedRepairForgotten,
+        Bug::FailedSourceKept,
+        Bug::LostSourceAwaited,
+        Bug::TailReleasesAll,
     ];
 }
 

@@ -78,17 +78,17 @@ impl Pg {
         self.members.nodes().union(next.unwrap_or_default())
     }
 
+    /// The members that are to come.
+    pub(crate) fn next(&self) -> Option<&Membership> {
+        self.next.as_ref()
+    }
+
     /// Who must have a record before it is durable.
     pub(crate) fn write_quorum(&self) -> Quorum {
         match &self.next {
             None => self.members.write_quorum(),
             Some(next) => Quorum::All(vec![self.members.write_quorum(), next.write_quorum()]),
         }
-    }
-
-    /// Whether members are to come whose quorum is needed already.
-    pub(crate) fn is_preparing(&self) -> bool {
-        self.next.is_some()
     }
 
     /// How far the write quorum of the present members has come.

@@ -415,9 +415,12 @@ impl Writer {
         }
     }
 
-    /// Whether members are to come to a group whose quorum is needed already.
-    pub fn is_preparing(&self, pg: PgId) -> bool {
-        self.pgs.get(pg.0 as usize).is_some_and(Pg::is_preparing)
+    /// The same for several groups. Returns whether all of them are [`Writer::settled`].
+    pub fn prepare_all(&mut self, next: &[(PgId, Membership)]) -> bool {
+        for (pg, members) in next {
+            self.prepare(*pg, members.clone());
+        }
+        next.iter().all(|(pg, _)| self.settled(*pg))
     }
 
     /// Who is sent the batches of a group: its members, and those that are to come.
@@ -518,6 +521,12 @@ impl Writer {
     pub fn is_blocked_without(&self, nodes: NodeSet) -> bool {
         let mut groups = (0..self.pgs() as u32).filter_map(|pg| self.membership(PgId(pg)));
         groups.any(|members| members.write_quorum().blocked(nodes))
+    }
+
+    /// Whether a later writer needs one of these nodes for a write quorum, even if it has found the members that are to come.
+    pub fn blocks_successors(&self, nodes: NodeSet) -> bool {
+        let blocks = |members: &Membership| members.write_quorum().blocked(nodes);
+        (self.pgs.iter()).any(|pg| blocks(&pg.members) && pg.next().is_none_or(blocks))
     }
 
     /// How many groups there are.

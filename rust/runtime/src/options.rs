@@ -407,7 +407,6 @@ impl OpenOptions {
         };
         let given = [
             ("wal", self.wal.is_some()),
-            ("tails", self.tails == Some(true)),
             ("nodes", self.nodes.is_some()),
             ("repair_across_zones", self.repair_across_zones),
         ];

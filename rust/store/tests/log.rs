@@ -71,7 +71,7 @@ fn fences_and_installs_come_back() {
             epoch: 7,
             history,
         },
-        LogEntry::Anew {
+        LogEntry::NewIncarnation {
             node: aurora_proto::NodeId(4),
             incarnation: 1 << 40,
         },

@@ -76,8 +76,12 @@ impl Session<'_> {
             (Request::Configure(manifest), Slot::Served(served))
                 if manifest.cluster == served.identity.cluster =>
             {
-                served.host.lock().set_peers(&manifest);
+                let mut host = served.host.lock();
                 let mut peers = served.peers.lock();
+                if manifest.version > peers.version() {
+                    host.set_peers(&manifest);
+                }
+                drop(host);
                 peers.configure(manifest, served.identity.node, &self.state.dialer);
             }
             (
@@ -103,7 +107,7 @@ impl Session<'_> {
     fn on_message(&self, served: &Served, from: Caller, message: ToNode) -> bool {
         let is_from_peer = matches!(
             message,
-            ToNode::Answer(_) | ToNode::Hydrate { .. } | ToNode::Replicate { .. }
+            ToNode::Answer(..) | ToNode::Hydrate { .. } | ToNode::Replicate { .. }
         );
         let is_new_epoch = match &message {
             ToNode::Fence { epoch, .. } | ToNode::Install { epoch, .. } => {
@@ -111,7 +115,9 @@ impl Session<'_> {
             }
             _ => false,
         };
-        let _background = (is_from_peer || is_new_epoch).then(|| served.background.lock());
+        let writes_states = matches!(message, ToNode::Settle { .. } | ToNode::Release { .. });
+        let _background =
+            (is_from_peer || is_new_epoch || writes_states).then(|| served.background.lock());
         let is_blob = matches!(message, ToNode::PutBlob { .. });
         let (mut outs, mut host) = (Vec::new(), served.host.lock());
         let task = host.dispatch(served.identity.node, from, message, &mut outs);
@@ -120,7 +126,13 @@ impl Session<'_> {
         drop(host);
         if let Some(task) = task {
             let _blobs = is_blob.then(|| served.blobs.lock());
-            (outs, needs_sync) = (task(), false);
+            // Those states count on records that only the WAL has, so a loss of its end must not go unnoticed.
+            let marked = writes_states.then(|| served.mark(&self.state.directory, true));
+            outs = match marked {
+                Some(Err(error)) => vec![Out::Failed(error.to_string())],
+                _ => task(),
+            };
+            needs_sync = false;
             if let [Out::Failed(fault)] = &outs[..] {
                 served.fail(&mut served.host.lock(), fault);
             }

@@ -1,6 +1,6 @@
 //! What the threads of a storage server share.
 //!
-//! Lock order: [`State::slot`], [`Served::background`], [`Served::wal`], [`Served::host`]. The other locks are leaves.
+//! Lock order: [`State::slot`], [`Served::background`], [`Served::marking`], [`Served::wal`], [`Served::host`]. The other locks are leaves.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -48,7 +48,7 @@ pub(super) enum Slot {
 /// A node that is open.
 pub(super) struct Served {
     pub(super) identity: Identity,
-    /// Held during compaction, while data from a peer is on its way to disk, and while the epoch changes. Garbage
+    /// Held during compaction and a trim, while data from a peer is on its way to disk, and while the epoch changes. Garbage
     /// collection removes the blobs of older epochs that the store has no reference to.
     pub(super) background: Mutex<()>,
     /// Held during a sync, and while a checkpoint is taken.
@@ -66,6 +66,8 @@ pub(super) struct Served {
     pub(super) size: Mutex<(u64, u64)>,
     /// The marks that are on disk.
     marks: Mutex<Marks>,
+    /// Held while they are written.
+    marking: Mutex<()>,
 }
 
 impl Served {
@@ -82,11 +84,13 @@ impl Served {
             is_corrupt: AtomicBool::new(false),
             size: Mutex::default(),
             marks: Mutex::new(marks),
+            marking: Mutex::default(),
         })
     }
 
     /// Writes the marks if there is a new manifest or, `with_wal`, if the WAL has grown.
     pub(super) fn mark(&self, directory: &Directory, with_wal: bool) -> io::Result<()> {
+        let _marking = self.marking.lock();
         let before = *self.marks.lock();
         let newer = self.peers.lock().manifest.clone();
         let newer = newer.filter(|it| it.version > before.seen_version);

@@ -92,6 +92,7 @@ fn reopen(state: &State, fault: &str) {
 
 fn tend(served: &Served, turn: &mut Turn, is_slow: bool) -> Result<(), String> {
     let id = served.identity.node;
+    let is_tail = served.host.lock().tails.contains(id);
     let (store, wal) = {
         let host = served.host.lock();
         let store = host.nodes.get(&id).and_then(|node| node.store.clone());
@@ -109,7 +110,10 @@ fn tend(served: &Served, turn: &mut Turn, is_slow: bool) -> Result<(), String> {
     }
     let work = || -> Result<(), HostError> {
         wal.prepare()?;
+        // A log-only node keeps a blob until the references to it are in a layer, and they are few.
+        let keeps_blobs = is_tail && is_slow && store.layers().is_empty() && store.has_blobs()?;
         if store.unflushed_bytes() >= FLUSH_AT_MEMORY_BYTES
+            || keeps_blobs && store.unflushed_bytes() > 0
             || wal.used_bytes() >= FLUSH_AT_WAL_BYTES
         {
             served.flush()?;
@@ -118,7 +122,7 @@ fn tend(served: &Served, turn: &mut Turn, is_slow: bool) -> Result<(), String> {
         if is_slow && leave_groups(served) {
             served.flush()?;
         }
-        if let Some(roots) = roots(served) {
+        if let Some(roots) = roots(served).filter(|_| !is_tail) {
             compact(&store, [], &roots, COMPACT_BYTES)?;
         }
         scrub(served, &store)

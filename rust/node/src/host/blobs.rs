@@ -1,7 +1,8 @@
 //! The blobs of bulk loads: from the writer to the copies of their group, and from copy to copy.
 //!
 //! No SCL passes a reference without its blob. A node drops a message with such a reference and asks a peer for the
-//! blob. The message comes again, as lost messages do.
+//! blob. The writer repeats its batch. In a transfer, each blob that arrives asks for the next, and the last one asks for
+//! the dropped message.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use aurora_store::Export;
 
 use crate::host::{At, Host, Task};
 use crate::message::{Blob, Out, ToInstance, ToNode};
+use crate::node::Fetching;
 
 /// The blob that a record refers to, and the page in it.
 pub fn reference(record: &Record) -> Option<(BlobId, usize)> {
@@ -32,14 +34,19 @@ pub fn referred_to(records: &[Record], exports: &[Export]) -> BTreeSet<BlobId> {
 }
 
 impl Host {
-    pub(super) fn put_blob(&self, (id, from): At, blob: Arc<Blob>, epoch: u64) -> Option<Task> {
-        let node = self.nodes.get(&id)?;
+    pub(super) fn put_blob(&mut self, (id, from): At, blob: Arc<Blob>, epoch: u64) -> Option<Task> {
+        let node = self.nodes.get_mut(&id)?;
         let (sender, store) = (node.sender(), node.store.clone()?);
+        let next = node.on_fetched(blob.pg, blob.id);
         Some(Box::new(move || {
-            vec![match store.put_blob(blob.id, epoch, &blob.pages) {
-                Ok(_) => sender.reply(from, ToInstance::BlobStored { blob: blob.id }),
-                Err(error) => Out::Failed(error.to_string()),
-            }]
+            match store.put_blob(blob.id, epoch, &blob.pages) {
+                Ok(_) => {
+                    let next = next.map(|(to, message)| Out::Peer { to, from, message });
+                    let stored = sender.reply(from, ToInstance::BlobStored { blob: blob.id });
+                    [stored].into_iter().chain(next).collect()
+                }
+                Err(error) => vec![Out::Failed(error.to_string())],
+            }
         }))
     }
 
@@ -66,12 +73,12 @@ impl Host {
         }))
     }
 
-    /// Whether the node has every blob that these records and pages refer to. If not, it asks `giver`, or each time
-    /// another peer.
+    /// Whether the node has every blob that these records and pages refer to. If not, it asks the source of a
+    /// transfer, and later sends it the message `again`. Outside a transfer it asks another peer each time.
     pub(super) fn has_blobs(
         &mut self,
         (id, from): At,
-        giver: Option<NodeId>,
+        again: Option<(NodeId, ToNode)>,
         (batch, exports): (&PgBatch, &[Export]),
         outs: &mut Vec<Out>,
     ) -> bool {
@@ -85,8 +92,27 @@ impl Host {
         }
         let (nodes, pg) = (self.config.nodes, batch.pg);
         node.asked = (node.asked + 1) % (nodes - 1);
-        let to = giver.unwrap_or(NodeId((id.0 + 1 + node.asked) % nodes));
-        for blob in missing.into_iter().take(self.config.blobs_at_once) {
+        let to = again
+            .as_ref()
+            .map_or(NodeId((id.0 + 1 + node.asked) % nodes), |(source, _)| {
+                *source
+            });
+        let awaited: BTreeSet<BlobId> = (0..self.config.blobs_at_once)
+            .map_while(|_| missing.pop_first())
+            .collect();
+        if let Some((source, again)) = again {
+            let awaited = awaited.clone();
+            node.fetching.insert(
+                pg,
+                Fetching {
+                    source,
+                    awaited,
+                    missing,
+                    again,
+                },
+            );
+        }
+        for blob in awaited {
             outs.push(Out::Note(format!("{id} lacks blob {blob} of {pg}")));
             let asker = id;
             let message = ToNode::WantBlob { asker, pg, blob };

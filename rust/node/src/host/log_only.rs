@@ -3,13 +3,19 @@
 use std::sync::Arc;
 
 use aurora_page::{Lsn, inject_bug};
-use aurora_proto::NodeId;
-use aurora_redo::{PgBatch, PgId};
+use aurora_proto::{CopyState, NodeId};
+use aurora_redo::{History, PgBatch, PgId};
 use aurora_store::{LogEntry, NodeStore, StoreError};
 
-use crate::host::Host;
 use crate::host::log::{Accepted, Waiting, ticket};
-use crate::message::Caller;
+use crate::host::{At, Host, Task};
+use crate::message::{Out, ToInstance};
+use crate::node::Node;
+
+/// See [`Host::records_from`]. `tail` is the copy's state, if it is log-only.
+pub(super) fn kept_from(store: &NodeStore, tail: Option<&CopyState>) -> Lsn {
+    tail.map_or(store.floor(), |it| it.history.floor(store.released(it.pg)))
+}
 
 impl Host {
     pub(super) fn is_tail(&self, id: NodeId) -> bool {
@@ -22,14 +28,11 @@ impl Host {
         let Some(node) = self.nodes.get(&id) else {
             return Lsn::NONE;
         };
-        let (store, copy) = (node.store.as_deref(), node.copies.get(&pg));
-        match copy.filter(|_| self.is_tail(id)) {
-            Some(copy) => {
-                let released = store.map_or(Lsn::NONE, |store| store.released(pg));
-                copy.state().history.floor(released)
-            }
-            None => store.map_or(Lsn::NONE, NodeStore::floor),
-        }
+        let tail = node.copies.get(&pg).filter(|_| self.is_tail(id));
+        let store = node.store.as_deref();
+        store.map_or(Lsn::NONE, |store| {
+            kept_from(store, tail.map(|it| it.state()))
+        })
     }
 
     /// Marks a group's records up to an LSN as dropped, because the full copies have them.
@@ -43,31 +46,127 @@ impl Host {
         store.map_or(Ok(()), |store| store.release_group(pg, upto))
     }
 
-    /// Lets a log-only copy skip a range that all full copies have. `last` is the last record in it.
-    pub fn skip(
-        &mut self,
-        (id, writer): (NodeId, Caller),
-        (pg, after, upto): (PgId, Lsn, Lsn),
-        (last, vdl): (Lsn, Lsn),
-    ) -> Result<(), StoreError> {
-        self.release_group(id, pg, last)?;
-        let Some(node) = self.nodes.get_mut(&id) else {
-            return Ok(());
+    /// A node whose copies are on the timeline of an epoch. Nobody tells the epoch to a node without copies.
+    fn following(&mut self, id: NodeId, epoch: u64) -> Option<&mut Node> {
+        let follows = |node: &&mut Node| {
+            (node.installed, node.promised) == (epoch, epoch) || node.copies.is_empty()
         };
+        self.alive(id).filter(follows)
+    }
+
+    /// A task that writes down the states of a node's copies with a VDL, and then does some `work`.
+    fn after_settling(
+        &mut self,
+        id: NodeId,
+        (epoch, vdl): (u64, Lsn),
+        work: impl FnOnce(&NodeStore) -> Result<Vec<Out>, StoreError> + Send + 'static,
+    ) -> Option<Task> {
+        let node = self.following(id, epoch)?;
+        node.hear_vdl(vdl);
+        // No record at or below this is in a layer and needed at a restart.
+        let quiet = node.unsettled().map_or(vdl, |lsn| lsn.prev().min(vdl));
+        let (store, states) = (node.store.clone()?, node.states());
+        let turn = self.next_turn();
+        Some(Box::new(move || {
+            // A later checkpoint has the VDL too.
+            if let Some(Err(error)) = turn.take(|| store.write_states(&states, quiet)) {
+                return vec![Out::Failed(error.to_string())];
+            }
+            match work(&store) {
+                Ok(outs) => outs,
+                Err(error) if error.other_copy_may_have_it() => {
+                    vec![Out::Note(format!("{id} cannot read its layers: {error}"))]
+                }
+                Err(error) => vec![Out::Failed(error.to_string())],
+            }
+        }))
+    }
+
+    pub(super) fn settle(
+        &mut self,
+        (id, from): At,
+        (epoch, round): (u64, u64),
+        vdl: Lsn,
+        ends: Vec<(PgId, Lsn)>,
+    ) -> Option<Task> {
+        let (is_tail, node) = (self.tails.contains(id), self.nodes.get(&id)?);
+        let (sender, history) = (node.sender(), Arc::clone(&node.history));
+        let ends: Vec<_> = (ends.into_iter())
+            .filter(|(pg, _)| node.copies.contains_key(pg))
+            .collect();
+        self.after_settling(id, (epoch, vdl), move |store| {
+            let mut lasts = Vec::with_capacity(ends.len());
+            for (pg, end) in ends {
+                let last = match is_tail {
+                    true => Some(history.floor(store.released(pg))),
+                    false if end.is_none() => None,
+                    false => store.last_upto(pg, end, &history)?,
+                };
+                lasts.extend(last.map(|last| (pg, last)));
+            }
+            Ok(vec![sender.reply(
+                from,
+                ToInstance::Settled {
+                    epoch,
+                    round,
+                    lasts,
+                },
+            )])
+        })
+    }
+
+    pub(super) fn release(
+        &mut self,
+        id: NodeId,
+        settled: (u64, Lsn),
+        upto: Lsn,
+        histories: Vec<History>,
+    ) -> Option<Task> {
+        let store = self.nodes.get(&id)?.store.as_ref()?;
+        // A release also removes the blobs that the store has no reference to.
+        if !self.tails.contains(id) || !store.holds_upto(upto) || self.has_pending_reference() {
+            return None;
+        }
+        let histories: Vec<_> = histories.into_iter().map(Arc::new).collect();
+        self.after_settling(id, settled, move |store| {
+            let bytes = store.release(upto, &histories)?;
+            Ok(vec![Out::Note(format!(
+                "{id} drops {bytes} bytes, up to {upto}"
+            ))])
+        })
+    }
+
+    pub(super) fn skip(
+        &mut self,
+        (id, from): At,
+        (epoch, vdl): (u64, Lsn),
+        (pg, upto, last): (PgId, Lsn, Lsn),
+        outs: &mut Vec<Out>,
+    ) {
+        let is_tail = self.tails.contains(id);
+        let node = self.following(id, epoch);
+        let Some(node) = node.filter(|node| is_tail && node.copies.contains_key(&pg)) else {
+            return;
+        };
+        let (sender, after) = (node.sender(), node.scl(pg));
+        if after >= upto {
+            return outs.push(sender.reply(from, ToInstance::Ack(node.copy(pg).ack())));
+        }
+        if let Some(Err(error)) = node.store.as_ref().map(|it| it.release_group(pg, last)) {
+            return outs.push(Out::Failed(error.to_string()));
+        }
         let copy = node.copy(pg);
         copy.hear_vdl(vdl);
         let number = copy.hydrating(after, upto);
         let batch = PgBatch {
             pg,
-            epoch: copy.state().epoch,
+            epoch,
             vdl: Lsn::NONE,
             records: Vec::new(),
         };
-        let reply = Some(writer);
         self.pending.push(Accepted {
             entry: LogEntry::batch(Arc::new(batch), [ticket(id, pg, number)]),
-            waits: vec![Waiting::Range { reply }],
+            waits: vec![Waiting::Range { reply: Some(from) }],
         });
-        Ok(())
     }
 }

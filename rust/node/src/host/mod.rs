@@ -3,11 +3,11 @@
 //! | Module | Messages |
 //! |---|---|
 //! | `log` | batches, fences and installs: what is answered after an fsync |
-//! | `transfer` | records and pages from node to node, for gossip and for recovery |
 //! | `blobs` | the pages of bulk loads |
 //! | `read` | pages and commit times |
-//! | `log_only` | none: what differs for a copy that keeps no pages |
 //! | `upkeep` | none: flush, compaction and garbage collection |
+//! | `log_only` | what a copy that keeps no pages may drop or skip |
+//! | `transfer` | records and pages from node to node, for gossip and for recovery |
 
 pub(crate) mod blobs;
 pub(crate) mod log;
@@ -19,7 +19,7 @@ pub(crate) mod upkeep;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_page::inject_bug;
+use aurora_page::{Lsn, inject_bug};
 use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_store::{LogError, StoreError, WalSet};
 use parking_lot::Mutex;
@@ -81,8 +81,8 @@ pub struct Host {
     pending: Vec<Accepted>,
     /// Whether an SCL differs from what the links of its records prove. The states must then be written before any answer.
     unlinked: bool,
-    /// The number of checkpoints that were taken, and the newest of them that was written.
-    checkpoints: u64,
+    /// How often the states of the copies were taken for a write, and the newest of those that was written.
+    turns: u64,
     newest_written: Arc<Mutex<u64>>,
 }
 
@@ -96,7 +96,7 @@ impl Host {
             config,
             pending: Vec::new(),
             unlinked: false,
-            checkpoints: 0,
+            turns: 0,
             newest_written: Arc::default(),
         }
     }
@@ -115,9 +115,10 @@ impl Host {
         self.nodes.insert(node.id, node);
     }
 
-    /// Learns which nodes the volume has now.
+    /// Learns which nodes the volume has now, and which of them are log-only.
     pub fn set_peers(&mut self, manifest: &Manifest) {
         self.config.nodes = HostConfig::id_limit(manifest);
+        self.tails = manifest.tails();
     }
 
     /// A node that may answer.
@@ -174,17 +175,26 @@ impl Host {
             ToNode::Install {
                 epoch,
                 history,
+                incarnation,
                 recalled,
                 pgs,
-            } => self.on_install(at, &pgs, (epoch, &history, recalled), outs),
+            } => {
+                // A rebuilt node has nothing of what the lost one had.
+                let recalled = if incarnation == own {
+                    recalled
+                } else {
+                    Lsn::NONE
+                };
+                self.on_install(at, &pgs, (epoch, &history, recalled), outs);
+            }
             ToNode::Summary(summary) => self.on_summary(at, &summary, outs),
-            ToNode::Ask { asker, ask, resume } => self.on_ask(at, asker, (ask, resume), outs),
-            ToNode::Answer(answer) => self.on_answer(at, answer, None, outs),
+            ToNode::Ask { asker, ask, resume } => return self.on_ask(at, asker, (ask, resume)),
+            ToNode::Answer(source, answer) => self.on_answer(at, (source, answer), None, outs),
             ToNode::Hydrate {
                 source,
                 answer,
                 pages,
-            } => self.on_answer(at, answer, Some((source, &pages)), outs),
+            } => self.on_answer(at, (source, answer), Some(&pages), outs),
             ToNode::Give { job, epoch, resume } => self.on_give(at, (job, resume), epoch, outs),
             ToNode::Replicate { job, batch, pages } => {
                 self.on_replicate(at, job, (batch, &pages), outs);
@@ -200,6 +210,25 @@ impl Host {
                 epoch,
                 needs,
             } => return self.find_commit(at, read, (query, history), (epoch, &needs)),
+            ToNode::Settle {
+                epoch,
+                round,
+                vdl,
+                ends,
+            } => return self.settle(at, (epoch, round), vdl, ends),
+            ToNode::Skip {
+                epoch,
+                vdl,
+                pg,
+                upto,
+                last,
+            } => self.skip(at, (epoch, vdl), (pg, upto, last), outs),
+            ToNode::Release {
+                epoch,
+                vdl,
+                upto,
+                histories,
+            } => return self.release(id, (epoch, vdl), upto, histories),
             ToNode::Confirm { read } => {
                 let node = self.nodes.get(&id)?;
                 let epoch = node.promised;
@@ -215,3 +244,59 @@ impl Host {
 
 /// The node that a message is for, and who gets the answer.
 type At = (NodeId, Caller);
+
+#[cfg(test)]
+mod tests {
+    use aurora_page::VolumeId;
+    use aurora_proto::{ClusterId, NewCluster, NodeInfo};
+    use aurora_redo::PgId;
+    use aurora_store::MemDisk;
+
+    use super::*;
+    use crate::directory::Directory;
+    use crate::wire::Identity;
+
+    /// After a backtrack to an abandoned timeline, an install tells a node what it has of that timeline. An empty
+    /// successor of that node believed it, and served pages that it did not have.
+    #[test]
+    fn a_rebuilt_node_does_not_recall_what_its_predecessor_had() {
+        let node = |id| NodeInfo {
+            id: NodeId(id),
+            az: format!("az{}", id / 2),
+            path: format!("n{id}"),
+            device: 1,
+            incarnation: 2,
+        };
+        let manifest = Manifest::create(NewCluster {
+            cluster: ClusterId(1),
+            origin: VolumeId(1),
+            region: "local".into(),
+            page_bytes: 32 << 10,
+            segment_pages: 64,
+            window: 100,
+            nodes: (0..6).map(node).collect(),
+            config: BTreeMap::new(),
+            created_us: 0,
+        });
+        let (id, pg) = (NodeId(0), PgId(0));
+        let scl_after_install_for = |incarnation| {
+            let directory = Directory::new(Arc::new(MemDisk::new()), "/node".into());
+            let mut host = directory
+                .create(Identity::of(&manifest, id).unwrap(), &manifest)
+                .unwrap();
+            let install = ToNode::Install {
+                epoch: manifest.epoch + 1,
+                history: manifest
+                    .history
+                    .branch(Lsn(50), manifest.origin, manifest.window)
+                    .into(),
+                incarnation,
+                recalled: Lsn(50),
+                pgs: vec![pg],
+            };
+            host.handle(id, Caller::default(), install);
+            host.nodes[&id].scl(pg)
+        };
+        assert_eq!([1, 2].map(scl_after_install_for), [Lsn::NONE, Lsn(50)]);
+    }
+}

@@ -53,12 +53,12 @@ impl Host {
         }))
     }
 
-    /// Whether a node may answer a read of a group [21].
+    /// Whether a node may answer a read of a group [21]. A log-only node never may.
     fn serves_group(&self, id: NodeId, pg: PgId, (epoch, need): (u64, Lsn)) -> bool {
         self.nodes.get(&id).is_some_and(|node| {
             let is_complete = node.scl(pg) >= need;
             inject_bug!(IncompleteCopyServes => let is_complete = true);
-            is_complete && node.installed == epoch
+            is_complete && node.installed == epoch && !self.tails.contains(id)
         })
     }
 

@@ -10,24 +10,18 @@
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId, inject_bug};
-use aurora_proto::{Answer, Ask, Copy, Gap, Job, NodeId, Summary, gossip};
+use aurora_proto::{Answer, Ask, Copy, CopyState, Gap, Job, NodeId, Summary, gossip};
 use aurora_redo::{PgBatch, PgId, Record};
 use aurora_store::{LogEntry, NodeStore, StoreError};
 
 use crate::host::log::{Accepted, Waiting, ticket};
-use crate::host::{At, Host, HostConfig};
+use crate::host::log_only::kept_from;
+use crate::host::{At, Host, HostConfig, Task};
 use crate::message::{Caller, Out, Pages, ToNode};
 use crate::node::{Filling, fresh_part};
 
-/// What a part of a transfer led to.
-enum Stored {
-    /// It was the last one.
-    All,
-    /// Another part is needed.
-    Partly(Filling),
-    /// It cannot be used now.
-    Nothing,
-}
+/// The node that sends a transfer, and the message that asks it for the part of a range that begins at a page.
+type Source<'a> = (NodeId, &'a dyn Fn(Gap, Option<PageId>) -> ToNode);
 
 impl Host {
     /// What a copy can tell its peers. A copy that is being recovered tells nothing.
@@ -47,6 +41,16 @@ impl Host {
         if self.tails.contains(id) || self.tails.contains(peer.node) {
             asks.retain(|ask| ask.gap.after >= peer.floor);
         }
+        let position = (
+            node.scl(peer.pg),
+            node.filling.get(&peer.pg).map(|it| it.next),
+        );
+        let Some(first) = asks.first() else { return };
+        let asking = node.asking.entry(peer.pg).or_default();
+        if !asking.is_due(position) {
+            return;
+        }
+        asking.begin(first.gap.upto);
         outs.extend(asks.into_iter().map(|ask| Out::Peer {
             to: peer.node,
             from,
@@ -58,49 +62,60 @@ impl Host {
         }));
     }
 
+    /// The read is a task, so that a peer that catches up does not delay this node's acknowledgements.
     pub(super) fn on_ask(
         &self,
         (id, from): At,
         asker: NodeId,
         (ask, resume): (Ask, Option<PageId>),
-        outs: &mut Vec<Out>,
-    ) {
-        let source = self.source(id, ask.pg, ask.epoch);
-        let Some((store, copy)) = source.filter(|(_, copy)| copy.is_open()) else {
-            return;
-        };
+    ) -> Option<Task> {
+        let (_, copy) = self
+            .source(id, ask.pg, ask.epoch)
+            .filter(|(_, copy)| copy.is_open())?;
         let vouched = copy.vouches(&ask.gap);
-        let Some(upto) = vouched.filter(|upto| resume.is_none() || *upto == ask.gap.upto) else {
-            return;
-        };
+        let upto = vouched.filter(|upto| resume.is_none() || *upto == ask.gap.upto)?;
         let by_pages = resume.is_some() || ask.gap.after < self.records_from(id, ask.pg);
         if by_pages && (self.tails.contains(id) || self.tails.contains(asker)) {
-            return;
+            return None;
         }
-        let (gap, state) = (Gap { upto, ..ask.gap }, copy.state());
-        let answer = |(records, upto): (Vec<Record>, Lsn), bytes: u64| {
-            let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
-            gossip::answer(&ask, &state.history, state.vdl_hint, records, upto, bytes)
-        };
-        let message = match by_pages {
-            false => read_records(store, copy, gap, self.config.give_bytes)
-                .map(|read| ToNode::Answer(answer(read, self.config.give_bytes))),
-            true => read_pages(store, copy, (gap, resume), &self.config).map(|(pages, records)| {
-                ToNode::Hydrate {
-                    source: id,
-                    answer: answer((records, upto), u64::MAX),
-                    pages,
-                }
-            }),
-        };
-        outs.push(to_peer((id, from), asker, message));
+        let (gap, state) = (Gap { upto, ..ask.gap }, copy.state().clone());
+        let (store, config, is_tail) = (
+            self.nodes.get(&id)?.store.clone()?,
+            self.config,
+            self.is_tail(id),
+        );
+        Some(Box::new(move || {
+            let answer = |(records, upto): (Vec<Record>, Lsn), bytes: u64| {
+                let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
+                gossip::answer(&ask, &state.history, state.vdl_hint, records, upto, bytes)
+            };
+            let message =
+                match by_pages {
+                    false => read_records(&store, &state, gap, config.give_bytes)
+                        .map(|read| ToNode::Answer(id, answer(read, config.give_bytes))),
+                    true => read_pages(&store, &state, (gap, resume), &config).map(
+                        |(pages, records)| ToNode::Hydrate {
+                            source: id,
+                            answer: answer((records, upto), u64::MAX),
+                            pages,
+                        },
+                    ),
+                };
+            // The store says what it gives up before it does so, and it may have done that during the read.
+            let lacks_records =
+                !by_pages && gap.after < kept_from(&store, is_tail.then_some(&state));
+            match lacks_records || store.has_left(ask.pg) {
+                true => Vec::new(),
+                false => vec![to_peer((id, from), asker, message)],
+            }
+        }))
     }
 
     pub(super) fn on_answer(
         &mut self,
         (id, from): At,
-        answer: Answer,
-        pages: Option<(NodeId, &Pages)>,
+        (source, answer): (NodeId, Answer),
+        pages: Option<&Pages>,
         outs: &mut Vec<Out>,
     ) {
         let (pg, epoch) = (answer.batch.pg, answer.batch.epoch);
@@ -109,25 +124,39 @@ impl Host {
             upto: answer.complete_to,
         };
         let target = self.source(id, pg, epoch);
-        if target.is_none_or(|(_, copy)| copy.scl() >= gap.upto) {
+        // A peer with an old manifest may not know that this node is log-only.
+        let takes_no_pages = pages.is_some() && self.tails.contains(id);
+        if takes_no_pages || target.is_none_or(|(_, copy)| copy.scl() >= gap.upto) {
             return;
         }
-        let part = (&answer.batch, pages.map(|(_, pages)| pages));
-        match (self.store_part((id, from), None, gap, part, outs), pages) {
-            (Stored::All, _) => {}
-            (Stored::Partly(Filling { gap, next, .. }), Some((source, _))) => {
-                let message = ToNode::Ask {
-                    asker: id,
-                    ask: Ask { pg, epoch, gap },
-                    resume: Some(next),
-                };
-                return outs.push(to_peer((id, from), source, Ok(message)));
-            }
-            _ => return,
+        let ask = |gap, resume| ToNode::Ask {
+            asker: id,
+            ask: Ask { pg, epoch, gap },
+            resume,
+        };
+        if !self.store_part(
+            (id, from),
+            (source, &ask),
+            gap,
+            (&answer.batch, pages),
+            outs,
+        ) {
+            return;
         }
         let Some(node) = self.nodes.get_mut(&id) else {
             return;
         };
+        let rest = node.asking.get_mut(&pg).and_then(|it| it.rest(gap.upto));
+        let rest = rest.map(|upto| {
+            ask(
+                Gap {
+                    after: gap.upto,
+                    upto,
+                },
+                None,
+            )
+        });
+        outs.extend(rest.map(|it| to_peer((id, from), source, Ok(it))));
         match node.copy(pg).receive(&answer.batch) {
             Ok(accepted) => self.complete((id, None), gap, Arc::new(answer.batch), &accepted),
             Err(refuse) => outs.push(Out::Note(format!("{id} refuses an answer: {refuse}"))),
@@ -159,9 +188,9 @@ impl Host {
             return outs.push(Out::Note(note));
         }
         let read = match job.pages {
-            true => read_pages(store, copy, (gap, resume), &self.config)
+            true => read_pages(store, copy.state(), (gap, resume), &self.config)
                 .map(|(pages, records)| (pages, records, job.upto)),
-            false => read_job(store, copy, gap, self.config.part_bytes)
+            false => read_job(store, copy.state(), gap, self.config.part_bytes)
                 .map(|(records, upto)| (Pages::default(), records, upto)),
         };
         let message = read.map(|(pages, records, upto)| ToNode::Replicate {
@@ -189,18 +218,13 @@ impl Host {
             upto: job.upto,
         };
         let part = (&*batch, job.pages.then_some(pages));
-        match self.store_part((id, from), Some(job.from), gap, part, outs) {
-            Stored::All => {}
-            Stored::Partly(Filling { epoch, gap, next }) => {
-                let Gap { after, upto } = gap;
-                let message = ToNode::Give {
-                    job: Job { after, upto, ..job },
-                    epoch,
-                    resume: Some(next),
-                };
-                return outs.push(to_peer((id, from), job.from, Ok(message)));
-            }
-            Stored::Nothing => return,
+        let give = |Gap { after, upto }, resume| ToNode::Give {
+            job: Job { after, upto, ..job },
+            epoch: batch.epoch,
+            resume,
+        };
+        if !self.store_part((id, from), (job.from, &give), gap, part, outs) {
+            return;
         }
         let node = self.nodes.get_mut(&id);
         let Some(Ok(accepted)) = node.map(|node| node.copy(job.pg).receive_fenced(&batch)) else {
@@ -222,51 +246,58 @@ impl Host {
         (copy.state().epoch == epoch).then_some((node.store.as_deref()?, copy))
     }
 
-    /// Stores the pages of a part, if it is the one that the transfer needs next and its blobs are here.
+    /// Stores the pages of a part, if it is the one that the transfer needs next and its blobs are here. It asks for
+    /// the next part, or returns true after the last.
     fn store_part(
         &mut self,
         (id, from): At,
-        giver: Option<NodeId>,
+        (source, request): Source<'_>,
         gap: Gap,
         (batch, pages): (&PgBatch, Option<&Pages>),
         outs: &mut Vec<Out>,
-    ) -> Stored {
+    ) -> bool {
         let (pg, epoch) = (batch.pg, batch.epoch);
+        let go_on = |it: Filling| to_peer((id, from), source, Ok(request(it.gap, Some(it.next))));
         // Records from another peer may have filled the range of a transfer meanwhile.
         let begun = self.nodes.get(&id).and_then(|node| {
             let is_needed = |it: &&Filling| it.epoch == epoch && it.gap.upto > node.scl(pg);
             node.filling.get(&pg).filter(is_needed).copied()
         });
         match (pages.map(|pages| (pages.resume, pages.next())), begun) {
-            // Every round of gossip offers the first part again, which resumes a transfer that has stalled.
-            (Some((None, Some(_))), Some(begun)) => return Stored::Partly(begun),
+            // A repeated request brings the first part again, which resumes a transfer that has stalled.
+            (Some((None, Some(_))), Some(begun)) => {
+                outs.push(go_on(begun));
+                return false;
+            }
             (Some((Some(next), _)), _) if begun != Some(Filling { epoch, gap, next }) => {
-                return Stored::Nothing;
+                return false;
             }
             _ => {}
         }
         let exports = pages.map_or(&[][..], |pages| &pages.exports[..]);
         let needs_blobs = true;
         inject_bug!(GossipWithoutBlob => let needs_blobs = false);
-        if needs_blobs && !self.has_blobs((id, from), giver, (batch, exports), outs) {
-            return Stored::Nothing;
+        let again = (source, request(gap, pages.and_then(|it| it.resume)));
+        if needs_blobs && !self.has_blobs((id, from), Some(again), (batch, exports), outs) {
+            return false;
         }
         let Some((node, pages)) = self.nodes.get_mut(&id).zip(pages) else {
-            return Stored::All;
+            return true;
         };
         let import =
             |store: &NodeStore| exports.iter().try_for_each(|it| store.import(it).map(drop));
         if let Some(Err(error)) = node.store.as_deref().map(import) {
             outs.push(Out::Failed(error.to_string()));
-            return Stored::Nothing;
+            return false;
         }
         let Some(next) = pages.next() else {
             node.filling.remove(&pg);
-            return Stored::All;
+            return true;
         };
         let filling = Filling { epoch, gap, next };
         node.filling.insert(pg, filling);
-        Stored::Partly(filling)
+        outs.push(go_on(filling));
+        false
     }
 
     /// Queues the records that end a transfer. Once they are on disk, the copy has all of the range.
@@ -300,11 +331,11 @@ fn to_peer((id, from): At, to: NodeId, message: Result<ToNode, StoreError>) -> O
 /// The first records of a range that are on the copy's timeline, and the LSN up to which none is left out.
 fn read_records(
     store: &NodeStore,
-    copy: &Copy,
+    state: &CopyState,
     gap: Gap,
     bytes: u64,
 ) -> Result<(Vec<Record>, Lsn), StoreError> {
-    let (state, mut records, mut upto) = (copy.state(), Vec::new(), gap.after);
+    let (mut records, mut upto) = (Vec::new(), gap.after);
     while records.is_empty() && upto < gap.upto {
         records = store.records(state.pg, upto, gap.upto, bytes)?;
         upto = records.last().map_or(gap.upto, |last| last.lsn);
@@ -316,23 +347,22 @@ fn read_records(
 /// The same for a job. It reaches the end of the range if no record follows, because the range may end between two.
 fn read_job(
     store: &NodeStore,
-    copy: &Copy,
+    state: &CopyState,
     gap: Gap,
     bytes: u64,
 ) -> Result<(Vec<Record>, Lsn), StoreError> {
-    let (records, after) = read_records(store, copy, gap, bytes)?;
-    let (more, _) = read_records(store, copy, Gap { after, ..gap }, 1)?;
+    let (records, after) = read_records(store, state, gap, bytes)?;
+    let (more, _) = read_records(store, state, Gap { after, ..gap }, 1)?;
     Ok((records, if more.is_empty() { gap.upto } else { after }))
 }
 
 /// One part of a group's pages, and with the last part the records whose links the receiver needs.
 fn read_pages(
     store: &NodeStore,
-    copy: &Copy,
+    state: &CopyState,
     (gap, resume): (Gap, Option<PageId>),
     config: &HostConfig,
 ) -> Result<(Pages, Vec<Record>), StoreError> {
-    let state = copy.state();
     let first = u64::from(state.pg.0) * config.segment_pages;
     let last = PageId(first + config.segment_pages - 1);
     let (mut exports, mut bytes) = (Vec::new(), 0);
@@ -349,7 +379,7 @@ fn read_pages(
     };
     let records = match next {
         Some(_) => Vec::new(),
-        None => read_records(store, copy, Gap { after, ..gap }, u64::MAX)?.0,
+        None => read_records(store, state, Gap { after, ..gap }, u64::MAX)?.0,
     };
     let exports = Arc::new(exports);
     Ok((Pages { resume, exports }, records))

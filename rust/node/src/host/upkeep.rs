@@ -11,13 +11,28 @@ use parking_lot::Mutex;
 use crate::host::{Host, HostError};
 use crate::node::Node;
 
+/// The place of a write of the copies' states among all such writes of a host.
+#[derive(Debug)]
+pub(super) struct Turn {
+    number: u64,
+    newest_written: Arc<Mutex<u64>>,
+}
+
+impl Turn {
+    /// Runs `write`, unless later states are on disk. It must not replace those.
+    pub(super) fn take<T>(&self, write: impl FnOnce() -> T) -> Option<T> {
+        let mut newest_written = self.newest_written.lock();
+        *newest_written = self.number.max(*newest_written);
+        (*newest_written == self.number).then(write)
+    }
+}
+
 /// What the nodes of a host had in memory at one position of the WAL.
 #[derive(Debug)]
 pub struct Checkpoint {
     log: Arc<WalSet>,
     position: Position,
-    number: u64,
-    newest_written: Arc<Mutex<u64>>,
+    turn: Turn,
     nodes: Vec<FrozenNode>,
 }
 
@@ -29,14 +44,13 @@ struct FrozenNode {
 }
 
 impl Checkpoint {
-    /// Writes the records to layers, then the states of the copies, and then trims the WAL.
+    /// Writes the records to layers, then the states of the copies, and then trims the WAL. If later states are on disk
+    /// already, it leaves all that to a later checkpoint.
     pub fn write(self) -> Result<(), HostError> {
-        let mut newest_written = self.newest_written.lock();
-        // A later checkpoint covers this one, whose states must not replace its own.
-        if *newest_written > self.number {
-            return Ok(());
-        }
-        *newest_written = self.number;
+        self.turn.take(|| self.write_in_turn()).unwrap_or(Ok(()))
+    }
+
+    fn write_in_turn(&self) -> Result<(), HostError> {
         inject_bug!(TrimBeforeFlush => return Ok(self.log.trim(self.position)?));
         for node in &self.nodes {
             let flush = Flush {
@@ -57,10 +71,18 @@ impl Checkpoint {
 }
 
 impl Host {
+    pub(super) fn next_turn(&mut self) -> Turn {
+        self.turns += 1;
+        Turn {
+            number: self.turns,
+            newest_written: Arc::clone(&self.newest_written),
+        }
+    }
+
     /// Freezes what the nodes have in memory. No sync may be under way.
     pub fn checkpoint(&mut self) -> Option<Checkpoint> {
         let log = self.log.clone()?;
-        self.checkpoints += 1;
+        let turn = self.next_turn();
         let freeze = |node: &Node| {
             let store = node.store.clone().filter(|store| store.is_alive())?;
             Some(FrozenNode {
@@ -71,8 +93,7 @@ impl Host {
         };
         Some(Checkpoint {
             position: log.position(),
-            number: self.checkpoints,
-            newest_written: Arc::clone(&self.newest_written),
+            turn,
             nodes: self.nodes.values().filter_map(freeze).collect(),
             log,
         })

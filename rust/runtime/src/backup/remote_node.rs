@@ -50,7 +50,11 @@ pub(super) fn covers(
         .collect();
     drop(writer);
     let mut routes = remote.client.members().1.to_vec();
-    routes.retain(|it| responsive.contains(it.identity.node));
+    routes.retain(|it| {
+        responsive
+            .difference(manifest.tails())
+            .contains(it.identity.node)
+    });
     routes.sort_by_key(|route| route.endpoint.is_corrupt());
     let holds = |route: &Route, pg: PgId| manifest.pgs[pg.0 as usize].holds(route.identity.node);
     let has = |route: &Route, (pg, need): (PgId, Lsn)| {

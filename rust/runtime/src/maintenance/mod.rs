@@ -192,7 +192,8 @@ impl Maintenance {
         }
         self.timeline.check_clock();
         self.repair.rebuild_lost(false);
-        let adjusted = self.repair.adjust_quorum();
+        let away = self.repair.away_for(self.storage.options.narrow_after);
+        let adjusted = self.repair.adjust_quorum(away);
         let rebalanced = adjusted.and_then(|()| self.repair.rebalance());
         self.storage.note_failure(rebalanced);
         let mute = self.volume.mute();
@@ -386,7 +387,7 @@ mod tests {
         let complete = parts.volume.pgcl(group);
         let job = parts
             .repair
-            .whole_group(&node, group, complete, Lsn(complete.0 + 1000));
+            .whole_group(&node, group, Lsn(complete.0 + 1000));
         assert_eq!(job.map(|job| (job.upto, job.pages)), Some((complete, true)));
     }
 

@@ -1,11 +1,16 @@
 //! The maintenance round of a distributed cluster. The nodes flush, compact and fill their copies themselves.
 
+use std::slice::from_ref;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
+
+use aurora_coordinator::{Rebuilder, rebuild};
+use aurora_proto::{NodeInfo, NodeSet};
 
 use crate::error::Error;
 use crate::maintenance::{Maintenance, Turn, UPKEEP_EVERY};
 use crate::remote::Remote;
+use crate::remote::placement::Spare;
 use crate::remote::rebuild::NodeChange;
 
 impl Maintenance {
@@ -25,6 +30,9 @@ impl Maintenance {
                     .note(what, &self.volume.path_of(node), None, None);
             }
         }
+        if self.storage.has_tails() {
+            remote.trim_tails(&self.volume, self.is_loading());
+        }
         let lacks_etcd = !remote.etcd_answers();
         if std::mem::replace(&mut turn.lacks_etcd, lacks_etcd) != lacks_etcd {
             let what = if lacks_etcd {
@@ -38,6 +46,11 @@ impl Maintenance {
         if !lacks_etcd {
             self.storage.note_failure(self.storage.grow_ahead());
             self.storage.note_failure(self.change_nodes(remote, turn));
+            // No copy moves while a zone is out, and on more than six nodes the zone may need moves to return.
+            let is_spread = self.storage.meta.lock().manifest.is_spread();
+            let away = turn.absences.at_least(self.storage.options.narrow_after);
+            let away = if is_spread { NodeSet::EMPTY } else { away };
+            self.storage.note_failure(self.repair.adjust_quorum(away));
             let absent = || {
                 (
                     remote.wiped(),
@@ -71,17 +84,73 @@ impl Maintenance {
                 .store(true, Ordering::Relaxed);
             return Ok(());
         }
-        let Some(NodeChange { node, what, detail }) =
-            remote.next_change(volume, &turn.absences, options)?
-        else {
-            return Ok(());
-        };
-        let next = self
-            .storage
-            .edit(|it| Ok(it.renewed(std::slice::from_ref(&node))))?;
+        for change in remote.node_changes(volume, &turn.absences, options) {
+            match change {
+                NodeChange::Moved(node) => {
+                    let was = manifest.node(node.id).map_or("", |info| &info.path);
+                    self.record_nodes(remote, from_ref(&node))?;
+                    self.storage
+                        .note_event("node moved", &node.path, format!("it was at {was}"));
+                }
+                NodeChange::Replaced(spare, node, why) => {
+                    let mut on_spare = OnSpare {
+                        maintenance: self,
+                        remote,
+                        spare,
+                        why,
+                        has_joined: false,
+                    };
+                    rebuild(&mut on_spare, &[node])?;
+                    if !on_spare.has_joined {
+                        continue;
+                    }
+                }
+            }
+            break;
+        }
+        Ok(())
+    }
+
+    fn record_nodes(&self, remote: &Remote, nodes: &[NodeInfo]) -> Result<(), Error> {
+        let next = self.storage.edit(|it| Ok(it.renewed(nodes)))?;
         *self.volume.members.write() = next.nodes.clone().into();
         remote.adopt(&next);
-        self.storage.note_event(what, &node.path, detail);
         Ok(())
+    }
+}
+
+/// The rebuild of a node on a spare. The manifest is not locked while the spare is erased, because statements need it.
+struct OnSpare<'a> {
+    maintenance: &'a Maintenance,
+    remote: &'a Remote,
+    spare: Spare,
+    why: String,
+    has_joined: bool,
+}
+
+impl Rebuilder for OnSpare<'_> {
+    /// Its address.
+    type Node = String;
+    type Error = Error;
+
+    fn forget(&mut self, nodes: NodeSet) -> bool {
+        self.remote.retire(&self.maintenance.volume, nodes)
+    }
+
+    fn create(&mut self, info: &NodeInfo) -> Result<String, Error> {
+        let manifest = self.maintenance.storage.manifest().renewed(from_ref(info));
+        self.remote.assign(&manifest, from_ref(&self.spare))?;
+        Ok(info.path.clone())
+    }
+
+    fn record(&mut self, nodes: &[NodeInfo]) -> Result<(), Error> {
+        self.maintenance.record_nodes(self.remote, nodes)
+    }
+
+    fn join(&mut self, address: String) {
+        self.maintenance
+            .storage
+            .note_event("node replaced", &address, &self.why);
+        self.has_joined = true;
     }
 }

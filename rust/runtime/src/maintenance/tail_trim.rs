@@ -6,9 +6,9 @@
 //!   give up the layers of the tails that end there, after their states say that nothing of them is needed to open again
 //! ```
 
+use aurora_coordinator::release_point;
 use aurora_page::Lsn;
 use aurora_proto::{NodeId, Volume};
-use aurora_redo::PgId;
 
 use crate::maintenance::Maintenance;
 
@@ -24,11 +24,7 @@ impl Maintenance {
         let histories = self.storage.roots().histories;
         // Asked after that: a load whose first references are below has ended since, or is seen. One whose blob were gone would have all
         // commits wait until it is back.
-        if self
-            .instances
-            .serve(|engine| Ok(engine.is_loading()))
-            .unwrap_or(true)
-        {
+        if self.is_loading() {
             return;
         }
         tails.retain(|node| node.store.holds_upto(upto));
@@ -45,33 +41,28 @@ impl Maintenance {
         }
     }
 
-    /// Up to where all full members have everything that counts in some History. Nothing where one of them is lost or not filled yet.
+    /// Whether a bulk load may be under way.
+    pub(super) fn is_loading(&self) -> bool {
+        let is_loading = self.instances.serve(|engine| Ok(engine.is_loading()));
+        is_loading.unwrap_or(true)
+    }
+
+    /// See [`release_point`]. It is none while a full member does not take part.
     fn at_all_full(&self) -> Lsn {
-        // First: whatever is durable by now lies at or below the PGCLs that are asked for after it.
-        let vdl = self.volume.vdl();
-        let (full, known) = {
-            let meta = self.storage.meta.lock();
-            (meta.manifest.full(), meta.manifest.full_know())
-        };
+        let (vdl, meta) = (self.volume.vdl(), self.storage.meta.lock());
         let here = |id: NodeId| self.volume.node(id).filter(|node| node.acknowledges());
-        let Some(full) = full.iter().map(here).collect::<Option<Vec<_>>>() else {
+        if !meta.manifest.full().iter().all(|id| here(id).is_some()) {
             return Lsn::NONE;
-        };
-        let groups = (0..self.volume.segments() as u32).map(PgId);
-        let at_all = |pg: PgId| {
-            let complete = self.volume.pgcl(pg);
-            let scls = full.iter().filter_map(|node| node.scl(pg));
-            // A group in which nobody writes ends far below what the others have.
-            let behind = scls.filter(|scl| *scl < complete).min();
-            behind.unwrap_or(Lsn::MAX)
-        };
-        groups.map(at_all).fold(vdl.min(known), Lsn::min)
+        }
+        let scl = |pg, id| here(id).and_then(|node| node.scl(pg)).unwrap_or_default();
+        release_point(&meta.manifest, vdl, |pg| self.volume.pgcl(pg), scl)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use aurora_proto::Job;
+    use aurora_redo::PgId;
 
     use super::*;
     use crate::cluster::Parts;

@@ -1,6 +1,6 @@
 //! Chooses the members of a protection group: all six nodes, or those that `control::placement` picks.
 
-use aurora_control::placement::place_next;
+use aurora_control::nodes::next_members;
 use aurora_control::{Placement, PlacementError};
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
 use aurora_redo::PgId;
@@ -24,20 +24,9 @@ pub(crate) fn placed(mut manifest: Manifest, groups: usize) -> Result<Manifest, 
     Ok(manifest.spread())
 }
 
-/// The members of the next group. Where that is possible they are nodes that are there; a zone that is out is so for the new group, too.
+/// See [`next_members`].
 pub(crate) fn of_next(manifest: &Manifest, gone: NodeSet) -> Result<Membership, Error> {
-    if !manifest.is_spread() {
-        return Ok(manifest.next_members());
-    }
-    let members = place_next(manifest, gone).map_err(unplaced)?;
-    let out = manifest.out().intersection(members.nodes());
-    if out.is_empty() {
-        return Ok(members);
-    }
-    let narrow = members.without_zone(out);
-    narrow.map_err(|error| Error::Corrupt {
-        detail: error.to_string(),
-    })
+    next_members(manifest, gone).map_err(unplaced)
 }
 
 /// The groups of which a node is a member.

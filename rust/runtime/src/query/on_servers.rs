@@ -439,8 +439,11 @@ impl Query {
             at,
             changes: &volume.changes,
             locate: &|pg| {
-                let writer = volume.writer.lock();
-                (writer.recipients(pg), read_point(&writer, pg, at).0.need)
+                let (tails, writer) = (volume.tails(), volume.writer.lock());
+                (
+                    writer.recipients(pg).difference(tails),
+                    read_point(&writer, pg, at).0.need,
+                )
             },
             slow: all.difference(remote.responsive()),
             spill: &|job| Spill::new(&self.storage, job),

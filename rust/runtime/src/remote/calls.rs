@@ -115,7 +115,7 @@ impl Remote {
         let router = &self.client.router;
         loop {
             let (point, complete) = read_point(&volume.writer.lock(), pg, at);
-            let complete = complete.difference(volume.lost());
+            let complete = complete.difference(volume.lost().union(volume.tails()));
             call.check(volume, !complete.is_empty(), || volume.unreadable(at))?;
             let next = read.next(&mut router.lock(), complete, call.now_us());
             let patience = match next {
@@ -163,7 +163,9 @@ impl Remote {
         let mut search = CommitSearch::new(query, history.clone().into(), &volume.writer.lock());
         while !search.is_done() {
             let (request, nodes) = search.request(&volume.writer.lock(), read);
-            let nodes = nodes.intersection(informed).difference(volume.lost());
+            let nodes = nodes
+                .intersection(informed)
+                .difference(volume.lost().union(volume.tails()));
             call.check(volume, !nodes.is_empty(), || {
                 volume.unreadable(volume.vdl())
             })?;

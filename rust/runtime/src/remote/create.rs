@@ -85,6 +85,8 @@ impl Remote {
         self.assign(&manifest, &spares)?;
         if let Some(Files { seed, stream }) = files {
             let nodes = self.routes_of(&manifest);
+            let mut full = nodes.clone();
+            full.retain(|it| !manifest.tails().contains(it.identity.node));
             stream(&|file, offset, bytes| {
                 let bytes = Bytes(bytes.to_vec());
                 let put = Work::Put {
@@ -92,7 +94,7 @@ impl Remote {
                     offset,
                     bytes,
                 };
-                Ok(self.work_at_all::<()>(&nodes, &put).map(drop)?)
+                Ok(self.work_at_all::<()>(&full, &put).map(drop)?)
             })?;
             self.work_at_all::<()>(&nodes, &Work::Adopt(seed))?;
         }

@@ -7,13 +7,12 @@ use aurora_net::LinkFault;
 use aurora_proto::{NodeId, NodeSet};
 
 use crate::node::gate::DiskFault;
-use crate::remote::Remote;
-use crate::remote::work::{Lane, Work};
+use crate::remote::work::Work;
+use crate::remote::{Remote, TICK};
+use crate::volume::remote::RemoteNodes;
 
 /// A server ends a disk fault that was not renewed for this long, so that it does not outlive its writer.
 pub(crate) const DISK_FAULT_LASTS: Duration = Duration::from_secs(3);
-/// How long a change of the faults waits for the servers to confirm it.
-const CONFIRM_WITHIN: Duration = Duration::from_secs(1);
 
 /// The faults that are on.
 #[derive(Default)]
@@ -42,7 +41,12 @@ impl Remote {
         };
         drop(faults);
         self.with_roster(|roster| self.route(roster));
-        self.send_disk_faults(changed, CONFIRM_WITHIN);
+        // It waits for the servers that answer at all, however slow they are.
+        let (mut unconfirmed, begun): (NodeSet, _) = (changed, Instant::now());
+        while !unconfirmed.is_empty() && begun.elapsed() < self.silent_after && !self.is_closing() {
+            let confirmed = self.send_disk_faults(unconfirmed, TICK * 5);
+            unconfirmed = unconfirmed.difference(confirmed.union(self.mute()));
+        }
     }
 
     pub(super) fn renew_disk_faults(&self) {
@@ -50,8 +54,9 @@ impl Remote {
         self.send_disk_faults(nodes, Duration::ZERO);
     }
 
-    fn send_disk_faults(&self, nodes: NodeSet, patience: Duration) {
-        let (mut exchange, begun, mut awaited) = (self.client.exchange(), Instant::now(), 0);
+    /// Returns the nodes that have confirmed their faults within `patience`.
+    fn send_disk_faults(&self, nodes: NodeSet, patience: Duration) -> NodeSet {
+        let (mut exchange, begun) = (self.client.exchange(), Instant::now());
         let members = self.client.members().1;
         for route in members.iter().filter(|it| nodes.contains(it.identity.node)) {
             let faults = self.faults.lock();
@@ -60,17 +65,16 @@ impl Remote {
                 fault: faults.disks.get(&route.identity.node).copied(),
             };
             drop(faults);
-            if let Some(work) = work.encode().ok().filter(|_| route.is_up(Lane::Bulk)) {
-                exchange.send(route, work, ());
-                awaited += 1;
+            if let Ok(work) = work.encode() {
+                exchange.send(route, work, route.identity.node);
             }
         }
-        while awaited > 0
-            && exchange
-                .next(patience.saturating_sub(begun.elapsed()))
-                .is_some()
+        let mut confirmed = NodeSet::EMPTY;
+        while confirmed != nodes
+            && let Some((node, _)) = exchange.next(patience.saturating_sub(begun.elapsed()))
         {
-            awaited -= 1;
+            confirmed.insert(node);
         }
+        confirmed
     }
 }

@@ -19,6 +19,7 @@
 //! | `recover` | recovery |
 //! | `rebuild` | replacing lost nodes beside the writer |
 //! | `moves` | adding nodes, and the writer's part in moving a copy |
+//! | `tails` | trimming log-only nodes |
 //! | `registry` | the writer's lease and the list of servers, in etcd |
 //!
 //! Lock order: `phase`, then the volume's writer. The other locks are leaves.
@@ -31,11 +32,12 @@ pub(crate) mod drop;
 mod endpoint;
 pub(crate) mod faults;
 mod moves;
-mod placement;
+pub(crate) mod placement;
 pub(crate) mod reader;
 pub(crate) mod rebuild;
 mod recover;
 pub(crate) mod registry;
+mod tails;
 pub(crate) mod work;
 mod writing;
 
@@ -46,8 +48,9 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::thread::Builder;
 use std::time::Duration;
 
-use aurora_coordinator::{Opener, Roster};
+use aurora_coordinator::{Opener, Roster, TailTrim};
 use aurora_net::{Claim, ClusterUrl, Dialer, Etcd, Inlet, Tls};
+use aurora_page::Lsn;
 use aurora_store::Disk;
 use parking_lot::{Condvar, Mutex, RwLock};
 
@@ -89,10 +92,13 @@ pub(crate) struct Remote {
     pub(crate) client: NodeClient,
     pub(crate) couriers: Couriers,
     faults: Mutex<Injected>,
+    tail_trim: Mutex<TailTrim>,
     phase: Mutex<Phase>,
     /// Signalled when a report or an answer has changed what a waiter for `phase` sees.
     changed: Condvar,
     volume: OnceLock<Weak<EmbeddedVolume>>,
+    /// The PGCL of each group at the heartbeat before the last one.
+    recent_pgcls: Mutex<Vec<Lsn>>,
     is_closed: AtomicBool,
 }
 
@@ -136,9 +142,11 @@ impl Remote {
             client: NodeClient::default(),
             couriers: Couriers::default(),
             faults: Mutex::default(),
+            tail_trim: Mutex::default(),
             phase: Mutex::new(Phase::Idle),
             changed: Condvar::new(),
             volume: OnceLock::new(),
+            recent_pgcls: Mutex::default(),
             is_closed: AtomicBool::new(false),
         });
         remote.start().inspect_err(|_| remote.close())?;

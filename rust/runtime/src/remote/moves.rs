@@ -1,5 +1,6 @@
 //! Adds nodes, and prepares them for the copies that move to them. `repair::rebalance` makes the moves.
 
+use aurora_control::nodes::with_node;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
 use aurora_redo::PgId;
@@ -46,8 +47,7 @@ impl Remote {
             device: id.0.into(),
             incarnation: 0,
         });
-        let nodes = manifest.nodes.iter().cloned().chain([info]).collect();
-        let next = manifest.with_nodes(nodes).spread();
+        let next = with_node(manifest, info);
         self.assign(&next, std::slice::from_ref(spare))?;
         Ok(next)
     }

@@ -24,7 +24,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// A server that may be erased to become a node.
 #[derive(Clone)]
-pub(super) struct Spare {
+pub(crate) struct Spare {
     pub(super) endpoint: Arc<Endpoint>,
     pub(super) report: Report,
 }
@@ -81,7 +81,7 @@ impl Remote {
     }
 
     /// Makes servers the nodes that `manifest` names at their addresses, and waits until they are.
-    pub(super) fn assign(&self, manifest: &Manifest, spares: &[Spare]) -> Result<(), Error> {
+    pub(crate) fn assign(&self, manifest: &Manifest, spares: &[Spare]) -> Result<(), Error> {
         let (shared, mut routes) = (Arc::new(manifest.clone()), Vec::new());
         for Spare { endpoint, report } in spares {
             let info = manifest

@@ -29,7 +29,7 @@ pub(crate) struct VolumeMap {
     pub(crate) history: History,
     /// The nodes that answer, with their addresses.
     nodes: Vec<(Identity, String)>,
-    /// The members of each group, and its last record so far.
+    /// The full copies of each group, and its last record so far.
     pub(crate) groups: Vec<(NodeSet, Lsn)>,
 }
 
@@ -42,7 +42,13 @@ impl Remote {
         let (members, heard) = (self.client.members().1, self.responsive());
         let answering = members.iter().filter(|it| heard.contains(it.identity.node));
         let writer = volume.writer.lock();
-        let group = |pg| (writer.recipients(PgId(pg)), writer.tail(PgId(pg)));
+        let tails = roster.manifest.tails();
+        let group = |pg| {
+            (
+                writer.recipients(PgId(pg)).difference(tails),
+                writer.tail(PgId(pg)),
+            )
+        };
         (writer.epoch() == roster.manifest.epoch).then(|| VolumeMap {
             epoch: writer.epoch(),
             history: roster.manifest.history.clone(),

@@ -1,17 +1,10 @@
-//! Replaces lost nodes beside the writer. The new node is empty, and fills itself from its peers by gossip.
-//!
-//! ```text
-//!   retire   the node's acknowledgements stop counting, once a write quorum of the others has everything [20]
-//!   assign   a spare in its zone becomes its next incarnation
-//!   CAS      the manifest names that incarnation [4]
-//! ```
+//! Decides which storage server replaces a lost node, and when. The new node is empty, and fills itself by gossip.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet};
 
-use crate::error::Error;
 use crate::options::OpenOptions;
 use crate::remote::client::Route;
 use crate::remote::placement::Spare;
@@ -23,11 +16,11 @@ use crate::volume::EmbeddedVolume;
 pub(crate) struct Absences(BTreeMap<NodeId, Instant>);
 
 /// A change of the manifest's nodes.
-pub(crate) struct NodeChange {
-    pub(crate) node: NodeInfo,
-    /// The name of its event.
-    pub(crate) what: &'static str,
-    pub(crate) detail: String,
+pub(crate) enum NodeChange {
+    /// A node answers at another address.
+    Moved(NodeInfo),
+    /// A spare becomes the next incarnation of a node, for this reason.
+    Replaced(Spare, NodeInfo, String),
 }
 
 impl Absences {
@@ -54,46 +47,37 @@ impl Absences {
 }
 
 impl Remote {
-    /// Prepares the next change that the nodes need, if there is one. The caller writes it to the manifest.
-    pub(crate) fn next_change(
+    /// The changes that the nodes need. Once one is made, the others are out of date.
+    pub(crate) fn node_changes(
         &self,
         (volume, manifest): (&EmbeddedVolume, &Manifest),
         absences: &Absences,
         options: &OpenOptions,
-    ) -> Result<Option<NodeChange>, Error> {
-        for route in self.client.members().1.iter() {
-            let Some(info) = manifest.node(route.identity.node) else {
-                continue;
-            };
-            let path = route.endpoint.address.clone();
+    ) -> Vec<NodeChange> {
+        let change = |route: &Route| {
+            let (info, path) = (
+                manifest.node(route.identity.node)?,
+                route.endpoint.address.clone(),
+            );
             if path != info.path && route.identity.incarnation == info.incarnation {
-                return Ok(Some(NodeChange {
-                    what: "node moved",
-                    detail: format!("it was at {}", info.path),
-                    node: NodeInfo {
-                        path,
-                        ..info.clone()
-                    },
+                return Some(NodeChange::Moved(NodeInfo {
+                    path,
+                    ..info.clone()
                 }));
             }
-            let found = match absences.of(info.id) {
+            let (spare, why) = match absences.of(info.id) {
                 // A move whose newcomer is gone is reverted, and any other ends without the node.
                 _ if !manifest.pgs.iter().all(Membership::settled) => None,
                 Some(absent) => self.successor((manifest, route), absent, options),
                 None => self.corrupt_server(volume, route),
-            };
-            if let Some((spare, why)) = found.filter(|_| self.retire(volume, info.id)) {
-                let node = spare.successor(info);
-                self.assign(&manifest.renewed(std::slice::from_ref(&node)), &[spare])?;
-                let detail = format!("the node at {} {why}", info.path);
-                return Ok(Some(NodeChange {
-                    node,
-                    what: "node replaced",
-                    detail,
-                }));
-            }
-        }
-        Ok(None)
+            }?;
+            let (node, why) = (
+                spare.successor(info),
+                format!("the node at {} {why}", info.path),
+            );
+            Some(NodeChange::Replaced(spare, node, why))
+        };
+        self.client.members().1.iter().filter_map(change).collect()
     }
 
     /// The server that should take the place of a mute node now, and why.
@@ -151,12 +135,11 @@ impl Remote {
             .then_some((Spare { endpoint, report }, "had corrupt files"))
     }
 
-    /// Stops counting a node. Fails while a write quorum of the others lacks something that is durable.
-    fn retire(&self, volume: &EmbeddedVolume, node: NodeId) -> bool {
+    /// Stops counting nodes. Fails while a write quorum of the others lacks something that is durable.
+    pub(crate) fn retire(&self, volume: &EmbeddedVolume, nodes: NodeSet) -> bool {
         let Phase::Writing(roster) = &mut *self.phase.lock() else {
             return false;
         };
-        let nodes = NodeSet::one(node);
         if !volume.forget(nodes) {
             return false;
         }

@@ -27,6 +27,13 @@ const ATTEMPTS_MAX: u32 = 10;
 /// A recovery gives up after so many attempts in which no node has stored anything.
 const FRUITLESS_ATTEMPTS_MAX: u32 = 2;
 
+/// The remedies when too few nodes answer.
+const START_NODES: &str = "start these nodes; if half of all nodes are left, an empty node in the zone of a missing one will do";
+const START_OR_SALVAGE: &str = "start these nodes, or restore a backup; as a last resort, start an empty node in the zone of \
+                                each and open with salvage=True, which may lose the newest commits";
+const START_OR_RESTORE: &str =
+    "no node with the pages answers; start these nodes, or restore a backup";
+
 /// The nodes to rebuild, the spare of each, and the loss of a salvage.
 type Surveyed = (Vec<Replacement>, Vec<Spare>, Option<Error>);
 
@@ -164,9 +171,9 @@ impl Remote {
         self.probe(|remote| is_quorum(serving(remote)));
         self.check_is_newest(manifest)?;
         let alive = serving(self);
-        let mut groups = manifest.pgs.iter();
-        let can_read = groups.clone().all(|pg| pg.write_quorum().blocked(alive));
-        let has_copies = groups.all(|pg| !pg.nodes().intersection(alive).is_empty());
+        let (mut groups, full) = (manifest.pgs.iter(), alive.difference(manifest.tails()));
+        let has_copies = (groups.clone()).all(|pg| !pg.nodes().intersection(full).is_empty());
+        let can_read = has_copies && groups.all(|pg| pg.write_quorum().blocked(alive));
         let is_salvage = may_salvage && !can_read && has_copies;
         let (mut spares, mut members) = (self.spares_of(manifest), alive);
         let (mut replace, mut chosen) = (Vec::new(), Vec::new());
@@ -177,7 +184,9 @@ impl Remote {
                     it.report.zone == info.az && (!is_own || it.endpoint.address == info.path)
                 };
                 let needs_it = |pg: &Membership| {
-                    pg.holds(info.id) && (is_salvage || !pg.write_quorum().satisfied(members))
+                    let would_help =
+                        !pg.out().contains(info.id) && !pg.write_quorum().satisfied(members);
+                    pg.holds(info.id) && (is_salvage || would_help)
                 };
                 if !members.contains(info.id)
                     && manifest.pgs.iter().any(needs_it)
@@ -196,18 +205,15 @@ impl Remote {
         if can_read && is_quorum(members) {
             return Ok((replace, chosen, None));
         }
-        let mut loss = self.too_few(manifest, alive);
+        let hint = match (can_read, has_copies) {
+            (true, _) => START_NODES,
+            (false, true) => START_OR_SALVAGE,
+            (false, false) => START_OR_RESTORE,
+        };
+        let loss = self.too_few(manifest, alive, hint);
         // No missing node may come back after a salvage: it could have other records under the LSNs that follow.
         if is_salvage && manifest.members().is_subset(members) {
             return Ok((replace, chosen, Some(loss)));
-        }
-        if let Error::QuorumLost { hint, .. } = &mut loss
-            && !can_read
-            && has_copies
-        {
-            *hint = "start these nodes, or restore a backup; as a last resort, start an empty node in the zone of each \
-                     and open with salvage=True, which may lose the newest commits"
-                .into();
         }
         Err(loss)
     }
@@ -218,7 +224,7 @@ impl Remote {
             .is_ok_and(|(replace, ..)| !replace.is_empty())
     }
 
-    fn too_few(&self, manifest: &Manifest, alive: NodeSet) -> Error {
+    fn too_few(&self, manifest: &Manifest, alive: NodeSet, hint: &str) -> Error {
         let describe = |info: &NodeInfo| match self.endpoint(&info.path).fault() {
             Some(fault) => format!("{} ({fault})", info.path),
             None => info.path.clone(),
@@ -226,14 +232,19 @@ impl Remote {
         let groups = manifest.pgs.iter().map(Membership::nodes);
         let worst = groups.max_by_key(|nodes| nodes.difference(alive).len());
         let worst = worst.unwrap_or_default();
+        // Those of a zone that is out do not count, but a salvage must replace them too.
         let is_missing = |info: &&NodeInfo| worst.difference(alive).contains(info.id);
-        let (missing, of) = (manifest.nodes.iter().filter(is_missing), worst.len());
+        let (missing, counted) = (
+            manifest.nodes.iter().filter(is_missing),
+            worst.difference(manifest.out()),
+        );
+        let of = counted.len();
         Error::QuorumLost {
-            have: worst.intersection(alive).len(),
+            have: counted.intersection(alive).len(),
             of,
             need: of / 2 + 1,
             missing: missing.map(describe).collect(),
-            hint: "start these nodes; if three nodes are left, an empty node in the zone of a missing one will do".into(),
+            hint: hint.into(),
         }
     }
 
@@ -254,7 +265,11 @@ impl Remote {
                     if opener.plan().is_some() || begun.elapsed() < ATTEMPT_LIMIT => {}
                 Ok(Progress::Waiting) => {
                     let silent: NodeSet = opener.unfenced().iter().map(|(_, node)| *node).collect();
-                    break Err(self.too_few(manifest, manifest.members().difference(silent)));
+                    break Err(self.too_few(
+                        manifest,
+                        manifest.members().difference(silent),
+                        START_NODES,
+                    ));
                 }
                 Ok(progress) => break Ok(progress == Progress::Ready),
                 Err(error) => break Err(Error::corrupt(error)),

@@ -29,6 +29,8 @@ const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
 pub(super) struct Watch {
     /// The VDL and the newest LSN that had been numbered.
     points: (Lsn, Lsn),
+    /// By group.
+    pgcls: Vec<Lsn>,
 }
 
 /// What the writer knows of a node.
@@ -156,6 +158,9 @@ impl Remote {
                         ToInstance::Installed { .. } | ToInstance::NotInstalled => {
                             roster.on_install(reply.node, &reply.message);
                         }
+                        ToInstance::Settled { .. } => {
+                            self.tail_trim.lock().on_settled(roster, &reply)
+                        }
                         _ => self.client.calls.deliver(reply),
                     }
                 }
@@ -201,6 +206,13 @@ impl Remote {
         let (manifest, mut sends) = (&roster.manifest, Vec::new());
         let points = (volume.vdl(), volume.numbered());
         let (vdl, numbered) = std::mem::replace(&mut watch.points, points);
+        let pgcls = {
+            let writer = volume.writer.lock();
+            (0..writer.pgs() as u32)
+                .map(|pg| writer.pgcl(PgId(pg)))
+                .collect()
+        };
+        *self.recent_pgcls.lock() = std::mem::replace(&mut watch.pgcls, pgcls);
         let is_stalled = vdl == points.0 && vdl < numbered;
         for route in self.client.members().1.iter() {
             let report = route.endpoint.report(TICK * 5);
@@ -210,12 +222,7 @@ impl Remote {
             if report.promised > manifest.epoch {
                 volume.fenced(report.promised);
             }
-            // What gossip has brought a node is acknowledged only with the group's next batch, or on request.
-            let (node, writer) = (route.identity.node, volume.writer.lock());
-            let behind = roster.behind(&writer, node);
-            if !behind.is_empty() && !roster.uninstalled.contains(node) {
-                sends.push((node, roster.install(node, behind)));
-            }
+            roster.ask_if_behind(&volume.writer.lock(), route.identity.node, &mut sends);
         }
         roster.remind_of_epoch(&volume.writer.lock(), &mut sends);
         if is_stalled {
@@ -235,6 +242,11 @@ impl Remote {
         self.remind(sends);
         volume.send_next();
         Some(heartbeat)
+    }
+
+    /// How far a group had reached its quorum a moment ago, if that is known.
+    pub(crate) fn recent_pgcl(&self, pg: PgId) -> Option<Lsn> {
+        self.recent_pgcls.lock().get(pg.0 as usize).copied()
     }
 
     /// The nodes that have answered a heartbeat lately.
@@ -273,7 +285,7 @@ impl Remote {
             };
             let informed: NodeSet = manifest.members().iter().filter(had_all).collect();
             // If a group has none of them left, the others know what there is to know.
-            let here = informed.difference(self.mute());
+            let here = informed.difference(self.mute().union(manifest.tails()));
             let is_covered = manifest
                 .pgs
                 .iter()

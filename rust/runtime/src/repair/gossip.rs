@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use aurora_page::Lsn;
-use aurora_proto::{Job, NodeId, Volume, gossip, shared_by_full};
+use aurora_proto::{Job, NodeId, Volume, gossip};
 use aurora_redo::PgId;
 
 use crate::error::Error;
@@ -19,10 +19,10 @@ impl Repair {
     pub(crate) fn gossip(&self) {
         // The one on record: a node that was away has perhaps not heard of it yet.
         let (floor, mut by_pages) = (self.storage.floor(), Vec::new());
-        for (pg, complete, behind) in self.behind() {
+        for (pg, behind) in self.behind() {
             for node in behind.iter().filter(|node| !self.is_filled(node, pg)) {
-                let whole = (self.storage.scl(node, pg) < floor)
-                    .then(|| self.whole_group(node, pg, complete, floor));
+                let whole =
+                    (self.storage.scl(node, pg) < floor).then(|| self.whole_group(node, pg, floor));
                 // Tails have what a full copy lacks, record by record, where no other full one has it.
                 if let Some(whole) = whole.filter(|job| job.is_some() || !self.storage.has_tails())
                 {
@@ -41,8 +41,8 @@ impl Repair {
         }
     }
 
-    /// The groups of which some copies lack what is durable: up to where that goes, and the nodes that take part and have such a copy.
-    fn behind(&self) -> Vec<(PgId, Lsn, Vec<Arc<Node>>)> {
+    /// The groups of which some copies lack what is durable, each with the nodes that take part and have such a copy.
+    fn behind(&self) -> Vec<(PgId, Vec<Arc<Node>>)> {
         let vdl = self.volume.vdl();
         let groups = (0..self.volume.segments() as u32).map(PgId);
         let upto = |pg| (pg, self.volume.pgcl(pg).min(vdl), Vec::new());
@@ -60,6 +60,9 @@ impl Repair {
         }
         groups.retain(|(_, _, behind)| !behind.is_empty());
         groups
+            .into_iter()
+            .map(|(pg, _, behind)| (pg, behind))
+            .collect()
     }
 
     /// Whether a copy is given what it lacks by the repairs, or will be.
@@ -68,53 +71,12 @@ impl Repair {
         self.repairs_group(node.id(), pg) || waits()
     }
 
-    /// The repair that gives a copy everything of its group: from a peer that has all that is durable, or else from the one that has most.
-    pub(crate) fn whole_group(
-        &self,
-        node: &Node,
-        pg: PgId,
-        complete: Lsn,
-        floor: Lsn,
-    ) -> Option<Job> {
+    /// See `Group::catch_up`.
+    pub(crate) fn whole_group(&self, node: &Node, pg: PgId, floor: Lsn) -> Option<Job> {
         let mut peers = self.storage.peers(node);
-        peers.retain(|peer| !self.volume.is_tail(peer.id()) && peer.holds(pg));
         sort_by_size(&mut peers);
-        let scl = |peer: &Arc<Node>| self.storage.scl(peer, pg);
-        let whole = peers.iter().find(|peer| scl(peer) >= complete);
-        let from = whole.or_else(|| peers.iter().max_by_key(|peer| scl(peer)))?;
-        let vdl = self.volume.vdl();
-        let job = Job {
-            pg,
-            from: from.id(),
-            to: node.id(),
-            after: self.storage.scl(node, pg),
-            upto: scl(from).min(vdl).min(self.passed_by(node, pg)),
-            pages: true,
-        };
-        if self.volume.is_tail(node.id()) {
-            let passes = (job.upto > job.after).then_some(job);
-            return passes.or_else(|| self.kept_by_tail(node, pg, complete));
-        }
-        // The floor is the volume's, and a group that is idle ends far below it.
-        (job.upto >= floor.min(complete)).then_some(job)
-    }
-
-    /// The repair that gives a tail records that full copies may have collected: from one that has kept all of them. They may be many.
-    fn kept_by_tail(&self, node: &Node, pg: PgId, complete: Lsn) -> Option<Job> {
-        let after = self.storage.scl(node, pg);
-        let mut tails = self.storage.peers(node);
-        tails.retain(|peer| self.volume.is_tail(peer.id()) && peer.has_upto(pg, complete));
-        let from = tails
-            .iter()
-            .find(|tail| self.storage.records_from(tail, pg, Lsn::NONE) <= after)?;
-        Some(Job {
-            pg,
-            from: from.id(),
-            to: node.id(),
-            after,
-            upto: complete,
-            pages: false,
-        })
+        let peers: Vec<NodeId> = peers.iter().map(|peer| peer.id()).collect();
+        self.group(pg).catch_up(node.id(), &peers, floor)
     }
 
     /// Gives a copy that has everything up to the floor the records that it lacks.
@@ -175,24 +137,5 @@ impl Repair {
             }
         }
         failed.map_or(Ok(()), Err)
-    }
-
-    /// Up to here a node can be given a group without its records: a full copy gets pages, and a tail need not have what all full copies have.
-    /// Where one of those is away, other tails know: what they have given up it has. One that is being filled gets pages.
-    pub(crate) fn passed_by(&self, node: &Node, pg: PgId) -> Lsn {
-        if !self.volume.is_tail(node.id()) {
-            return Lsn::MAX;
-        }
-        let mut tails = self.storage.tails();
-        tails.retain(|tail| tail.id() != node.id() && tail.holds(pg));
-        let given_up = tails.iter().map(|tail| tail.store.released(pg));
-        // As the writer knows them: whoever changes members has the manifest locked, and asks for this meanwhile.
-        let full = self.volume.full_members(pg);
-        let awaited = full.iter().filter(|id| !self.rebuilds.fills(*id));
-        let scl = |id: NodeId| {
-            let node = self.volume.node(id).filter(|node| node.has_log())?;
-            Some(self.storage.scl(&node, pg))
-        };
-        shared_by_full(awaited.map(scl), given_up)
     }
 }

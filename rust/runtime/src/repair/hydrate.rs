@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use aurora_coordinator::{FULL_COPIES_MIN, by_pages};
 use aurora_page::{Lsn, PageId};
 use aurora_proto::{Accepted, Ack, Job, Manifest, NodeId, NodeSet, Refuse};
 use aurora_redo::{BlobId, History, PgBatch, PgId, Record};
@@ -20,8 +21,6 @@ use crate::volume::log_device::{Device, device_of};
 const CHUNK_BYTES: u64 = 8 << 20;
 /// Peers that each give a blob at one time.
 const PEERS_MAX: usize = 3;
-/// A tail counts as having what so many full copies have; until then it would be one of too few.
-const FULL_MIN: usize = 2;
 
 /// How far a hydration is.
 #[derive(Clone)]
@@ -225,9 +224,9 @@ impl Hydration<'_> {
             is_full && node.has_log() && node.has_upto(job.pg, job.upto)
         };
         let full = self.nodes.iter().filter(has_all).count();
-        if full < FULL_MIN {
+        if full < FULL_COPIES_MIN {
             return Err(Error::corrupt(format!(
-                "{} is a log-only copy of {}: expected {FULL_MIN} full copies complete up to LSN {}, got {full}",
+                "{} is a log-only copy of {}: expected {FULL_COPIES_MIN} full copies complete up to LSN {}, got {full}",
                 self.to.id(),
                 job.pg,
                 job.upto
@@ -408,11 +407,6 @@ impl Hydration<'_> {
         }
         Ok(bytes)
     }
-}
-
-/// A copy that has nothing, or lacks what may have been collected, gets pages; any other gets records. A tail with nothing may get all there are.
-pub(crate) fn by_pages(job: &Job, tails: NodeSet) -> bool {
-    job.pages || job.after.is_none() && !tails.contains(job.to)
 }
 
 /// Does one job.

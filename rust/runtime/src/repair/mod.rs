@@ -6,6 +6,7 @@ pub(crate) mod empty_node;
 pub(crate) mod gossip;
 pub(crate) mod hung_nodes;
 pub(crate) mod hydrate;
+mod members;
 pub(crate) mod node_admin;
 pub(crate) mod node_rebuild;
 pub(crate) mod rebalance;
@@ -14,10 +15,11 @@ mod set_aside;
 pub(crate) mod verify;
 mod wal;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
 
+use aurora_coordinator::{MemberChange, RepairQueue};
 use aurora_proto::{Job, NodeId};
 use aurora_redo::PgId;
 use parking_lot::Mutex;
@@ -25,9 +27,9 @@ use parking_lot::Mutex;
 use crate::error::Error;
 use crate::faults::Faults;
 use crate::repair::hung_nodes::HungNodes;
+use crate::repair::hydrate::Progress;
 use crate::repair::node_rebuild::Rebuilds;
 use crate::repair::rebalance::Rebalancer;
-use crate::repair::scheduler::RepairTask;
 use crate::repair::wal::WalFaults;
 use crate::storage::Storage;
 use crate::volume::EmbeddedVolume;
@@ -38,7 +40,11 @@ pub(crate) struct Repair {
     volume: Arc<EmbeddedVolume>,
     faults: Arc<Faults>,
     /// Changed only under the maintenance lock.
-    jobs: Mutex<VecDeque<RepairTask>>,
+    jobs: Mutex<RepairQueue<Progress>>,
+    /// The times of the queue are counted from here.
+    began: Instant,
+    /// Locked after the manifest.
+    member_change: Mutex<Option<MemberChange>>,
     pub(crate) rebuilds: Rebuilds,
     wal_faults: WalFaults,
     hung_nodes: HungNodes,
@@ -54,7 +60,9 @@ impl Repair {
             volume: storage.volume.clone(),
             storage,
             faults,
-            jobs: Mutex::new(jobs.into_iter().map(RepairTask::new).collect()),
+            jobs: Mutex::new(RepairQueue::new(jobs)),
+            began: Instant::now(),
+            member_change: Mutex::default(),
             rebuilds: Rebuilds::default(),
             wal_faults: WalFaults::default(),
             hung_nodes: HungNodes::default(),
@@ -66,44 +74,40 @@ impl Repair {
 
     /// The number of queued repairs.
     pub(crate) fn pending(&self) -> usize {
-        self.jobs.lock().len()
+        self.jobs.lock().tasks().len()
     }
 
     /// Reorders the queue and ends every back-off, after the set of responsive nodes has changed.
     pub(crate) fn reschedule(&self) {
         self.queue(Vec::new());
-        self.jobs
-            .lock()
-            .iter_mut()
-            .for_each(RepairTask::reset_back_off);
+        self.jobs.lock().end_back_offs();
     }
 
     /// The History has changed: what each copy lacks is found anew, by gossip.
     pub(crate) fn forget_jobs(&self) {
-        self.jobs.lock().clear();
+        self.jobs.lock().retain(|_| false);
     }
 
     /// Whether a node is still being given what it lacks.
     pub(crate) fn repairs(&self, node: NodeId) -> bool {
-        self.jobs.lock().iter().any(|repair| repair.job.to == node)
+        self.jobs.lock().tasks().any(|task| task.job.to == node)
     }
 
     /// Whether it is being given what it lacks of one group.
     pub(crate) fn repairs_group(&self, node: NodeId, pg: PgId) -> bool {
-        let of = |repair: &RepairTask| (repair.job.to, repair.job.pg) == (node, pg);
-        self.jobs.lock().iter().any(of)
+        self.jobs.lock().has(pg, node)
     }
 
     /// What a node was to be given is for one that is gone.
     pub(crate) fn forget_jobs_of(&self, node: NodeId) {
-        self.jobs.lock().retain(|repair| repair.job.to != node);
+        self.jobs.lock().retain(|job| job.to != node);
     }
 
     /// The same of one copy: the next one of its group at that node begins with nothing.
     pub(crate) fn forget_job(&self, node: NodeId, pg: PgId) {
         self.jobs
             .lock()
-            .retain(|repair| (repair.job.to, repair.job.pg) != (node, pg));
+            .retain(|job| (job.to, job.pg) != (node, pg));
     }
 
     /// Something that was damaged has come from a peer.

@@ -11,6 +11,7 @@ use std::io::ErrorKind::NotFound;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aurora_control::nodes::{with_node, without_node};
 use aurora_control::placement::has_spare;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, VolumeState};
 use aurora_store::{LogEntry, NodeIdentity, NodeStore};
@@ -41,20 +42,6 @@ fn check_left(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<(), E
         return Err(Error::invalid("node", expected, got.unwrap_or_default()));
     }
     Ok(())
-}
-
-/// The tails of a volume with one node more: of each kind a zone has as many as of the other, or one full node more.
-fn tails_with(manifest: &Manifest, new: &NodeInfo) -> NodeSet {
-    let tails = manifest.tails();
-    let leaving = manifest.draining();
-    let zone = manifest.nodes.iter().filter(|info| info.az == new.az);
-    let zone: NodeSet = zone.map(|info| info.id).collect();
-    let staying = zone.difference(leaving);
-    let of_tails = staying.intersection(tails).len();
-    match !tails.is_empty() && of_tails < staying.len() - of_tails {
-        true => tails.with(new.id),
-        false => tails,
-    }
 }
 
 /// The id of a node that is added.
@@ -106,6 +93,7 @@ impl Repair {
         if let Some(remote) = &self.storage.remote {
             let (id, address) = (new_id(&meta.manifest, place)?, place.path.to_string_lossy());
             meta.advance(remote.add_node(&meta.manifest, id, (&place.az, &address))?)?;
+            *self.volume.tails.write() = meta.manifest.tails();
             *self.volume.members.write() = meta.manifest.nodes.clone().into();
             remote.adopt(&meta.manifest);
             self.storage
@@ -116,10 +104,8 @@ impl Repair {
         let info = self.new_info(&site, &meta.manifest, place)?;
         let dir = layout::node_dir(&site.dir, &info);
         let joins = self.wal_to_join(&meta.manifest, &info)?;
-        let nodes = meta.manifest.nodes.iter().chain([&info]).cloned().collect();
-        let tails = tails_with(&meta.manifest, &info);
-        let next = meta.manifest.with_nodes(nodes).spread();
-        let next = next.with_tail_nodes(tails);
+        let next = with_node(&meta.manifest, info.clone());
+        let tails = next.tails();
         let mut next = wal_layout::with_node(next, &info, joins.as_deref());
         mounts::note(&mut next, &*site.disk, &site.dir, NodeSet::one(info.id));
         let identity = identity(&next, &info);
@@ -142,7 +128,7 @@ impl Repair {
             self.volume.devices().iter().try_for_each(run)?;
         } else {
             let _io = device.io_unless_stalled()?;
-            device.append(&[LogEntry::Anew {
+            device.append(&[LogEntry::NewIncarnation {
                 node: info.id,
                 incarnation: info.incarnation,
             }])?;
@@ -233,15 +219,8 @@ impl Repair {
         let Some(info) = manifest.node(id).cloned() else {
             return Ok(());
         };
-        let others = manifest.nodes.iter().filter(|other| other.id != id);
-        let next = manifest.with_nodes(others.cloned().collect());
-        let tails = manifest.tails().without(id);
-        let next = next.with_tail_nodes(tails);
-        let mut next = next.with_draining(manifest.draining().without(id));
-        for past in &mut next.abandoned {
-            past.complete.retain(|(node, _)| *node != id);
-        }
-        let next = wal_layout::without_node(next, &info);
+        let next = wal_layout::without_node(without_node(manifest, id), &info);
+        let tails = next.tails();
         match &self.storage.remote {
             Some(remote) => meta.advance(next).map(|()| remote.adopt(&meta.manifest))?,
             None => {

@@ -1,36 +1,25 @@
-//! Rebuilds lost nodes while the cluster is open.
-//!
-//! ```text
-//!   forget    once a quorum of the others has everything that is durable, nothing counts any more that the lost node acknowledged
-//!   make      an empty node in its place, of the next incarnation; the log says that what it held for the lost one is not this one's
-//!   CAS       the manifest with the incarnation: this is the moment at which it happens [4]
-//!   join      it is offered what the others are, and acknowledges nothing that counts, for it lacks what was before
-//!   fill      pages from several peers, each compared with another peer's; then it acknowledges like any other
-//! ```
-//! Before the CAS a crash leaves the lost node as lost as it was, and in its place at most a directory that the manifest does not
-//! know. After it the node is a member that has little: three of the six tell everything all the same, for since the first step
-//! four of the others have it [10].
+//! Rebuilds lost nodes of an embedded cluster while it is open. It drives [`rebuild`], and then has the repair queue
+//! fill the new nodes.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_control::{Seen, by_need, renewals};
+use aurora_control::{Seen, renewals};
+use aurora_coordinator::{Rebuilder, rebuild};
 use aurora_page::Lsn;
-use aurora_proto::{
-    Copy, Job, Manifest, NodeId, NodeInfo, NodeSet, Replacement, Volume, VolumeState,
-};
+use aurora_proto::{Copy, Manifest, NodeId, NodeInfo, NodeSet, Volume, VolumeState};
 use aurora_redo::PgId;
 use aurora_store::{LogEntry, NodeIdentity, WalSet};
 use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::meta::layout;
+use crate::meta::manifest_store::Meta;
 use crate::node::Node;
 use crate::repair::Repair;
 use crate::repair::empty_node::{create_empty_node, probe_node};
-use crate::repair::scheduler::RepairTask;
 use crate::repair::set_aside::set_aside_already;
 use crate::storage::site::{Site, identity};
 use crate::volume::log_device::{Device, device_of};
@@ -227,38 +216,11 @@ impl Repair {
         let seen: Vec<_> = gone
             .map(|info| (info.id, self.probe_lost(&site, &manifest, info, &living)))
             .collect();
-        let mut replace = renewals(&manifest, &seen);
-        replace.retain(|replacement| ready.contains(replacement.lost));
-        let ids: NodeSet = replace.iter().map(|r| r.lost).collect();
-        // Where the others lack something, gossip brings it, and the next look comes here again.
-        if ids.is_empty() || !self.volume.forget(ids) {
-            return Ok(());
-        }
-        let mut failed = None;
-        let mut made = Vec::new();
-        for Replacement { with, .. } in &replace {
-            match self.make(&site, &manifest, with) {
-                Ok(node) => made.push(node),
-                Err(error) => {
-                    self.rebuild_failed(with.id, &error);
-                    failed = Some(error);
-                }
-            }
-        }
-        if !made.is_empty() {
-            let infos: Vec<NodeInfo> = made.iter().map(|node| node.info.clone()).collect();
-            let next = manifest.renewed(&infos);
-            if let Err(error) = meta.advance(next) {
-                // Whether it was written is not known, and makes no difference: the others have everything.
-                let error = Error::from(error);
-                infos
-                    .iter()
-                    .for_each(|info| self.rebuild_failed(info.id, &error));
-                return Err(error);
-            }
-            self.join(made);
-        }
-        failed.map_or(Ok(()), Err)
+        let successors = renewals(&manifest, &seen).into_iter().map(|it| it.with);
+        let successors: Vec<_> = successors.filter(|it| ready.contains(it.id)).collect();
+        let (repair, meta) = (self, &mut *meta);
+        // If the others lack something, gossip brings it before a later attempt.
+        rebuild(&mut InPlace { repair, site, meta }, &successors)
     }
 
     fn rebuild_failed(&self, id: NodeId, error: &Error) {
@@ -358,30 +320,26 @@ impl Repair {
                 shortage: device.shortage(),
             });
         }
-        device.append(&[LogEntry::Anew {
+        device.append(&[LogEntry::NewIncarnation {
             node: info.id,
             incarnation: info.incarnation,
         }])?;
         Ok(())
     }
 
-    /// The nodes are in the manifest: they take part from here on.
-    fn join(&self, made: Vec<Arc<Node>>) {
-        let ids: Vec<NodeId> = made.iter().map(|node| node.id()).collect();
-        made.into_iter().for_each(|node| self.volume.replace(node));
-        // They have none of what those before them had been given.
-        ids.iter().for_each(|id| self.forget_jobs_of(*id));
-        // What was on its way when they came was offered to those that they replace; faults that are on are on for them too.
+    /// The node is in the manifest, and takes part from here on.
+    fn join(&self, node: Arc<Node>) {
+        let id = node.id();
+        self.volume.replace(node);
+        // It has nothing of what its predecessor was given.
+        self.forget_jobs_of(id);
+        // What is in flight was offered to its predecessor, whose injected faults apply to it too.
         self.faults.request_resend();
         self.faults.apply_faults();
         let peers = self.storage.living();
         let has = |node: &Arc<Node>| node.store.used_bytes() + node.store.unflushed_bytes();
         let of_bytes = peers.iter().map(has).max().unwrap_or(0);
-        let mut known = self.rebuilds.0.lock();
-        for id in ids {
-            let Some(rebuild) = known.get_mut(&id) else {
-                continue;
-            };
+        if let Some(rebuild) = self.rebuilds.0.lock().get_mut(&id) {
             rebuild.stage = Stage::Filling(Filling {
                 began: Instant::now(),
                 moved_bytes: 0,
@@ -392,7 +350,39 @@ impl Repair {
     }
 }
 
-/// What it takes until a node that was made anew has everything.
+/// The cluster while its manifest is locked.
+struct InPlace<'a> {
+    repair: &'a Repair,
+    site: Site,
+    meta: &'a mut Meta,
+}
+
+impl Rebuilder for InPlace<'_> {
+    type Node = Arc<Node>;
+    type Error = Error;
+
+    fn forget(&mut self, nodes: NodeSet) -> bool {
+        self.repair.volume.forget(nodes)
+    }
+
+    fn create(&mut self, info: &NodeInfo) -> Result<Arc<Node>, Error> {
+        self.repair.make(&self.site, &self.meta.manifest, info)
+    }
+
+    fn record(&mut self, nodes: &[NodeInfo]) -> Result<(), Error> {
+        Ok(self.meta.advance(self.meta.manifest.renewed(nodes))?)
+    }
+
+    fn join(&mut self, node: Arc<Node>) {
+        self.repair.join(node);
+    }
+
+    fn on_failure(&mut self, node: NodeId, error: &Error) {
+        self.repair.rebuild_failed(node, error);
+    }
+}
+
+/// Filling a node that was rebuilt.
 impl Repair {
     fn fill(&self, id: NodeId) {
         let Some(node) = self.volume.node(id).filter(|node| node.acknowledges()) else {
@@ -416,47 +406,6 @@ impl Repair {
         if node.groups().iter().all(whole) {
             self.filled(id);
         }
-    }
-
-    /// Adds repairs to those that are to be done. Only the background changes their list, and the caller does its work.
-    pub(crate) fn queue(&self, jobs: Vec<Job>) {
-        let mut repairs: Vec<RepairTask> = self.jobs.lock().iter().cloned().collect();
-        repairs.extend(jobs.into_iter().map(RepairTask::new));
-        by_need(&mut repairs, |repair| self.healthy_copies(repair.job.pg));
-        *self.jobs.lock() = repairs.into();
-    }
-
-    /// How many nodes have everything of a group that is durable.
-    fn healthy_copies(&self, pg: PgId) -> usize {
-        let upto = self.volume.pgcl(pg).min(self.volume.vdl());
-        let has_all = |node: &&Arc<Node>| node.acknowledges() && node.has_upto(pg, upto);
-        self.storage.living().iter().filter(has_all).count()
-    }
-
-    /// Everything of the groups of which the node has nothing, each from another of those that have it.
-    pub(crate) fn jobs_for(&self, node: &Node) -> Vec<Job> {
-        let mut jobs = Vec::new();
-        for pg in node.groups() {
-            let vdl = self.volume.vdl();
-            let upto = self.volume.pgcl(pg).min(vdl).min(self.passed_by(node, pg));
-            if upto.is_none() || !self.storage.scl(node, pg).is_none() {
-                continue;
-            }
-            let mut sources = self.storage.full();
-            sources.retain(|from| from.id() != node.id() && from.has_upto(pg, upto));
-            let Some(from) = sources.get(pg.0 as usize % sources.len().max(1)) else {
-                continue;
-            };
-            jobs.push(Job {
-                pg,
-                from: from.id(),
-                to: node.id(),
-                after: Lsn::NONE,
-                upto,
-                pages: true,
-            });
-        }
-        jobs
     }
 
     fn filled(&self, id: NodeId) {

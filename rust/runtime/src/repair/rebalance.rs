@@ -1,43 +1,23 @@
 //! Moves copies between nodes while the cluster is open. A new node gets its share, a draining node is
 //! emptied, and the copies of a lost or hung node that cannot be rebuilt in place go to others in its zone.
 //!
-//! ```text
-//!   begin      the newcomer has an empty copy, and the quorums of both memberships are needed; what is durable has met both; CAS [4]
-//!   fill       pages from several peers, each compared with another peer's, as for a node that was made anew
-//!   complete   it has everything: the same way to the membership without the other one, whose copy goes
-//!   revert     it was lost before that: the same way back
-//! ```
-//! `control::moves` says what moves. Commits go on all the while: four of the five others are a quorum of either membership [14].
+//! `control::moves` says what moves, and `MemberChange` begins and ends each move. In between, the newcomer is filled
+//! like a rebuilt node. Commits go on, because four of the five other copies are a quorum of either membership [14].
 
 use aurora_control::displaced::displaced_groups;
 use aurora_control::moves::{Mover, Presence, Step};
+use aurora_coordinator::Change;
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet, VolumeState};
-use aurora_redo::PgId;
 use parking_lot::Mutex;
 
 use crate::error::Error;
-use crate::meta::manifest_store::Meta;
 use crate::repair::Repair;
-
-/// After so many looks a change that has not met its quorums is given up. Another one may.
-const LOOKS_MAX: u32 = 100;
 
 type Absent<'a> = &'a dyn Fn() -> (NodeSet, NodeSet);
 
-/// What is to move, and the changes of members that wait for their quorums.
+/// The plan of what is to move.
 #[derive(Default)]
-pub(crate) struct Rebalancer(Mutex<State>);
-
-#[derive(Default)]
-struct State {
-    steps: Vec<Step>,
-    looks: u32,
-    /// Whether a manifest with the steps was written is not known: both quorums are needed until one is.
-    in_doubt: bool,
-    /// In a distributed cluster: the version of the manifest that the newcomers must have, and whether they count.
-    admission: (u64, bool),
-    mover: Mover,
-}
+pub(crate) struct Rebalancer(Mutex<Mover>);
 
 impl Repair {
     /// Takes the next steps. The caller does the background's work, so no branch begins meanwhile.
@@ -57,83 +37,31 @@ impl Repair {
         }
         // Held to the end: the volume does not grow, and nobody else changes the manifest.
         let mut meta = self.storage.meta.lock();
-        let manifest = &meta.manifest;
-        if manifest.state != VolumeState::Open || !manifest.is_spread() {
+        if meta.manifest.state != VolumeState::Open || !meta.manifest.is_spread() {
             return Ok(());
         }
-        self.fill_newcomers(manifest);
-        let mut state = self.rebalancer.0.lock();
-        let state = &mut *state;
-        self.plan_steps(manifest, state, absent)?;
-        if state.steps.is_empty() {
-            return Ok(());
-        }
-        let is_admitted = self.admit_newcomers(&mut meta, state)?;
-        let manifest = &meta.manifest;
-        let pairs = |step: &Step| (step.pg, step.next.clone());
-        let members: Vec<(PgId, Membership)> = state.steps.iter().map(pairs).collect();
-        if !is_admitted || !self.volume.prepare_members(&members) {
-            state.looks += 1;
-            if state.looks > LOOKS_MAX && !state.in_doubt {
-                self.abort_steps(manifest, std::mem::take(&mut state.steps));
-            }
-            return Ok(());
-        }
-        let next = manifest.with_members(&members);
-        let next = next.map_err(Error::corrupt)?.with_receiving(NodeSet::EMPTY);
-        let holds = |manifest: &Manifest, id| manifest.pgs.iter().any(|pg| pg.holds(id));
-        let draining = manifest.draining().iter();
-        let drained: Vec<NodeId> = draining
-            .filter(|id| holds(manifest, *id) && !holds(&next, *id))
-            .collect();
-        let displaced = [manifest, &next].map(|manifest| displaced_groups(manifest) > 0);
-        let ends = state.steps.iter().filter(|step| !step.is_begin);
-        let moved = |step: &Step| {
-            let mut moves = manifest.membership(step.pg)?.moves();
-            let (from, to) = moves.find(|(from, _)| *from == step.leaves)?;
-            Some((
-                step.pg,
-                manifest.node(from)?.path.clone(),
-                manifest.node(to)?.path.clone(),
-            ))
+        self.fill_newcomers(&meta.manifest);
+        let plan = |manifest: &Manifest| {
+            let steps = self.next_steps(manifest, absent());
+            (!steps.is_empty()).then_some(Change::Moves(steps))
         };
-        let moved: Vec<_> = ends.filter_map(moved).collect();
-        state.in_doubt = true;
-        let begin = state.steps.iter().filter(|step| step.is_begin);
-        let newcomers = begin.map(|step| step.leaves);
-        meta.advance(newcomers.fold(next, Manifest::with_newcomer))?;
-        self.volume.set_members(&members);
-        for step in state.steps.drain(..).filter(|step| !step.is_begin) {
-            self.drop_copy(step.pg, step.leaves);
-        }
-        for (pg, from, to) in moved {
-            let events = &self.storage.events;
-            events.note_rarely("copy moved", &from, format!("{pg} moved to {to}"));
-        }
-        drained.into_iter().for_each(|id| self.report_drained(id));
-        self.report_displaced(displaced);
-        Ok(())
+        self.change_members(&mut meta, |it| matches!(it, Change::Moves(_)), plan)
     }
 
-    /// Whether the copies that the steps begin may count. A storage server drops a copy that its manifest does not name,
-    /// so it is first told to keep them.
-    fn admit_newcomers(&self, meta: &mut Meta, state: &mut State) -> Result<bool, Error> {
-        let begins = state.steps.iter().filter(|step| step.is_begin);
-        let copies: Vec<(PgId, NodeId)> = begins.map(|step| (step.pg, step.leaves)).collect();
-        let (Some(remote), (version, is_admitted @ false), false) = (
-            &self.storage.remote,
-            &mut state.admission,
-            copies.is_empty(),
-        ) else {
-            return Ok(true);
+    /// Records the events of moves that have begun or ended.
+    pub(super) fn report_moves(&self, steps: &[Step], [before, after]: [&Manifest; 2]) {
+        let paths = |step: &Step| {
+            let mut moves = before.membership(step.pg)?.moves();
+            let (from, to) = moves.find(|(from, _)| *from == step.leaves)?;
+            Some((step.pg, &before.node(from)?.path, &before.node(to)?.path))
         };
-        if *version == 0 {
-            let next = meta.manifest.with_nodes(meta.manifest.nodes.clone());
-            meta.advance(next.with_receiving(copies.iter().map(|(_, node)| *node).collect()))?;
-            *version = meta.manifest.version;
+        for (pg, from, to) in steps.iter().filter_map(paths) {
+            let events = &self.storage.events;
+            events.note_rarely("copy moved", from, format!("{pg} moved to {to}"));
         }
-        *is_admitted = remote.admit(&copies, *version);
-        Ok(*is_admitted)
+        let drained = before.members().difference(after.members());
+        (drained.intersection(before.draining()).iter()).for_each(|id| self.report_drained(id));
+        self.report_displaced([before, after].map(|it| displaced_groups(it) > 0));
     }
 
     /// What the volume bears changes with the first copy that leaves its zone, and with the last that comes back.
@@ -149,23 +77,6 @@ impl Repair {
         self.storage.note_event(what, "volume", detail);
     }
 
-    /// Finds the next steps, if none is under way.
-    fn plan_steps(
-        &self,
-        manifest: &Manifest,
-        state: &mut State,
-        absent: Absent<'_>,
-    ) -> Result<(), Error> {
-        if !state.steps.iter().all(|step| step.applies(manifest)) {
-            self.abort_steps(manifest, std::mem::take(&mut state.steps));
-        }
-        if state.steps.is_empty() {
-            state.steps = self.next_steps(manifest, state, absent())?;
-            (state.looks, state.in_doubt, state.admission) = (0, false, (0, false));
-        }
-        Ok(())
-    }
-
     /// Nothing is left at a node that is to go.
     pub(crate) fn report_drained(&self, id: NodeId) {
         let detail = "its copies have moved to other nodes of its zone; it can be removed";
@@ -175,35 +86,10 @@ impl Repair {
 
     /// Moves that are under way or planned.
     pub(crate) fn moving(&self, manifest: &Manifest) -> usize {
-        self.rebalancer.0.lock().mover.pending(manifest)
+        self.rebalancer.0.lock().pending(manifest)
     }
 
-    fn abort_steps(&self, manifest: &Manifest, steps: Vec<Step>) {
-        let before = steps.iter().filter_map(|step| {
-            let members = manifest.membership(step.pg)?;
-            Some((step.pg, members.clone()))
-        });
-        self.volume.set_members(&before.collect::<Vec<_>>());
-        for step in steps.into_iter().filter(|step| step.is_begin) {
-            self.drop_copy(step.pg, step.leaves);
-        }
-    }
-
-    fn drop_copy(&self, pg: PgId, node: NodeId) {
-        self.forget_job(node, pg);
-        if let Some(node) = self.volume.node(node) {
-            node.with_copies(|copies| copies.remove(pg));
-            node.store.leave([pg]);
-        }
-    }
-
-    /// The next steps. Each newcomer gets an empty copy, which takes part from then on and counts for nothing.
-    fn next_steps(
-        &self,
-        manifest: &Manifest,
-        state: &mut State,
-        (lost, away): (NodeSet, NodeSet),
-    ) -> Result<Vec<Step>, Error> {
+    fn next_steps(&self, manifest: &Manifest, (lost, away): (NodeSet, NodeSet)) -> Vec<Step> {
         let nodes = Presence {
             mute: self.volume.mute(),
             lost,
@@ -211,21 +97,10 @@ impl Repair {
             across_zones: self.storage.options.repair_across_zones,
         };
         let has_all = |pg, id| self.has_all(pg, id);
-        let steps = state.mover.next_steps(manifest, &nodes, has_all);
-        for step in steps.iter().filter(|step| step.is_begin) {
-            // Without its node the move is reverted, as when that is lost a moment later.
-            let Some(node) = self.volume.node(step.leaves) else {
-                continue;
-            };
-            node.add_copy(step.pg, self.volume.epoch(), &self.volume.history());
-            let stored = node.store.states();
-            // A new node's promises are in no entry of its WAL. And the state of an earlier copy
-            // of this group would pass for this one's after a crash, although its pages are gone.
-            if stored.is_empty() || stored.iter().any(|state| state.pg == step.pg) {
-                self.storage.write_states(&node)?;
-            }
-        }
-        Ok(steps)
+        self.rebalancer
+            .0
+            .lock()
+            .next_steps(manifest, &nodes, has_all)
     }
 
     /// Has those that are to come get what they lack.
@@ -245,6 +120,8 @@ impl Repair {
 
 #[cfg(test)]
 mod tests {
+    use aurora_redo::PgId;
+
     use super::*;
     use crate::cluster::Parts;
     use crate::meta::layout::NodePlacement;

@@ -163,7 +163,7 @@ pub(crate) fn new_manifest(options: &OpenOptions, nodes: Vec<NodeInfo>) -> Resul
     if let Some(window) = options.window {
         config.insert(WINDOW_KEY.into(), window.as_micros().to_string());
     }
-    Ok(Manifest::create(NewCluster {
+    let manifest = Manifest::create(NewCluster {
         cluster: ClusterId(u128::from(random_u64()?) << 64 | u128::from(random_u64()?)),
         origin: VolumeId(random_u64()?.max(1)),
         region: options
@@ -176,17 +176,17 @@ pub(crate) fn new_manifest(options: &OpenOptions, nodes: Vec<NodeInfo>) -> Resul
         nodes,
         config,
         created_us: wall_us(),
-    }))
+    });
+    Ok(match options.tails {
+        Some(true) => manifest.with_tails(),
+        _ => manifest,
+    })
 }
 
 fn first_manifest(site: &Site, options: &OpenOptions) -> Result<Manifest, Error> {
     let mut manifest = new_manifest(options, make_directories(site, options)?)?;
     assign_wals(site, options, &mut manifest, options.wal)?;
     mounts::note_all(&mut manifest, &*site.disk, &site.dir);
-    let manifest = match options.tails {
-        Some(true) => manifest.with_tails(),
-        _ => manifest,
-    };
     placement::placed(manifest, 1)
 }
 

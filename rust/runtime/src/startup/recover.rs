@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use aurora_backup::{record_salvage, record_writer_end};
 use aurora_control::{Opening, Policy, opening};
+use aurora_coordinator::by_pages;
 use aurora_proto::{
     Copy, Inventory, Job, Manifest, MetaStore, NodeInfo, NodeSet, Plan, Recovery, RecoveryError,
     Refuse, Replacement,
@@ -23,7 +24,7 @@ use crate::node::Node;
 use crate::node::copy_replay::restore_copies;
 use crate::options::OpenOptions;
 use crate::repair::empty_node::{create_empty_node, probe_node};
-use crate::repair::hydrate::{by_pages, hydrate};
+use crate::repair::hydrate::hydrate;
 use crate::startup::loss::{
     Consent, is_read_quorum, note_salvage, refused, too_few, too_much_lost,
 };
@@ -349,7 +350,7 @@ fn fence_device(
     // What the log has of a lost node is none of the one that was made in its place.
     let empty_states = replace.iter().filter(|made| of.contains(made.with.id));
     let mut entries: Vec<LogEntry> = empty_states
-        .map(|made| LogEntry::Anew {
+        .map(|made| LogEntry::NewIncarnation {
             node: made.with.id,
             incarnation: made.with.incarnation,
         })

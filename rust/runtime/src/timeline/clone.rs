@@ -212,10 +212,7 @@ pub(crate) fn clone_manifest(
     let wal = options.wal.or(wal_layout::chosen_mode(parent));
     assign_wals(site, options, &mut manifest, wal)?;
     mounts::note_all(&mut manifest, &*site.disk, &site.dir);
-    Ok(match options.tails.unwrap_or(!parent.tails().is_empty()) {
-        true => manifest.with_tails(),
-        false => manifest,
-    })
+    Ok(manifest)
 }
 
 /// The part of that manifest which does not depend on where the nodes are.
@@ -267,7 +264,10 @@ pub(crate) fn branch_manifest(
     manifest.history = branched(&seed.history, seed.at, floor, manifest.origin, window);
     manifest.pgs = vec![Membership::new(1, members); parent.pgs.len()];
     manifest.collection_floor = parent.collection_floor.min(seed.at);
-    Ok(manifest)
+    Ok(match options.tails.unwrap_or(!parent.tails().is_empty()) {
+        true => manifest.with_tails(),
+        false => manifest,
+    })
 }
 
 fn fork_nodes(

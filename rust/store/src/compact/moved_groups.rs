@@ -33,6 +33,11 @@ impl NodeStore {
         self.left.read().clone()
     }
 
+    /// Whether a group is one of those.
+    pub fn has_left(&self, pg: PgId) -> bool {
+        self.left.read().contains(&pg)
+    }
+
     /// Whether a page is of such a group.
     pub(crate) fn is_left(&self, page: PageId) -> bool {
         let left = self.left.read();

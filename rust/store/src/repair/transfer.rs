@@ -1,5 +1,6 @@
 //! Transfers between copies: records for gossip, and whole pages for hydration and repair.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -31,9 +32,9 @@ impl NodeStore {
         max_bytes: u64,
     ) -> Result<Vec<Record>, StoreError> {
         let mut found: BTreeMap<(Lsn, VolumeId), Record> = BTreeMap::new();
-        let (mut bytes, mut upto) = (0, upto);
-        self.visit(pg, after, |record| {
-            if record.lsn > upto {
+        let (mut bytes, upto) = (0, Cell::new(upto));
+        self.visit_below(&self.pages_of(pg), (after, &upto), |record| {
+            if record.lsn > upto.get() {
                 return;
             }
             let weight = record.weight() as u64;
@@ -46,7 +47,7 @@ impl NodeStore {
             while bytes > max_bytes && found.len() > 1 {
                 if let Some((_, gone)) = found.pop_last() {
                     bytes -= gone.weight() as u64;
-                    upto = upto.min(gone.lsn);
+                    upto.set(upto.get().min(gone.lsn));
                 }
             }
         })?;
@@ -148,6 +149,17 @@ impl NodeStore {
         &self,
         pages: &RangeInclusive<PageId>,
         after: Lsn,
+        each: impl FnMut(&Record),
+    ) -> Result<(), StoreError> {
+        self.visit_below(pages, (after, &Cell::new(Lsn::MAX)), each)
+    }
+
+    /// The same without the layers that begin above `upto`, which `each` may lower. The oldest layers come first, so that
+    /// a part of a long log does not cost a read of all the rest.
+    fn visit_below(
+        &self,
+        pages: &RangeInclusive<PageId>,
+        (after, upto): (Lsn, &Cell<Lsn>),
         mut each: impl FnMut(&Record),
     ) -> Result<(), StoreError> {
         // Memory before layers, as for reads.
@@ -160,7 +172,9 @@ impl NodeStore {
         }
         let set = self.map.set();
         self.check_readable(&set)?;
-        for layer in set.deltas.iter().filter(|l| l.footer.last_lsn > after) {
+        let overlaps =
+            |l: &&Arc<Layer>| l.footer.last_lsn > after && l.footer.first_lsn <= upto.get();
+        for layer in set.deltas.iter().rev().filter(overlaps) {
             visit_layer(layer, pages, after, &mut each).inspect_err(|e| self.note(e))?;
         }
         Ok(())

@@ -4,7 +4,7 @@
 //!   body    entry, entry, ...
 //!   entry   kind u8 | nodes | length varint | content
 //!   nodes   varint, a bit for each; if an id is above 63, the kind has the bit WIDE and it is: count varint, then each id as varint
-//!   content batch: as aurora-redo packs it;  fence and install: epoch varint | history;  anew: incarnation varint
+//!   content batch: as aurora-redo packs it;  fence and install: epoch varint | history;  new incarnation: varint
 //! ```
 
 use std::sync::Arc;
@@ -63,11 +63,11 @@ pub enum LogEntry {
         /// Its History.
         history: History,
     },
-    /// A node was made anew while the log went on: what is before this and says that it is for the node is for the copy that was lost.
-    Anew {
+    /// A node was rebuilt or added. Earlier entries for this node belong to an incarnation that is gone.
+    NewIncarnation {
         /// The node.
         node: NodeId,
-        /// The making of it that begins here.
+        /// The incarnation that begins here.
         incarnation: u64,
     },
 }
@@ -75,7 +75,7 @@ pub enum LogEntry {
 const BATCH: u8 = 1;
 const FENCE: u8 = 2;
 const INSTALL: u8 = 3;
-const ANEW: u8 = 4;
+const NEW_INCARNATION: u8 = 4;
 /// Set in the kind where the nodes are listed.
 const WIDE: u8 = 0x80;
 
@@ -96,7 +96,7 @@ impl LogEntry {
             LogEntry::Batch { nodes, .. }
             | LogEntry::Fence { nodes, .. }
             | LogEntry::Install { nodes, .. } => *nodes,
-            LogEntry::Anew { node, .. } => NodeSet::EMPTY.with(*node),
+            LogEntry::NewIncarnation { node, .. } => NodeSet::EMPTY.with(*node),
         }
     }
 
@@ -105,7 +105,7 @@ impl LogEntry {
         match self {
             LogEntry::Fence { epoch, .. } | LogEntry::Install { epoch, .. } => Some(*epoch),
             LogEntry::Batch { batch, .. } => Some(batch.epoch),
-            LogEntry::Anew { .. } => None,
+            LogEntry::NewIncarnation { .. } => None,
         }
     }
 
@@ -114,7 +114,7 @@ impl LogEntry {
             LogEntry::Batch { tickets, .. }
             | LogEntry::Fence { tickets, .. }
             | LogEntry::Install { tickets, .. } => tickets,
-            LogEntry::Anew { .. } => &[],
+            LogEntry::NewIncarnation { .. } => &[],
         }
     }
 
@@ -138,9 +138,9 @@ impl LogEntry {
                 put_epoch(scratch, *epoch, history);
                 INSTALL
             }
-            LogEntry::Anew { incarnation, .. } => {
+            LogEntry::NewIncarnation { incarnation, .. } => {
                 put_u64(scratch, *incarnation);
-                ANEW
+                NEW_INCARNATION
             }
         };
         put_nodes(out, kind, self.nodes());
@@ -231,8 +231,8 @@ pub(super) fn decode_group(body: &Bytes, out: &mut Vec<LogEntry>) -> Result<(), 
                     history,
                 }
             }
-            ANEW => {
-                let incarnation = Reader::new("anew", content).u64()?;
+            NEW_INCARNATION => {
+                let incarnation = Reader::new("new incarnation", content).u64()?;
                 let Some(node) = nodes.iter().next().filter(|_| nodes.len() == 1) else {
                     return Err(RedoError::Unknown {
                         what: "log group",
@@ -241,7 +241,7 @@ pub(super) fn decode_group(body: &Bytes, out: &mut Vec<LogEntry>) -> Result<(), 
                         got: nodes.len() as u64,
                     });
                 };
-                LogEntry::Anew { node, incarnation }
+                LogEntry::NewIncarnation { node, incarnation }
             }
             got => {
                 let expected = "batch, fence, install or rebuild";
@@ -272,11 +272,11 @@ mod tests {
         ] {
             let mut out = Vec::new();
             for id in &ids {
-                let anew = LogEntry::Anew {
+                let rebuilt = LogEntry::NewIncarnation {
                     node: NodeId(*id),
                     incarnation: 7,
                 };
-                anew.encode_into(&mut out, &mut Vec::new());
+                rebuilt.encode_into(&mut out, &mut Vec::new());
             }
             let nodes: NodeSet = ids.iter().copied().map(NodeId).collect();
             let mut read = Vec::new();
@@ -292,7 +292,7 @@ mod tests {
             assert_eq!(take_nodes(listed[0], &mut reader).unwrap(), nodes);
             assert!(listed.len() <= bytes, "{ids:?}: {} bytes", listed.len());
         }
-        let beyond = [ANEW | WIDE, 1, 0x80, 0x08, 1, 7];
+        let beyond = [NEW_INCARNATION | WIDE, 1, 0x80, 0x08, 1, 7];
         let refused = decode_group(&beyond.to_vec().into(), &mut Vec::new());
         assert!(
             matches!(

@@ -52,14 +52,10 @@ pub enum InjectedBug {
     LostRangeLeftOut,
     /// A blob is uploaded over one that a manifest may name.
     BlobOverwritten,
-    /// Members change before those that come have anything, and before what is durable has met the quorums of both.
-    StepUnsettled,
     /// A copy gives its inventory, and promises nothing.
     InventoryUnfenced,
     /// A page is divided in two MTRs: it is cut, and then what was cut off comes to another page.
     SplitInTwoParts,
-    /// A tail gives up what is durable, whoever of the full copies lacks it.
-    TailReleasesAll,
     /// A page that two copies have given for a scan counts twice.
     PagesFoldedTwice,
     /// A machine that starts for the fourth time panics.
@@ -74,16 +70,8 @@ pub enum InjectedBug {
     ReplacedAtOnce,
     /// Moves are planned as if no node drained.
     DrainIgnored,
-    /// Repairs are done in the order in which they were found.
-    RepairsUnordered,
-    /// One copy is filled at a time.
-    RepairsOneByOne,
     /// What a round of repairs moves beyond its budget is not paid for.
     DebtForgotten,
-    /// A repair that has failed is never tried again.
-    FailedRepairForgotten,
-    /// A repair that has failed asks the same source again.
-    FailedSourceKept,
     /// Copies stay in their zone, though they may leave it.
     ZoneNeverLeft,
     /// Copies leave their zone, though nobody has allowed it.
@@ -92,10 +80,6 @@ pub enum InjectedBug {
     LossUnnoticed,
     /// What a lost node has acknowledged counts for the one that is made in its place.
     LostStillCounts,
-    /// A node is made anew before a quorum of the others has everything.
-    RenewedBeforeQuorum,
-    /// The repair of a full copy waits for a source, though only tails have what it lacks.
-    LostSourceAwaited,
     /// A tail that passes over a stretch notes its end as given up, though that is no record of the group.
     GivenUpBetweenRecords,
     /// Nobody looks whether the last segment is nearly full.
@@ -122,7 +106,7 @@ pub enum InjectedBug {
 
 impl InjectedBug {
     /// Those of the shell.
-    pub const SHELL: [InjectedBug; 52] = [
+    pub const SHELL: [InjectedBug; 44] = [
         InjectedBug::AcknowledgeBeforeSync,
         InjectedBug::QuorumOfThree,
         InjectedBug::FenceNotPersisted,
@@ -143,10 +127,8 @@ impl InjectedBug {
         InjectedBug::TornObjectAccepted,
         InjectedBug::LostRangeLeftOut,
         InjectedBug::BlobOverwritten,
-        InjectedBug::StepUnsettled,
         InjectedBug::InventoryUnfenced,
         InjectedBug::SplitInTwoParts,
-        InjectedBug::TailReleasesAll,
         InjectedBug::PagesFoldedTwice,
         InjectedBug::PanicAtStart,
         InjectedBug::SilenceUnnoticed,
@@ -154,17 +136,11 @@ impl InjectedBug {
         InjectedBug::HangUnnoticed,
         InjectedBug::ReplacedAtOnce,
         InjectedBug::DrainIgnored,
-        InjectedBug::RepairsUnordered,
-        InjectedBug::RepairsOneByOne,
         InjectedBug::DebtForgotten,
-        InjectedBug::FailedRepairForgotten,
-        InjectedBug::FailedSourceKept,
         InjectedBug::ZoneNeverLeft,
         InjectedBug::ZoneLeftUnasked,
         InjectedBug::LossUnnoticed,
         InjectedBug::LostStillCounts,
-        InjectedBug::RenewedBeforeQuorum,
-        InjectedBug::LostSourceAwaited,
         InjectedBug::GivenUpBetweenRecords,
         InjectedBug::GrowsOnDemandOnly,
         InjectedBug::StaysNearlyFull,
@@ -204,9 +180,7 @@ impl InjectedBug {
                 | Bug::BranchBelowFloor
                 | Bug::DeletedAtOnce,
             ) => Some(Kind::Backup),
-            InjectedBug::TailReleasesAll | InjectedBug::In(Bug::TailPassesForFull) => {
-                Some(Kind::Tails)
-            }
+            InjectedBug::In(Bug::TailReleasesAll | Bug::TailPassesForFull) => Some(Kind::Tails),
             InjectedBug::PagesFoldedTwice | InjectedBug::In(Bug::PatchesIgnored) => {
                 Some(Kind::Database(Workload::Scans))
             }
@@ -220,17 +194,19 @@ impl InjectedBug {
             | InjectedBug::HangUnnoticed
             | InjectedBug::ReplacedAtOnce
             | InjectedBug::DrainIgnored
-            | InjectedBug::RepairsUnordered
-            | InjectedBug::RepairsOneByOne
             | InjectedBug::DebtForgotten
-            | InjectedBug::FailedRepairForgotten
-            | InjectedBug::FailedSourceKept => Some(Kind::Managed),
+            | InjectedBug::In(
+                Bug::RepairsUnordered
+                | Bug::RepairsOneByOne
+                | Bug::FailedRepairForgotten
+                | Bug::FailedSourceKept,
+            ) => Some(Kind::Managed),
             InjectedBug::ZoneNeverLeft
             | InjectedBug::ZoneLeftUnasked
             | InjectedBug::LossUnnoticed
             | InjectedBug::LostStillCounts
-            | InjectedBug::RenewedBeforeQuorum => Some(Kind::Mending),
-            InjectedBug::LostSourceAwaited | InjectedBug::GivenUpBetweenRecords => {
+            | InjectedBug::In(Bug::RenewedBeforeQuorum) => Some(Kind::Mending),
+            InjectedBug::In(Bug::LostSourceAwaited) | InjectedBug::GivenUpBetweenRecords => {
                 Some(Kind::MendingTails)
             }
             InjectedBug::GrowsOnDemandOnly

@@ -327,7 +327,10 @@ impl<'a> Volume<'a> {
     fn status(&self, manifest: &Manifest) -> Result<StatusCosts, String> {
         let (began, read) = ((self.clock)(), Cell::new(0));
         let writing = self.instance.written().ok_or("there is no writer")?;
-        let durable = writing.durable_by_group();
+        let writer = writing.writer();
+        let groups = (0..writer.pgs() as u32).map(PgId);
+        let durable: Vec<_> = groups.map(|pg| writer.pgcl(pg).min(writer.vdl())).collect();
+        drop(writer);
         let scls = |id: NodeId| {
             let copies = self.machines[usize::from(id.0)].nodes[&id].copies.iter();
             copies

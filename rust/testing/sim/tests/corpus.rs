@@ -131,6 +131,20 @@ const CORPUS: &[Past] = &[
     },
     Past {
         kind: Kind::Backup,
+        seed: 3045,
+        faults: None,
+        end_us: None,
+        story: "a rebuilt node took an install for its predecessor, and counted as having what that one had",
+    },
+    Past {
+        kind: Kind::Backup,
+        seed: 2609,
+        faults: None,
+        end_us: None,
+        story: "a node lost the epoch in a crash, and a quiet writer never heard of that",
+    },
+    Past {
+        kind: Kind::Backup,
         seed: 1228,
         faults: Some(34),
         end_us: Some(363_462),

@@ -28,7 +28,7 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::In(Bug::EpochConfirmedByOne),
         Kind::Servers,
-        0,
+        18,
         "[18] i# confirms its epoch after a commit",
     ),
     known(
@@ -40,7 +40,7 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::In(Bug::AdmittedUntold),
         Kind::Servers,
-        3,
+        0,
         "[20] n# drops pg#, on which the writer counts",
     ),
     known(
@@ -118,7 +118,7 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::In(Bug::ShortestWalWins),
         Kind::ZoneWals,
-        1,
+        2,
         "[12] n# promised",
     ),
     known(
@@ -128,27 +128,27 @@ const KNOWN: [Known; 119] = [
         "tails: pg# is given up to #, and ends with # there",
     ),
     known(
-        InjectedBug::FailedRepairForgotten,
+        InjectedBug::In(Bug::FailedRepairForgotten),
         Kind::Managed,
-        2,
+        0,
         "[14] repairs: not tried again",
     ),
     known(
-        InjectedBug::FailedSourceKept,
+        InjectedBug::In(Bug::FailedSourceKept),
         Kind::Managed,
-        2,
+        0,
         "repairs: the source that failed is asked again",
     ),
     known(
-        InjectedBug::LostSourceAwaited,
+        InjectedBug::In(Bug::LostSourceAwaited),
         Kind::MendingTails,
-        2,
+        4,
         "[14] repairs: all full copies wait for each other",
     ),
     known(
         InjectedBug::ZoneNeverLeft,
         Kind::Mending,
-        1,
+        2,
         "moves: a copy is not replaced",
     ),
     known(
@@ -166,13 +166,13 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::LostStillCounts,
         Kind::Mending,
-        1,
+        0,
         "renewal: a node counts for what it lacks",
     ),
     known(
-        InjectedBug::RenewedBeforeQuorum,
+        InjectedBug::In(Bug::RenewedBeforeQuorum),
         Kind::Mending,
-        0,
+        6,
         "[10] renewal: no quorum of the others",
     ),
     known(
@@ -220,7 +220,7 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::TierIgnored,
         Kind::Service,
-        0,
+        1,
         "promotion: the wrong replica",
     ),
     known(
@@ -242,13 +242,13 @@ const KNOWN: [Known; 119] = [
         "moves: a group is left waiting",
     ),
     known(
-        InjectedBug::RepairsUnordered,
+        InjectedBug::In(Bug::RepairsUnordered),
         Kind::Managed,
         0,
         "repairs: out of order",
     ),
     known(
-        InjectedBug::RepairsOneByOne,
+        InjectedBug::In(Bug::RepairsOneByOne),
         Kind::Managed,
         0,
         "repairs: a wrong number at once",
@@ -262,8 +262,8 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::LostRangeLeftOut,
         Kind::Backup,
-        2170,
-        "[backup] restore of manifest # to Time(#,",
+        346,
+        "[backup] restore of manifest # to Latest: page #",
     ),
     known(
         InjectedBug::PagesFoldedTwice,
@@ -278,7 +278,7 @@ const KNOWN: [Known; 119] = [
         "scans: table load#_# at # gives Ok(",
     ),
     known(
-        InjectedBug::TailReleasesAll,
+        InjectedBug::In(Bug::TailReleasesAll),
         Kind::Tails,
         0,
         "[10] n# has given up pg# to #, of which",
@@ -290,7 +290,7 @@ const KNOWN: [Known; 119] = [
         "n# cannot read page # at #: page",
     ),
     known(
-        InjectedBug::StepUnsettled,
+        InjectedBug::In(Bug::StepUnsettled),
         Kind::Wide,
         0,
         "[10] pg# is to be complete to # on a write quorum of",
@@ -310,7 +310,7 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::FenceNotPersisted,
         Kind::Pages,
-        0,
+        10,
         "[12] n# promised e# for pg#, and",
     ),
     known(
@@ -334,13 +334,13 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::RecoveryFromTwo,
         Kind::Pages,
-        50,
+        139,
         "page # at # of n#: expected",
     ),
     known(
         InjectedBug::NoReplication,
         Kind::Pages,
-        0,
+        2,
         "[10] pg# is to be complete to # on a write quorum of",
     ),
     known(
@@ -412,7 +412,7 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::DeletedBeforeManifest,
         Kind::Backup,
-        3,
+        27,
         "[backup] restore of manifest # to Time(#, Lsn(#),",
     ),
     known(
@@ -430,13 +430,13 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::TornObjectAccepted,
         Kind::Backup,
-        0,
+        6,
         "[backup] restore of manifest # to Latest: page #: /restored/layers/layer-#: corrupt",
     ),
     known(
         InjectedBug::InventoryUnfenced,
         Kind::Pages,
-        1,
+        8,
         "[10] pg# is to be complete to #",
     ),
     known(
@@ -448,13 +448,13 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::SplitInTwoParts,
         Kind::Database(Workload::Indexes),
-        33,
+        77,
         "indexes: at # by_owner has # rows and the table #: it lacks",
     ),
     known(
         InjectedBug::PanicAtStart,
         Kind::Pages,
-        1,
+        0,
         "panicked: a machine starts once",
     ),
     known(
@@ -508,7 +508,7 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::In(Bug::ReadPointIgnored),
         Kind::Database(Workload::Snapshots),
-        24,
+        0,
         "snapshots: # was collected while it was",
     ),
     known(
@@ -550,25 +550,25 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::In(Bug::BuildNotKept),
         Kind::Database(Workload::Indexes),
-        0,
+        1,
         "indexes: at # by_owner has # rows and",
     ),
     known(
         InjectedBug::In(Bug::UniqueIgnored),
         Kind::Database(Workload::Indexes),
-        4,
+        14,
         "indexes: at # rows # and # both have",
     ),
     known(
         InjectedBug::In(Bug::SweepTakesLoads),
         Kind::Database(Workload::Load),
-        14,
+        4,
         "the engine of i# reads: page # is corrupt",
     ),
     known(
         InjectedBug::In(Bug::LoadsForgotten),
         Kind::Database(Workload::Followed),
-        22,
+        75,
         "structure at #: page # of extent # is reached from",
     ),
     known(
@@ -580,13 +580,13 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::In(Bug::RejoinKeepsPages),
         Kind::Database(Workload::Replicas),
-        4,
+        3,
         "[5] record # of page # follows #,",
     ),
     known(
         InjectedBug::In(Bug::RedoNotNoted),
         Kind::Database(Workload::Replicas),
-        4,
+        24,
         "[5] record # of page # follows #,",
     ),
     known(
@@ -664,32 +664,32 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::In(Bug::RangeHoleAccepted),
         Kind::Backup,
-        0,
+        7,
         "[backup] restore of manifest # to Snapshot(\"s#\"): page",
     ),
     known(
         InjectedBug::In(Bug::AbandonedCounts),
         Kind::Backup,
-        10,
+        4,
         "[backup] restore of manifest # to Time(#,",
     ),
     known(
         InjectedBug::In(Bug::LogGoesOnOverCollected),
         Kind::Backup,
-        6,
+        16,
         "[backup] restore of manifest # to Latest:",
     ),
     known(
         InjectedBug::In(Bug::BranchBelowFloor),
         Kind::Backup,
-        8,
+        0,
         "[backup] restore of manifest # to Snapshot(\"s#\"):",
     ),
     known(
         InjectedBug::In(Bug::DeletedAtOnce),
         Kind::Backup,
-        86,
-        "[backup] restore of manifest # to Latest: blob/# is not",
+        18,
+        "[backup] restore of manifest # to Latest: log/",
     ),
     known(
         InjectedBug::In(Bug::LeftNotRecalled),
@@ -712,31 +712,31 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::In(Bug::ForkWithoutBlobs),
         Kind::Branches,
-        3,
+        0,
         "[clone] clone # in memory at m# cannot",
     ),
     known(
         InjectedBug::In(Bug::RetireTakesNeeded),
         Kind::Backup,
-        80,
+        18,
         "[backup] restore of manifest # to Snapshot(\"s#\"): # of",
     ),
     known(
         InjectedBug::In(Bug::BaseServesAny),
         Kind::Backup,
-        86,
+        319,
         "[backup] restore of manifest # to Snapshot(\"s#\"): page #: expected LSN",
     ),
     known(
         InjectedBug::In(Bug::LeftCountsAsKnown),
         Kind::Backup,
-        174,
-        "[backup] restore of manifest # to Promised(History([Interval {",
+        319,
+        "[backup] restore of manifest # to Snapshot(\"s#\"): page #: expected LSN",
     ),
     known(
         InjectedBug::BlobOverwritten,
         Kind::Backup,
-        1,
+        2,
         "[backup] restore of manifest # to Latest: blob/#",
     ),
 ];
@@ -804,7 +804,7 @@ fn mistakes_of_the_product_are_found() {
 fn mistakes_are_found_in_clusters_that_look_after_themselves() {
     let worlds = [
         known(
-            InjectedBug::TailReleasesAll,
+            InjectedBug::In(Bug::TailReleasesAll),
             Kind::MendingTails,
             0,
             "[10] n# has given up",
@@ -818,7 +818,7 @@ fn mistakes_are_found_in_clusters_that_look_after_themselves() {
         known(
             InjectedBug::In(Bug::GossipWithoutBlob),
             Kind::Embedded,
-            8,
+            9,
             "the tail n# is complete to #, beyond the reference",
         ),
         known(
@@ -835,7 +835,7 @@ fn mistakes_are_found_in_clusters_that_look_after_themselves() {
 /// it, so the bounds of the first attempt were no faults and no time.
 #[test]
 fn a_world_that_panics_is_made_smaller_and_runs_again() {
-    let config = Config::of(1, Kind::Pages).with(InjectedBug::PanicAtStart);
+    let config = Config::of(0, Kind::Pages).with(InjectedBug::PanicAtStart);
     let report = World::run_traced(config.clone());
     let panicked = Some("panicked: a machine starts once more");
     assert_eq!(report.failure.as_deref(), panicked);

@@ -40,9 +40,22 @@ fn requests() -> Vec<Request> {
             batch,
             pages: Pages::default(),
         },
+        ToNode::Release {
+            epoch,
+            vdl: Lsn(9),
+            upto: Lsn(7),
+            histories: vec![history.clone()],
+        },
+        ToNode::Settle {
+            epoch,
+            round: 3,
+            vdl: Lsn(9),
+            ends: vec![(pg, Lsn(7))],
+        },
         ToNode::Install {
             epoch,
             history: history.into(),
+            incarnation: 1,
             recalled: Lsn(4),
             pgs: vec![pg],
         },

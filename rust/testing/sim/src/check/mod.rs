@@ -200,7 +200,19 @@ impl World {
         let epoch = writing.writer().epoch();
         let expected = self.model.content(page, at, history);
         let mut same: Option<(NodeId, Vec<u8>)> = None;
-        for node in readable {
+        // A newcomer to a group without records gets its copy with the first message.
+        let has_copy = |id: &NodeId| {
+            self.machines[self.home[id]]
+                .nodes
+                .get(id)
+                .is_some_and(|it| it.copies.contains_key(&pg))
+        };
+        let is_empty = self.model.tail(self.pages_of(pg), at, history).is_none();
+        for node in readable
+            .iter()
+            .filter(|id| !is_empty || has_copy(id))
+            .collect::<NodeSet>()
+        {
             match self.materialise(node, page, at, epoch) {
                 None => {}
                 Some(got)

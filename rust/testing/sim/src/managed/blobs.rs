@@ -21,7 +21,7 @@ impl World {
     ) -> u64 {
         let blobs = match chunk {
             _ if self.config.has(InjectedBug::In(Bug::GossipWithoutBlob)) => return 0,
-            ToNode::Answer(answer) => referred_to(&answer.batch.records, &[]),
+            ToNode::Answer(_, answer) => referred_to(&answer.batch.records, &[]),
             ToNode::Hydrate { answer, pages, .. } => {
                 referred_to(&answer.batch.records, &pages.exports)
             }

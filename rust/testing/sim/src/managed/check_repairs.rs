@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use aurora_page::Lsn;
-use aurora_proto::{NodeId, NodeSet};
+use aurora_proto::{Job, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use super::Occurrence;
-use super::repairs::Repair;
 use crate::env::net::InstanceId;
 use crate::world::World;
 
@@ -45,7 +44,7 @@ pub(super) struct Failure {
 
 impl World {
     /// How the groups of these repairs are when a round begins.
-    pub(super) fn health_of(&self, repairs: &[Repair], writer: InstanceId) -> Health {
+    pub(super) fn health_of(&self, repairs: &[Job], writer: InstanceId) -> Health {
         let Some(writing) = self.instances[&writer].written() else {
             return Health::new();
         };
@@ -68,7 +67,7 @@ impl World {
     }
 
     /// No group has all its full copies lost, or kept from gossip by repairs that none of them can serve: it would stay so [14].
-    pub(super) fn check_sources(&mut self, repairs: &[Repair]) {
+    pub(super) fn check_sources(&mut self, repairs: &[Job]) {
         if self.tails.is_empty() {
             return;
         }
@@ -76,7 +75,7 @@ impl World {
         for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs) {
             let full = members.nodes().difference(no_source);
             let most = full.iter().filter_map(|id| self.scl(pg, id)).max();
-            let in_vain = |repair: &&Repair| repair.pg == pg && most < Some(repair.upto);
+            let in_vain = |repair: &&Job| repair.pg == pg && most < Some(repair.upto);
             let waiting: NodeSet = repairs.iter().filter(in_vain).map(|r| r.to).collect();
             if !full.is_empty() && full.is_subset(waiting) {
                 return self.fail(format!(
@@ -87,8 +86,8 @@ impl World {
     }
 
     /// Of the repairs that are pending, those take part in a round that have not failed or have waited for long enough, and no others.
-    pub(super) fn check_back_offs(&mut self, pending: &[Repair], ready: &[Repair]) {
-        for &Repair { pg, to, .. } in pending {
+    pub(super) fn check_back_offs(&mut self, pending: &[Job], ready: &[Job]) {
+        for &Job { pg, to, .. } in pending {
             let failure = self.managed.failures.get(&(pg, to));
             let due_us = failure.map_or(0, |f| f.at_us + f.wait_looks * self.config.look_us());
             let is_ready = ready.iter().any(|other| (other.pg, other.to) == (pg, to));
@@ -104,7 +103,7 @@ impl World {
     /// A repair has taken a step. A source that has failed is not the next to be asked while there has been another one all along.
     pub(super) fn check_step(
         &mut self,
-        &Repair { pg, to, .. }: &Repair,
+        &Job { pg, to, .. }: &Job,
         (from, sources): (Option<NodeId>, NodeSet),
         has_failed: bool,
     ) {
@@ -132,14 +131,14 @@ impl World {
     }
 
     /// Some repairs are about to move a chunk each, while the others wait.
-    pub(super) fn check_repairs(&mut self, served: &[Repair], waiting: &[Repair], health: &Health) {
+    pub(super) fn check_repairs(&mut self, served: &[Job], waiting: &[Job], health: &Health) {
         let (count, all) = (served.len(), served.len() + waiting.len());
         if count != all.min(AT_ONCE) {
             self.fail(format!("repairs: a wrong number at once, {count} of {all}"));
         } else if count == AT_ONCE {
             self.count(Occurrence::RepairsAtOnce);
         }
-        let is_worse = |a: &Repair, b: &Repair| health[&a.pg].end() < health[&b.pg].start();
+        let is_worse = |a: &Job, b: &Job| health[&a.pg].end() < health[&b.pg].start();
         for first in served {
             if let Some(passed) = waiting.iter().find(|other| is_worse(other, first)) {
                 self.fail(format!(

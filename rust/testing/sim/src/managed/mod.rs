@@ -6,9 +6,9 @@
 //! | `promotions` | `Detector` and `choose`: an engine is silent, and a replica takes its place | itself |
 //! | `disks` | `Calls` and `Absences`: who hangs, and who is away for long | `check_moves` |
 //! | `nodes` | `Mover` and `geometry`, and an operator who adds, drains and removes nodes | `check_moves`, `check_zones` |
-//! | `repairs` | `by_need`, `Budget` and `BackOff`: which copies are filled when | `check_repairs` |
-//! | `renewals` | `renewals` and `Writer::forget`: a lost node is made anew in its place | `check_renewals` |
-//! | `tails` | `shared_by_full`: what a repair brings to a full copy, and what a tail passes over | `check_repairs`, `check_given_up` |
+//! | `repairs` | `RepairQueue`, `Group` and `Budget`: which copies are filled when | `check_repairs` |
+//! | `renewals` | `renewals` and `rebuild`: a lost node is rebuilt in its place | `check_renewals` |
+//! | `tails` | the repair of a log-only copy, which skips what the full copies have | `check_repairs`, `check_given_up` |
 //! | `blobs` | the blobs of a chunk go before it | `check_references` |
 //! | `growth` | `ahead_from`: the next segment comes before anybody needs it | itself |
 //!

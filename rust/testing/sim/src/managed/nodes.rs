@@ -1,8 +1,10 @@
-//! An operator adds, drains and removes nodes, and copies follow: what `runtime::nodes` and `runtime::rearrange` do.
+//! An operator adds, drains and removes nodes, and copies follow.
 
 use aurora_control::moves::Step;
+use aurora_control::nodes::{with_node, without_node};
 use aurora_control::placement::has_spare;
 use aurora_control::{Geometry, geometry};
+use aurora_coordinator::Change;
 use aurora_node::Out;
 use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo, NodeSet};
 
@@ -11,7 +13,6 @@ use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
 use crate::world::{World, node_info};
 use crate::writer::instance::Instance;
-use crate::writer::rebalance::Change;
 
 impl World {
     /// An empty node joins the cluster, in a place that was kept for it.
@@ -30,13 +31,11 @@ impl World {
         if let Err(error) = self.machines[home].create_node(id, incarnation, Some(&latest)) {
             return self.route(home, None, vec![Out::Failed(error)]);
         }
-        let mut nodes = latest.nodes.clone();
-        nodes.push(NodeInfo {
+        let info = NodeInfo {
             incarnation,
             ..node_info(&self.config, id)
-        });
-        let tails = self.tails_with(&latest, id);
-        if self.advance(latest.with_nodes(nodes).with_tail_nodes(tails)) {
+        };
+        if self.advance(with_node(&latest, info)) {
             self.note(format_args!("{id} is added"));
             self.count(Occurrence::NodeAdded);
             self.count_if_tail(id, Occurrence::TailAdded);
@@ -68,10 +67,7 @@ impl World {
         let Some(id) = drained.difference(self.hanging()).first() else {
             return;
         };
-        let others = latest.nodes.iter().filter(|info| info.id != id);
-        let next = latest.with_nodes(others.cloned().collect());
-        let next = next.with_tail_nodes(self.tails.without(id));
-        if self.advance(next.with_draining(latest.draining().without(id))) {
+        if self.advance(without_node(&latest, id)) {
             self.note(format_args!("{id} is removed"));
             self.count(Occurrence::NodeRemoved);
             self.lose(id);
@@ -121,17 +117,15 @@ impl World {
             has_all(pg, id) || writing.writer().pgcl(pg).is_none() && !nodes.mute.contains(id)
         };
         match geometry(&manifest, self.away_for(NARROW_LOOKS), is_whole) {
-            Some(Geometry::Widen { .. }) => return Some(Change::Widen),
-            Some(Geometry::Narrow { nodes, .. }) if self.may_narrow(nodes) => {
-                return Some(Change::Narrow(nodes));
-            }
-            _ => {}
+            Some(Geometry::Narrow { nodes, .. }) if !self.may_narrow(nodes) => {}
+            Some(change) => return Some(Change::Zones(change)),
+            None => {}
         }
         let steps = self.managed.mover.next_steps(&manifest, &nodes, has_all);
         if let Err(what) = self.check_steps(&steps) {
             self.fail(format!("moves: {what}"));
         }
-        (!steps.is_empty()).then_some(Change::Steps(steps))
+        (!steps.is_empty()).then_some(Change::Moves(steps))
     }
 
     /// These steps have been made, from this manifest.

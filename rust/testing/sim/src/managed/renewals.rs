@@ -1,8 +1,8 @@
-//! Lost nodes are made anew in their places while the writer writes: forget, make, CAS and join, as in `runtime::rebuild`. They are
-//! filled by `repairs`, like any empty copy.
+//! Drives [`rebuild`] for lost nodes. `repairs` then fills them like any empty copy.
 
 use aurora_control::liveness::Absences;
 use aurora_control::{Seen, renewals};
+use aurora_coordinator::{Rebuilder, rebuild};
 use aurora_node::Out;
 use aurora_proto::{Ack, Manifest, NodeId, NodeInfo, NodeSet};
 
@@ -10,7 +10,7 @@ use super::{Occurrence, RENEW_LOOKS};
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
 use crate::world::World;
-use crate::writer::instance::{Instance, Writing};
+use crate::writer::instance::Writing;
 
 /// For how long nodes have been lost.
 #[derive(Debug, Default)]
@@ -40,28 +40,23 @@ impl World {
         let manifest = self.meta.latest();
         let gone = manifest.nodes.iter().filter(|info| lost.contains(info.id));
         let seen: Vec<_> = gone.map(|info| (info.id, self.see(info))).collect();
-        let mut replace = renewals(&manifest, &seen);
-        replace.retain(|replacement| ready.contains(replacement.lost));
-        let ids: NodeSet = replace.iter().map(|replacement| replacement.lost).collect();
-        if ids.is_empty() || !self.forget(writer, ids) {
-            return;
-        }
-        self.check_renewal(writer, ids);
-        let infos = replace.into_iter().map(|replacement| replacement.with);
-        let made: Vec<NodeInfo> = infos
-            .filter_map(|info| self.make(&manifest, info))
-            .collect();
-        if made.is_empty() {
-            return;
-        }
-        // A look is one event, which no fault comes into: so this one is drawn here.
-        if !self.ending && self.chaos.chance(100) {
-            self.count(Occurrence::RenewalCutShort);
-            return self.writer_dies();
-        }
-        if self.advance(manifest.renewed(&made)) {
-            made.iter().for_each(|info| self.join(writer, info));
-        }
+        // Above that of any earlier attempt, whose messages may still be in flight.
+        let successor = |info: NodeInfo| NodeInfo {
+            incarnation: info.incarnation.max(self.incarnations[&info.id] + 1),
+            ..info
+        };
+        let successors = renewals(&manifest, &seen)
+            .into_iter()
+            .map(|it| successor(it.with));
+        let successors: Vec<_> = successors.filter(|it| ready.contains(it.id)).collect();
+        let mut rebuilt = Rebuilt {
+            world: self,
+            writer,
+            manifest,
+            unchecked: successors.iter().map(|it| it.id).collect(),
+        };
+        // A later look tries again.
+        let _ = rebuild(&mut rebuilt, &successors);
     }
 
     /// What is where a lost node was.
@@ -79,50 +74,75 @@ impl World {
         let is_astray = self.machines[self.home[&id]].log_is_astray;
         !is_astray && !self.hanging().union(self.silent()).contains(id)
     }
+}
 
-    /// Nothing counts any more that these nodes have acknowledged. False while a quorum of the others lacks something.
-    fn forget(&mut self, writer: InstanceId, ids: NodeSet) -> bool {
-        let Some(writing) = self.instances.get_mut(&writer).and_then(Instance::writing) else {
+/// A world as its writer rebuilds nodes.
+struct Rebuilt<'w> {
+    world: &'w mut World,
+    writer: InstanceId,
+    manifest: Manifest,
+    /// The lost nodes, until the checker has seen that they may be given up.
+    unchecked: NodeSet,
+}
+
+impl Rebuilder for Rebuilt<'_> {
+    type Node = NodeInfo;
+    type Error = ();
+
+    fn forget(&mut self, nodes: NodeSet) -> bool {
+        let still_counts = self.world.config.has(InjectedBug::LostStillCounts);
+        let Some(writing) = self.world.writing_of(self.writer) else {
             return false;
         };
-        let agrees = writing.writer().forget(ids);
-        if !agrees && !self.config.has(InjectedBug::RenewedBeforeQuorum) {
-            self.count(Occurrence::RenewalWaited);
+        if !writing.writer().forget(nodes) {
+            self.world.count(Occurrence::RenewalWaited);
             // The writer hears nothing of what gossip brings to a quiet group.
-            self.ask_all_members(writer);
+            self.world.ask_all_members(self.writer);
             return false;
         }
-        if self.config.has(InjectedBug::LostStillCounts) {
-            acknowledge_again(writing, ids);
+        if still_counts {
+            acknowledge_again(writing, nodes);
         }
-        writing.roster.retire(ids);
+        writing.roster.retire(nodes);
         true
     }
 
-    /// An empty node in the place of a lost one, unless its disk fails.
-    fn make(&mut self, manifest: &Manifest, info: NodeInfo) -> Option<NodeInfo> {
-        // Above that of any attempt before, of which something may be on its way.
-        let incarnation = info.incarnation.max(self.incarnations[&info.id] + 1);
-        self.incarnations.insert(info.id, incarnation);
-        let home = self.home[&info.id];
-        if let Err(error) = self.machines[home].create_node(info.id, incarnation, Some(manifest)) {
-            self.route(home, None, vec![Out::Failed(error)]);
-            return None;
+    fn create(&mut self, info: &NodeInfo) -> Result<NodeInfo, ()> {
+        let world = &mut *self.world;
+        if !self.unchecked.is_empty() {
+            world.check_renewal(self.writer, std::mem::take(&mut self.unchecked));
         }
-        Some(NodeInfo {
-            incarnation,
-            ..info
-        })
+        world.incarnations.insert(info.id, info.incarnation);
+        let home = world.home[&info.id];
+        let created =
+            world.machines[home].create_node(info.id, info.incarnation, Some(&self.manifest));
+        created.map_err(|error| world.route(home, None, vec![Out::Failed(error)]))?;
+        Ok(info.clone())
     }
 
-    /// The node is in the manifest: it takes part from here on.
-    fn join(&mut self, writer: InstanceId, info: &NodeInfo) {
-        if let Some(writing) = self.instances.get_mut(&writer).and_then(Instance::writing) {
+    fn record(&mut self, nodes: &[NodeInfo]) -> Result<(), ()> {
+        // A look is one event, which no other fault interrupts.
+        if !self.world.ending && self.world.chaos.chance(100) {
+            self.world.count(Occurrence::RenewalCutShort);
+            self.world.writer_dies();
+            return Err(());
+        }
+        (self
+            .world
+            .advance(self.manifest.renewed(nodes))
+            .then_some(()))
+        .ok_or(())
+    }
+
+    fn join(&mut self, info: NodeInfo) {
+        let (world, writer) = (&mut *self.world, self.writer);
+        if let Some(writing) = world.writing_of(writer) {
             writing.roster.uninstalled.insert(info.id);
         }
-        self.note(format_args!("{writer} makes {} anew", info.id));
-        self.repeat_old_acks(info.id, None);
-        self.watch_renewed(writer, info);
+        world.note(format_args!("{writer} rebuilds {}", info.id));
+        world.forget_repairs(|job| job.to == info.id);
+        world.repeat_old_acks(info.id, None);
+        world.watch_renewed(writer, &info);
     }
 }
 

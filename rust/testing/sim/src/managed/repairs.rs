@@ -1,14 +1,14 @@
-//! Copies that are empty, or behind the collection floor, are filled a chunk at a time and not by gossip: what `runtime::repair` does.
+//! Drives the [`RepairQueue`]: copies that are empty, or below the GC horizon, are filled a chunk at a time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use aurora_control::by_need;
-use aurora_control::repair::{AT_ONCE_MAX, BackOff, Budget, next_source};
+use aurora_control::repair::Budget;
+use aurora_coordinator::{CopyStatus, Group, RepairQueue, RepairTask, Stepped, Verdict};
 use aurora_node::Out;
 use aurora_node::ToNode;
 use aurora_page::Lsn;
-use aurora_proto::{Ask, Gap, NodeId, NodeSet};
+use aurora_proto::{Ask, Gap, Job, Manifest, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use super::Occurrence;
@@ -20,40 +20,49 @@ use crate::world::messages::payload_bytes;
 /// What a look counts for in a back-off, at every pace: its length in worlds with a database.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// A copy that is to be filled.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Repair {
-    pub(super) pg: PgId,
-    pub(super) to: NodeId,
-    pub(super) upto: Lsn,
-    /// How many groups the volume had when it was found.
-    groups: usize,
-    back_off: BackOff,
-    /// The source that it goes on with, once one has failed. Until then any gives a chunk.
-    from: Option<NodeId>,
+#[derive(Debug)]
+pub(super) struct Repairs {
+    /// A copy's SCL tells how far it is, so a task needs no progress of its own.
+    queue: RepairQueue<()>,
+    /// How many groups the volume had when the repair of a copy was queued.
+    groups: BTreeMap<(PgId, NodeId), usize>,
+    /// Another epoch may have another timeline, so its repairs are found again.
+    epoch: u64,
+    /// The nodes that did not answer at the last look.
+    mute: NodeSet,
+    budget: Budget,
 }
 
-#[derive(Debug, Default)]
-pub(super) struct Repairs {
-    pending: Vec<Repair>,
-    /// What a copy lacks is found anew in each epoch: the History may be another.
-    epoch: u64,
-    budget: Budget,
+impl Default for Repairs {
+    fn default() -> Repairs {
+        Repairs {
+            queue: RepairQueue::new(Vec::new()),
+            groups: BTreeMap::new(),
+            epoch: 0,
+            mute: NodeSet::EMPTY,
+            budget: Budget::default(),
+        }
+    }
 }
 
 impl World {
     /// Whether a copy is left to the repairs.
     pub(crate) fn is_filled(&self, pg: PgId, node: NodeId) -> bool {
-        let mut pending = self.managed.repairs.pending.iter();
-        pending.any(|repair| (repair.pg, repair.to) == (pg, node))
+        self.managed.repairs.queue.has(pg, node)
+    }
+
+    pub(crate) fn forget_repairs(&mut self, is_over: impl Fn(&Job) -> bool) {
+        self.managed.repairs.queue.retain(|job| !is_over(job));
     }
 
     /// Whether a repair of this epoch is under way during which the volume has grown.
     pub(super) fn has_grown_in_repair(&self) -> bool {
         let (repairs, latest) = (&self.managed.repairs, self.meta.latest());
-        let is_open = |repair: &&Repair| self.scl(repair.pg, repair.to) < Some(repair.upto);
-        let mut open = repairs.pending.iter().filter(is_open);
-        repairs.epoch == latest.epoch && open.any(|repair| repair.groups < latest.pgs.len())
+        let mut jobs = repairs.queue.tasks().map(|task| task.job);
+        let has_grown = |Job { pg, to, upto, .. }| {
+            self.scl(pg, to) < Some(upto) && repairs.groups[&(pg, to)] < latest.pgs.len()
+        };
+        repairs.epoch == latest.epoch && jobs.any(has_grown)
     }
 
     /// The SCL of a copy that takes part in the present epoch.
@@ -81,39 +90,58 @@ impl World {
             .collect()
     }
 
+    /// A group as the writer of an embedded cluster sees it. A disk that hangs answers until somebody has noticed.
+    fn group(&self, (manifest, mute): (&Manifest, NodeSet), pg: PgId, writer: InstanceId) -> Group {
+        let members = manifest.pgs[pg.0 as usize].nodes();
+        let status = |id| {
+            let store = self.present(id, manifest)?.store.as_ref()?;
+            Some(CopyStatus {
+                node: id,
+                scl: self.scl(pg, id)?,
+                released: manifest.history.floor(store.released(pg)),
+                answers: !mute.contains(id),
+                has_log: true,
+                acknowledges: !mute.contains(id),
+            })
+        };
+        let writer = self.instances[&writer].written().map(|it| it.writer());
+        let (vdl, pgcl) = writer.map_or_else(Default::default, |it| (it.vdl(), it.pgcl(pg)));
+        let full = manifest.full().intersection(members).iter();
+        Group {
+            pg,
+            copies: members.iter().filter_map(status).collect(),
+            tails: self.tails,
+            awaited: full.filter(|id| !self.is_being_filled(*id)).collect(),
+            vdl,
+            durable: pgcl.min(vdl),
+        }
+    }
+
     /// One round of repairs, as far as the budget goes.
     pub(super) fn repair_some(&mut self, writer: Option<InstanceId>) {
         let allowed = self.managed.repairs.budget.grant(self.config.repair_bytes);
         let Some(writer) = writer else { return };
-        let mut ready = self.find_repairs(writer);
-        self.check_sources(&ready);
-        let health = self.health_of(&ready, writer);
-        self.lose_only_source(&ready);
-        let (pending, now) = (ready.clone(), self.back_off_time());
-        ready.retain(|repair| repair.back_off.is_ready(now));
-        if self.config.has(InjectedBug::FailedRepairForgotten) {
-            ready.retain(|repair| repair.back_off.failures() == 0);
-        }
-        self.check_back_offs(&pending, &ready);
-        let at_once = match self.config.has(InjectedBug::RepairsOneByOne) {
-            true => 1,
-            false => AT_ONCE_MAX,
-        };
+        self.find_repairs(writer);
+        let queue = &self.managed.repairs.queue;
+        let pending: Vec<Job> = queue.tasks().map(|task| task.job).collect();
+        self.check_sources(&pending);
+        let health = self.health_of(&pending, writer);
+        self.check_back_offs(&pending, &self.ready_repairs());
+        self.lose_only_source(&pending);
         let mut moved = 0;
-        while moved < allowed && !ready.is_empty() {
-            let waiting = ready.split_off(at_once.min(ready.len()));
-            self.check_repairs(&ready, &waiting, &health);
-            ready.retain_mut(|repair| {
-                let (bytes, has_more) = self.step_repair(repair, writer);
-                moved += bytes;
-                has_more
-            });
-            ready.extend(waiting);
+        while moved < allowed && !self.ready_repairs().is_empty() && self.writer() == Some(writer) {
+            let next = (self.managed.repairs.queue).next(self.back_off_time(), |_| true);
+            let ready = self.ready_repairs();
+            let (served, waiting) = ready.split_at(next.len());
+            self.check_repairs(served, waiting, &health);
+            let step = |(place, task)| (place, self.step_repair(task, writer, &mut moved));
+            let results = next.into_iter().map(step).collect();
+            self.managed.repairs.queue.put_back(results);
         }
         if !self.config.has(InjectedBug::DebtForgotten) {
             self.managed.repairs.budget.spend(moved);
         }
-        if !ready.is_empty() {
+        if !self.ready_repairs().is_empty() {
             self.count(Occurrence::RepairsThrottled);
             self.disturb_repairs();
         }
@@ -123,42 +151,47 @@ impl World {
         LOOK * (self.queue.now_us() / self.config.look_us()) as u32
     }
 
-    /// Moves a chunk; gives its bytes, and whether the repair goes on in this round. One that gets no further has failed, and backs off.
-    fn step_repair(&mut self, repair: &mut Repair, writer: InstanceId) -> (u64, bool) {
-        let Repair { pg, to, upto, .. } = *repair;
-        let (before, sources) = (self.scl(pg, to), self.sources_of(repair));
-        let in_turn: Vec<NodeId> = sources.iter().collect();
-        let from = match repair.from {
-            _ if sources.is_empty() || self.tails.contains(to) => None,
-            Some(from) if sources.contains(from) => Some(from),
-            Some(from) => Some(next_source(from, &in_turn)),
-            None => self.any_of(sources),
-        };
-        let bytes = self.move_chunk(repair, (from, sources), writer);
-        let scl = self.scl(pg, to);
-        let has_failed = scl <= before;
-        self.check_step(repair, (from, sources), has_failed);
-        if has_failed {
-            let asked = from.or(repair.from);
-            let now = self.back_off_time();
-            let next = repair.back_off.failed(asked.unwrap_or(to), &in_turn, now);
-            repair.from = match self.config.has(InjectedBug::FailedSourceKept) {
-                true => asked,
-                false => asked.and(Some(next)),
-            };
-            let pending = self.managed.repairs.pending.iter_mut();
-            let same = pending.filter(|other| (other.pg, other.to) == (pg, to));
-            same.for_each(|other| *other = *repair);
-        }
-        (bytes.unwrap_or(0), !has_failed && scl < Some(upto))
+    fn ready_repairs(&self) -> Vec<Job> {
+        let (tasks, now) = (self.managed.repairs.queue.tasks(), self.back_off_time());
+        tasks
+            .filter(|it| it.is_ready(now))
+            .map(|it| it.job)
+            .collect()
     }
 
-    /// The full copies that have everything. Among them are those whose disks hang, as long as nobody has found that.
-    fn sources_of(&self, &Repair { pg, upto, .. }: &Repair) -> NodeSet {
-        let members = self.meta.latest().pgs[pg.0 as usize].nodes();
-        let peers = members.difference(self.presence().mute.union(self.tails));
-        let has_all = |id: &NodeId| self.scl(pg, *id) >= Some(upto);
-        peers.iter().filter(has_all).collect()
+    /// Moves a chunk, and adds its bytes to `moved`. A step that gets no further has failed.
+    fn step_repair(
+        &mut self,
+        mut task: RepairTask<()>,
+        writer: InstanceId,
+        moved: &mut u64,
+    ) -> Stepped<()> {
+        let (Job { pg, to, .. }, manifest) = (task.job, self.meta.latest());
+        let (floor, now) = (manifest.collection_floor, self.back_off_time());
+        let group = self.group((&manifest, self.presence().mute), pg, writer);
+        let before = self.scl(pg, to);
+        match task.revise(&group, floor, now) {
+            Verdict::Go if before < Some(task.job.upto) => {}
+            Verdict::Go | Verdict::Over => return Stepped::Over,
+            Verdict::Failed(_) => {
+                self.check_step(&task.job, (None, NodeSet::EMPTY), true);
+                return Stepped::Failed(task);
+            }
+        }
+        let (job, sources) = (task.job, group.sources(&task.job, floor));
+        let all: NodeSet = sources.iter().copied().collect();
+        *moved += self.move_chunk(&job, all, writer).unwrap_or(0);
+        let scl = self.scl(pg, to);
+        self.check_step(&job, (Some(job.from), all), scl <= before);
+        if scl <= before {
+            task.on_failure(&sources, now);
+            return Stepped::Failed(task);
+        }
+        task.on_chunk(&sources);
+        match scl < Some(job.upto) {
+            true => Stepped::GoesOn(task),
+            false => Stepped::Over,
+        }
     }
 
     /// The volume grows in the middle of repairs, and then its writer dies. They are over too soon for both to meet them by chance.
@@ -173,68 +206,73 @@ impl World {
         }
     }
 
-    /// Brings the list of repairs up to date, and gives it in the order in which they are done.
-    fn find_repairs(&mut self, writer: InstanceId) -> Vec<Repair> {
-        let Some(writing) = self.instances[&writer].written() else {
-            return Vec::new();
-        };
-        let (manifest, scls) = (self.meta.latest(), self.scls(self.presence().mute));
-        let durable = writing.durable_by_group();
-        let repairs = &mut self.managed.repairs;
+    /// Queues the copies that are empty or below the GC horizon.
+    fn find_repairs(&mut self, writer: InstanceId) {
+        let (manifest, mute) = (self.meta.latest(), self.presence().mute);
+        let groups = (0..manifest.pgs.len() as u32).map(PgId);
+        let groups: Vec<_> = groups
+            .map(|pg| self.group((&manifest, mute), pg, writer))
+            .collect();
+        let (repairs, floor) = (&mut self.managed.repairs, manifest.collection_floor);
         if std::mem::replace(&mut repairs.epoch, manifest.epoch) != manifest.epoch {
-            repairs.pending.clear();
+            repairs.queue.retain(|_| false);
         }
-        let mut pending = std::mem::take(&mut repairs.pending);
-        pending.retain(|repair| {
-            let scl = scls.get(&(repair.pg, repair.to));
-            scl.is_some_and(|scl| *scl < repair.upto && self.goes_on(repair, *scl, &scls))
-        });
-        self.managed.repairs.pending = pending;
-        let groups = manifest.pgs.len();
-        for (&(pg, to), &scl) in &scls {
-            let upto = self.reach(&manifest, (pg, to), durable[pg.0 as usize], &scls);
-            let is_far_behind = scl.is_none() || scl < manifest.collection_floor;
-            if scl < upto && is_far_behind && !self.is_filled(pg, to) {
-                self.managed.repairs.pending.push(Repair {
-                    pg,
-                    to,
-                    upto,
-                    groups,
-                    back_off: BackOff::default(),
-                    from: None,
-                });
-                self.managed.failures.remove(&(pg, to));
+        if std::mem::replace(&mut repairs.mute, mute) != mute {
+            repairs.queue.end_back_offs();
+            self.managed.failures.clear();
+        }
+        let mut jobs = Vec::new();
+        for group in &groups {
+            let answering = || group.copies.iter().filter(|copy| copy.answers);
+            for copy in answering()
+                .filter(|it| it.scl < group.durable && !repairs.queue.has(group.pg, it.node))
+            {
+                let peers: Vec<_> = answering()
+                    .map(|it| it.node)
+                    .filter(|it| *it != copy.node)
+                    .collect();
+                let catch_up = || {
+                    group
+                        .catch_up(copy.node, &peers, floor)
+                        .filter(|_| copy.scl < floor)
+                };
+                jobs.extend(group.first_fill(copy.node).or_else(catch_up));
             }
         }
-        let pending = &mut self.managed.repairs.pending;
-        if !self.config.has(InjectedBug::RepairsUnordered) {
-            by_need(pending, |repair| {
-                let copies = scls.iter().filter(|((pg, _), _)| *pg == repair.pg);
-                copies
-                    .filter(|(_, scl)| **scl >= durable[repair.pg.0 as usize])
-                    .count()
-            });
+        for job in &jobs {
+            repairs.groups.insert((job.pg, job.to), groups.len());
+            self.managed.failures.remove(&(job.pg, job.to));
         }
-        pending.clone()
+        let of_full = |queue: &RepairQueue<()>| {
+            queue
+                .tasks()
+                .filter(|it| !self.tails.contains(it.job.to))
+                .count()
+        };
+        let expected =
+            of_full(&repairs.queue) + jobs.iter().filter(|it| !self.tails.contains(it.to)).count();
+        repairs.queue.add(jobs, |pg| groups[pg.0 as usize].clone());
+        if of_full(&repairs.queue) < expected {
+            self.count(Occurrence::RepairLeftToTails);
+        }
     }
 
-    /// Reads a chunk at one of the sources, and writes it at the copy; gives its bytes. As in the product, no network is between.
-    fn move_chunk(
-        &mut self,
-        &Repair { pg, to, upto, .. }: &Repair,
-        (from, sources): (Option<NodeId>, NodeSet),
-        writer: InstanceId,
-    ) -> Option<u64> {
-        let out_of_reach = self.presence().mute.union(self.hanging());
-        let after = self
-            .scl(pg, to)
-            .filter(|scl| *scl < upto && !out_of_reach.contains(to))?;
-        let sources = sources.difference(out_of_reach);
-        if self.tails.contains(to) {
-            let passed = self.pass_over(to, (pg, after, upto), sources, writer);
+    /// Reads a chunk at the job's source, and writes it at the copy. Returns its bytes. As in the product, no network is between.
+    fn move_chunk(&mut self, job: &Job, sources: NodeSet, writer: InstanceId) -> Option<u64> {
+        let (
+            Job {
+                pg, from, to, upto, ..
+            },
+            hanging,
+        ) = (*job, self.hanging());
+        let after = self.scl(pg, to).filter(|_| !hanging.contains(to))?;
+        if job.pages && self.tails.contains(to) {
+            let passed = self.pass_over(to, (pg, upto), sources.difference(hanging), writer);
             return passed.map(|()| 0);
         }
-        let from = from.filter(|from| sources.contains(*from))?;
+        if hanging.contains(from) {
+            return None;
+        }
         let ask = Ask {
             pg,
             epoch: self.meta.epoch(),

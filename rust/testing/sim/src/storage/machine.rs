@@ -94,7 +94,7 @@ impl Machine {
                 give_bytes: config.give_bytes,
                 part_bytes: config.part_bytes(),
                 export_bytes: config.part_bytes().min(16 << 10),
-                blobs_at_once: usize::MAX,
+                blobs_at_once: 2,
             }),
             ids,
             up: true,
@@ -142,7 +142,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Makes a node's directory anew. If even the log was lost, it is made anew too.
+    /// Creates an empty node. If the log was lost too, it creates a new one.
     /// In the place of a lost one, for the recovery of the manifest given, it is of nothing before that: the log still has what the
     /// one before it wrote, and says where that ends.
     pub fn create_node(
@@ -161,11 +161,11 @@ impl Machine {
         let dir = node_dir(id);
         self.wipe(id).map_err(|e| e.to_string())?;
         if let Some(log) = self.log.as_ref().filter(|_| anew_for.is_some()) {
-            let anew = LogEntry::Anew {
+            let entry = LogEntry::NewIncarnation {
                 node: id,
                 incarnation,
             };
-            log.append(&[anew]).map_err(|e| e.to_string())?;
+            log.append(&[entry]).map_err(|e| e.to_string())?;
         }
         let identity = NodeIdentity {
             cluster: CLUSTER,

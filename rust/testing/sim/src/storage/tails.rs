@@ -1,24 +1,13 @@
-//! Volumes of which three nodes keep the end of the log only: the driver of `proto::tails` and `store::compact::tail_trim`.
-//!
-//! ```text
-//!   look      up to where all full members have everything, in every History that is kept
-//!   give up   the layers of the tails that end there, once their states say that nothing of them is needed to start again
-//!   pass      a tail that lacks what may have been collected takes no pages: what all full members have it need not have
-//!   mend      damage at a tail goes with its layer; where it does not, the tail is made anew
-//! ```
-//! As in the product, whoever does this sees all nodes, and no branch begins meanwhile.
+//! Volumes of which three nodes are log-only: the driver of [`aurora_coordinator::TailTrim`], and its checkers.
 
-use std::sync::Arc;
-
-use aurora_node::{Node, Out};
+use aurora_coordinator::{Send, TailFacts, release_point};
+use aurora_node::{Node, Out, ToNode};
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, Membership, NodeId, NodeSet, Writer, shared_by_full};
-use aurora_redo::{History, PgId};
-use aurora_store::StoreError;
+use aurora_proto::{Manifest, Membership, NodeId, NodeSet, Writer};
+use aurora_redo::PgId;
 
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::storage::machine::Machine;
 use crate::world::World;
 use crate::writer::instance::{Instance, Writing};
 use crate::writer::loads::Loads;
@@ -35,68 +24,81 @@ impl World {
         }
     }
 
-    /// The tails of a machine give up what all full members have.
-    pub(crate) fn tend_tails(&mut self, machine: usize) {
+    /// One tick of a writer's rounds.
+    pub(crate) fn trim_tails(&mut self, writer: InstanceId, sends: &mut Vec<Send>) {
         if self.tails.is_empty() {
             return;
         }
-        let Some(id) = self.writer() else { return };
-        // Where there are repairs, that is one of them.
-        if !self.config.kind.is_managed() {
-            self.pass_collected(machine, id);
-        }
-        if self.is_loading() {
-            return;
-        }
-        let latest = self.meta.latest();
-        let Some((vdl, upto)) = self.at_all_full(&latest) else {
+        let all = self.home.keys().copied();
+        let store = |id| {
+            self.machines[self.home[&id]]
+                .nodes
+                .get(&id)?
+                .store
+                .as_deref()
+        };
+        let answers = |id: &NodeId| store(*id).is_some_and(|it| it.is_alive());
+        let has_layers = |id: &NodeId| store(*id).is_some_and(|it| it.holds_upto(Lsn::MAX));
+        let facts = TailFacts {
+            responsive: all
+                .clone()
+                .filter(answers)
+                .collect::<NodeSet>()
+                .difference(self.silent()),
+            with_layers: all.filter(has_layers).collect(),
+            is_loading: self.is_loading(),
+        };
+        let (asks, mut own) = (self.work.chance(100), Vec::new());
+        let Some(Writing {
+            volume,
+            roster,
+            tail_trim,
+            ..
+        }) = self.writing_of(writer)
+        else {
             return;
         };
-        let histories: Vec<_> = latest.histories().cloned().map(Arc::new).collect();
-        let here = self.tails.intersection(self.machines[machine].ids);
-        let holds = |id| {
-            let store = self
-                .present(id, &latest)
-                .and_then(|node| node.store.as_deref());
-            store.is_some_and(|store| store.holds_upto(upto))
-        };
-        if !here.iter().any(holds) || !self.settle_full(&latest, vdl) {
-            return;
+        let volume = volume.writer();
+        tail_trim.tick(roster, &volume, facts, &mut own);
+        for node in roster.manifest.members().iter().filter(|_| asks) {
+            roster.ask_if_behind(&volume, node, sends);
         }
-        for tail in here {
-            match self.machines[machine].release(tail, latest.epoch, (vdl, upto), &histories) {
-                Ok(0) => {}
-                Ok(bytes) => {
-                    self.report.released += bytes;
-                    self.note(format_args!("{tail} gives up {bytes} bytes, up to {upto}"));
-                }
-                Err(error) if error.other_copy_may_have_it() => {
-                    self.note(format_args!("{tail} cannot give up its layers: {error}"));
-                }
-                Err(error) => {
-                    return self.route(machine, None, vec![Out::Failed(error.to_string())]);
-                }
+        drop(volume);
+        // A world with a repair queue skips there, as an embedded cluster does.
+        own.retain(|(_, it)| !(self.config.kind.is_managed() && matches!(it, ToNode::Skip { .. })));
+        for (_, message) in &own {
+            if let ToNode::Skip { pg, upto, last, .. } = message
+                && self.writer() == Some(writer)
+            {
+                self.check_passed(*pg, *last, *upto);
             }
         }
+        sends.append(&mut own);
     }
 
-    /// Full copies hear of the VDL and write it down, before a tail gives anything up; whether all that are there have.
-    pub(crate) fn settle_full(&mut self, latest: &Manifest, vdl: Lsn) -> bool {
+    /// The full copies write down a VDL at once. Returns whether all that run have done so.
+    pub(crate) fn settle_full(&mut self, writer: InstanceId, (epoch, vdl): (u64, Lsn)) -> bool {
+        let (latest, from) = (self.meta.latest(), self.caller(writer));
         latest.full().iter().all(|id| {
-            let Some(&home) = self
-                .home
-                .get(&id)
-                .filter(|_| self.present(id, latest).is_some())
-            else {
+            if self.present(id, &latest).is_none() {
                 return true;
-            };
-            match self.machines[home].alive(id).map(|node| settle(node, vdl)) {
-                Some(Err(error)) if !error.other_copy_may_have_it() => {
-                    self.route(home, None, vec![Out::Failed(error.to_string())]);
-                    false
-                }
-                settled => settled.is_some_and(|settled| settled.is_ok()),
             }
+            let (home, round, ends) = (self.home[&id], 0, Vec::new());
+            let outs = self.machines[home].handle(
+                id,
+                from,
+                ToNode::Settle {
+                    epoch,
+                    round,
+                    vdl,
+                    ends,
+                },
+            );
+            let has_settled = matches!(outs[..], [Out::Reply(_)]);
+            if !has_settled {
+                self.route(home, None, outs);
+            }
+            has_settled
         })
     }
 
@@ -110,84 +112,16 @@ impl World {
         }
     }
 
-    /// The VDL, and up to where all full members have everything that counts in some History. Nothing where one of them cannot say.
-    fn at_all_full(&self, latest: &Manifest) -> Option<(Lsn, Lsn)> {
-        let writing = self.writing()?;
-        let writer = writing.writer();
-        let vdl = writer.vdl();
-        if self.config.has(InjectedBug::TailReleasesAll) {
-            return Some((vdl, vdl));
-        }
-        let full: Option<Vec<&Node>> = latest
+    /// Up to where all full members really have everything. `None` if one of them cannot say.
+    fn at_all_full(&self, latest: &Manifest) -> Option<Lsn> {
+        let (writer, present) = (self.writing()?.writer(), |id| self.present(id, latest));
+        let scl = |pg, id| present(id).map_or(Lsn::NONE, |node| node.scl(pg));
+        let upto = release_point(latest, writer.vdl(), |pg| writer.pgcl(pg), scl);
+        latest
             .full()
             .iter()
-            .map(|id| self.present(id, latest))
-            .collect();
-        let full = full?;
-        let at_all = |pg: PgId| {
-            let complete = writer.pgcl(pg);
-            // A group in which nobody writes ends far below what the others have.
-            let members = latest.membership(pg);
-            let holds = |node: &&&Node| members.is_some_and(|pg| pg.holds(node.id));
-            let scls = full.iter().filter(holds).map(|node| node.scl(pg));
-            let behind = scls.filter(|scl| *scl < complete);
-            behind.min().unwrap_or(Lsn::MAX)
-        };
-        let groups = (0..latest.pgs.len() as u32).map(PgId);
-        Some((
-            vdl,
-            groups
-                .map(at_all)
-                .fold(vdl.min(latest.full_know()), Lsn::min),
-        ))
-    }
-
-    /// A tail that is behind the collection floor, as one that was made anew, need not have what all full members have.
-    fn pass_collected(&mut self, machine: usize, writer: InstanceId) {
-        let latest = self.meta.latest();
-        let Some(vdl) = self.writing().map(|writing| writing.writer().vdl()) else {
-            return;
-        };
-        for tail in self.tails.intersection(self.machines[machine].ids) {
-            for pg in (0..latest.pgs.len() as u32).map(PgId) {
-                let Some(node) = self.present(tail, &latest) else {
-                    continue;
-                };
-                let after = node.scl(pg);
-                let Some(members) = latest.membership(pg).filter(|pg| pg.holds(tail)) else {
-                    continue;
-                };
-                let members = members.nodes();
-                let full = latest.full().intersection(members);
-                let full = full.iter().map(|id| self.present(id, &latest));
-                let others = self.tails.intersection(members).without(tail);
-                let others = others.iter();
-                let others = others.filter_map(|id| self.present(id, &latest)?.store.as_ref());
-                let given_up = others.map(|store| latest.history.floor(store.released(pg)));
-                let full = full.map(|node| Some(node?.scl(pg)));
-                let upto = shared_by_full(full, given_up).min(vdl);
-                if after >= latest.collection_floor || upto <= after {
-                    continue;
-                }
-                let Some(writing) = self.writing() else {
-                    continue;
-                };
-                let last = self.last_record(&writing.writer(), pg, upto);
-                self.note(format_args!(
-                    "{tail} need not have {pg} from {after} to {upto}"
-                ));
-                self.check_passed(pg, last, upto);
-                if !self.settle_full(&latest, vdl) {
-                    return;
-                }
-                let at = (tail, self.caller(writer));
-                if let Err(error) = self.machines[machine].skip(at, (pg, after, upto), (last, vdl))
-                {
-                    return self.route(machine, None, vec![Out::Failed(error.to_string())]);
-                }
-            }
-        }
-        self.schedule_sync(machine);
+            .all(|id| present(id).is_some())
+            .then_some(upto)
     }
 
     /// The last record of a group up to an LSN, as the writer knows it or the next one names it.
@@ -291,7 +225,7 @@ impl World {
         if self.tails.is_empty() {
             return String::new();
         }
-        let Some((_, upto)) = self.at_all_full(&self.meta.latest()) else {
+        let Some(upto) = self.at_all_full(&self.meta.latest()) else {
             return "a full copy has not heard of the epoch".into();
         };
         let keeps = |id: &NodeId| {
@@ -321,42 +255,4 @@ impl World {
         let known = machine.incarnation(id) == latest.node(id).map(|info| info.incarnation);
         (known && node.installed == latest.epoch).then_some(node)
     }
-}
-
-impl Machine {
-    /// A tail of this epoch gives up its layers up to an LSN; gives their bytes.
-    fn release(
-        &mut self,
-        id: NodeId,
-        epoch: u64,
-        (vdl, upto): (Lsn, Lsn),
-        histories: &[Arc<History>],
-    ) -> Result<u64, StoreError> {
-        // Nobody tells the epoch to one whose copies have all gone to others.
-        let may = |node: &&mut Node| {
-            node.copies.is_empty() || node.installed == epoch && node.promised == epoch
-        };
-        let Some(node) = self.alive(id).filter(may) else {
-            return Ok(0);
-        };
-        let holds = node
-            .store
-            .as_deref()
-            .is_some_and(|store| store.holds_upto(upto));
-        if !holds {
-            return Ok(0);
-        }
-        settle(node, vdl)?;
-        let store = node.store.as_deref();
-        store.map_or(Ok(0), |store| store.release(upto, histories))
-    }
-}
-
-/// Writes down what a node's copies have by now.
-fn settle(node: &mut Node, vdl: Lsn) -> Result<(), StoreError> {
-    node.hear_vdl(vdl);
-    // Nothing at or below it is in a layer and needed to start again.
-    let quiet = node.unsettled().map_or(vdl, |lsn| lsn.prev().min(vdl));
-    let store = node.store.as_deref();
-    store.map_or(Ok(()), |store| store.write_states(&node.states(), quiet))
 }

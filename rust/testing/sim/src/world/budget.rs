@@ -62,7 +62,7 @@ fn kind(event: &Event) -> &'static str {
             ToNode::Batch(_) => "a batch",
             ToNode::Summary(_) => "a summary",
             ToNode::Ask { .. } => "an ask",
-            ToNode::Answer(_) => "an answer",
+            ToNode::Answer(..) => "an answer",
             ToNode::Hydrate { .. } => "an answer with pages",
             ToNode::Fence { .. } => "a fence",
             ToNode::Give { .. } => "a job of a recovery",
@@ -74,6 +74,9 @@ fn kind(event: &Event) -> &'static str {
             ToNode::Scan { .. } => "a scan",
             ToNode::FindCommit { .. } => "a search for a commit",
             ToNode::Confirm { .. } => "a check of the epoch",
+            ToNode::Settle { .. } | ToNode::Skip { .. } | ToNode::Release { .. } => {
+                "a step of a trim"
+            }
         },
         Event::ToInstance(reply) => match reply.message {
             ToInstance::Ack(_) => "an acknowledgement",
@@ -85,6 +88,7 @@ fn kind(event: &Event) -> &'static str {
             ToInstance::Scanned { .. } => "pages for a scan",
             ToInstance::Commit { .. } => "a commit that was found",
             ToInstance::Promised { .. } => "a promised epoch",
+            ToInstance::Settled { .. } => "a word about a trim",
         },
         Event::Sync { .. } => "a sync",
         Event::Boot { .. } => "a start",

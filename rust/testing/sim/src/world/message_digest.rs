@@ -26,7 +26,7 @@ impl Letters {
         self.crc = 0;
         match message {
             ToNode::Batch(batch) => return self.shared(batch),
-            ToNode::Answer(answer) => {
+            ToNode::Answer(_, answer) => {
                 self.text(format_args!("{} {}", answer.after, answer.complete_to));
                 self.records(&answer.batch);
             }

@@ -76,7 +76,7 @@ pub enum Event {
 pub(crate) fn payload_bytes(message: &ToNode) -> u64 {
     let (batch, exports): (&PgBatch, &[Export]) = match message {
         ToNode::Batch(batch) => (batch, &[]),
-        ToNode::Answer(answer) => (&answer.batch, &[]),
+        ToNode::Answer(_, answer) => (&answer.batch, &[]),
         ToNode::Hydrate { answer, pages, .. } => (&answer.batch, &pages.exports),
         ToNode::Replicate { batch, pages, .. } => (batch, &pages.exports),
         ToNode::PutBlob { blob, .. } => {
@@ -110,7 +110,7 @@ pub(crate) fn name(message: &ToNode) -> String {
             "{asker} asks {} {}..{}",
             ask.pg, ask.gap.after, ask.gap.upto
         ),
-        ToNode::Answer(answer) => {
+        ToNode::Answer(_, answer) => {
             format!("answer {} ..{}", answer.batch.pg, answer.complete_to)
         }
         ToNode::Hydrate { answer, .. } => {
@@ -137,5 +137,8 @@ pub(crate) fn name(message: &ToNode) -> String {
         ToNode::Scan { pages, point, .. } => format!("scan pages {pages:?} at {}", point.at),
         ToNode::FindCommit { query, .. } => format!("find {query:?}"),
         ToNode::Confirm { read } => format!("confirm {read}"),
+        ToNode::Settle { round, vdl, .. } => format!("settle round {round} at {vdl}"),
+        ToNode::Skip { pg, upto, last, .. } => format!("skip {pg} to {upto}, last {last}"),
+        ToNode::Release { epoch, upto, .. } => format!("release to {upto} e{epoch}"),
     }
 }

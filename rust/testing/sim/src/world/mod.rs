@@ -381,6 +381,7 @@ impl World {
             }
             Phase::Writing(_) => {
                 self.regroup();
+                self.trim_tails(id, &mut sends);
                 self.write(id, &mut sends);
             }
             _ => {
@@ -504,5 +505,8 @@ fn first_manifest(config: &Config) -> Manifest {
     let members = |pg| placement.place(PgId(pg));
     let placed: Result<_, _> = (0..config.segments as u32).map(members).collect();
     manifest.pgs = placed.expect("each zone has two nodes at the least");
-    manifest
+    match config.regroup || usize::from(config.nodes) > manifest.pgs[0].places.len() {
+        true => manifest.spread(),
+        false => manifest,
+    }
 }

@@ -118,7 +118,7 @@ impl World {
         for _ in 0..count {
             self.append(id);
         }
-        let remind = self.work.chance(250);
+        let (remind, is_quiet) = (self.work.chance(250), self.ending);
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
@@ -129,6 +129,15 @@ impl World {
         writing.send(sends);
         if remind {
             writing.remind(sends);
+            for node in writing
+                .roster
+                .manifest
+                .members()
+                .iter()
+                .filter(|_| is_quiet)
+            {
+                writing.roster.ask_if_behind(&writing.writer(), node, sends);
+            }
         }
     }
 
@@ -240,7 +249,6 @@ impl World {
             if let Some(what) = self.machines[machine].image_above(self.durable) {
                 return self.fail(what);
             }
-            self.tend_tails(machine);
         }
         let delay = self.work.between(3_000, 9_000) * self.config.pace;
         self.queue.after(delay, Event::Tend { machine, boot });

@@ -31,7 +31,22 @@ impl World {
             name(&message)
         ));
         let before = self.machines[machine].disk.operations();
+        let used = |world: &World| {
+            Some(
+                world.machines[machine]
+                    .nodes
+                    .get(&node)?
+                    .store
+                    .as_ref()?
+                    .used_bytes(),
+            )
+        };
+        let releases = matches!(message, ToNode::Release { .. })
+            .then(|| used(self))
+            .flatten();
         let outs = self.machines[machine].handle(node, from, message);
+        self.report.released +=
+            releases.map_or(0, |had| had.saturating_sub(used(self).unwrap_or(had)));
         let late_us = self.disk_takes(machine, before);
         self.route_late(machine, Some(node), outs, late_us);
         self.schedule_sync(machine);
@@ -176,6 +191,12 @@ impl World {
             }
             ToInstance::Commit { .. } | ToInstance::Promised { .. } => {
                 return self.on_answer(reply);
+            }
+            ToInstance::Settled { round, .. } => {
+                if let Some(writing) = instance.writing() {
+                    writing.tail_trim.on_settled(&writing.roster, &reply);
+                }
+                (Step::Nothing, format!("has settled round {round}"))
             }
             ToInstance::BlobStored { blob } => {
                 self.note(format_args!("{to} <- {node} has blob {blob}"));

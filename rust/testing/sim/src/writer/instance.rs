@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_coordinator::{Opener, Patience, Progress, Roster, Send};
+use aurora_coordinator::{Opener, Patience, Progress, Roster, Send, TailTrim};
 use aurora_node::{Caller, Reply, ToInstance, ToNode};
 use aurora_page::Lsn;
 use aurora_page::injected_bug::Bug;
@@ -47,6 +47,8 @@ pub struct Writing {
     pub heads: Heads,
     /// Its manifest, and what it knows of the nodes.
     pub roster: Roster,
+    /// Its rounds for log-only copies.
+    pub tail_trim: TailTrim,
     /// Jobs that go on beside the writer are gossip's work.
     pub appended: u64,
 }
@@ -348,6 +350,7 @@ impl Writing {
             volume: SimVolume::new(writer, &manifest.history, geometry, bug),
             heads: Heads::new(),
             roster: Roster::new(manifest),
+            tail_trim: TailTrim::default(),
             appended: 0,
         }
     }
@@ -355,13 +358,6 @@ impl Writing {
     /// The writer.
     pub fn writer(&self) -> MutexGuard<'_, Writer> {
         self.volume.writer()
-    }
-
-    /// By group, the LSN up to which a copy must be complete to have all that is durable.
-    pub(crate) fn durable_by_group(&self) -> Vec<Lsn> {
-        let writer = self.writer();
-        let groups = (0..writer.pgs() as u32).map(PgId);
-        groups.map(|pg| writer.pgcl(pg).min(writer.vdl())).collect()
     }
 
     /// What members lack of what was sent: the epoch first, then batches that they did not acknowledge.

@@ -1,95 +1,96 @@
-//! Changes membership under load: zones leave and rejoin the quorum, and copies move between nodes.
-//!
-//! The driver's duties are those in the headers of `proto::membership` and `control::placement`: the writer needs the quorums of both
-//! memberships first, the manifest is written once everything durable has met both, and then the writer needs the next one only.
+//! Drives [`MemberChange`] under load: zones leave and rejoin the quorum, and copies move between nodes.
 
 use aurora_control::moves::Step;
-use aurora_control::placement::place_next;
+use aurora_control::nodes::next_members;
 use aurora_control::{Geometry, geometry};
+use aurora_coordinator::{Change, MemberChange, Members, Outcome};
+use aurora_page::injected_bug::Bug;
 use aurora_proto::{Manifest, Membership, MetaStore, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
 use crate::world::World;
-use crate::writer::instance::Instance;
+use crate::writer::instance::{self, Instance};
 
-/// Looks of a writer after which a change that has not met its quorums is given up.
-const PATIENCE: u32 = 60;
+/// A change under way, and its writer.
+pub(crate) type Regrouping = (InstanceId, MemberChange);
 
-/// A change of members.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Change {
-    /// These nodes' places are out.
-    Narrow(NodeSet),
-    /// All places count.
-    Widen,
-    /// A node joins beside the one that it is to replace.
-    Begin(PgId, NodeId, NodeId),
-    /// It has everything: the other one goes.
-    Complete(PgId, NodeId, NodeId),
-    /// It goes again.
-    Revert(PgId, NodeId, NodeId),
-    /// What `control::moves` has decided on.
-    Steps(Vec<Step>),
-}
-
-/// A change that waits for its quorums.
-#[derive(Clone, Debug)]
-pub(crate) struct Regrouping {
+/// A world as its present writer changes it.
+struct Changed<'w> {
+    world: &'w mut World,
     writer: InstanceId,
-    change: Change,
-    looks: u32,
-    /// The version of the manifest that storage servers must report before their new copies count.
-    admission: Option<u64>,
+    manifest: Manifest,
 }
 
-impl Change {
-    /// The copies that it brings into their groups.
-    fn newcomers(&self) -> Vec<(PgId, NodeId)> {
-        let begins = self.steps().iter().filter(|step| step.is_begin);
-        match *self {
-            Change::Begin(pg, _, to) => vec![(pg, to)],
-            _ => begins.map(|step| (step.pg, step.leaves)).collect(),
-        }
+impl Members for Changed<'_> {
+    type Error = ();
+
+    fn manifest(&self) -> &Manifest {
+        &self.manifest
     }
 
-    fn steps(&self) -> &[Step] {
-        match self {
-            Change::Steps(steps) => steps,
-            _ => &[],
+    fn advance(&mut self, next: Manifest) -> Result<(), ()> {
+        // The store refuses now and then, which leaves the change in doubt.
+        if !self.world.ending && self.world.chaos.chance(50) {
+            return Err(());
         }
+        self.world
+            .meta
+            .cas(self.manifest.version, &next)
+            .map_err(drop)?;
+        self.world
+            .writing_of(self.writer)
+            .ok_or(())?
+            .roster
+            .manifest = next.clone();
+        self.manifest = next;
+        Ok(())
     }
 
-    fn made(&self, manifest: &Manifest) -> Option<Manifest> {
-        let step = |pg: PgId, next: &dyn Fn(&Membership) -> Option<Membership>| {
-            let members = next(manifest.membership(pg)?)?;
-            manifest.step_membership(pg, members).ok()
+    fn prepare(&mut self, next: &[(PgId, Membership)]) -> bool {
+        (self.world.writing_of(self.writer)).is_some_and(|it| it.writer().prepare_all(next))
+    }
+
+    fn set(&mut self, members: &[(PgId, Membership)]) {
+        let Some(writing) = self.world.writing_of(self.writer) else {
+            return;
         };
-        let next = match *self {
-            Change::Narrow(zone) => manifest.without_zone(zone).ok(),
-            Change::Widen => manifest.with_all_zones().ok(),
-            Change::Begin(pg, from, to) => step(pg, &|m| m.begin_replace(from, to).ok()),
-            Change::Complete(pg, from, to) => step(pg, &|m| m.complete(from, to).ok()),
-            Change::Revert(pg, from, to) => step(pg, &|m| m.revert(from, to).ok()),
-            Change::Steps(ref steps) => {
-                let members = steps.iter().map(|step| (step.pg, step.next.clone()));
-                manifest.with_members(&members.collect::<Vec<_>>()).ok()
+        let (from, mut to) = (writing.writer().vdl(), None);
+        for (pg, members) in members {
+            writing.roster.uninstalled = writing.roster.uninstalled.union(members.nodes());
+            to = writing.writer().set_membership(*pg, members.clone()).or(to);
+        }
+        self.world.check_quorum_of_opening(from);
+        if let Some(to) = to {
+            (self.world).on_step(self.writer, instance::Step::Durable { from, to });
+        }
+    }
+
+    fn create_copy(&mut self, pg: PgId, node: NodeId) -> Result<(), ()> {
+        // A machine that was down when an earlier copy left still has that one.
+        self.world.drop_copy(pg, node);
+        let machine = &mut self.world.machines[self.world.home[&node]];
+        machine.alive(node).ok_or(())?.copy(pg);
+        Ok(())
+    }
+
+    fn drop_copy(&mut self, pg: PgId, node: NodeId) {
+        if !self.has_servers() {
+            self.world.drop_copy(pg, node);
+            if let Some(writing) = self.world.writing_of(self.writer) {
+                writing.roster.drop_copy(pg, node);
             }
-        };
-        let newcomers = self.newcomers().into_iter().map(|(_, to)| to);
-        let next = next?.with_receiving(NodeSet::EMPTY);
-        Some(newcomers.fold(next, Manifest::with_newcomer))
+        }
     }
-}
 
-/// Groups whose members a manifest changes.
-fn changed(now: &Manifest, next: &Manifest) -> Vec<(PgId, Membership)> {
-    let pairs = now.pgs.iter().zip(&next.pgs).enumerate();
-    pairs
-        .filter(|(_, (now, next))| now != next)
-        .map(|(pg, (_, next))| (PgId(pg as u32), next.clone()))
-        .collect()
+    fn has_servers(&self) -> bool {
+        self.world.servers.is_some()
+    }
+
+    fn admit(&mut self, copies: &[(PgId, NodeId)], version: u64) -> bool {
+        self.world.admit(self.writer, copies, version)
+    }
 }
 
 impl World {
@@ -126,18 +127,11 @@ impl World {
 
     /// Who is to hold a new group.
     pub(crate) fn members_of_next(&self, manifest: &Manifest) -> Membership {
-        if usize::from(self.config.nodes) == manifest.next_members().places.len()
-            && !self.config.regroup
-        {
-            return manifest.next_members();
-        }
         let gone = match self.config.kind.is_managed() {
             true => self.presence().lost,
             false => NodeSet::EMPTY,
         };
-        let members = place_next(manifest, gone).unwrap_or_else(|_| manifest.next_members());
-        let out = manifest.out().intersection(members.nodes());
-        members.without_zone(out).unwrap_or(members)
+        next_members(manifest, gone).unwrap_or_else(|_| manifest.next_members())
     }
 
     /// Thinks of a change and prepares it.
@@ -154,37 +148,32 @@ impl World {
 
     /// Whether a change of this writer's waits for its quorums.
     pub(crate) fn is_regrouping(&self, writer: InstanceId) -> bool {
-        self.regrouping.as_ref().is_some_and(|r| r.writer == writer)
+        self.regrouping
+            .as_ref()
+            .is_some_and(|(by, _)| *by == writer)
+    }
+
+    /// `None` if the instance no longer writes under the manifest's epoch.
+    fn changed_by(&mut self, writer: InstanceId) -> Option<Changed<'_>> {
+        let manifest = self.meta.latest();
+        let epoch = self.writing_of(writer)?.writer().epoch();
+        (epoch == manifest.epoch).then_some(Changed {
+            world: self,
+            writer,
+            manifest,
+        })
     }
 
     pub(crate) fn prepare_change(&mut self, writer: InstanceId, change: Change) {
-        let (newcomers, mut admission) = (change.newcomers(), None);
-        for &(pg, to) in &newcomers {
-            if self.servers.is_some() {
-                admission = self.announce(writer, to);
-                if admission.is_none() {
-                    return;
-                }
-                continue;
-            }
-            // An empty copy, which takes part from now on and counts for nothing.
-            let machine = &mut self.machines[self.home[&to]];
-            let Some(node) = machine.alive(to) else {
-                return;
-            };
-            node.copy(pg);
-        }
         self.note(format_args!("{writer} prepares {change:?}"));
-        self.regrouping = Some(Regrouping {
-            writer,
-            change,
-            looks: 0,
-            admission,
-        });
+        let begin = |mut it: Changed<'_>| MemberChange::begin(change, &mut it).ok();
+        let Some(begun) = self.changed_by(writer).and_then(begin) else {
+            return;
+        };
+        let newcomers = begun.is_admitted().then(|| begun.change().newcomers());
+        self.regrouping = Some((writer, begun));
         self.regroup();
-        if admission.is_none() {
-            self.check_newcomers(writer, &newcomers);
-        }
+        self.check_newcomers(writer, &newcomers.unwrap_or_default());
     }
 
     fn check_newcomers(&mut self, writer: InstanceId, newcomers: &[(PgId, NodeId)]) {
@@ -192,24 +181,6 @@ impl World {
             self.repeat_old_acks(to, Some(pg));
             self.check_counted(writer, to, Some(pg));
         }
-    }
-
-    /// Whether the change that waits may go on. It is given up if its newcomers do not report in time.
-    fn admit_newcomers(&mut self) -> bool {
-        let Some(mut waiting) = self.regrouping.take() else {
-            return false;
-        };
-        if let Some(version) = waiting.admission {
-            let newcomers = waiting.change.newcomers();
-            waiting.looks += 1;
-            if self.admit(waiting.writer, &newcomers, version) {
-                (waiting.admission, waiting.looks) = (None, 0);
-                self.check_newcomers(waiting.writer, &newcomers);
-            } else if waiting.looks > PATIENCE {
-                return false;
-            }
-        }
-        self.regrouping.insert(waiting).admission.is_none()
     }
 
     /// Who fills up gets it from its peers, and the writer, which has nothing to send to a quiet group, hears nothing of it unless it
@@ -237,7 +208,7 @@ impl World {
         let told = |pg: PgId, node: NodeId| writing.roster.scls.get(&(pg, node)).copied();
         let complete = |pg: PgId, node: NodeId| {
             let pgcl = writing.writer().pgcl(pg);
-            let bug = self.config.bug == Some(InjectedBug::StepUnsettled);
+            let bug = self.config.has(InjectedBug::In(Bug::StepUnsettled));
             bug || pgcl.is_none() || told(pg, node) >= Some(pgcl)
         };
         let moving = manifest.pgs.iter().enumerate().find_map(|(pg, members)| {
@@ -245,19 +216,20 @@ impl World {
             Some((PgId(pg as u32), from, to))
         });
         if let Some((pg, from, to)) = moving {
-            return match (complete(pg, to), complete(pg, from)) {
-                (true, _) => Some(Change::Complete(pg, from, to)),
-                (false, true) if !self.ending => Some(Change::Revert(pg, from, to)),
-                _ => None,
+            let members = manifest.membership(pg)?;
+            let (next, leaves) = match (complete(pg, to), complete(pg, from)) {
+                (true, _) => (members.complete(from, to), from),
+                (false, true) if !self.ending => (members.revert(from, to), to),
+                _ => return None,
             };
+            return Some(one_step(pg, next.ok()?, leaves, false));
         }
-        let away = self.silent();
-        match geometry(&manifest, away, complete) {
-            Some(Geometry::Widen { .. }) => return Some(Change::Widen),
-            Some(Geometry::Narrow { nodes, .. }) if !self.ending => {
-                return self.may_narrow(nodes).then_some(Change::Narrow(nodes));
+        match geometry(&manifest, self.silent(), complete) {
+            Some(Geometry::Narrow { nodes, .. }) if self.ending || !self.may_narrow(nodes) => {
+                return None;
             }
-            _ => {}
+            Some(change) => return Some(Change::Zones(change)),
+            None => {}
         }
         if self.ending || !manifest.out().is_empty() {
             return None;
@@ -266,7 +238,10 @@ impl World {
         if self.work.chance(300) {
             let zone = self.work.below(3) as u16;
             let nodes = self.nodes_of_zone(zone).intersection(manifest.members());
-            return self.may_narrow(nodes).then_some(Change::Narrow(nodes));
+            let zone = zone.to_string();
+            return self
+                .may_narrow(nodes)
+                .then_some(Change::Zones(Geometry::Narrow { zone, nodes }));
         }
         let pg = PgId(self.work.index(manifest.pgs.len()) as u32);
         let members: Vec<NodeId> = manifest.membership(pg)?.nodes().iter().collect();
@@ -275,35 +250,38 @@ impl World {
         let is_like = |mate: &NodeId| self.tails.contains(*mate) == self.tails.contains(from);
         let free = mates.filter(|mate| !members.contains(mate) && is_like(mate));
         let free: Vec<NodeId> = free.collect();
-        (!free.is_empty()).then(|| Change::Begin(pg, from, *self.work.pick(&free)))
+        let to = (!free.is_empty()).then(|| *self.work.pick(&free))?;
+        let next = manifest.membership(pg)?.begin_replace(from, to).ok()?;
+        Some(one_step(pg, next, to, true))
     }
 
-    /// Copies of groups that went to other nodes go, and what is in no manifest yet where its change was given up. As in the product, whoever
-    /// does this sees all nodes.
+    /// Drops the copies that a machine has missed the end of, or that a writer has left behind. The product does this when
+    /// it opens a cluster.
     pub(crate) fn leave_groups(&mut self) {
         if !self.config.regroup || self.servers.is_some() {
             return;
         }
-        let latest = self.meta.latest();
-        let coming = self.regrouping.as_ref().map(|r| r.change.newcomers());
-        let coming = coming.unwrap_or_default();
-        let mut gone = Vec::new();
-        for machine in self.machines.iter_mut().filter(|machine| machine.up) {
-            for (pg, members) in (0..).map(PgId).zip(&latest.pgs) {
-                let elsewhere = |id: &NodeId| !members.holds(*id) && !coming.contains(&(pg, *id));
-                for id in machine.ids.iter().filter(elsewhere) {
-                    gone.extend(machine.leave(id, pg).then_some((pg, id)));
-                }
+        let coming = (self.regrouping.as_ref()).map(|(_, it)| it.change().newcomers());
+        let (coming, all): (_, NodeSet) = (
+            coming.unwrap_or_default(),
+            self.home.keys().copied().collect(),
+        );
+        for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs) {
+            let elsewhere = all.difference(members.nodes()).iter();
+            for node in elsewhere.filter(|id| !coming.contains(&(pg, *id))) {
+                self.drop_copy(pg, node);
             }
         }
-        let writer = self.writer().and_then(|id| self.instances.get_mut(&id));
-        if let Some(writing) = writer.and_then(Instance::writing) {
-            for (pg, node) in &gone {
-                writing.roster.drop_copy(*pg, *node);
+    }
+
+    fn drop_copy(&mut self, pg: PgId, node: NodeId) {
+        let machine = &mut self.machines[self.home[&node]];
+        if machine.up && machine.leave(node, pg) {
+            self.forget_repairs(|job| (job.pg, job.to) == (pg, node));
+            if let Some(writing) = self.writer().and_then(|id| self.writing_of(id)) {
+                writing.roster.drop_copy(pg, node);
             }
-        }
-        if !gone.is_empty() {
-            self.note(format_args!("copies go: {gone:?}"));
+            self.note(format_args!("{node} drops {pg}"));
         }
     }
 
@@ -323,66 +301,34 @@ impl World {
 
     /// Goes on with the change that waits: the writer's periodic work.
     pub(crate) fn regroup(&mut self) {
-        if !self.admit_newcomers() {
-            return;
-        }
-        let Some(Regrouping { writer, change, .. }) = self.regrouping.clone() else {
+        let Some((writer, mut change)) = self.regrouping.take() else {
             return;
         };
-        let latest = self.meta.latest();
-        let Some(next) = change.made(&latest) else {
-            self.regrouping = None;
+        let was_admitted = change.is_admitted();
+        let Some(outcome) = self.changed_by(writer).map(|mut it| change.step(&mut it)) else {
             return;
         };
-        let Some(writing) = self.instances.get_mut(&writer).and_then(Instance::writing) else {
-            self.regrouping = None;
-            return;
-        };
-        let groups = changed(&latest, &next);
-        if writing.writer().epoch() != latest.epoch {
-            self.regrouping = None;
-            return;
+        if !was_admitted && change.is_admitted() {
+            self.check_newcomers(writer, &change.change().newcomers());
         }
-        let skip = self.config.bug == Some(InjectedBug::StepUnsettled);
-        for (pg, members) in groups.iter().filter(|_| !skip) {
-            if !writing.writer().is_preparing(*pg) {
-                writing.writer().prepare(*pg, members.clone());
+        match outcome {
+            Ok(Outcome::Waiting) | Err(()) => self.regrouping = Some((writer, change)),
+            Ok(Outcome::GivenUp) => self.note(format_args!("{writer} gives up {change:?}")),
+            Ok(Outcome::Made(before)) => {
+                self.note(format_args!("{writer} makes {change:?}"));
+                if self.config.kind.is_managed() {
+                    self.count_moves(&before, change.change().steps());
+                }
             }
-        }
-        let settled = groups.iter().all(|(pg, _)| writing.writer().settled(*pg));
-        let applies = change.steps().iter().all(|step| step.applies(&latest));
-        let done = applies && (settled || skip) && self.meta.cas(latest.version, &next).is_ok();
-        if done {
-            for node in groups.iter().flat_map(|(_, members)| members.nodes()) {
-                writing.roster.uninstalled.insert(node);
-            }
-            writing.roster.manifest = next.clone();
-        }
-        let given_up = !done && self.regrouping.as_ref().is_some_and(|r| r.looks > PATIENCE);
-        let ends = done || given_up || !applies;
-        if let Some(waiting) = &mut self.regrouping {
-            waiting.looks += 1;
-        }
-        if !ends {
-            return;
-        }
-        self.regrouping = None;
-        let kept = if done { &next } else { &latest };
-        let (from, mut to) = (writing.writer().vdl(), None);
-        for (pg, _) in groups {
-            if let Some(members) = kept.membership(pg) {
-                let moved = writing.writer().set_membership(pg, members.clone());
-                to = moved.or(to);
-            }
-        }
-        if done {
-            self.count_moves(&latest, change.steps());
-        }
-        let what = if done { "makes" } else { "gives up" };
-        self.note(format_args!("{writer} {what} {change:?}"));
-        self.check_quorum_of_opening(from);
-        if let Some(to) = to {
-            self.on_step(writer, crate::writer::instance::Step::Durable { from, to });
         }
     }
+}
+
+fn one_step(pg: PgId, next: Membership, leaves: NodeId, is_begin: bool) -> Change {
+    Change::Moves(vec![Step {
+        pg,
+        next,
+        leaves,
+        is_begin,
+    }])
 }

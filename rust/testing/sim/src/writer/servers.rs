@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use aurora_proto::{Manifest, MetaStore, NodeId, NodeSet};
+use aurora_proto::{Manifest, NodeId};
 use aurora_redo::PgId;
 
 use crate::env::net::InstanceId;
@@ -65,17 +65,6 @@ impl World {
                 self.fail(format!("[20] {id} drops {pg}, on which the writer counts"));
             }
         }
-    }
-
-    /// Lists a node as receiving. Returns the version of that manifest.
-    pub(crate) fn announce(&mut self, writer: InstanceId, node: NodeId) -> Option<u64> {
-        let latest = self.meta.latest();
-        let next = latest.with_nodes(latest.nodes.clone());
-        let next = next.with_receiving(NodeSet::one(node));
-        self.meta.cas(latest.version, &next).ok()?;
-        let roster = &mut self.writing_of(writer)?.roster;
-        roster.manifest = next;
-        Some(roster.manifest.version)
     }
 
     /// See [`aurora_coordinator::Roster::admit`].

@@ -1,0 +1,51 @@
+//! The manifests with which a node joins or leaves a volume, and the nodes of a new group.
+
+use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet};
+
+use crate::placement::{PlacementError, place_next};
+
+/// The next manifest, with one more node. On a volume with log-only copies, a zone gets full and log-only nodes in turn.
+pub fn with_node(manifest: &Manifest, new: NodeInfo) -> Manifest {
+    let zone = manifest.nodes.iter().filter(|info| info.az == new.az);
+    let zone: NodeSet = zone.map(|info| info.id).collect();
+    let (staying, mut tails) = (zone.difference(manifest.draining()), manifest.tails());
+    if !tails.is_empty() && staying.intersection(tails).len() < staying.difference(tails).len() {
+        tails.insert(new.id);
+    }
+    let nodes = manifest.nodes.iter().cloned().chain([new]).collect();
+    manifest.with_nodes(nodes).spread().with_tail_nodes(tails)
+}
+
+/// The next manifest, without a node that has no copies. Nothing names its id any more, because a later node may get it.
+pub fn without_node(manifest: &Manifest, id: NodeId) -> Manifest {
+    let others = manifest.nodes.iter().filter(|other| other.id != id);
+    let mut next = manifest
+        .with_nodes(others.cloned().collect())
+        .with_tail_nodes(manifest.tails().without(id))
+        .with_draining(manifest.draining().without(id));
+    for past in &mut next.abandoned {
+        past.complete.retain(|(node, _)| *node != id);
+    }
+    next
+}
+
+/// The members of the next group. They avoid the nodes that are `gone`, if they can. A zone that is out is out for them too.
+pub fn next_members(manifest: &Manifest, gone: NodeSet) -> Result<Membership, PlacementError> {
+    if !manifest.is_spread() {
+        return Ok(manifest.next_members());
+    }
+    let members = place_next(manifest, gone)?;
+    // A node without copies is in no group, so its zone tells whether it is out.
+    let zone = |id| manifest.node(id).map(|info| &info.az);
+    let excluded = manifest.out().first().and_then(zone);
+    let out: NodeSet = members
+        .nodes()
+        .iter()
+        .filter(|id| zone(*id) == excluded)
+        .collect();
+    if out.is_empty() {
+        return Ok(members);
+    }
+    // Four of six is safe in any case.
+    Ok(members.without_zone(out).unwrap_or(members))
+}

@@ -1,0 +1,209 @@
+//! Changes the members of protection groups while the writer commits [14].
+//!
+//! ```text
+//!   begin     each newcomer gets an empty copy, which counts for nothing
+//!   admit     storage servers hear that they must keep those copies [20]
+//!   prepare   a record needs the quorums of both memberships, until everything durable has met both
+//!   CAS       the manifest names the next members [4]
+//!   finish    only their quorum is needed, and the copies that have left are dropped
+//! ```
+
+use aurora_control::Geometry;
+use aurora_control::moves::Step;
+use aurora_page::inject_bug;
+use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
+use aurora_redo::PgId;
+
+/// The writer, its manifest and its nodes. Nobody else changes the manifest during a call of [`MemberChange`].
+pub trait Members {
+    /// A failure of the manifest's store or of a node.
+    type Error;
+
+    /// The newest manifest.
+    fn manifest(&self) -> &Manifest;
+    /// Writes the next one. After an error it may or may not have been written.
+    fn advance(&mut self, next: Manifest) -> Result<(), Self::Error>;
+    /// See `Writer::prepare_all`.
+    fn prepare(&mut self, next: &[(PgId, Membership)]) -> bool;
+    /// Calls `Writer::set_membership` for each group.
+    fn set(&mut self, members: &[(PgId, Membership)]);
+    /// Gives a node an empty copy.
+    fn create_copy(&mut self, pg: PgId, node: NodeId) -> Result<(), Self::Error>;
+    /// Drops a copy. Its acknowledgements must not count for a later copy on that node [20].
+    fn drop_copy(&mut self, pg: PgId, node: NodeId);
+    /// Whether the nodes are servers, which drop the copies that their own manifest does not name.
+    fn has_servers(&self) -> bool;
+    /// See [`crate::Roster::admit`].
+    fn admit(&mut self, copies: &[(PgId, NodeId)], version: u64) -> bool;
+}
+
+/// What `aurora_control` has decided.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// Moves begin or end, one for a group at most.
+    Moves(Vec<Step>),
+    /// A zone leaves the quorum, or rejoins it.
+    Zones(Geometry),
+}
+
+impl Change {
+    /// Its moves.
+    pub fn steps(&self) -> &[Step] {
+        match self {
+            Change::Moves(steps) => steps,
+            Change::Zones(_) => &[],
+        }
+    }
+
+    /// The copies that it brings into their groups.
+    pub fn newcomers(&self) -> Vec<(PgId, NodeId)> {
+        let begins = self.steps().iter().filter(|step| step.is_begin);
+        begins.map(|step| (step.pg, step.leaves)).collect()
+    }
+
+    /// After so many steps without its quorums it is given up, because two quorums tolerate fewer failures than one.
+    fn patience(&self) -> u32 {
+        match self {
+            Change::Moves(_) => 100,
+            // The zone may be slower than the others, and catches up once commits wait for it.
+            Change::Zones(Geometry::Widen { .. }) => 5,
+            Change::Zones(Geometry::Narrow { .. }) => 0,
+        }
+    }
+
+    /// The manifest after it. `None` if it no longer applies.
+    fn next(&self, now: &Manifest) -> Option<Manifest> {
+        let next = match self {
+            Change::Moves(steps) if !steps.iter().all(|step| step.applies(now)) => return None,
+            Change::Moves(steps) => {
+                let members = steps.iter().map(|step| (step.pg, step.next.clone()));
+                now.with_members(&members.collect::<Vec<_>>()).ok()
+            }
+            Change::Zones(Geometry::Narrow { nodes, .. }) => now.without_zone(*nodes).ok(),
+            Change::Zones(Geometry::Widen { .. }) => now.with_all_zones().ok(),
+        };
+        let newcomers = self.newcomers().into_iter().map(|(_, node)| node);
+        Some(newcomers.fold(
+            next?.with_receiving(NodeSet::EMPTY),
+            Manifest::with_newcomer,
+        ))
+    }
+
+    /// The members of its groups in a manifest.
+    fn members_in(&self, manifest: &Manifest) -> Vec<(PgId, Membership)> {
+        let of = |step: &Step| Some((step.pg, manifest.membership(step.pg)?.clone()));
+        match self {
+            Change::Moves(steps) => steps.iter().filter_map(of).collect(),
+            Change::Zones(_) => (0..).map(PgId).zip(manifest.pgs.clone()).collect(),
+        }
+    }
+}
+
+/// What a step of a change led to.
+#[derive(Debug)]
+pub enum Outcome {
+    /// It needs another step.
+    Waiting,
+    /// It is in the manifest. This is the manifest before it.
+    Made(Box<Manifest>),
+    /// The members are as they were.
+    GivenUp,
+}
+
+/// One change under way. A writer makes one at a time.
+#[derive(Clone, Debug)]
+pub struct MemberChange {
+    change: Change,
+    steps_taken: u32,
+    /// A CAS has failed, and may have been applied. Both quorums are then needed until one succeeds.
+    is_in_doubt: bool,
+    admission: Admission,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Admission {
+    Unannounced,
+    /// The newcomers must report this version of the manifest.
+    Announced(u64),
+    Done,
+}
+
+impl MemberChange {
+    /// Creates the copies of the newcomers.
+    pub fn begin<V: Members>(change: Change, volume: &mut V) -> Result<MemberChange, V::Error> {
+        let newcomers = change.newcomers();
+        let admission = if volume.has_servers() && !newcomers.is_empty() {
+            Admission::Unannounced
+        } else {
+            (newcomers.iter()).try_for_each(|(pg, node)| volume.create_copy(*pg, *node))?;
+            Admission::Done
+        };
+        Ok(MemberChange {
+            change,
+            steps_taken: 0,
+            is_in_doubt: false,
+            admission,
+        })
+    }
+
+    /// What it changes.
+    pub fn change(&self) -> &Change {
+        &self.change
+    }
+
+    /// Whether its newcomers are sent records.
+    pub fn is_admitted(&self) -> bool {
+        self.admission == Admission::Done
+    }
+
+    /// Goes on as far as it can. After an error it needs another step too.
+    pub fn step<V: Members>(&mut self, volume: &mut V) -> Result<Outcome, V::Error> {
+        self.admit(volume)?;
+        let Some(next) = self.change.next(volume.manifest()) else {
+            return Ok(self.give_up(volume));
+        };
+        let members = self.change.members_in(&next);
+        let is_settled = self.is_admitted() && volume.prepare(&members);
+        inject_bug!(StepUnsettled => let is_settled = self.is_admitted());
+        if !is_settled {
+            self.steps_taken += 1;
+            let may_wait = self.steps_taken <= self.change.patience();
+            return Ok(match may_wait || self.is_in_doubt {
+                true => Outcome::Waiting,
+                false => self.give_up(volume),
+            });
+        }
+        let before = volume.manifest().clone();
+        self.is_in_doubt = true;
+        volume.advance(next)?;
+        volume.set(&members);
+        for step in self.change.steps().iter().filter(|step| !step.is_begin) {
+            volume.drop_copy(step.pg, step.leaves);
+        }
+        Ok(Outcome::Made(before.into()))
+    }
+
+    fn admit<V: Members>(&mut self, volume: &mut V) -> Result<(), V::Error> {
+        let newcomers = self.change.newcomers();
+        if self.admission == Admission::Unannounced {
+            let now = volume.manifest();
+            let nodes = newcomers.iter().map(|(_, node)| *node);
+            let known = nodes.filter(|node| now.node(*node).is_some()).collect();
+            volume.advance(now.with_nodes(now.nodes.clone()).with_receiving(known))?;
+            self.admission = Admission::Announced(volume.manifest().version);
+        }
+        if matches!(self.admission, Admission::Announced(version) if volume.admit(&newcomers, version))
+        {
+            self.admission = Admission::Done;
+        }
+        Ok(())
+    }
+
+    fn give_up(&self, volume: &mut impl Members) -> Outcome {
+        volume.set(&self.change.members_in(volume.manifest()));
+        for (pg, node) in self.change.newcomers() {
+            volume.drop_copy(pg, node);
+        }
+        Outcome::GivenUp
+    }
+}

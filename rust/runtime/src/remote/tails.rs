@@ -1,0 +1,45 @@
+//! Drives [`aurora_coordinator::TailTrim`].
+
+use aurora_coordinator::TailFacts;
+use aurora_net::Body;
+use aurora_proto::NodeSet;
+
+use crate::remote::client::Route;
+use crate::remote::endpoint::Lane;
+use crate::remote::{Phase, Remote};
+use crate::volume::EmbeddedVolume;
+
+impl Remote {
+    /// One tick. It waits for no node.
+    pub(crate) fn trim_tails(&self, volume: &EmbeddedVolume, is_loading: bool) {
+        let has_layers = |it: &&Route| {
+            it.endpoint
+                .report(self.silent_after)
+                .is_some_and(|it| it.layers > 0)
+        };
+        let members = self.client.members().1;
+        let facts = TailFacts {
+            responsive: self.responsive(),
+            with_layers: members
+                .iter()
+                .filter(has_layers)
+                .map(|it| it.identity.node)
+                .collect(),
+            is_loading,
+        };
+        let mut sends = Vec::new();
+        if let Phase::Writing(roster) = &*self.phase.lock() {
+            let writer = volume.writer.lock();
+            self.tail_trim
+                .lock()
+                .tick(roster, &writer, facts, &mut sends);
+        }
+        for (node, message) in sends {
+            // Each of these waits for the node's disk, and commits must not wait behind it.
+            if let Ok(body) = Body::new(&message) {
+                self.client
+                    .ask(NodeSet::one(node), (Lane::Bulk, false), &body);
+            }
+        }
+    }
+}

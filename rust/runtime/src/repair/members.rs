@@ -1,0 +1,131 @@
+//! Drives [`MemberChange`] with the cluster's writer, manifest and nodes.
+
+use aurora_coordinator::{Change, MemberChange, Members, Outcome};
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, Membership, NodeId};
+use aurora_redo::PgId;
+
+use crate::error::Error;
+use crate::meta::manifest_store::Meta;
+use crate::repair::Repair;
+use crate::volume::out_of;
+
+/// The cluster while its manifest is locked.
+struct Locked<'a> {
+    repair: &'a Repair,
+    meta: &'a mut Meta,
+}
+
+impl Repair {
+    /// Takes a step of the change under way, if it is of the caller's kind. If there is none, `plan` may begin one.
+    pub(super) fn change_members(
+        &self,
+        meta: &mut Meta,
+        is_own: fn(&Change) -> bool,
+        plan: impl FnOnce(&Manifest) -> Option<Change>,
+    ) -> Result<(), Error> {
+        let (mut cluster, mut slot) = (Locked { repair: self, meta }, self.member_change.lock());
+        if slot.is_none() {
+            let planned = plan(&cluster.meta.manifest);
+            let begin = |change| MemberChange::begin(change, &mut cluster);
+            *slot = planned.map(begin).transpose()?;
+        }
+        let Some(running) = slot.as_mut().filter(|it| is_own(it.change())) else {
+            return Ok(());
+        };
+        match (running.step(&mut cluster)?, running.change()) {
+            (Outcome::Waiting, _) => return Ok(()),
+            (Outcome::GivenUp, _) => {}
+            (Outcome::Made(before), Change::Moves(steps)) => {
+                self.report_moves(steps, [&before, &cluster.meta.manifest])
+            }
+            (Outcome::Made(before), Change::Zones(change)) => self.report_zones(change, &before),
+        }
+        *slot = None;
+        Ok(())
+    }
+
+    pub(super) fn drop_copy(&self, pg: PgId, node: NodeId) {
+        self.forget_job(node, pg);
+        if let Some(node) = self.volume.node(node) {
+            node.with_copies(|copies| copies.remove(pg));
+            node.store.leave([pg]);
+        }
+    }
+
+    /// Whether a node takes part and has everything of a group that is durable.
+    pub(crate) fn has_all(&self, pg: PgId, node: NodeId) -> bool {
+        if let Some(remote) = &self.storage.remote {
+            // Under steady commits, a node that is slower than the quorum always lacks the last one.
+            let upto = self
+                .volume
+                .pgcl(pg)
+                .min(remote.recent_pgcl(pg).unwrap_or(Lsn::MAX));
+            return !self.volume.mute().contains(node) && remote.has_upto(pg, node, upto);
+        }
+        let node = self.volume.node(node).filter(|node| node.acknowledges());
+        node.is_some_and(|node| {
+            !self.rebuilds.fills(node.id()) && node.has_upto(pg, self.volume.pgcl(pg))
+        })
+    }
+}
+
+impl Members for Locked<'_> {
+    type Error = Error;
+
+    fn manifest(&self) -> &Manifest {
+        &self.meta.manifest
+    }
+
+    fn advance(&mut self, next: Manifest) -> Result<(), Error> {
+        Ok(self.meta.advance(next)?)
+    }
+
+    fn prepare(&mut self, next: &[(PgId, Membership)]) -> bool {
+        self.repair.volume.writer.lock().prepare_all(next)
+    }
+
+    fn set(&mut self, members: &[(PgId, Membership)]) {
+        let volume = &self.repair.volume;
+        let out = {
+            let mut writer = volume.writer.lock();
+            for (pg, members) in members {
+                writer.set_membership(*pg, members.clone());
+            }
+            out_of(&writer)
+        };
+        *volume.out.write() = out;
+        // More may have met the quorum of these members.
+        volume.tell_vdl();
+        volume.update_lost();
+    }
+
+    fn create_copy(&mut self, pg: PgId, node: NodeId) -> Result<(), Error> {
+        let volume = &self.repair.volume;
+        // Without its node the move is reverted, as when the node is lost a moment later.
+        let Some(node) = volume.node(node) else {
+            return Ok(());
+        };
+        node.add_copy(pg, volume.epoch(), &volume.history());
+        let stored = node.store.states();
+        // A new node's promises are in no entry of its WAL. And the state of an earlier copy
+        // of this group would pass for this one's after a crash, although its pages are gone.
+        if stored.is_empty() || stored.iter().any(|state| state.pg == pg) {
+            self.repair.storage.write_states(&node)?;
+        }
+        Ok(())
+    }
+
+    fn drop_copy(&mut self, pg: PgId, node: NodeId) {
+        self.repair.drop_copy(pg, node);
+    }
+
+    fn has_servers(&self) -> bool {
+        self.repair.storage.remote.is_some()
+    }
+
+    fn admit(&mut self, copies: &[(PgId, NodeId)], version: u64) -> bool {
+        let remote = self.repair.storage.remote.as_ref();
+        remote.is_none_or(|remote| remote.admit(copies, version))
+    }
+}
