@@ -14,6 +14,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import pyarrow as pa
+
 import aurora_engine as au
 from aurora_engine.status.survey import survey
 from tests.distributed.forked import Forked
@@ -189,6 +191,15 @@ def insert(db: au.Cluster, keys: range) -> None:
 
 def keys(db: au.Cluster) -> list[int]:
     return [key for (key,) in db.sql("SELECT id FROM t WHERE text = 'row ' || id ORDER BY id").to_list()]
+
+
+def load_big(db: au.Cluster) -> None:
+    """Loads enough rows for a blob."""
+    db.load("big", pa.table({"id": range(20_000), "twice": range(0, 40_000, 2)}), key="id")
+
+
+def check_big(db: au.Cluster) -> None:
+    assert db.sql("SELECT count(*) FROM big WHERE twice = 2 * id").to_list() == [(20_000,)]
 
 
 def fill_wide(db: au.Cluster) -> None:

@@ -3,17 +3,18 @@
 import datetime as dt
 from pathlib import Path
 
-import pyarrow as pa
 import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from tests.distributed.deployment import (
     Deployment,
+    check_big,
     check_wide,
     fill_wide,
     insert,
     keys,
+    load_big,
     wait_for_event,
     wait_until_whole,
 )
@@ -36,13 +37,9 @@ def stored(cluster: Deployment, name: str) -> list[Path]:
     return [*store.glob("layers/*"), *store.glob("blobs/*")]
 
 
-def load(db: au.Cluster) -> None:
-    db.load("big", pa.table({"id": range(20_000), "twice": range(0, 40_000, 2)}), key="id")
-
-
 def check(db: au.Cluster, rows: int) -> None:
     assert keys(db) == list(range(rows))
-    assert db.sql("SELECT count(*) FROM big WHERE twice = 2 * id").to_list() == [(20_000,)]
+    check_big(db)
 
 
 def test_they_keep_what_a_full_node_lacks_and_are_rebuilt_without_pages(cluster: Deployment) -> None:
@@ -50,7 +47,7 @@ def test_they_keep_what_a_full_node_lacks_and_are_rebuilt_without_pages(cluster:
     full, tails = kinds(cluster, db)
     assert [name[:3] for name in full] == [name[:3] for name in tails] == ["az1", "az2", "az3"]
     wait_until_whole(db)
-    load(db)
+    load_big(db)
     wait_until_whole(db)
     # A node that gets a blob twice may keep the second one until the next open.
     assert eventually(lambda: not all(stored(cluster, name) for name in tails), every_s=0.1)
@@ -83,7 +80,7 @@ def test_they_keep_what_a_full_node_lacks_and_are_rebuilt_without_pages(cluster:
 
 def test_a_clone_a_backup_and_other_instances_use_the_full_nodes(cluster: Deployment, tmp_path: Path) -> None:
     source = cluster.stack.enter_context(au.open(tmp_path / "shop", tails=True))
-    load(source)
+    load_big(source)
     insert(source, range(3))
     with source.clone(cluster.url, tls=cluster.tls) as db:
         full, tails = kinds(cluster, db)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import datetime as dt
 import signal
 
-import pyarrow as pa
 import pytest
 
 import aurora_engine as au
@@ -13,10 +12,12 @@ from aurora_engine import exceptions as ex
 from tests.distributed.deployment import (
     NAMES,
     Deployment,
+    check_big,
     check_wide,
     fill_wide,
     insert,
     keys,
+    load_big,
     wait_for_event,
     wait_until_whole,
 )
@@ -100,7 +101,7 @@ def test_nodes_restart_one_by_one_at_new_addresses(cluster: Deployment) -> None:
 
 def test_every_node_is_rebuilt_from_pages_after_its_records_were_collected(cluster: Deployment) -> None:
     db = cluster.open(window=dt.timedelta(0))
-    db.load("big", pa.table({"id": range(20_000), "twice": range(0, 40_000, 2)}), key="id")
+    load_big(db)
     insert(db, range(10))
     fill_wide(db)
     end = db.vdl
@@ -116,7 +117,7 @@ def test_every_node_is_rebuilt_from_pages_after_its_records_were_collected(clust
     db.close()
     db = cluster.open()
     assert keys(db) == list(range(10))
-    assert db.sql("SELECT count(*) FROM big WHERE twice = 2 * id").to_list() == [(20_000,)]
+    check_big(db)
     check_wide(db)
 
 
