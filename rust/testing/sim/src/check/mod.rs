@@ -458,10 +458,12 @@ fn read_logged(got: &Page, expected: &Content) -> Result<Content, String> {
     }
 }
 
-/// Reads everything once more.
+/// Reads everything once more. A repaired blob counts only when its name is durable, or a crash brings the corrupt one back.
 fn sound(store: &NodeStore) -> bool {
-    let damaged = damaged_blobs(store);
-    damaged.is_some_and(|blobs| blobs.is_empty()) && store.damage().is_empty()
+    let is_kept = |blob: &BlobId| store.keeps_blob(*blob).is_ok_and(|kept| kept);
+    damaged_blobs(store).is_some_and(|blobs| blobs.is_empty())
+        && store.damage().is_empty()
+        && store.blobs().is_ok_and(|it| it.first().is_none_or(is_kept))
 }
 
 /// Reads everything, and gives the blobs that are not as they were; nothing if the disk fails.
