@@ -25,7 +25,7 @@ def frame(body: bytes) -> bytes:
     return struct.pack("<I", len(body)) + body
 
 
-def hello(cluster: str, version: int = 5) -> bytes:
+def hello(cluster: str, version: int = 6) -> bytes:
     return frame(bytes([version, len(cluster)]) + cluster.encode() + b"\x00")
 
 

@@ -2,7 +2,9 @@
 //!
 //! The caller writes the manifests: `recovering()` before [`Opener::new`], and `opened()` after [`Progress::Ready`].
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::iter::once;
 use std::sync::Arc;
 
 use aurora_node::{Pages, ToNode};
@@ -13,6 +15,8 @@ use aurora_proto::{
 use aurora_redo::{PgBatch, PgId};
 
 use crate::Send;
+use crate::group::by_pages;
+use crate::tails::FULL_COPIES_MIN;
 
 /// A job is requested at least so often before its attempt has stalled.
 const REQUESTS_MIN: u64 = 8;
@@ -55,6 +59,8 @@ pub struct Opener {
     patience: Patience,
     epoch: u64,
     tails: NodeSet,
+    /// The GC horizon. Full copies may have dropped the records below it.
+    floor: Lsn,
     incarnations: BTreeMap<NodeId, u64>,
     /// How far the targets of jobs have come.
     copied: BTreeMap<(PgId, NodeId), Lsn>,
@@ -69,9 +75,20 @@ struct Request {
     after: Lsn,
     sent_us: u64,
     pause_us: u64,
+    /// Each repeat goes to the next source, because the last one may be unable to read.
+    repeats: usize,
 }
 
 impl Request {
+    fn new(after: Lsn, now_us: u64) -> Request {
+        Request {
+            after,
+            sent_us: now_us,
+            pause_us: 0,
+            repeats: 0,
+        }
+    }
+
     /// Whether the part above `after` is requested now. The pause doubles with each repeat, and halves with each new part.
     fn is_due(&mut self, after: Lsn, now_us: u64, pause_us_max: u64) -> bool {
         let waited_us = now_us - self.sent_us;
@@ -80,6 +97,7 @@ impl Request {
             true => (2 * waited_us).min(pause_us_max),
             false => self.pause_us / 2,
         };
+        self.repeats += usize::from(after == self.after);
         (self.after, self.sent_us) = (after, now_us);
         true
     }
@@ -101,6 +119,7 @@ impl Opener {
             patience,
             epoch: recovering.epoch,
             tails: recovering.tails(),
+            floor: recovering.collection_floor,
             incarnations: nodes.map(|info| (info.id, info.incarnation)).collect(),
             copied: BTreeMap::new(),
             requests: BTreeMap::new(),
@@ -162,35 +181,41 @@ impl Opener {
             }
             Phase::Copying(plan) if plan.ready() => Ok(Progress::Ready),
             Phase::Copying(plan) => {
-                // The jobs of one copy build on each other, and pages are too large to send more than once.
-                let mut seen = BTreeSet::new();
-                let jobs = plan.open_jobs();
-                let due = jobs.filter(|job| seen.insert((job.pg, job.to)) || !job.pages);
-                let starts: Vec<_> = due.filter_map(|job| self.start(plan, job)).collect();
+                let parts = plan.open_jobs().filter_map(|job| self.next_part(plan, job));
+                let parts = without_later_pages(parts.collect());
                 let pause_us_max = self.patience.copying_us / REQUESTS_MIN;
-                for (
-                    Job {
-                        pg,
-                        to,
-                        after,
-                        upto,
-                        ..
-                    },
-                    send,
-                ) in starts
-                {
-                    let first = Request {
-                        after,
-                        sent_us: now_us,
-                        pause_us: 0,
+                for job in parts {
+                    let repeats = match self.requests.entry((job.pg, job.to, job.upto)) {
+                        Entry::Vacant(place) => {
+                            place.insert(Request::new(job.after, now_us)).repeats
+                        }
+                        Entry::Occupied(mut request) => {
+                            if !request.get_mut().is_due(job.after, now_us, pause_us_max) {
+                                continue;
+                            }
+                            request.get().repeats
+                        }
                     };
-                    let request = self.requests.entry((pg, to, upto)).or_insert(first);
-                    sends.extend(request.is_due(after, now_us, pause_us_max).then_some(send));
+                    sends.push(self.request(plan, job, repeats));
                 }
                 Ok(match waited_us > self.patience.copying_us {
                     true => Progress::Stalled,
                     false => Progress::Waiting,
                 })
+            }
+        }
+    }
+
+    /// Makes the plan now, for a driver that knows that no further copy will answer.
+    ///
+    /// # Errors
+    /// Why the answers are not enough.
+    pub fn stop_waiting(&mut self) -> Result<&Plan, RecoveryError> {
+        match self.phase {
+            Phase::Copying(ref plan) => Ok(plan),
+            Phase::Fencing(ref recovery) => {
+                self.phase = Phase::Copying(recovery.plan()?);
+                self.stop_waiting()
             }
         }
     }
@@ -224,26 +249,57 @@ impl Opener {
         }
     }
 
-    /// The next part of a job, and the message that does it.
-    fn start(&self, plan: &Plan, job: &Job) -> Option<(Job, Send)> {
-        let (mut job, epoch, resume) = (*job, self.epoch, None);
-        if !job.pages {
-            let copied = self.copied.get(&(job.pg, job.to));
-            let within = copied.filter(|scl| (job.after..job.upto).contains(scl));
-            job.after = within.copied().unwrap_or(job.after);
+    /// What is left of a job, if it can go on now.
+    fn next_part(&self, plan: &Plan, job: &Job) -> Option<Job> {
+        let copied = self.copied.get(&(job.pg, job.to)).copied();
+        if copied >= Some(job.upto) || self.is_skip(job) && !self.may_skip(plan, job) {
+            return None;
         }
-        if !(job.pages && self.tails.contains(job.to)) {
-            return Some((job, (job.from, ToNode::Give { job, epoch, resume })));
+        let after = copied
+            .filter(|_| !job.pages)
+            .unwrap_or_default()
+            .max(job.after);
+        let rest = Job { after, ..*job };
+        let pages = job.pages || by_pages(&rest, self.tails) && !self.tails.contains(job.from);
+        Some(Job { pages, ..rest })
+    }
+
+    /// A log-only copy takes no pages. It skips the range instead.
+    fn is_skip(&self, job: &Job) -> bool {
+        job.pages && self.tails.contains(job.to)
+    }
+
+    /// Whether enough full copies have a range, or all that can get it.
+    fn may_skip(&self, plan: &Plan, job: &Job) -> bool {
+        let is_filled = |other: &Job| other.pg == job.pg && !self.tails.contains(other.to);
+        let full = plan.complete(job.pg).difference(self.tails);
+        plan.may_pass(job) && (full.len() >= FULL_COPIES_MIN || !plan.open_jobs().any(is_filled))
+    }
+
+    /// The message that does a job, after so many have had no answer.
+    fn request(&self, plan: &Plan, job: Job, repeats: usize) -> Send {
+        let (epoch, resume) = (self.epoch, None);
+        if self.is_skip(&job) {
+            let batch = Arc::new(PgBatch {
+                pg: job.pg,
+                epoch,
+                vdl: Lsn::NONE,
+                records: Vec::new(),
+            });
+            let pages = Pages::default();
+            return (job.to, ToNode::Replicate { job, batch, pages });
         }
-        // A log-only copy takes no pages. It skips the range once the full copies have it.
-        let batch = Arc::new(PgBatch {
-            pg: job.pg,
-            epoch,
-            vdl: Lsn::NONE,
-            records: Vec::new(),
-        });
-        let pages = Pages::default();
-        (plan.may_pass(&job)).then_some((job, (job.to, ToNode::Replicate { job, batch, pages })))
+        let can_give = |node: &NodeId| match self.tails.contains(*node) {
+            true => !job.pages,
+            false => job.pages || job.after >= self.floor,
+        };
+        let others = plan.complete(job.pg).without(job.from).without(job.to);
+        let sources: Vec<_> = once(job.from)
+            .chain(others.iter().filter(can_give))
+            .collect();
+        let from = sources[repeats % sources.len()];
+        let job = Job { from, ..job };
+        (from, ToNode::Give { job, epoch, resume })
     }
 
     /// Takes an answer to a fence. An answer to the fence of an earlier attempt is ignored.
@@ -276,6 +332,17 @@ impl Opener {
     }
 }
 
+/// The jobs of one copy build on each other, and it takes one transfer of pages at a time: that of its oldest range.
+fn without_later_pages(mut jobs: Vec<Job>) -> Vec<Job> {
+    let mut oldest = BTreeMap::new();
+    for job in jobs.iter().filter(|job| job.pages) {
+        let after = oldest.entry((job.pg, job.to)).or_insert(job.after);
+        *after = job.after.min(*after);
+    }
+    jobs.retain(|job| !job.pages || oldest.get(&(job.pg, job.to)) == Some(&job.after));
+    jobs
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -283,11 +350,7 @@ mod tests {
     /// A request came every 50 ms. A source that needed longer for one fell further behind with each, and was silent.
     #[test]
     fn a_slow_source_is_not_buried_in_repeated_requests() {
-        let mut request = Request {
-            after: Lsn(0),
-            sent_us: 0,
-            pause_us: 0,
-        };
+        let mut request = Request::new(Lsn(0), 0);
         // It takes a second for each request, in their order.
         let (mut queue, mut copied) = (std::collections::VecDeque::new(), 0);
         for now_us in (0..60_000_000).step_by(50_000) {

@@ -20,7 +20,8 @@ use aurora_store::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::host::{Host, HostConfig, HostError};
+use crate::host::{Host, HostConfig};
+use crate::message::HostError;
 use crate::node::Node;
 use crate::wire::Identity;
 
@@ -156,7 +157,7 @@ impl Directory {
             let faults = faults.collect::<Vec<_>>().join("; ");
             return Ok(Found::Lost(format!("the WAL is incomplete: {faults}")));
         }
-        let mut node = Node::new(id, Some(store));
+        let mut node = Node::new(id, Some(store.into()));
         node.restore(&wal.entries)?;
         let identity = Identity {
             cluster,
@@ -194,7 +195,7 @@ impl Directory {
         let wal = WalSet::create(self.wal(manifest, identity.node))?;
         let (dir, config) = (self.store_path(), node_config(manifest));
         let store = NodeStore::create(self.disk.clone(), &dir, stored(identity), config)?;
-        let mut node = Node::new(identity.node, Some(store));
+        let mut node = Node::new(identity.node, Some(store.into()));
         node.begin_empty(manifest)?;
         self.write_volume(manifest).map_err(io_error(&self.path))?;
         Ok(host(manifest, wal, node))
@@ -234,7 +235,7 @@ impl Directory {
             )?
         };
         let wal = WalSet::create(self.wal(&manifest, identity.node))?;
-        let mut node = Node::new(identity.node, Some(store));
+        let mut node = Node::new(identity.node, Some(store.into()));
         node.restore(&[])?;
         self.write_volume(&manifest).map_err(io_error(&self.path))?;
         Ok(host(&manifest, wal, node))
@@ -277,14 +278,7 @@ impl Directory {
 }
 
 fn host(manifest: &Manifest, wal: WalSet, node: Node) -> Host {
-    let mut host = Host::new(HostConfig {
-        segment_pages: manifest.segment_pages,
-        nodes: HostConfig::id_limit(manifest),
-        give_bytes: PART_BYTES,
-        part_bytes: PART_BYTES,
-        export_bytes: PART_BYTES,
-        blobs_at_once: 4,
-    });
+    let mut host = Host::new(HostConfig::of(manifest, PART_BYTES));
     (host.log, host.tails) = (Some(Arc::new(wal)), manifest.tails());
     host.insert(node);
     host

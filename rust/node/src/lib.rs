@@ -7,8 +7,8 @@
 //! ```
 //!
 //! The crate has no clock, threads, sockets or randomness, and its only I/O goes through a
-//! [`Disk`](aurora_store::Disk). The storage server in `aurora-net` and the simulator drive the same
-//! code. Any message may be lost, repeated or delayed: senders repeat what is not answered.
+//! [`Disk`](aurora_store::Disk). The storage server in `aurora-net`, an embedded cluster and the simulator drive
+//! the same code. Any message may be lost, repeated or delayed: senders repeat what is not answered.
 //!
 //! A module imports only from those listed before it.
 //!
@@ -17,6 +17,7 @@
 //! | `codec` | serde adapters for pages and shared values |
 //! | `message` | what instances and nodes tell each other |
 //! | `asking` | how often a copy asks its peers for the same data |
+//! | `states` | writing the states of copies, in order |
 //! | `node` | one node: its page store, its copies and the epochs that bind it |
 //! | `replay` | restoring its copies after a restart |
 //! | `host` | one WAL and the nodes that write to it; handles the messages |
@@ -30,17 +31,18 @@ mod host;
 mod message;
 mod node;
 mod replay;
+mod states;
 pub mod wire;
 
 pub use aurora_store::CommitPoint;
 pub use directory::{Directory, Found, Marks, Seed};
-pub use host::blobs::{reference, referred_to};
+pub use host::blobs::reference;
 pub use host::log::Group;
 pub use host::upkeep::{Checkpoint, compact};
-pub use host::{Host, HostConfig, HostError, Task};
+pub use host::{Host, HostConfig, Task};
 pub use message::{
-    Blob, Caller, CommitQuery, FoundCommit, NoPage, Out, Pages, ReadPoint, Reply, Scanned,
-    ToInstance, ToNode,
+    Blob, Caller, CommitQuery, FoundCommit, HostError, NoPage, Out, PageRequest, Pages, ReadPoint,
+    Reply, Scanned, ToInstance, ToNode, referred_to,
 };
 pub use node::Node;
-pub use replay::restore_members;
+pub use states::{FrozenNode, States, write_layers};

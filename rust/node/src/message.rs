@@ -1,13 +1,15 @@
 //! Messages between instances and storage nodes, and between nodes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::{Ack, Answer, Ask, Inventory, Job, NodeId, Summary};
-use aurora_redo::{BlobId, History, PgBatch, PgId};
-use aurora_store::{CommitPoint, Export, NodeStore, ScanPage, StoreError};
+use aurora_redo::{BlobId, History, Op, PgBatch, PgId, Record};
+use aurora_store::{CommitPoint, Export, LogError, NodeStore, ScanPage, StoreError};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use thiserror::Error;
 
 use crate::codec;
 
@@ -40,6 +42,9 @@ pub struct Pages {
     /// The pages, ascending.
     #[serde(with = "codec::shared")]
     pub exports: Arc<Vec<Export>>,
+    /// Whether the receiver has stored them. See [`Out::Again`].
+    #[serde(skip)]
+    pub is_stored: bool,
 }
 
 impl Pages {
@@ -47,6 +52,19 @@ impl Pages {
     pub fn next(&self) -> Option<PageId> {
         self.exports.last()?.next
     }
+}
+
+/// Some pages of one group, which replace a corrupt part of a copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PageRequest {
+    /// The group.
+    pub pg: PgId,
+    /// The epoch that the peer must have installed.
+    pub epoch: u64,
+    /// The peer must be complete up to here, or the corrupt copy would forget what it has acknowledged.
+    pub need: Lsn,
+    /// The first page and the last.
+    pub pages: (PageId, PageId),
 }
 
 /// The state of the volume that a read asks for.
@@ -107,7 +125,7 @@ pub enum ToNode {
         asker: NodeId,
         /// What it lacks.
         ask: Ask,
-        /// The next part of a transfer of pages that has begun.
+        /// It wants pages, from this one on. Otherwise it gets pages only if the records were garbage collected.
         resume: Option<PageId>,
     },
     /// The records that were asked for, and their sender.
@@ -257,6 +275,47 @@ pub enum ToNode {
         /// The timelines that are kept.
         histories: Vec<History>,
     },
+    /// A peer has a corrupt part.
+    WantPages {
+        /// The peer.
+        asker: NodeId,
+        /// What it needs.
+        request: PageRequest,
+    },
+    /// The first of those pages.
+    Patch {
+        /// The request.
+        request: PageRequest,
+        /// The pages.
+        pages: Pages,
+    },
+}
+
+impl ToNode {
+    /// The records and the pages that it brings.
+    pub fn data(&self) -> (&[Record], &[Export]) {
+        match self {
+            ToNode::Batch(batch) => (&batch.records, &[]),
+            ToNode::Answer(_, answer) => (&answer.batch.records, &[]),
+            ToNode::Hydrate { answer, pages, .. } => (&answer.batch.records, &pages.exports),
+            ToNode::Replicate { batch, pages, .. } => (&batch.records, &pages.exports),
+            ToNode::Patch { pages, .. } => (&[], &pages.exports),
+            _ => (&[], &[]),
+        }
+    }
+
+    /// The blobs that those refer to.
+    pub fn blobs(&self) -> BTreeSet<BlobId> {
+        let (records, exports) = self.data();
+        referred_to(records, exports)
+    }
+}
+
+/// The blobs that records and pages refer to.
+pub fn referred_to(records: &[Record], exports: &[Export]) -> BTreeSet<BlobId> {
+    let referred = records.iter().filter_map(|record| Op::blob_in(&record.op));
+    let exported = exports.iter().flat_map(|export| &export.blobs).copied();
+    referred.chain(exported).collect()
 }
 
 /// Why a node does not answer a read.
@@ -381,6 +440,17 @@ pub struct Reply {
     pub message: ToInstance,
 }
 
+/// A failure of a host's disk.
+#[derive(Debug, Error)]
+pub enum HostError {
+    /// Of the WAL.
+    #[error(transparent)]
+    Wal(#[from] LogError),
+    /// Of a page store.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
 /// What a host asks its driver to do.
 #[derive(Debug)]
 pub enum Out {
@@ -395,10 +465,26 @@ pub enum Out {
         /// The message.
         message: ToNode,
     },
+    /// A task has stored what a message needs. Give the host that message again, before any garbage collection.
+    Again(ToNode),
     /// A sender has broken the protocol.
     Violation(String),
-    /// The disk has failed. The host must answer nothing more, and start again from its disk.
-    Failed(String),
+    /// A write has failed. After a failure of the WAL the host must answer nothing more, and start again from its disk.
+    Failed(HostError),
+    /// The node cannot read what a peer needs.
+    Unreadable(StoreError),
+    /// The node does not give or take the data of a transfer, for this reason.
+    Refused(String),
     /// Something that is worth a line in a trace.
     Note(String),
+}
+
+impl Out {
+    /// Removes the [`Out::Again`] that a task has just put out.
+    pub fn take_again(outs: &mut Vec<Out>) -> Option<ToNode> {
+        match outs.pop_if(|out| matches!(out, Out::Again(_))) {
+            Some(Out::Again(message)) => Some(message),
+            _ => None,
+        }
+    }
 }

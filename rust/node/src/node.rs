@@ -6,10 +6,11 @@ use std::sync::Arc;
 use aurora_page::{Lsn, PageId};
 use aurora_proto::{Copy, CopyState, Fresh, Gap, Manifest, NodeId, VolumeState};
 use aurora_redo::{BlobId, History, PgBatch, PgId};
-use aurora_store::{NodeStore, StoreError};
+use aurora_store::{Damage, NodeStore, StoreError};
 
 use crate::asking::Asking;
-use crate::message::{Caller, Out, Reply, ToInstance, ToNode};
+use crate::message::{Caller, Out, PageRequest, Reply, ToInstance, ToNode};
+use crate::states::{FrozenNode, States, Turns};
 
 /// A storage node while its host runs.
 #[derive(Debug)]
@@ -36,8 +37,34 @@ pub struct Node {
     pub(crate) fetching: BTreeMap<PgId, Fetching>,
     /// The copies that have asked a peer for what they lack.
     pub(crate) asking: BTreeMap<PgId, Asking>,
+    /// The repair of a corrupt part that has begun.
+    pub(crate) patching: Option<Patching>,
     /// The newest ticket of a dropped copy, so that its late tokens match no ticket of a new copy.
     spent: u64,
+    turns: Turns,
+    /// The copies whose SCL is not what the links of their records prove.
+    owing: BTreeMap<PgId, Owing>,
+    /// See [`HostConfig::checks_files`](crate::HostConfig::checks_files).
+    pub(crate) checks_directory: bool,
+}
+
+/// A copy that answers nothing until its state is on disk.
+#[derive(Debug)]
+struct Owing {
+    turn: u64,
+    /// Its newest answer. Whoever waited for an older one asks again.
+    answer: Option<Out>,
+}
+
+/// The pages that a corrupt part needs from peers.
+#[derive(Debug)]
+pub(crate) struct Patching {
+    pub(crate) damage: Damage,
+    pub(crate) epoch: u64,
+    /// The first page that has not arrived; `None` once all have.
+    pub(crate) next: Option<PageId>,
+    /// The request for that page. No other request's answer counts.
+    pub(crate) request: Option<PageRequest>,
 }
 
 /// A transfer of a group's pages to this node.
@@ -81,12 +108,12 @@ impl Sender {
 
 impl Node {
     /// A node of which nothing is known yet.
-    pub fn new(id: NodeId, store: Option<NodeStore>) -> Node {
+    pub fn new(id: NodeId, store: Option<Arc<NodeStore>>) -> Node {
         let (copies, history) = (BTreeMap::new(), Arc::<History>::default());
         let aligned = Arc::clone(&history);
         Node {
             id,
-            store: store.map(Arc::new),
+            store,
             copies,
             promised: 0,
             installed: 0,
@@ -96,13 +123,17 @@ impl Node {
             filling: BTreeMap::new(),
             fetching: BTreeMap::new(),
             asking: BTreeMap::new(),
+            patching: None,
             spent: 0,
+            turns: Turns::default(),
+            owing: BTreeMap::new(),
+            checks_directory: true,
         }
     }
 
     /// Whether it may answer. A node whose directory is gone is lost, whatever it has in memory.
     pub fn alive(&self) -> bool {
-        self.store.as_deref().is_some_and(NodeStore::is_alive)
+        (self.store.as_deref()).is_some_and(|it| !self.checks_directory || it.is_alive())
     }
 
     /// Its incarnation, if it has a store.
@@ -127,11 +158,6 @@ impl Node {
         self.copies.values_mut().for_each(|copy| copy.hear_vdl(vdl));
     }
 
-    /// The oldest record whose link a copy needs at a restart.
-    pub fn unsettled(&self) -> Option<Lsn> {
-        self.copies.values().filter_map(Copy::unsettled).min()
-    }
-
     /// The copy of a group, which is created if there is none.
     pub fn copy(&mut self, pg: PgId) -> &mut Copy {
         let (blank, spent, store) = (self.blank(pg), self.spent, &self.store);
@@ -146,6 +172,7 @@ impl Node {
         self.filling.remove(&pg);
         self.fetching.remove(&pg);
         self.asking.remove(&pg);
+        self.owing.remove(&pg);
         let copy = self.copies.remove(&pg);
         self.spent = copy
             .iter()
@@ -218,32 +245,92 @@ impl Node {
         }
     }
 
-    /// The node has installed an epoch.
-    pub(crate) fn install(&mut self, epoch: u64, history: &Arc<History>) {
+    /// The node has installed an epoch. Its copies must do so too.
+    pub fn install(&mut self, epoch: u64, history: &Arc<History>) {
         self.promise(epoch, history);
         (self.installed, self.history) = (epoch, Arc::clone(history));
+    }
+
+    /// Gives a new node the epoch of a manifest, these copies, and empty ones of its other groups. Nothing is written.
+    pub fn begin(&mut self, manifest: &Manifest, states: Vec<CopyState>) {
+        self.install(manifest.epoch, &Arc::new(manifest.history.clone()));
+        let copy = |state: CopyState| (state.pg, Copy::restore(state, []));
+        self.copies.extend(states.into_iter().map(copy));
+        self.join_groups(manifest);
     }
 
     /// Gives a new node empty copies of its groups, and binds it durably to the manifest's epoch.
     pub fn begin_empty(&mut self, manifest: &Manifest) -> Result<(), StoreError> {
         self.promise(manifest.epoch, &Arc::new(manifest.history.clone()));
-        for (pg, members) in manifest.pgs.iter().enumerate() {
-            if members.nodes().contains(self.id) {
-                self.copy(PgId(pg as u32));
+        self.join_groups(manifest);
+        self.freeze().map_or(Ok(0), FrozenNode::write).map(drop)
+    }
+
+    fn join_groups(&mut self, manifest: &Manifest) {
+        for (pg, members) in (0..).map(PgId).zip(&manifest.pgs) {
+            if members.holds(self.id) {
+                self.copy(pg);
             }
-        }
-        let states = self.states();
-        match &self.store {
-            Some(store) => store.flush(&states).map(drop),
-            None => Ok(()),
         }
     }
 
-    /// The states to write before the WAL is trimmed. A node without copies keeps its promises in a blank state.
-    pub fn states(&self) -> Vec<CopyState> {
+    /// The states of its copies, if it has a store. A node without copies keeps its promises in a blank state.
+    pub fn states(&mut self) -> Option<States> {
         let promises = (self.promised > 0 && self.copies.is_empty()).then(|| self.blank(PgId(0)));
         let copies = self.copies.values().map(|copy| copy.state().clone());
-        copies.chain(promises).collect()
+        let states = copies.chain(promises).collect();
+        let unsettled = self.copies.values().filter_map(Copy::unsettled).min();
+        Some(self.turns.take(self.store.clone()?, states, unsettled))
+    }
+
+    /// The same with the records that are only in memory.
+    pub fn freeze(&mut self) -> Option<FrozenNode> {
+        self.states().map(States::with_memory)
+    }
+
+    /// A copy's SCL would not come back after a crash, so its answers wait until its state is on disk.
+    pub(crate) fn owe_state(&mut self, pg: PgId) {
+        let (turn, answer) = (self.turns.next(), None);
+        self.owing.entry(pg).or_insert(Owing { turn, answer }).turn = turn;
+    }
+
+    /// Whether a copy waits for a write of the states.
+    pub fn owes_states(&self) -> bool {
+        (self.owing.values()).any(|it| !self.turns.is_written(it.turn))
+    }
+
+    /// Whether a copy waits for such a write, or for [`Node::take_answers`] after it.
+    pub(crate) fn holds_answers(&self) -> bool {
+        !self.owing.is_empty()
+    }
+
+    /// An answer about a copy, unless it has to wait.
+    pub(crate) fn answer(&mut self, pg: PgId, to: Caller, message: ToInstance) -> Option<Out> {
+        let answer = self.sender().reply(to, message);
+        match self.owing.get_mut(&pg) {
+            Some(owing) if !self.turns.is_written(owing.turn) => {
+                owing.answer = Some(answer);
+                None
+            }
+            _ => Some(answer),
+        }
+    }
+
+    /// The acknowledgement of a copy as it stands, unless it has to wait.
+    pub(crate) fn acknowledge(&mut self, pg: PgId, to: Caller) -> Option<Out> {
+        let ack = self.copy(pg).ack();
+        self.answer(pg, to, ToInstance::Ack(ack))
+    }
+
+    /// The answers that have waited for states which are on disk now.
+    pub fn take_answers(&mut self) -> Vec<Out> {
+        let mut answers = Vec::new();
+        self.owing.retain(|_, owing| {
+            let is_written = self.turns.is_written(owing.turn);
+            answers.extend(owing.answer.take_if(|_| is_written));
+            !is_written
+        });
+        answers
     }
 
     /// The highest VDL that the node has heard of.

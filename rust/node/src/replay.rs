@@ -17,9 +17,27 @@ impl Node {
     pub fn restore(&mut self, entries: &[LogEntry]) -> Result<(), StoreError> {
         if let Some(store) = self.store.clone() {
             let states = self.replay(&store, entries);
-            let copies = with_links(&store, states.into_values().collect())?;
-            (self.copies).extend(copies.into_iter().map(|it| (it.state().pg, it)));
+            self.copies = with_links(&store, states.into_values().collect())?;
         }
+        Ok(())
+    }
+
+    /// Restores the copies that a manifest puts on the node, and no others.
+    pub fn restore_members(
+        &mut self,
+        manifest: &Manifest,
+        entries: &[LogEntry],
+    ) -> Result<(), StoreError> {
+        let Some(store) = self.store.clone() else {
+            return Ok(());
+        };
+        self.install(0, &Arc::new(History::new(manifest.origin)));
+        let mut states = self.replay(&store, entries);
+        let groups = (0..).map(PgId).zip(&manifest.pgs);
+        let own = groups.filter(|(_, members)| members.holds(self.id));
+        // A group that has had no record began under what the node had promised and installed for the others.
+        let own = own.map(|(pg, _)| states.remove(&pg).unwrap_or_else(|| self.blank(pg)));
+        self.copies = with_links(&store, own.collect())?;
         Ok(())
     }
 
@@ -63,22 +81,6 @@ impl Node {
     }
 }
 
-/// Restores the copies that a manifest puts on the node of a store, and no others.
-pub fn restore_members(
-    manifest: &Manifest,
-    store: &NodeStore,
-    entries: &[LogEntry],
-) -> Result<Vec<Copy>, StoreError> {
-    let mut node = Node::new(store.identity().node, None);
-    node.install(0, &Arc::new(History::new(manifest.origin)));
-    let mut states = node.replay(store, entries);
-    let groups = (0..).map(PgId).zip(&manifest.pgs);
-    let own = groups.filter(|(_, members)| members.holds(node.id));
-    // A group that has had no record began under what the node had promised and installed for the others.
-    let own = own.map(|(pg, _)| states.remove(&pg).unwrap_or_else(|| node.blank(pg)));
-    with_links(store, own.collect())
-}
-
 /// The part of a WAL that belongs to one incarnation of a node. Earlier records came with blobs that it does not have.
 /// It begins at the entry that says so, if there is one, and ends where the next incarnation begins.
 fn of_incarnation(entries: &[LogEntry], id: NodeId, own: u64) -> &[LogEntry] {
@@ -102,11 +104,14 @@ fn again(states: &mut States, step: impl Fn(&mut Copy)) {
 }
 
 /// Makes copies of states, which ascend by their groups, with the links of the records that are not settled.
-fn with_links(store: &NodeStore, states: Vec<CopyState>) -> Result<Vec<Copy>, StoreError> {
+fn with_links(
+    store: &NodeStore,
+    states: Vec<CopyState>,
+) -> Result<BTreeMap<PgId, Copy>, StoreError> {
     let mut links = store.links_of_all(&in_their_places(&states))?;
     let restored = states.into_iter().map(|state| {
         let links = links.get_mut(state.pg.0 as usize).map(std::mem::take);
-        Copy::restore(state, links.unwrap_or_default())
+        (state.pg, Copy::restore(state, links.unwrap_or_default()))
     });
     Ok(restored.collect())
 }

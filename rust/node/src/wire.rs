@@ -15,7 +15,7 @@ use crate::codec;
 use crate::message::{Caller, Reply, ToNode};
 
 /// The version of the frames. Peers must have the same one.
-pub const VERSION: u32 = 5;
+pub const VERSION: u32 = 6;
 
 /// The first frame. Its encoding is the same in every version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -116,7 +116,7 @@ pub struct Report {
     pub seen_version: u64,
     /// Why it answers no messages for now, such as a full disk.
     pub failure: Option<String>,
-    /// Whether it has found corruption in its files.
+    /// Whether it has corruption that it cannot repair from its peers.
     pub is_corrupt: bool,
     /// Bytes of its layers and blobs, and of records that are not yet in layers.
     pub bytes: u64,

@@ -8,8 +8,8 @@
 //! 3. [`Copy::persisted`] takes the token and gives the [`Ack`]. There is no other way from a batch to its
 //!    acknowledgement: acknowledging what is not on disk does not compile [8].
 //! 4. Hand the fresh records, and only those, to the page store, before the copy's next gossip.
-//! 5. Where the SCL is not what the links of its records prove - [`Copy::fence`] or [`Copy::install`] has lowered it, or
-//!    [`Copy::fence_complete`] or the ticket of [`Copy::hydrating`] has raised it - write the copy's state before it answers. The log alone does not
+//! 5. Where the SCL is not what the links of its records prove ([`Copy::is_cut_blindly`], or [`Copy::fence_complete`] or the
+//!    ticket of [`Copy::hydrating`] has raised it), write the copy's state before it answers. The log alone does not
 //!    bring such an SCL back, and after a crash of all copies nobody would have the stretch.
 //! 6. Before the log is given up, write the states of all copies. A node that has promised or installed an epoch and has no
 //!    copy yet needs one for that: what it promised would go with the log.
@@ -176,7 +176,7 @@ impl Copy {
     }
 
     /// The newest record that is on disk here, complete or not.
-    pub(crate) fn highest_on_disk(&self) -> Lsn {
+    pub fn highest_on_disk(&self) -> Lsn {
         let newest = self.held.iter().rev().find(|held| held.ticket == ON_DISK);
         newest.map_or(self.state.scl, |held| held.link.lsn.max(self.state.scl))
     }
@@ -409,6 +409,12 @@ impl Copy {
         self.state
             .scl
             .min(self.state.history.common_prefix(history))
+    }
+
+    /// Whether another History lowers the SCL to a point where the copy no longer knows the link of the next record.
+    pub fn is_cut_blindly(&self, history: &History) -> bool {
+        let agreed = self.agreed(history);
+        agreed < self.state.scl && self.last_upto(agreed).is_none()
     }
 
     /// A VDL that was heard of by other means than a batch.

@@ -305,6 +305,15 @@ impl From<LogError> for Error {
     }
 }
 
+impl From<HostError> for Error {
+    fn from(error: HostError) -> Error {
+        match error {
+            HostError::Wal(error) => error.into(),
+            HostError::Store(error) => error.into(),
+        }
+    }
+}
+
 impl From<NetError> for Error {
     fn from(error: NetError) -> Error {
         match error {
@@ -316,10 +325,7 @@ impl From<NetError> for Error {
             NetError::Thread(ref source) => {
                 Error::unavailable("listen", &error, "a process that can start threads", source)
             }
-            NetError::Host(error) => match *error {
-                HostError::Wal(error) => error.into(),
-                HostError::Store(error) => error.into(),
-            },
+            NetError::Host(error) => (*error).into(),
             NetError::Etcd { .. } => Error::Unreachable {
                 detail: error.to_string(),
             },

@@ -8,6 +8,7 @@
 //! ```
 //! The server needs etcd only to be found. It learns everything else from the writer.
 
+mod corruption;
 mod peers;
 mod requests;
 mod state;

@@ -79,7 +79,7 @@ impl Session<'_> {
                 let mut host = served.host.lock();
                 let mut peers = served.peers.lock();
                 if manifest.version > peers.version() {
-                    host.set_peers(&manifest);
+                    host.configure(&manifest);
                 }
                 drop(host);
                 peers.configure(manifest, served.identity.node, &self.state.dialer);
@@ -107,7 +107,10 @@ impl Session<'_> {
     fn on_message(&self, served: &Served, from: Caller, message: ToNode) -> bool {
         let is_from_peer = matches!(
             message,
-            ToNode::Answer(..) | ToNode::Hydrate { .. } | ToNode::Replicate { .. }
+            ToNode::Answer(..)
+                | ToNode::Hydrate { .. }
+                | ToNode::Replicate { .. }
+                | ToNode::Patch { .. }
         );
         let is_new_epoch = match &message {
             ToNode::Fence { epoch, .. } | ToNode::Install { epoch, .. } => {
@@ -119,23 +122,25 @@ impl Session<'_> {
         let _background =
             (is_from_peer || is_new_epoch || writes_states).then(|| served.background.lock());
         let is_blob = matches!(message, ToNode::PutBlob { .. });
-        let (mut outs, mut host) = (Vec::new(), served.host.lock());
-        let task = host.dispatch(served.identity.node, from, message, &mut outs);
-        served.check(&mut host, &mut outs);
-        let mut needs_sync = host.has_pending();
-        drop(host);
-        if let Some(task) = task {
+        let (mut outs, mut next, mut needs_sync) = (Vec::new(), Some(message), false);
+        while let Some(message) = next.take() {
+            let mut host = served.host.lock();
+            let Some(task) = host.dispatch(served.identity.node, from, message, &mut outs) else {
+                needs_sync = host.has_pending();
+                break;
+            };
+            drop(host);
             let _blobs = is_blob.then(|| served.blobs.lock());
             // Those states count on records that only the WAL has, so a loss of its end must not go unnoticed.
-            let marked = writes_states.then(|| served.mark(&self.state.directory, true));
-            outs = match marked {
-                Some(Err(error)) => vec![Out::Failed(error.to_string())],
-                _ => task(),
-            };
-            needs_sync = false;
-            if let [Out::Failed(fault)] = &outs[..] {
-                served.fail(&mut served.host.lock(), fault);
+            if writes_states && let Err(error) = served.mark(&self.state.directory, true) {
+                served.fail(&mut served.host.lock(), error);
+                break;
             }
+            outs.extend(task());
+            if let Some(Out::Failed(error)) = outs.last() {
+                served.fail(&mut served.host.lock(), error);
+            }
+            next = Out::take_again(&mut outs);
         }
         if is_from_peer {
             outs.extend(served.sync());
@@ -166,7 +171,11 @@ pub(super) fn send(state: &State, served: &Served, outs: Vec<Out>, request: Opti
                 }
             }
             Out::Violation(fault) => state.events.warn(fault),
-            Out::Failed(_) | Out::Note(_) => {}
+            Out::Again(_)
+            | Out::Failed(_)
+            | Out::Unreadable(_)
+            | Out::Refused(_)
+            | Out::Note(_) => {}
         }
     }
     for same in replies.chunk_by(|a, b| a.0 == b.0) {

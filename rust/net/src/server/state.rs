@@ -15,6 +15,7 @@ use parking_lot::{Condvar, Mutex, RwLock};
 
 use crate::connection::Connection;
 use crate::link::Dialer;
+use crate::server::corruption::Repairs;
 use crate::server::peers::Peers;
 use crate::server::work::Queue;
 
@@ -61,6 +62,9 @@ pub(super) struct Served {
     pub(super) failure: Mutex<Option<String>>,
     /// The highest epoch that it has promised, also after a failure.
     promised: AtomicU64,
+    /// Only the upkeep thread locks it.
+    pub(super) repairs: Mutex<Repairs>,
+    /// Whether it has corruption that it cannot repair.
     pub(super) is_corrupt: AtomicBool,
     /// Its bytes and its layers, as of the last count.
     pub(super) size: Mutex<(u64, u64)>,
@@ -81,6 +85,7 @@ impl Served {
             peers: Mutex::default(),
             failure: Mutex::default(),
             promised: AtomicU64::new(0),
+            repairs: Mutex::default(),
             is_corrupt: AtomicBool::new(false),
             size: Mutex::default(),
             marks: Mutex::new(marks),
@@ -123,18 +128,6 @@ impl Served {
         host.stop();
     }
 
-    /// Stops the node if one of these is a failure. The caller has held `host` since it got them.
-    pub(super) fn check(&self, host: &mut Host, outs: &mut Vec<Out>) {
-        let fault = outs.iter().find_map(|out| match out {
-            Out::Failed(fault) => Some(fault.clone()),
-            _ => None,
-        });
-        if let Some(fault) = fault {
-            self.fail(host, fault);
-            outs.clear();
-        }
-    }
-
     pub(super) fn promised(&self, host: &Host) -> u64 {
         let now = host.nodes.values().map(|node| node.promised).max();
         let now = now.unwrap_or(0);
@@ -166,12 +159,18 @@ impl Served {
         };
         let appended = group.append();
         let mut host = self.host.lock();
-        let mut outs = host.finish_sync(group, appended);
-        if host.unflushed_bytes() > UNFLUSHED_BYTES_MAX {
-            outs.extend(host.flush().err().map(|it| Out::Failed(it.to_string())));
-        }
-        self.check(&mut host, &mut outs);
-        outs
+        let finish = || -> Result<Vec<Out>, HostError> {
+            let mut outs = host.finish_sync(group, appended?);
+            outs.extend(host.write_owed_states()?);
+            if host.unflushed_bytes() > UNFLUSHED_BYTES_MAX {
+                host.flush()?;
+            }
+            Ok(outs)
+        };
+        finish().unwrap_or_else(|error| {
+            self.fail(&mut host, error);
+            Vec::new()
+        })
     }
 }
 

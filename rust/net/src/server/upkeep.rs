@@ -1,12 +1,11 @@
 //! What a storage server does by itself: flush, compaction, garbage collection, scrub and gossip.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aurora_node::{Caller, HostError, ToNode, compact};
 use aurora_redo::PgId;
-use aurora_store::{NodeStore, Roots};
+use aurora_store::Roots;
 
 use crate::server::state::{Served, Slot, State};
 
@@ -20,7 +19,6 @@ const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
 const FLUSH_AT_WAL_BYTES: u64 = 40 << 20;
 /// What compaction and garbage collection may each write in a round.
 const COMPACT_BYTES: u64 = 2 << 20;
-const SCRUB_BYTES: u64 = 128 << 10;
 /// A node tells one peer about so many groups in a round.
 const GOSSIP_GROUPS: usize = 256;
 
@@ -52,7 +50,7 @@ pub(super) fn run(state: &State) {
                         .mark(&state.directory, is_rare)
                         .map_err(|it| it.to_string())
                 };
-                if let Err(fault) = tend(served, &mut turn, is_slow).and_then(mark) {
+                if let Err(fault) = tend(state, served, &mut turn, is_slow).and_then(mark) {
                     served.fail(&mut served.host.lock(), fault);
                 }
                 served.failure.lock().clone()
@@ -90,7 +88,7 @@ fn reopen(state: &State, fault: &str) {
     }
 }
 
-fn tend(served: &Served, turn: &mut Turn, is_slow: bool) -> Result<(), String> {
+fn tend(state: &State, served: &Served, turn: &mut Turn, is_slow: bool) -> Result<(), String> {
     let id = served.identity.node;
     let is_tail = served.host.lock().tails.contains(id);
     let (store, wal) = {
@@ -125,7 +123,7 @@ fn tend(served: &Served, turn: &mut Turn, is_slow: bool) -> Result<(), String> {
         if let Some(roots) = roots(served).filter(|_| !is_tail) {
             compact(&store, [], &roots, COMPACT_BYTES)?;
         }
-        scrub(served, &store)
+        served.repairs.lock().tend(served, &store, &state.events)
     };
     work().map_err(|error| error.to_string())?;
     gossip(served, turn);
@@ -156,15 +154,6 @@ fn roots(served: &Served) -> Option<Roots> {
         vdl: node.vdl_hint(),
         floor: manifest.collection_floor,
     })
-}
-
-fn scrub(served: &Served, store: &NodeStore) -> Result<(), HostError> {
-    let report = store.scrub(SCRUB_BYTES)?;
-    let has_bad_blobs = !report.blobs.is_empty() || !store.take_damaged_blobs().is_empty();
-    if has_bad_blobs || !store.damage().is_empty() {
-        served.is_corrupt.store(true, Ordering::Relaxed);
-    }
-    Ok(())
 }
 
 /// Tells one peer what the node has of the next groups. The peer asks for what it lacks.

@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aurora_proto::NodeId;
-use aurora_redo::{BlobId, Op, PgBatch, PgId, Record};
+use aurora_redo::{BlobId, Op, PgId, Record};
 use aurora_store::Export;
 
 use crate::host::{At, Host, Task};
-use crate::message::{Blob, Out, ToInstance, ToNode};
+use crate::message::{Blob, Out, ToInstance, ToNode, referred_to};
 use crate::node::Fetching;
 
 /// The blob that a record refers to, and the page in it.
@@ -24,13 +24,6 @@ pub fn reference(record: &Record) -> Option<(BlobId, usize)> {
         Ok(Op::Reference { blob, index, .. }) => Some((blob, index as usize)),
         _ => None,
     }
-}
-
-/// The blobs that records and pages refer to.
-pub fn referred_to(records: &[Record], exports: &[Export]) -> BTreeSet<BlobId> {
-    let referred = records.iter().filter_map(reference).map(|(blob, _)| blob);
-    let exported = exports.iter().flat_map(|export| &export.blobs).copied();
-    referred.chain(exported).collect()
 }
 
 impl Host {
@@ -45,7 +38,7 @@ impl Host {
                     let stored = sender.reply(from, ToInstance::BlobStored { blob: blob.id });
                     [stored].into_iter().chain(next).collect()
                 }
-                Err(error) => vec![Out::Failed(error.to_string())],
+                Err(error) => vec![Out::Failed(error.into())],
             }
         }))
     }
@@ -63,12 +56,15 @@ impl Host {
         Some(Box::new(move || {
             vec![match store.blob_pages(blob) {
                 Ok(pages) => {
-                    let id = blob;
-                    let blob = Arc::new(Blob { id, pg, pages });
+                    let blob = Arc::new(Blob {
+                        id: blob,
+                        pg,
+                        pages,
+                    });
                     let message = ToNode::PutBlob { blob, epoch };
                     Out::Peer { to, from, message }
                 }
-                Err(error) => Out::Note(format!("{id} cannot give a blob: {error}")),
+                Err(error) => Out::Unreadable(error),
             }]
         }))
     }
@@ -79,18 +75,21 @@ impl Host {
         &mut self,
         (id, from): At,
         again: Option<(NodeId, ToNode)>,
-        (batch, exports): (&PgBatch, &[Export]),
+        (pg, records, exports): (PgId, &[Record], &[Export]),
         outs: &mut Vec<Out>,
     ) -> bool {
         let Some(node) = self.nodes.get_mut(&id) else {
             return false;
         };
-        let mut missing = referred_to(&batch.records, exports);
+        if !self.config.checks_files {
+            return true;
+        }
+        let mut missing = referred_to(records, exports);
         missing.retain(|blob| node.store.as_ref().is_none_or(|it| !it.has_blob(*blob)));
         if missing.is_empty() {
             return true;
         }
-        let (nodes, pg) = (self.config.nodes, batch.pg);
+        let nodes = self.config.nodes;
         node.asked = (node.asked + 1) % (nodes - 1);
         let to = again
             .as_ref()
@@ -123,7 +122,7 @@ impl Host {
 
     /// Whether a record that waits for the disk refers to a blob. The store would take that blob for garbage.
     pub fn has_pending_reference(&self) -> bool {
-        self.pending.iter().any(|accepted| match &accepted.entry {
+        self.pending.entries.iter().any(|entry| match entry {
             aurora_store::LogEntry::Batch { batch, .. } => {
                 batch.records.iter().any(|it| reference(it).is_some())
             }

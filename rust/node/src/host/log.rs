@@ -5,23 +5,63 @@ use std::sync::Arc;
 use aurora_page::{Lsn, inject_bug};
 use aurora_proto::{NodeId, NodeSet, Refuse};
 use aurora_redo::{History, PgBatch, PgId};
-use aurora_store::{Appended, LogEntry, LogError, PersistedToken, Ticket, WalSet};
+use aurora_store::{Appended, LogEntry, LogError, PersistedToken, StoreError, Ticket, WalSet};
 
 use crate::host::{At, Host};
 use crate::message::{Caller, Out, ToInstance};
-use crate::node::fresh_part;
+use crate::node::{Node, fresh_part};
+use crate::states::FrozenNode;
 
-/// Something accepted that waits for the disk.
-#[derive(Debug)]
-pub(super) struct Accepted {
-    pub(super) entry: LogEntry,
-    /// One for each ticket of the entry.
-    pub(super) waits: Vec<Waiting>,
+/// What was accepted and waits for the disk.
+#[derive(Debug, Default)]
+pub(super) struct Pending {
+    pub(super) entries: Vec<LogEntry>,
+    /// One for each ticket of the entries, in their order.
+    waits: Vec<Waiting>,
 }
 
-impl Accepted {
-    pub(super) fn is_for(&self, node: NodeId) -> bool {
-        self.entry.nodes().contains(node)
+impl Pending {
+    /// Adds an entry. What comes for several copies of the host in a row is written once.
+    pub(super) fn push(&mut self, entry: LogEntry, waits: impl IntoIterator<Item = Waiting>) {
+        self.waits.extend(waits);
+        match self.entries.last_mut().filter(|last| is_same(last, &entry)) {
+            Some(
+                LogEntry::Batch { nodes, tickets, .. }
+                | LogEntry::Fence { nodes, tickets, .. }
+                | LogEntry::Install { nodes, tickets, .. },
+            ) => {
+                *nodes = nodes.union(entry.nodes());
+                tickets.extend_from_slice(entry.tickets());
+            }
+            _ => self.entries.push(entry),
+        }
+    }
+
+    /// Drops the part of one node.
+    pub(super) fn forget(&mut self, id: NodeId) {
+        let mut all = self.entries.iter().flat_map(LogEntry::tickets);
+        self.waits
+            .retain(|_| all.next().is_some_and(|it| it.node != id));
+        self.entries.retain_mut(|entry| {
+            if let LogEntry::Batch { nodes, tickets, .. }
+            | LogEntry::Fence { nodes, tickets, .. }
+            | LogEntry::Install { nodes, tickets, .. } = entry
+            {
+                tickets.retain(|it| it.node != id);
+                nodes.remove(id);
+            }
+            !entry.nodes().is_empty()
+        });
+    }
+}
+
+/// Whether two entries differ only in their nodes. An epoch has one fence and one install.
+fn is_same(a: &LogEntry, b: &LogEntry) -> bool {
+    match (a, b) {
+        (LogEntry::Batch { batch: a, .. }, LogEntry::Batch { batch: b, .. }) => Arc::ptr_eq(a, b),
+        (LogEntry::Fence { epoch: a, .. }, LogEntry::Fence { epoch: b, .. })
+        | (LogEntry::Install { epoch: a, .. }, LogEntry::Install { epoch: b, .. }) => a == b,
+        _ => false,
     }
 }
 
@@ -60,28 +100,29 @@ type Epoch<'h> = (u64, &'h Arc<History>, Lsn);
 
 impl Host {
     pub(super) fn on_batch(&mut self, (id, from): At, batch: Arc<PgBatch>, outs: &mut Vec<Out>) {
-        let Some(node) = self.nodes.get_mut(&id) else {
-            return;
-        };
-        let needs_blobs = node.copy(batch.pg).state().epoch == batch.epoch;
+        let is_current = |node: &mut Node| node.copy(batch.pg).state().epoch == batch.epoch;
+        let needs_blobs =
+            self.config.checks_files && self.nodes.get_mut(&id).is_some_and(is_current);
         inject_bug!(ReferenceWithoutBlob => let needs_blobs = false);
-        if needs_blobs && !self.has_blobs((id, from), None, (&batch, &[]), outs) {
+        if needs_blobs && !self.has_blobs((id, from), None, (batch.pg, &batch.records, &[]), outs) {
             return;
         }
         let Some(node) = self.nodes.get_mut(&id) else {
             return;
         };
-        let (sender, copy) = (node.sender(), node.copy(batch.pg));
-        let answer = match copy.receive(&batch) {
-            Ok(accepted) if accepted.is_duplicate() => ToInstance::Ack(copy.ack()),
+        let answer = match node.copy(batch.pg).receive(&batch) {
+            Ok(accepted) if accepted.is_duplicate() => {
+                return outs.extend(node.acknowledge(batch.pg, from));
+            }
             Ok(accepted) => {
-                let waits = vec![Waiting::Records {
+                let waiting = Waiting::Records {
                     fresh: fresh_part(&batch, &accepted.fresh),
                     reply: Some(from),
-                }];
+                };
                 let ticket = ticket(id, batch.pg, accepted.ticket);
-                let entry = LogEntry::batch(batch, [ticket]);
-                return self.pending.push(Accepted { entry, waits });
+                return self
+                    .pending
+                    .push(LogEntry::batch(batch, [ticket]), [waiting]);
             }
             Err(Refuse::StaleEpoch { have, .. }) => ToInstance::Stale { epoch: have },
             Err(Refuse::NotInstalled { .. }) => ToInstance::NotInstalled,
@@ -90,7 +131,7 @@ impl Host {
                 return outs.push(Out::Violation(what));
             }
         };
-        outs.push(sender.reply(from, answer));
+        outs.push(node.sender().reply(from, answer));
     }
 
     pub(super) fn on_fence(
@@ -104,10 +145,12 @@ impl Host {
             return;
         };
         let (sender, copy) = (node.sender(), node.copy(pg));
-        let (before, recalls) = (copy.scl(), copy.agreed(history) < recalled);
+        let is_unproven = copy.is_cut_blindly(history) || copy.agreed(history) < recalled;
         match copy.fence_complete(epoch, history, recalled) {
             Ok(promise) => {
-                self.unlinked |= copy.scl() < before || recalls;
+                if is_unproven {
+                    node.owe_state(pg);
+                }
                 node.promise(epoch, history);
                 let entry = LogEntry::Fence {
                     nodes: NodeSet::one(id),
@@ -115,8 +158,7 @@ impl Host {
                     epoch,
                     history: History::clone(history),
                 };
-                let waits = vec![Waiting::Promise { reply: from }];
-                self.pending.push(Accepted { entry, waits });
+                self.pending.push(entry, [Waiting::Promise { reply: from }]);
             }
             Err(Refuse::StaleEpoch { have, .. }) => {
                 outs.push(sender.reply(from, ToInstance::Stale { epoch: have }));
@@ -138,7 +180,7 @@ impl Host {
         let (sender, known) = (node.sender(), node.installed);
         for pg in pgs {
             let copy = node.copy(*pg);
-            let before = copy.scl();
+            let is_cut = copy.is_cut_blindly(history);
             let recalls = copy.state().epoch < epoch && copy.agreed(history) < recalled;
             if recalls && copy.fence_complete(epoch, history, recalled).is_err() {
                 return;
@@ -148,13 +190,13 @@ impl Host {
                 outs.push(Out::Note(format!("{id} refuses to install: {refuse}")));
                 return outs.push(sender.reply(from, ToInstance::Stale { epoch }));
             }
-            self.unlinked |= copy.scl() < before || recalls;
+            if is_cut || recalls {
+                node.owe_state(*pg);
+            }
         }
         if epoch <= known {
             // A writer that has sent a group nothing learns only here which copies can serve its reads.
-            for pg in pgs {
-                outs.push(sender.reply(from, ToInstance::Ack(node.copy(*pg).ack())));
-            }
+            outs.extend(pgs.iter().filter_map(|pg| node.acknowledge(*pg, from)));
             return outs.push(sender.reply(from, ToInstance::Installed { epoch: known }));
         }
         node.install(epoch, history);
@@ -164,47 +206,61 @@ impl Host {
             epoch,
             history: History::clone(history),
         };
-        let waits = Vec::new();
-        self.pending.push(Accepted { entry, waits });
+        self.pending.push(entry, []);
     }
 
-    /// Takes everything that waits for the disk. No other sync and no checkpoint may begin before [`Host::finish_sync`].
+    /// Takes everything that waits for the disk. No other sync and no checkpoint may begin before the group comes back.
     pub fn begin_sync(&mut self) -> Option<Group> {
-        let accepted = merge(std::mem::take(&mut self.pending));
-        let mut group = Group {
-            entries: Vec::with_capacity(accepted.len()),
-            waits: Vec::with_capacity(accepted.len()),
-            log: self.log.clone()?,
-        };
-        for Accepted { entry, waits } in accepted {
-            group.entries.push(entry);
-            group.waits.extend(waits);
-        }
-        Some(group)
+        let Pending { entries, waits } = std::mem::take(&mut self.pending);
+        let log = self.log.clone()?;
+        Some(Group {
+            entries,
+            waits,
+            log,
+        })
     }
 
-    /// Gives the answers that waited for a WAL write.
-    pub fn finish_sync(&mut self, group: Group, appended: Result<Appended, LogError>) -> Vec<Out> {
-        let tokens = match appended {
-            Ok(appended) => appended.tokens,
-            Err(error) => return vec![Out::Failed(error.to_string())],
-        };
-        let redeemed = tokens.into_iter().zip(group.waits);
-        let outs = redeemed.filter_map(|(token, waiting)| self.redeem(token, waiting));
-        let outs: Vec<Out> = outs.collect();
-        if std::mem::take(&mut self.unlinked)
-            && let Err(error) = self.flush()
-        {
-            return vec![Out::Failed(error.to_string())];
-        }
+    /// Gives the answers that waited for a WAL write. Some may go on waiting, for [`Host::write_owed_states`].
+    pub fn finish_sync(&mut self, group: Group, appended: Appended) -> Vec<Out> {
+        let mut outs = Vec::with_capacity(group.waits.len());
+        let redeemed = appended.tokens.into_iter().zip(group.waits);
+        outs.extend(redeemed.filter_map(|(token, waiting)| self.redeem(token, waiting)));
         outs
+    }
+
+    /// The WAL had no room for a group. It goes first in the next sync.
+    pub fn put_back(&mut self, Group { entries, waits, .. }: Group) {
+        self.pending.entries.splice(..0, entries);
+        self.pending.waits.splice(..0, waits);
+    }
+
+    /// A group was not written. Its copies forget its records, and take them again from a later message.
+    pub fn withdraw(&mut self, group: Group) {
+        for ticket in group.entries.iter().flat_map(LogEntry::tickets) {
+            let node = self.nodes.get_mut(&ticket.node);
+            if let Some(copy) = node.and_then(|node| node.copies.get_mut(&ticket.pg)) {
+                copy.withdraw(ticket.number);
+            }
+        }
+    }
+
+    /// Writes the states that answers wait for, and returns those answers.
+    pub fn write_owed_states(&mut self) -> Result<Vec<Out>, StoreError> {
+        let mut answers = Vec::new();
+        for node in self.nodes.values_mut() {
+            if node.owes_states() {
+                node.freeze().map(FrozenNode::write).transpose()?;
+            }
+            answers.extend(node.take_answers());
+        }
+        Ok(answers)
     }
 
     fn redeem(&mut self, token: PersistedToken, waiting: Waiting) -> Option<Out> {
         let (id, pg) = (token.node(), token.pg());
         let is_tail = self.is_tail(id);
         let node = self.nodes.get_mut(&id).filter(|node| node.alive())?;
-        let (sender, store) = (node.sender(), node.store.as_ref()?);
+        let store = node.store.as_ref()?;
         if let Waiting::Records { fresh, .. } = &waiting
             && !fresh.records.is_empty()
         {
@@ -217,7 +273,9 @@ impl Host {
             Waiting::Range { reply } => {
                 let before = copy.scl();
                 let ack = copy.persisted(token);
-                self.unlinked |= ack.scl > before;
+                if ack.scl > before {
+                    node.owe_state(pg);
+                }
                 (reply, ToInstance::Ack(ack))
             }
             Waiting::Promise { reply } => {
@@ -228,38 +286,10 @@ impl Host {
                 (Some(reply), answer)
             }
         };
-        Some(sender.reply(to?, answer))
+        node.answer(pg, to?, answer)
     }
 }
 
 pub(super) fn ticket(node: NodeId, pg: PgId, number: u64) -> Ticket {
     Ticket { node, pg, number }
-}
-
-/// Makes one entry of a batch that came for several nodes of the host.
-fn merge(pending: Vec<Accepted>) -> Vec<Accepted> {
-    let mut merged: Vec<Accepted> = Vec::with_capacity(pending.len());
-    for accepted in pending {
-        if let Some(last) = merged.last_mut()
-            && let LogEntry::Batch {
-                batch,
-                tickets,
-                nodes,
-            } = &accepted.entry
-            && let LogEntry::Batch {
-                batch: same,
-                tickets: more,
-                nodes: all,
-            } = &mut last.entry
-            && Arc::ptr_eq(batch, same)
-            && tickets.len() == 1
-        {
-            more.extend(tickets.iter().copied());
-            *all = all.union(*nodes);
-            last.waits.extend(accepted.waits);
-            continue;
-        }
-        merged.push(accepted);
-    }
-    merged
 }

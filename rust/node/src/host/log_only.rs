@@ -7,9 +7,9 @@ use aurora_proto::{CopyState, NodeId};
 use aurora_redo::{History, PgBatch, PgId};
 use aurora_store::{LogEntry, NodeStore, StoreError};
 
-use crate::host::log::{Accepted, Waiting, ticket};
+use crate::host::log::{Waiting, ticket};
 use crate::host::{At, Host, Task};
-use crate::message::{Out, ToInstance};
+use crate::message::{Out, ToInstance, ToNode};
 use crate::node::Node;
 
 /// See [`Host::records_from`]. `tail` is the copy's state, if it is log-only.
@@ -35,15 +35,21 @@ impl Host {
         })
     }
 
-    /// Marks a group's records up to an LSN as dropped, because the full copies have them.
-    pub(super) fn release_group(
-        &mut self,
+    /// A task that marks a group's records up to an LSN as dropped, and then hands `message` back. `None` if they are.
+    pub(super) fn release_first(
+        &self,
         id: NodeId,
-        pg: PgId,
-        upto: Lsn,
-    ) -> Result<(), StoreError> {
-        let store = self.alive(id).and_then(|node| node.store.as_ref());
-        store.map_or(Ok(()), |store| store.release_group(pg, upto))
+        (pg, upto): (PgId, Lsn),
+        message: impl FnOnce() -> ToNode,
+    ) -> Option<Task> {
+        let store = self.nodes.get(&id)?.store.clone();
+        let (store, message) = (store.filter(|it| it.released(pg) < upto)?, message());
+        Some(Box::new(move || {
+            vec![match store.release_group(pg, upto) {
+                Ok(()) => Out::Again(message),
+                Err(error) => Out::Failed(error.into()),
+            }]
+        }))
     }
 
     /// A node whose copies are on the timeline of an epoch. Nobody tells the epoch to a node without copies.
@@ -63,21 +69,15 @@ impl Host {
     ) -> Option<Task> {
         let node = self.following(id, epoch)?;
         node.hear_vdl(vdl);
-        // No record at or below this is in a layer and needed at a restart.
-        let quiet = node.unsettled().map_or(vdl, |lsn| lsn.prev().min(vdl));
-        let (store, states) = (node.store.clone()?, node.states());
-        let turn = self.next_turn();
+        let (store, states) = (node.store.clone()?, node.states()?);
         Some(Box::new(move || {
-            // A later checkpoint has the VDL too.
-            if let Some(Err(error)) = turn.take(|| store.write_states(&states, quiet)) {
-                return vec![Out::Failed(error.to_string())];
+            if let Err(error) = states.write(vdl) {
+                return vec![Out::Failed(error.into())];
             }
             match work(&store) {
                 Ok(outs) => outs,
-                Err(error) if error.other_copy_may_have_it() => {
-                    vec![Out::Note(format!("{id} cannot read its layers: {error}"))]
-                }
-                Err(error) => vec![Out::Failed(error.to_string())],
+                Err(error) if error.other_copy_may_have_it() => vec![Out::Unreadable(error)],
+                Err(error) => vec![Out::Failed(error.into())],
             }
         }))
     }
@@ -142,20 +142,26 @@ impl Host {
         (epoch, vdl): (u64, Lsn),
         (pg, upto, last): (PgId, Lsn, Lsn),
         outs: &mut Vec<Out>,
-    ) {
+    ) -> Option<Task> {
         let is_tail = self.tails.contains(id);
         let node = self.following(id, epoch);
-        let Some(node) = node.filter(|node| is_tail && node.copies.contains_key(&pg)) else {
-            return;
-        };
-        let (sender, after) = (node.sender(), node.scl(pg));
+        let node = node.filter(|node| is_tail && node.copies.contains_key(&pg))?;
+        let after = node.scl(pg);
         if after >= upto {
-            return outs.push(sender.reply(from, ToInstance::Ack(node.copy(pg).ack())));
+            outs.extend(node.acknowledge(pg, from));
+            return None;
         }
-        if let Some(Err(error)) = node.store.as_ref().map(|it| it.release_group(pg, last)) {
-            return outs.push(Out::Failed(error.to_string()));
+        let again = || ToNode::Skip {
+            epoch,
+            vdl,
+            pg,
+            upto,
+            last,
+        };
+        if let Some(task) = self.release_first(id, (pg, last), again) {
+            return Some(task);
         }
-        let copy = node.copy(pg);
+        let copy = self.nodes.get_mut(&id)?.copy(pg);
         copy.hear_vdl(vdl);
         let number = copy.hydrating(after, upto);
         let batch = PgBatch {
@@ -164,9 +170,8 @@ impl Host {
             vdl: Lsn::NONE,
             records: Vec::new(),
         };
-        self.pending.push(Accepted {
-            entry: LogEntry::batch(Arc::new(batch), [ticket(id, pg, number)]),
-            waits: vec![Waiting::Range { reply: Some(from) }],
-        });
+        let entry = LogEntry::batch(Arc::new(batch), [ticket(id, pg, number)]);
+        (self.pending).push(entry, [Waiting::Range { reply: Some(from) }]);
+        None
     }
 }

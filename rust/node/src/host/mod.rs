@@ -7,38 +7,30 @@
 //! | `read` | pages and commit times |
 //! | `upkeep` | none: flush, compaction and garbage collection |
 //! | `log_only` | what a copy that keeps no pages may drop or skip |
-//! | `transfer` | records and pages from node to node, for gossip and for recovery |
+//! | `source` | requests of peers for records and pages |
+//! | `transfer` | the records and pages that arrive, by gossip and in a recovery |
+//! | `patch` | the pages that replace a corrupt part |
 
 pub(crate) mod blobs;
 pub(crate) mod log;
 mod log_only;
+mod patch;
 mod read;
+mod source;
 mod transfer;
 pub(crate) mod upkeep;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_page::{Lsn, inject_bug};
+use aurora_page::{Lsn, PageId, inject_bug};
 use aurora_proto::{Manifest, NodeId, NodeSet};
-use aurora_store::{LogError, StoreError, WalSet};
-use parking_lot::Mutex;
-use thiserror::Error;
+use aurora_redo::{History, PgId};
+use aurora_store::WalSet;
 
-use crate::host::log::Accepted;
+use crate::host::log::Pending;
 use crate::message::{Caller, Out, ToInstance, ToNode};
 use crate::node::Node;
-
-/// A failure of a host's disk.
-#[derive(Debug, Error)]
-pub enum HostError {
-    /// Of the WAL.
-    #[error(transparent)]
-    Wal(#[from] LogError),
-    /// Of a page store.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-}
 
 /// The sizes that a host works with.
 #[derive(Clone, Copy, Debug)]
@@ -55,10 +47,32 @@ pub struct HostConfig {
     pub export_bytes: u64,
     /// How many missing blobs are requested at a time.
     pub blobs_at_once: usize,
+    /// Whether [`Host::dispatch`] looks for a node's directory and for blobs. If not, it never waits for a disk, and the
+    /// driver must make both checks.
+    pub checks_files: bool,
 }
 
 impl HostConfig {
-    pub(crate) fn id_limit(manifest: &Manifest) -> u16 {
+    /// For the nodes of a volume, whose transfers have parts of about this size.
+    pub fn of(manifest: &Manifest, part_bytes: u64) -> HostConfig {
+        HostConfig {
+            segment_pages: manifest.segment_pages,
+            nodes: HostConfig::id_limit(manifest),
+            give_bytes: part_bytes,
+            part_bytes,
+            export_bytes: part_bytes,
+            blobs_at_once: 4,
+            checks_files: true,
+        }
+    }
+
+    /// The first page of a group, and its last.
+    fn pages_of(&self, pg: PgId) -> (PageId, PageId) {
+        let first = u64::from(pg.0) * self.segment_pages;
+        (PageId(first), PageId(first + self.segment_pages - 1))
+    }
+
+    fn id_limit(manifest: &Manifest) -> u16 {
         let ids = manifest.nodes.iter().map(|info| info.id.0);
         ids.fold(1, u16::max).saturating_add(1)
     }
@@ -76,14 +90,10 @@ pub struct Host {
     pub nodes: BTreeMap<NodeId, Node>,
     /// The nodes of the volume that are log-only.
     pub tails: NodeSet,
+    /// The timelines that are kept, the present one first. Transfers of pages leave out what none of them needs.
+    pub kept: Vec<Arc<History>>,
     config: HostConfig,
-    /// Accepted, and not yet on disk.
-    pending: Vec<Accepted>,
-    /// Whether an SCL differs from what the links of its records prove. The states must then be written before any answer.
-    unlinked: bool,
-    /// How often the states of the copies were taken for a write, and the newest of those that was written.
-    turns: u64,
-    newest_written: Arc<Mutex<u64>>,
+    pending: Pending,
 }
 
 impl Host {
@@ -94,10 +104,8 @@ impl Host {
             nodes: BTreeMap::new(),
             tails: NodeSet::EMPTY,
             config,
-            pending: Vec::new(),
-            unlinked: false,
-            turns: 0,
-            newest_written: Arc::default(),
+            kept: Vec::new(),
+            pending: Pending::default(),
         }
     }
 
@@ -110,15 +118,17 @@ impl Host {
     }
 
     /// Puts a node in the place of an earlier incarnation, whose unwritten records are dropped.
-    pub fn insert(&mut self, node: Node) {
-        self.pending.retain(|accepted| !accepted.is_for(node.id));
+    pub fn insert(&mut self, mut node: Node) {
+        self.pending.forget(node.id);
+        node.checks_directory = self.config.checks_files;
         self.nodes.insert(node.id, node);
     }
 
-    /// Learns which nodes the volume has now, and which of them are log-only.
-    pub fn set_peers(&mut self, manifest: &Manifest) {
+    /// Learns which nodes the volume has now, which of them are log-only, and which timelines it keeps.
+    pub fn configure(&mut self, manifest: &Manifest) {
         self.config.nodes = HostConfig::id_limit(manifest);
         self.tails = manifest.tails();
+        self.kept = manifest.histories().cloned().map(Arc::new).collect();
     }
 
     /// A node that may answer.
@@ -131,16 +141,17 @@ impl Host {
         self.nodes.get(&id).filter(|it| it.alive())?.incarnation()
     }
 
-    /// Whether anything waits for [`Host::begin_sync`].
+    /// Whether anything waits for [`Host::begin_sync`], or for [`Host::write_owed_states`] after it.
     pub fn has_pending(&self) -> bool {
-        !self.pending.is_empty()
+        !self.pending.entries.is_empty() || self.nodes.values().any(Node::holds_answers)
     }
 
     /// Handles a message for one of the nodes.
     pub fn handle(&mut self, id: NodeId, from: Caller, message: ToNode) -> Vec<Out> {
-        let mut outs = Vec::new();
-        if let Some(task) = self.dispatch(id, from, message, &mut outs) {
+        let (mut outs, mut next) = (Vec::new(), Some(message));
+        while let Some(task) = next.and_then(|it| self.dispatch(id, from, it, &mut outs)) {
             outs.extend(task());
+            next = Out::take_again(&mut outs);
         }
         outs
     }
@@ -189,16 +200,22 @@ impl Host {
             }
             ToNode::Summary(summary) => self.on_summary(at, &summary, outs),
             ToNode::Ask { asker, ask, resume } => return self.on_ask(at, asker, (ask, resume)),
-            ToNode::Answer(source, answer) => self.on_answer(at, (source, answer), None, outs),
+            ToNode::Answer(source, answer) => {
+                return self.on_answer(at, (source, answer), None, outs);
+            }
             ToNode::Hydrate {
                 source,
                 answer,
                 pages,
-            } => self.on_answer(at, (source, answer), Some(&pages), outs),
-            ToNode::Give { job, epoch, resume } => self.on_give(at, (job, resume), epoch, outs),
-            ToNode::Replicate { job, batch, pages } => {
-                self.on_replicate(at, job, (batch, &pages), outs);
+            } => return self.on_answer(at, (source, answer), Some(pages), outs),
+            ToNode::Give { job, epoch, resume } => {
+                return self.on_give(at, (job, resume), epoch, outs);
             }
+            ToNode::Replicate { job, batch, pages } => {
+                return self.on_replicate(at, job, (batch, pages), outs);
+            }
+            ToNode::WantPages { asker, request } => return self.give_pages(at, asker, request),
+            ToNode::Patch { request, pages } => return self.on_patch(at, request, pages, outs),
             ToNode::PutBlob { blob, epoch } => return self.put_blob(at, blob, epoch),
             ToNode::WantBlob { asker, pg, blob } => return self.give_blob(at, asker, (pg, blob)),
             ToNode::Read { read, page, point } => return self.read(at, read, page, point),
@@ -222,7 +239,7 @@ impl Host {
                 pg,
                 upto,
                 last,
-            } => self.skip(at, (epoch, vdl), (pg, upto, last), outs),
+            } => return self.skip(at, (epoch, vdl), (pg, upto, last), outs),
             ToNode::Release {
                 epoch,
                 vdl,
@@ -249,7 +266,6 @@ type At = (NodeId, Caller);
 mod tests {
     use aurora_page::VolumeId;
     use aurora_proto::{ClusterId, NewCluster, NodeInfo};
-    use aurora_redo::PgId;
     use aurora_store::MemDisk;
 
     use super::*;

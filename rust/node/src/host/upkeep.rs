@@ -3,66 +3,28 @@
 use std::sync::Arc;
 
 use aurora_page::{Lsn, inject_bug};
-use aurora_proto::CopyState;
 use aurora_redo::PgId;
-use aurora_store::{Flush, Frozen, NodeStore, Position, Roots, StoreError, WalSet, flush_together};
-use parking_lot::Mutex;
+use aurora_store::{NodeStore, Position, Roots, StoreError, WalSet};
 
-use crate::host::{Host, HostError};
+use crate::host::Host;
+use crate::message::HostError;
 use crate::node::Node;
-
-/// The place of a write of the copies' states among all such writes of a host.
-#[derive(Debug)]
-pub(super) struct Turn {
-    number: u64,
-    newest_written: Arc<Mutex<u64>>,
-}
-
-impl Turn {
-    /// Runs `write`, unless later states are on disk. It must not replace those.
-    pub(super) fn take<T>(&self, write: impl FnOnce() -> T) -> Option<T> {
-        let mut newest_written = self.newest_written.lock();
-        *newest_written = self.number.max(*newest_written);
-        (*newest_written == self.number).then(write)
-    }
-}
+use crate::states::{FrozenNode, write_layers};
 
 /// What the nodes of a host had in memory at one position of the WAL.
 #[derive(Debug)]
 pub struct Checkpoint {
     log: Arc<WalSet>,
     position: Position,
-    turn: Turn,
     nodes: Vec<FrozenNode>,
 }
 
-#[derive(Debug)]
-struct FrozenNode {
-    store: Arc<NodeStore>,
-    frozen: Frozen,
-    states: Vec<CopyState>,
-}
-
 impl Checkpoint {
-    /// Writes the records to layers, then the states of the copies, and then trims the WAL. If later states are on disk
-    /// already, it leaves all that to a later checkpoint.
+    /// Writes the records to layers, then the states of the copies, and then trims the WAL.
     pub fn write(self) -> Result<(), HostError> {
-        self.turn.take(|| self.write_in_turn()).unwrap_or(Ok(()))
-    }
-
-    fn write_in_turn(&self) -> Result<(), HostError> {
         inject_bug!(TrimBeforeFlush => return Ok(self.log.trim(self.position)?));
-        for node in &self.nodes {
-            let flush = Flush {
-                store: &node.store,
-                frozen: node.frozen.clone(),
-                states: &node.states,
-                // A restart reads the links from the layers, so none of them counts as settled.
-                unsettled: Some(Lsn(1)),
-            };
-            for written in flush_together(&[flush]) {
-                written?;
-            }
+        for written in write_layers(&self.nodes) {
+            written?;
         }
         self.log.trim(self.position)?;
         self.log.prepare()?;
@@ -71,30 +33,13 @@ impl Checkpoint {
 }
 
 impl Host {
-    pub(super) fn next_turn(&mut self) -> Turn {
-        self.turns += 1;
-        Turn {
-            number: self.turns,
-            newest_written: Arc::clone(&self.newest_written),
-        }
-    }
-
     /// Freezes what the nodes have in memory. No sync may be under way.
     pub fn checkpoint(&mut self) -> Option<Checkpoint> {
         let log = self.log.clone()?;
-        let turn = self.next_turn();
-        let freeze = |node: &Node| {
-            let store = node.store.clone().filter(|store| store.is_alive())?;
-            Some(FrozenNode {
-                states: node.states(),
-                frozen: store.freeze(),
-                store,
-            })
-        };
+        let alive = self.nodes.values_mut().filter(|node| node.alive());
         Some(Checkpoint {
             position: log.position(),
-            turn,
-            nodes: self.nodes.values().filter_map(freeze).collect(),
+            nodes: alive.filter_map(Node::freeze).collect(),
             log,
         })
     }

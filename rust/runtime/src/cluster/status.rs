@@ -10,15 +10,14 @@ use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
 use aurora_control::placement::{COPIES_PER_ZONE, without_spare};
 use aurora_page::Lsn;
 use aurora_page::wire::{self, StaticText};
-use aurora_proto::{Copy, Manifest, NodeId, NodeInfo, Points, Volume};
-use aurora_redo::{History, Interval, PgId};
+use aurora_proto::{Manifest, NodeId, NodeInfo, Points, Volume};
+use aurora_redo::{History, Interval};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Cluster, Parts};
 use crate::instance::Instance;
 use crate::io::fault_domains::fault_domains;
 use crate::meta::mounts;
-use crate::node::Node;
 use crate::storage::growth::segments_max;
 use crate::telemetry::metrics::Activity;
 use crate::util::text::plural;
@@ -399,13 +398,7 @@ fn copies(parts: &Parts, uptos: &[Lsn]) -> Vec<(usize, u64)> {
     }
     let nodes = parts.volume.nodes();
     let answering = nodes.iter().filter(|node| node.acknowledges());
-    groups_by_health(answering.flat_map(|node| scls(node)), uptos)
-}
-
-/// Up to where each copy of a node has everything.
-fn scls(node: &Node) -> Vec<(PgId, Lsn)> {
-    let scl = |copy: &Copy| (copy.state().pg, copy.scl());
-    node.with_copies(|copies| copies.iter().map(scl).collect())
+    groups_by_health(answering.flat_map(|node| node.scls()), uptos)
 }
 
 fn cache_status(parts: &Parts, instance: &Instance) -> CacheStatus {
@@ -512,7 +505,7 @@ fn node_status(parts: &Parts, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeS
     let Some(node) = parts.volume.node(info.id).filter(|node| node.has_log()) else {
         return status(NodeState::Lost, info.device, 0, 0, Lsn::NONE);
     };
-    let complete_to = lowest_behind(scls(&node), uptos).unwrap_or(vdl);
+    let complete_to = lowest_behind(node.scls(), uptos).unwrap_or(vdl);
     if node.gate.is_hung() {
         // For the bytes of its blobs the disk would have to be asked.
         let layers = node.store.layers();
@@ -548,6 +541,7 @@ fn node_status(parts: &Parts, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeS
 
 #[cfg(test)]
 mod tests {
+    use aurora_redo::PgId;
     use std::time::Instant;
 
     use aurora_control::Placement;

@@ -7,6 +7,7 @@
 //! ```
 
 use aurora_coordinator::release_point;
+use aurora_node::ToNode;
 use aurora_page::Lsn;
 use aurora_proto::{NodeId, Volume};
 
@@ -21,7 +22,7 @@ impl Maintenance {
             return;
         }
         let upto = self.at_all_full();
-        let histories = self.storage.roots().histories;
+        let histories = Vec::from_iter(self.storage.manifest().histories().cloned());
         // Asked after that: a load whose first references are below has ended since, or is seen. One whose blob were gone would have all
         // commits wait until it is back.
         if self.is_loading() {
@@ -31,12 +32,18 @@ impl Maintenance {
         if tails.is_empty() {
             return;
         }
+        let (epoch, vdl) = (self.volume.epoch(), self.volume.vdl());
         if let Err(error) = self.storage.settle_full() {
             return self.storage.background.note(error);
         }
         for node in &tails {
-            let settled = self.storage.settle_state(node);
-            let released = settled.and_then(|()| Ok(node.store.release(upto, &histories)?));
+            let release = ToNode::Release {
+                epoch,
+                vdl,
+                upto,
+                histories: histories.clone(),
+            };
+            let released = self.storage.trim_step(node, release);
             self.storage.note_failure(released.map(drop));
         }
     }
@@ -61,12 +68,11 @@ impl Maintenance {
 
 #[cfg(test)]
 mod tests {
-    use aurora_proto::Job;
-    use aurora_redo::PgId;
+    use aurora_proto::{Answer, Job};
+    use aurora_redo::{PgBatch, PgId};
 
     use super::*;
     use crate::cluster::Parts;
-    use crate::repair::hydrate::hydrate;
     use crate::testing::make_table;
     use crate::{Cluster, OpenOptions, Target};
 
@@ -106,16 +112,19 @@ mod tests {
             upto: vdl,
             pages: false,
         };
-        let (nodes, devices) = (volume.nodes(), volume.devices());
-        hydrate(
-            &parts.storage.manifest(),
-            &nodes,
-            &devices,
-            &job,
-            vdl,
-            false,
-        )
-        .unwrap();
+        let exchange = parts.repair.exchange();
+        let nothing = Answer {
+            batch: PgBatch {
+                pg,
+                epoch: exchange.epoch,
+                vdl,
+                records: Vec::new(),
+            },
+            after: job.after,
+            complete_to: vdl,
+        };
+        let answer = ToNode::Answer(job.from, nothing);
+        exchange.deliver(job.to, answer, &|_| Ok(())).unwrap();
         job
     }
 
@@ -136,6 +145,8 @@ mod tests {
             .map(|two| (two[0].lsn, two[1].lsn))
             .expect("another group's records");
         assert!(tail.store.released(pg) < last);
+        parts.repair.drop_copy(pg, tail.id());
+        tail.add_copy(pg);
         for (upto, released) in [(next.prev(), last), (next, next)] {
             parts.repair.queue(vec![Job {
                 pg,
@@ -193,8 +204,7 @@ mod tests {
         let _work = parts.storage.lock_maintenance().unwrap();
         let tail = parts.storage.tails().swap_remove(0);
         // As where it has a log of its own.
-        let (states, unsettled) = tail.states();
-        tail.store.flush_settled(&states, unsettled).unwrap();
+        tail.write_states().unwrap();
         parts.maintenance.release_tails();
         let released = tail.store.released(pg);
         assert!(!released.is_none());

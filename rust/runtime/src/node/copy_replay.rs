@@ -1,26 +1,20 @@
 //! Restores a node's copies from its last checkpoint and the WAL.
 
-use std::sync::Arc;
+use aurora_proto::Manifest;
+use aurora_store::{LogEntry, NodeStore, StoreError};
 
-use aurora_node::restore_members;
-use aurora_page::Lsn;
-use aurora_proto::{Copy, CopyState, Manifest, NodeId};
-use aurora_store::{LogEntry, NodeStore};
+use crate::node::Node;
 
-use crate::error::Error;
-use crate::meta::placement::groups_of;
-
-/// Restores the copies of the groups of which a store's node is a member, and gives the store what only the WAL has.
-pub(crate) fn restore_copies(
-    manifest: &Manifest,
-    store: &NodeStore,
-    entries: &[LogEntry],
-) -> Result<Vec<Copy>, Error> {
-    Ok(restore_members(
-        manifest,
-        store,
-        since_creation(store, entries),
-    )?)
+impl Node {
+    /// Restores the copies of the groups of which it is a member, and gives its store what only the WAL has.
+    pub(crate) fn restore(
+        &self,
+        manifest: &Manifest,
+        entries: &[LogEntry],
+    ) -> Result<(), StoreError> {
+        let entries = since_creation(&self.store, entries);
+        self.with_state(|state| state.restore_members(manifest, entries))
+    }
 }
 
 /// A WAL outlives its nodes. One that a recovery has made begins at that recovery's fence, even without an entry that
@@ -35,27 +29,13 @@ fn since_creation<'e>(store: &NodeStore, entries: &'e [LogEntry]) -> &'e [LogEnt
     &entries[entries.iter().position(is_fence).unwrap_or(0)..]
 }
 
-/// The copies of a node that is made anew under the epoch of a manifest, empty; with 0 installed, of nothing before its fence.
-pub(crate) fn empty_states(manifest: &Manifest, node: NodeId, installed: u64) -> Vec<CopyState> {
-    let history = Arc::new(manifest.history.clone());
-    let state = |pg| CopyState {
-        pg,
-        node,
-        epoch: manifest.epoch,
-        installed,
-        history: history.clone(),
-        scl: Lsn::NONE,
-        vdl_hint: Lsn::NONE,
-    };
-    groups_of(manifest, node).map(state).collect()
-}
-
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
+    use std::path::PathBuf;
+    use std::sync::Arc;
 
-    use aurora_page::{PageId, VolumeId};
-    use aurora_proto::{ClusterId, NewCluster, NodeInfo, NodeSet};
+    use aurora_page::{Lsn, PageId, VolumeId};
+    use aurora_proto::{ClusterId, NewCluster, NodeId, NodeInfo, NodeSet};
     use aurora_redo::{History, Op, PgBatch, PgId, Record};
     use aurora_store::{MemDisk, NodeConfig, NodeIdentity, Ticket};
 
@@ -113,19 +93,17 @@ mod tests {
             config: Default::default(),
             created_us: 0,
         });
-        let identity = NodeIdentity {
-            cluster: manifest.cluster,
-            node: NODE,
-            incarnation: 2,
+        manifest.epoch = 5;
+        let create = |incarnation| {
+            let identity = NodeIdentity {
+                cluster: manifest.cluster,
+                node: NODE,
+                incarnation,
+            };
+            let (disk, dir) = (Arc::new(MemDisk::new()), PathBuf::from("node0"));
+            let store = NodeStore::create(disk, &dir, identity, NodeConfig::new(16 << 10, 64));
+            Node::new(manifest.nodes[0].clone(), dir, 1, store.unwrap())
         };
-        let disk = Arc::new(MemDisk::new());
-        let store = NodeStore::create(
-            disk,
-            Path::new("node0"),
-            identity,
-            NodeConfig::new(16 << 10, 64),
-        )
-        .unwrap();
         let fence = |epoch| {
             let (nodes, history) = (NodeSet::EMPTY.with(NODE), History::new(VolumeId(1)));
             LogEntry::Fence {
@@ -135,31 +113,17 @@ mod tests {
                 history,
             }
         };
-        manifest.epoch = 5;
-        store.flush(&empty_states(&manifest, NODE, 0)).unwrap();
         let entries = [batch(1, 1), fence(3), batch(2, 3), fence(5), batch(4, 5)];
-        let copies = restore_copies(&manifest, &store, &entries).unwrap();
-        assert_eq!((copies[0].scl(), copies[0].highest()), (Lsn::NONE, Lsn(4)));
-        assert!(
-            store
-                .records(PgId(0), Lsn::NONE, Lsn(3), 1 << 20)
-                .unwrap()
-                .is_empty()
-        );
-        // The same log is all that there is of a node that was always there.
-        let identity = NodeIdentity {
-            incarnation: 1,
-            ..identity
+        let restored = |node: &Node| {
+            node.restore(&manifest, &entries).unwrap();
+            node.with_copy(PgId(0), |copy| (copy.scl(), copy.highest()))
         };
-        let disk = Arc::new(MemDisk::new());
-        let store = NodeStore::create(
-            disk,
-            Path::new("node0"),
-            identity,
-            NodeConfig::new(16 << 10, 64),
-        )
-        .unwrap();
-        let copies = restore_copies(&manifest, &store, &entries).unwrap();
-        assert_eq!((copies[0].scl(), copies[0].highest()), (Lsn(2), Lsn(4)));
+        let node = create(2);
+        node.with_state(|it| it.begin_empty(&manifest)).unwrap();
+        assert_eq!(restored(&node), Some((Lsn::NONE, Lsn(4))));
+        let records = node.store.records(PgId(0), Lsn::NONE, Lsn(3), 1 << 20);
+        assert!(records.unwrap().is_empty());
+        // The same log is all that there is of a node that was always there.
+        assert_eq!(restored(&create(1)), Some((Lsn(2), Lsn(4))));
     }
 }

@@ -1,19 +1,19 @@
-//! A storage node inside this process: its page store and its copies of protection groups.
+//! A storage node inside this process: its place, its health, and the way to its state in the host of its device.
 
-pub(crate) mod copies;
 pub(crate) mod copy_replay;
 pub(crate) mod gate;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use aurora_page::{Lsn, PageId};
-use aurora_proto::{Accepted, Ack, Copy, CopyState, Fresh, NodeId, NodeInfo, Refuse};
-use aurora_redo::{BlobId, History, Op, PgBatch, PgId, Record};
-use aurora_store::{Damage, NodeStore, PersistedToken, StoreError};
+use aurora_node::{FrozenNode, Host, Node as State};
+use aurora_page::Lsn;
+use aurora_proto::{Ack, Copy, NodeId, NodeInfo};
+use aurora_redo::{BlobId, PgId};
+use aurora_store::{NodeStore, StoreError};
 
-use crate::node::copies::Copies;
+use crate::error::Error;
 use crate::node::gate::Gate;
 use crate::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use crate::sync::{Instant, Mutex};
@@ -32,9 +32,7 @@ pub(crate) struct Look {
     /// No peer with as much as the node had could give one of them.
     pub(crate) is_unserved: bool,
     /// The node did not take one of them.
-    pub(crate) refused: Option<StoreError>,
-    /// The part that is being mended, and from which page on nothing has been brought for it yet.
-    pub(crate) begun: Option<(Damage, PageId)>,
+    pub(crate) refused: Option<Error>,
 }
 
 /// One storage node.
@@ -43,8 +41,10 @@ pub(crate) struct Node {
     pub(crate) dir: PathBuf,
     /// The device its directory lies on.
     pub(crate) device: u64,
-    pub(crate) store: NodeStore,
-    copies: Mutex<Copies>,
+    pub(crate) store: Arc<NodeStore>,
+    /// Its state until it joins a host. Once a successor has taken its place there, this one is blank.
+    detached: Mutex<State>,
+    host: OnceLock<Arc<Mutex<Host>>>,
     lost: AtomicBool,
     /// Looks in a row at which it did not take what would mend it.
     refused: AtomicU32,
@@ -60,8 +60,6 @@ pub(crate) struct Node {
     wal_faulty: AtomicBool,
     /// The groups whose last repair step failed. Their copies may stay behind.
     failing_repairs: Mutex<BTreeSet<PgId>>,
-    /// A copy is complete further than its records prove, and no state says so yet.
-    pub(crate) owes_state: AtomicBool,
     /// Blobs to which it was offered references, and that it has not. Their batches did not reach it.
     lacking: Mutex<BTreeSet<BlobId>>,
     /// What of its traffic comes through, while faults are injected.
@@ -69,19 +67,16 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    pub(crate) fn new(
-        info: NodeInfo,
-        dir: PathBuf,
-        device: u64,
-        store: NodeStore,
-        copies: impl IntoIterator<Item = Copy>,
-    ) -> Node {
+    /// A node without copies or an epoch.
+    pub(crate) fn new(info: NodeInfo, dir: PathBuf, device: u64, store: NodeStore) -> Node {
+        let store = Arc::new(store);
         Node {
+            detached: Mutex::new(State::new(info.id, Some(store.clone()))),
+            host: OnceLock::new(),
             info,
             dir,
             device,
             store,
-            copies: Mutex::new(copies.into_iter().collect()),
             lost: AtomicBool::new(false),
             refused: AtomicU32::new(0),
             unserved: AtomicU32::new(0),
@@ -90,7 +85,6 @@ impl Node {
             silent: AtomicBool::new(false),
             wal_faulty: AtomicBool::new(false),
             failing_repairs: Mutex::default(),
-            owes_state: AtomicBool::new(false),
             lacking: Mutex::default(),
             gate: Arc::default(),
         }
@@ -212,7 +206,7 @@ impl Node {
 
     /// Whether a blob is not here that records of a batch refer to. Such a batch passes it by: no SCL passes a reference without its
     /// blob. It is to be brought, [`Node::take_lacking`] says which, and the batch to be sent again.
-    pub(crate) fn lacks(&self, pg: PgId, blobs: &[BlobId]) -> bool {
+    pub(crate) fn lacks(&self, pg: PgId, blobs: &BTreeSet<BlobId>) -> bool {
         let mut lacks = false;
         if blobs.is_empty() || !self.holds(pg) {
             return lacks;
@@ -231,18 +225,22 @@ impl Node {
 
     /// The groups of which it has copies.
     pub(crate) fn groups(&self) -> Vec<PgId> {
-        let copies = self.copies.lock();
-        copies.iter().map(|copy| copy.state().pg).collect()
+        self.with_copies(|copies| copies.keys().copied().collect())
     }
 
     /// Whether it has a copy of a group.
     pub(crate) fn holds(&self, pg: PgId) -> bool {
-        self.copies.lock().get(pg).is_some()
+        self.scl(pg).is_some()
     }
 
     /// Up to where its copy of a group has everything; `None` if it has no such copy.
     pub(crate) fn scl(&self, pg: PgId) -> Option<Lsn> {
-        self.copies.lock().get(pg).map(Copy::scl)
+        self.with_copy(pg, Copy::scl)
+    }
+
+    /// The same of every copy.
+    pub(crate) fn scls(&self) -> Vec<(PgId, Lsn)> {
+        self.with_copies(|copies| copies.iter().map(|(pg, it)| (*pg, it.scl())).collect())
     }
 
     /// Whether its copy of a group has everything up to there; never so without a copy.
@@ -250,55 +248,57 @@ impl Node {
         self.scl(pg).is_some_and(|scl| scl >= upto)
     }
 
-    /// Offers a batch to the copy of its group; `None` if it has no such copy.
-    pub(crate) fn receive(&self, batch: &PgBatch) -> Option<Result<Accepted, Refuse>> {
-        let mut copies = self.copies.lock();
-        copies.get_mut(batch.pg).map(|copy| copy.receive(batch))
+    /// The current acknowledgement of each copy.
+    pub(crate) fn acks(&self) -> Vec<Ack> {
+        self.with_copies(|copies| copies.values().map(Copy::ack).collect())
     }
 
-    /// Makes the accepted records readable. They are on disk, so a read may show them once the VDL has passed them.
-    pub(crate) fn ingest(&self, batch: &Arc<PgBatch>, fresh: &Fresh) {
-        match fresh {
-            Fresh::All => self.store.ingest(batch.clone()),
-            Fresh::Some(indices) if indices.is_empty() => {}
-            Fresh::Some(indices) => {
-                let records = indices
-                    .iter()
-                    .map(|&index| batch.records[index].clone())
-                    .collect();
-                self.store.ingest(Arc::new(PgBatch { records, ..**batch }));
-            }
+    /// Moves its state into a host, in the place of an earlier incarnation. No other thread may use the node yet.
+    pub(crate) fn join(&self, host: &Arc<Mutex<Host>>) {
+        if self.host.set(host.clone()).is_ok() {
+            let state = std::mem::replace(&mut *self.detached.lock(), State::new(self.id(), None));
+            host.lock().insert(state);
         }
     }
 
-    /// Exchanges the store's token for the acknowledgement [8].
-    pub(crate) fn persisted(&self, token: PersistedToken) -> Option<Ack> {
-        let mut copies = self.copies.lock();
-        copies.get_mut(token.pg()).map(|copy| copy.persisted(token))
+    /// Runs `f` on its state. That locks the whole host, so `f` must take no lock and wait for no disk.
+    pub(crate) fn with_state<T>(&self, f: impl FnOnce(&mut State) -> T) -> T {
+        if let Some(host) = self.host.get()
+            && let Some(state) = host.lock().nodes.get_mut(&self.id())
+            && (state.store.as_ref()).is_some_and(|store| Arc::ptr_eq(store, &self.store))
+        {
+            return f(state);
+        }
+        f(&mut self.detached.lock())
     }
 
-    /// The states of the copies, and the oldest record that any of them is restored with.
-    pub(crate) fn states(&self) -> (Vec<CopyState>, Option<Lsn>) {
-        let copies = self.copies.lock();
-        let states = copies.iter().map(|copy| copy.state().clone()).collect();
-        (states, copies.iter().filter_map(Copy::unsettled).min())
+    /// The same for reading its copies.
+    pub(crate) fn with_copies<T>(&self, f: impl FnOnce(&BTreeMap<PgId, Copy>) -> T) -> T {
+        self.with_state(|state| f(&state.copies))
     }
 
-    /// The current acknowledgement of each copy.
-    pub(crate) fn acks(&self) -> Vec<Ack> {
-        self.copies.lock().iter().map(Copy::ack).collect()
+    /// The same for one copy, if it has that.
+    pub(crate) fn with_copy<T>(&self, pg: PgId, f: impl FnOnce(&Copy) -> T) -> Option<T> {
+        self.with_copies(|copies| copies.get(&pg).map(f))
     }
 
-    /// Runs `f` on the copies, for opening, repair and status.
-    pub(crate) fn with_copies<T>(&self, f: impl FnOnce(&mut Copies) -> T) -> T {
-        f(&mut self.copies.lock())
+    /// Gives it an empty copy of a group.
+    pub(crate) fn add_copy(&self, pg: PgId) {
+        self.with_state(|state| _ = state.copy(pg));
     }
 
-    /// The volume has grown: this node gets an empty copy of the new group.
-    pub(crate) fn add_copy(&self, pg: PgId, epoch: u64, history: &Arc<History>) {
-        self.store.join(pg);
-        let copy = Copy::new(pg, self.id(), epoch, history.clone());
-        self.copies.lock().add(copy);
+    /// Writes what it has in memory to a layer, and then the states of its copies.
+    pub(crate) fn write_states(&self) -> Result<(), StoreError> {
+        let frozen = self.with_state(State::freeze);
+        frozen.map_or(Ok(0), FrozenNode::write).map(drop)
+    }
+
+    /// The same if the answers of a copy wait for that.
+    pub(crate) fn write_owed_states(&self) -> Result<(), StoreError> {
+        match self.with_state(|state| state.owes_states()) {
+            true => self.write_states(),
+            false => Ok(()),
+        }
     }
 }
 
@@ -312,13 +312,4 @@ pub(crate) fn is_fatal(error: &StoreError) -> bool {
             | StoreError::Corrupt { .. }
             | StoreError::Away { .. }
     )
-}
-
-/// The blobs that records refer to, each once where its references follow one another.
-pub(crate) fn referenced(records: &[Record]) -> impl Iterator<Item = BlobId> + '_ {
-    let mut last = None;
-    records
-        .iter()
-        .filter_map(|record| Op::blob_in(&record.op))
-        .filter(move |blob| last.replace(*blob) != Some(*blob))
 }

@@ -2,22 +2,21 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aurora_node::{PageRequest, ToNode};
 use aurora_page::PageId;
-use aurora_proto::{NodeId, NodeSet, Volume};
-use aurora_redo::{BlobId, PgId};
+use aurora_proto::NodeId;
+use aurora_redo::BlobId;
 use aurora_store::{Damage, NodeStore, SealedFile, StoreError};
 
 use crate::error::Error;
 use crate::node::{Look, Node};
 use crate::repair::Repair;
+use crate::repair::exchange::Exchange;
 use crate::storage::blob_transfer::{Uncopied, copy_blob};
 
-/// Bytes of what a peer gives at a time; in this layer's own tests, a page.
-const PART_BYTES: u64 = if cfg!(test) { 1 } else { 4 << 20 };
 /// After so long the background brings nothing further to a node before its next round. Commits go on meanwhile and fill the memory
 /// that only a round flushes; the more of it there is, the longer a repair takes.
 pub(crate) const LOOK_MAX: Duration = Duration::from_millis(100);
@@ -31,13 +30,7 @@ enum RepairFailure {
     /// No peer could give what it takes, or there is no room.
     Peers(Error),
     /// The node does not take it.
-    Node(StoreError),
-}
-
-impl From<StoreError> for RepairFailure {
-    fn from(error: StoreError) -> RepairFailure {
-        RepairFailure::Peers(error.into())
-    }
+    Node(Error),
 }
 
 impl Repair {
@@ -72,17 +65,14 @@ impl Repair {
                 Some(_) => paused,
                 None => Look::default(),
             };
-            let mut unfinished = look.begun.take();
-            let mut damages = damages.into_iter().skip(look.left);
+            let (mut damages, mut is_unfinished) = (damages.into_iter().skip(look.left), false);
             for damage in damages.by_ref() {
-                let before = unfinished.take_if(|(of, _)| *of == damage);
-                let from = before.map_or(*damage.pages.start(), |(_, next)| next);
-                self.repair_part(&node, &damage, from, &mut look, &|| is_late(begun));
-                if is_late(begun) {
+                is_unfinished = !self.repair_part(&node, &damage, &mut look, &|| is_late(begun));
+                if is_unfinished || is_late(begun) {
                     break;
                 }
             }
-            if damages.len() > 0 || look.begun.is_some() {
+            if damages.len() > 0 || is_unfinished {
                 node.pause_look(look);
                 continue;
             }
@@ -102,7 +92,13 @@ impl Repair {
         }
         let what = format!("page {page}");
         self.report_corruption(&node, &what);
-        match self.fetch_from_peers(&node, &(page..=page), |_| true, &|| false) {
+        let of_no_layer = Damage {
+            layer: u64::MAX,
+            path: node.dir.clone(),
+            offset: 0,
+            pages: page..=page,
+        };
+        match self.fetch_from_peers(&node, &of_no_layer, &|_| true, &|| false) {
             Ok(_) => self.report_repaired(&node, &what),
             Err(error) => self.storage.background.note(error.into_error()),
         }
@@ -124,26 +120,22 @@ impl Repair {
         );
     }
 
-    /// Mends a part, or brings some of what it takes: it may be of many pages, and an earlier round may have brought those before `from`.
+    /// Repairs a part, or notes in `look` why that has failed. Returns false if there was no time for all of its pages.
     fn repair_part(
         &self,
         node: &Node,
         damage: &Damage,
-        from: PageId,
         look: &mut Look,
         is_late: &dyn Fn() -> bool,
-    ) {
-        let brought = self.fetch_corrupt_pages(node, &(from..=*damage.pages.end()), is_late);
-        let mended = match brought {
-            Ok(Some(next)) => {
-                look.begun = Some((damage.clone(), next));
-                return;
-            }
-            Ok(None) => taken(node.store.repair(damage, &[])),
+    ) -> bool {
+        let repaired = match self.fetch_corrupt_pages(node, damage, is_late) {
+            Ok(false) => return false,
+            Ok(true) => node.store.repair(damage, &[]).map_err(not_taken),
             Err(error) => Err(error),
         };
-        let Err(error) = mended else {
-            return self.report_repaired(node, &damage.path.display());
+        let Err(error) = repaired else {
+            self.report_repaired(node, &damage.path.display());
+            return true;
         };
         look.left += 1;
         match error {
@@ -157,10 +149,11 @@ impl Repair {
                 look.refused = Some(error);
             }
         }
+        true
     }
 
     /// A node whose disk refuses again and again what would mend it is made anew, as long as there are others to make it from.
-    pub(crate) fn drop_if_unrepairable(&self, node: &Node, refused: Option<StoreError>) {
+    pub(crate) fn drop_if_unrepairable(&self, node: &Node, refused: Option<Error>) {
         let Some(error) = refused else {
             return node.mended();
         };
@@ -240,13 +233,13 @@ impl Repair {
     fn fetch_corrupt_pages(
         &self,
         node: &Node,
-        pages: &RangeInclusive<PageId>,
+        damage: &Damage,
         is_late: &dyn Fn() -> bool,
-    ) -> Result<Option<PageId>, RepairFailure> {
+    ) -> Result<bool, RepairFailure> {
         let known_as = |node: &Node| (node.id(), node.info.incarnation);
         let manifest = self.storage.manifest();
         let had_as_much = |peer: &Node| manifest.had_as_much(known_as(peer), known_as(node));
-        let mended = self.fetch_from_peers(node, pages, had_as_much, is_late);
+        let mended = self.fetch_from_peers(node, damage, &had_as_much, is_late);
         let others = self
             .storage
             .peers(node)
@@ -259,120 +252,45 @@ impl Repair {
         self.storage
             .edit(|manifest| Ok(manifest.lost_by(known_as(node))))
             .map_err(RepairFailure::Peers)?;
-        self.fetch_from_peers(node, pages, |_| true, is_late)
+        self.fetch_from_peers(node, damage, &|_| true, is_late)
     }
 
-    /// Gives a node what a peer has of some pages, with the blobs that they refer to: the first peer from which all of it comes, or as
-    /// much as there is time for. Gives the page at which to go on then.
+    /// Gives a node the pages of a corrupt part, from the peers that `counts` accepts. Returns whether it has all of them.
+    /// If time runs out first, the node remembers how far it is.
     fn fetch_from_peers(
         &self,
         node: &Node,
-        pages: &RangeInclusive<PageId>,
-        counts: impl Fn(&Node) -> bool,
+        damage: &Damage,
+        counts: &dyn Fn(&Node) -> bool,
         is_late: &dyn Fn() -> bool,
-    ) -> Result<Option<PageId>, RepairFailure> {
-        for stretch in self.stretches(node, pages) {
-            let next = self.fetch_stretch(node, &stretch, &counts, is_late)?;
-            let behind = PageId(stretch.end().0.saturating_add(1));
-            if next.is_some() || is_late() && stretch.end() < pages.end() {
-                return Ok(Some(next.unwrap_or(behind)));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Pages of which a node has copies, in stretches: of each there are peers that have all of it.
-    fn stretches(
-        &self,
-        node: &Node,
-        pages: &RangeInclusive<PageId>,
-    ) -> Vec<RangeInclusive<PageId>> {
-        let geometry = self.volume.geometry();
-        let last = self.volume.segments().saturating_sub(1);
-        let of = |page: &PageId| geometry.segment_of(*page).min(last);
-        let mut stretches: Vec<(NodeSet, RangeInclusive<PageId>)> = Vec::new();
-        for segment in of(pages.start())..=of(pages.end()) {
-            let members = self.volume.members_of(PgId(segment as u32));
-            let end = match segment == of(pages.end()) {
-                true => *pages.end(),
-                false => PageId((segment + 1) * geometry.segment_pages - 1),
-            };
-            match stretches.last_mut() {
-                Some((same, stretch)) if *same == members => *stretch = *stretch.start()..=end,
-                _ => {
-                    let first = PageId(segment * geometry.segment_pages).max(*pages.start());
-                    stretches.push((members, first..=end));
-                }
-            }
-        }
-        stretches.retain(|(members, _)| members.contains(node.id()));
-        stretches.into_iter().map(|(_, stretch)| stretch).collect()
-    }
-
-    fn fetch_stretch(
-        &self,
-        node: &Node,
-        pages: &RangeInclusive<PageId>,
-        counts: &impl Fn(&Node) -> bool,
-        is_late: &dyn Fn() -> bool,
-    ) -> Result<Option<PageId>, RepairFailure> {
-        let mut failed = None;
+    ) -> Result<bool, RepairFailure> {
+        let exchange = self.exchange();
+        let device = exchange.reach(node.id()).map_err(RepairFailure::Peers)?.1;
+        let next_request = || device.host.lock().next_patch(node.id(), damage);
         let mut peers = self.storage.peers(node);
-        peers.retain(|peer| !self.volume.is_tail(peer.id()));
-        peers.retain(|peer| counts(peer) && self.knows_as_much(peer, node, pages));
+        peers.retain(|peer| counts(peer));
         sort_by_size(&mut peers);
-        for peer in peers {
-            match self.fetch_from(&peer, node, pages, is_late) {
-                Ok(next) => return Ok(next),
-                Err(error) => failed = Some(error),
-            }
-        }
-        Err(failed.unwrap_or_else(|| RepairFailure::Peers(self.volume.quorum_lost())))
-    }
-
-    /// A part at a time: there may be much more than memory holds.
-    fn fetch_from(
-        &self,
-        peer: &Node,
-        node: &Node,
-        pages: &RangeInclusive<PageId>,
-        is_late: &dyn Fn() -> bool,
-    ) -> Result<Option<PageId>, RepairFailure> {
-        let histories = self.storage.roots().histories;
-        let (mut next, mut seen) = (Some(*pages.start()), BTreeSet::new());
-        while let Some(page) = next {
-            let rest = page..=*pages.end();
-            let export = peer.store.export_needed(rest, PART_BYTES, &histories)?;
-            // Once each: the pages of one blob may be many parts.
-            for blob in export.blobs.iter().filter(|blob| seen.insert(**blob)) {
-                match copy_blob(&peer.store, &node.store, *blob, self.volume.epoch()) {
-                    Err(Uncopied::Taker(error)) => taken(Err(error))?,
-                    copied => drop(copied.map_err(Uncopied::into_error)?),
+        let (mut next, mut checked) = (next_request(), BTreeSet::new());
+        while let Some(request) = next {
+            let mut patched = Ok(false);
+            for peer in &peers {
+                match patch(&exchange, (peer, node), request, &mut checked) {
+                    Ok(false) => continue,
+                    outcome => patched = outcome,
+                }
+                if patched.is_ok() {
+                    break;
                 }
             }
-            taken(node.store.import(&export).map(drop))?;
-            next = export.next;
+            next = patched.map(|_| next_request())?;
+            if next == Some(request) {
+                return Err(RepairFailure::Peers(self.volume.quorum_lost()));
+            }
             if is_late() {
                 break;
             }
         }
-        Ok(next)
-    }
-
-    /// Whether a peer has all that a node says it has of some pages: what a peer that is behind gives in the place of a damaged
-    /// part would make the node forget what it has acknowledged.
-    fn knows_as_much(&self, peer: &Node, node: &Node, pages: &RangeInclusive<PageId>) -> bool {
-        let geometry = self.volume.geometry();
-        let last = geometry
-            .segment_of(*pages.end())
-            .min(self.volume.segments().saturating_sub(1));
-        let mut groups = geometry.segment_of(*pages.start())..=last;
-        // What is above the VDL is in the log, and in no layer that could be damaged but for a moment.
-        let vdl = self.volume.vdl();
-        groups.all(|pg| {
-            let pg = PgId(pg as u32);
-            peer.has_upto(pg, self.storage.scl(node, pg).min(vdl))
-        })
+        Ok(next.is_none())
     }
 
     /// Damage at a tail goes with its layer. One that stays has a tail made anew, which takes no more than the end of the log.
@@ -383,15 +301,14 @@ impl Repair {
             offset: damage.offset,
             fault: "log records are damaged".into(),
         });
-        self.drop_if_unrepairable(node, refused);
+        self.drop_if_unrepairable(node, refused.map(Error::from));
     }
 }
 
 impl RepairFailure {
     fn into_error(self) -> Error {
         match self {
-            RepairFailure::Peers(error) => error,
-            RepairFailure::Node(error) => error.into(),
+            RepairFailure::Peers(error) | RepairFailure::Node(error) => error,
         }
     }
 }
@@ -405,11 +322,36 @@ pub(crate) fn sort_by_size(peers: &mut [Arc<Node>]) {
     });
 }
 
-/// What a node has answered to what would mend it.
-fn taken(answer: Result<(), StoreError>) -> Result<(), RepairFailure> {
-    match answer {
-        Err(error @ StoreError::Full { .. }) => Err(RepairFailure::Peers(error.into())),
-        answer => answer.map_err(RepairFailure::Node),
+/// Asks one peer for pages, and gives them to the node. Returns false if the peer is behind or has no copy.
+///
+/// A corrupt blob may be the cause, so the node's own are read too, unless they are `checked` already.
+fn patch(
+    exchange: &Exchange,
+    (peer, node): (&Node, &Node),
+    request: PageRequest,
+    checked: &mut BTreeSet<BlobId>,
+) -> Result<bool, RepairFailure> {
+    let asker = node.id();
+    let fetched = exchange.fetch(peer.id(), ToNode::WantPages { asker, request });
+    let Some(part) = fetched.map_err(RepairFailure::Peers)? else {
+        return Ok(false);
+    };
+    for blob in &part.blobs() - checked {
+        match copy_blob(&peer.store, &node.store, blob, exchange.epoch) {
+            Ok(_) => checked.insert(blob),
+            Err(Uncopied::Giver(error)) => return Err(RepairFailure::Peers(error.into())),
+            Err(Uncopied::Taker(error)) => return Err(not_taken(error)),
+        };
+    }
+    let delivered = exchange.deliver(asker, part, &|_| Ok(()));
+    delivered.map(|_| true).map_err(not_taken)
+}
+
+/// The failure of a node that has refused what would repair it. A lack of room is not its fault.
+fn not_taken(error: impl Into<Error>) -> RepairFailure {
+    match error.into() {
+        error @ Error::DiskFull { .. } => RepairFailure::Peers(error),
+        error => RepairFailure::Node(error),
     }
 }
 
@@ -423,6 +365,7 @@ fn checked_blob(store: &NodeStore, blob: BlobId) -> Result<SealedFile, StoreErro
 mod tests {
     use aurora_engine::{Engine, Mode};
     use aurora_page::{Value, canonical};
+    use aurora_proto::Volume;
     use aurora_store::{LayerKind, OpenMode, layer_path};
 
     use super::*;

@@ -5,14 +5,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use aurora_control::Seen;
-use aurora_proto::{Manifest, NodeInfo};
+use aurora_proto::{Manifest, NodeInfo, VolumeState};
 use aurora_store::{NodeIdentity, NodeStore};
 
 use crate::error::Error;
 use crate::meta::layout;
 use crate::meta::mounts::Mount;
 use crate::node::Node;
-use crate::node::copy_replay::{empty_states, restore_copies};
 use crate::repair::set_aside::set_aside;
 use crate::storage::site::{Site, identity, node_config};
 
@@ -45,12 +44,11 @@ pub(crate) fn probe_node(
     }
 }
 
-/// An empty node in the place of a lost one, with this epoch installed.
+/// An empty node in the place of a lost one. During a recovery it has only promised the epoch, and waits for its fence.
 pub(crate) fn create_empty_node(
     site: &Site,
     manifest: &Manifest,
     info: &NodeInfo,
-    installed: u64,
 ) -> Result<Node, Error> {
     let dir = layout::node_dir(&site.dir, info);
     let io = |source| Error::io(&dir, source);
@@ -58,24 +56,23 @@ pub(crate) fn create_empty_node(
         make_way(site, manifest, info, &dir).map_err(io)?;
     }
     layout::make_dir(&*site.disk, &dir).map_err(io)?;
-    let made = NodeStore::create(
-        site.disk.clone(),
-        &dir,
-        identity(manifest, info),
-        node_config(manifest),
-    );
-    let begun = made.and_then(|store| {
-        store
-            .flush(&empty_states(manifest, info.id, installed))
-            .map(|_| store)
-    });
-    let store = begun.inspect_err(|_| {
+    let device = site.disk.device_of(&dir).map_err(io)?;
+    let create = || {
+        let (identity, config) = (identity(manifest, info), node_config(manifest));
+        let store = NodeStore::create(site.disk.clone(), &dir, identity, config)?;
+        let node = Node::new(info.clone(), dir.clone(), device, store);
+        node.with_state(|state| {
+            if manifest.state != VolumeState::Recovering {
+                state.begin(manifest, Vec::new());
+            }
+            state.begin_empty(manifest)
+        })?;
+        Ok(node)
+    };
+    create().inspect_err(|_| {
         // Half a node would be set aside as if it had been one; when it cannot even be removed, it is.
         let _ = layout::clear_node(&*site.disk, &dir);
-    })?;
-    let copies = restore_copies(manifest, &store, &[])?;
-    let device = site.disk.device_of(&dir).map_err(io)?;
-    Ok(Node::new(info.clone(), dir, device, store, copies))
+    })
 }
 
 /// Sets aside what is in the way of a rebuilt node. Only what an earlier attempt at rebuilding left is removed.

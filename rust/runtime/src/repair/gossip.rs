@@ -11,7 +11,6 @@ use crate::error::Error;
 use crate::node::Node;
 use crate::repair::Repair;
 use crate::repair::corruption::sort_by_size;
-use crate::repair::hydrate::hydrate;
 
 impl Repair {
     /// Gives each copy that lacks records what a peer has of them. Where these may have been collected it takes the pages of the whole
@@ -49,14 +48,12 @@ impl Repair {
         let mut groups: Vec<(PgId, Lsn, Vec<Arc<Node>>)> = groups.map(upto).collect();
         let takes_part = |node: &Arc<Node>| node.acknowledges() && !node.gate.is_stalled();
         for node in self.storage.living().into_iter().filter(takes_part) {
-            node.with_copies(|copies| {
-                for copy in copies.iter() {
-                    let group = groups.get_mut(copy.state().pg.0 as usize);
-                    if let Some((_, _, behind)) = group.filter(|(_, upto, _)| copy.scl() < *upto) {
-                        behind.push(node.clone());
-                    }
+            for (pg, scl) in node.scls() {
+                let group = groups.get_mut(pg.0 as usize);
+                if let Some((_, _, behind)) = group.filter(|(_, upto, _)| scl < *upto) {
+                    behind.push(node.clone());
                 }
-            });
+            }
         }
         groups.retain(|(_, _, behind)| !behind.is_empty());
         groups
@@ -84,11 +81,9 @@ impl Repair {
         let mut failed = None;
         for peer in self.storage.peers(node) {
             let floor = self.storage.records_from(&peer, pg, floor);
-            let summary =
-                peer.with_copies(|copies| copies.get(pg).map(|copy| gossip::summary(copy, floor)));
+            let summary = peer.with_copy(pg, |copy| gossip::summary(copy, floor));
             let Some(summary) = summary else { continue };
-            let asks =
-                node.with_copies(|copies| copies.get(pg).map(|copy| gossip::asks(copy, &summary)));
+            let asks = node.with_copy(pg, |copy| gossip::asks(copy, &summary));
             for ask in asks.into_iter().flatten() {
                 let gap = ask.gap;
                 if gap.after < floor && self.storage.has_tails() {
@@ -96,12 +91,11 @@ impl Repair {
                 }
                 // Above the VDL the writer's own batches may still be on their way. To end between two records costs a flush.
                 let vdl = self.volume.vdl();
-                let named = || peer.with_copies(|copies| copies.get(pg)?.last_upto(vdl));
+                let named = || peer.with_copy(pg, |copy| copy.last_upto(vdl)).flatten();
                 let last = self.volume.last_upto(pg, vdl).or_else(named);
                 let upto = gap.upto.min(last.unwrap_or(vdl));
                 // And a peer speaks only for what it has on disk.
-                let vouched =
-                    peer.with_copies(|copies| copies.get(pg).and_then(|copy| copy.vouches(&gap)));
+                let vouched = peer.with_copy(pg, |copy| copy.vouches(&gap)).flatten();
                 let Some(upto) = vouched
                     .map(|vouched| upto.min(vouched))
                     .filter(|upto| *upto > gap.after)
@@ -116,20 +110,10 @@ impl Repair {
                     upto,
                     pages: false,
                 };
-                let manifest = self.storage.meta.lock().manifest.clone();
-                let volume = &self.volume;
-                match hydrate(
-                    &manifest,
-                    &volume.nodes(),
-                    &volume.devices(),
-                    &job,
-                    volume.vdl(),
-                    false,
-                ) {
-                    Ok(ack) => {
-                        self.repaired_records
-                            .fetch_add(upto.0 - gap.after.0, Ordering::Relaxed);
-                        volume.acknowledge_one(node, ack);
+                match self.copy_now(&job) {
+                    Ok(()) => {
+                        _ = (self.repaired_records)
+                            .fetch_add(upto.0 - gap.after.0, Ordering::Relaxed)
                     }
                     // Another peer may have it whole.
                     Err(error) => failed = Some(error),

@@ -45,11 +45,10 @@ impl Repair {
         Ok(())
     }
 
-    pub(super) fn drop_copy(&self, pg: PgId, node: NodeId) {
+    pub(crate) fn drop_copy(&self, pg: PgId, node: NodeId) {
         self.forget_job(node, pg);
         if let Some(node) = self.volume.node(node) {
-            node.with_copies(|copies| copies.remove(pg));
-            node.store.leave([pg]);
+            node.with_state(|state| state.leave(pg));
         }
     }
 
@@ -106,7 +105,7 @@ impl Members for Locked<'_> {
         let Some(node) = volume.node(node) else {
             return Ok(());
         };
-        node.add_copy(pg, volume.epoch(), &volume.history());
+        node.add_copy(pg);
         let stored = node.store.states();
         // A new node's promises are in no entry of its WAL. And the state of an earlier copy
         // of this group would pass for this one's after a crash, although its pages are gone.

@@ -3,6 +3,7 @@
 pub(crate) mod corruption;
 pub(crate) mod degraded_quorum;
 pub(crate) mod empty_node;
+pub(crate) mod exchange;
 pub(crate) mod gossip;
 pub(crate) mod hung_nodes;
 pub(crate) mod hydrate;

@@ -140,7 +140,8 @@ impl Repair {
             return Err(error.into());
         }
         let (id, path) = (info.id, info.path.clone());
-        let node = Node::new(info.clone(), dir, info.device, store, []);
+        let node = Node::new(info.clone(), dir, info.device, store);
+        node.with_state(|state| state.begin(&meta.manifest, Vec::new()));
         *self.volume.tails.write() = tails;
         if let Some(wal) = joins {
             device.add(id, &site.dir.join(wal));

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use aurora_control::{Seen, renewals};
 use aurora_coordinator::{Rebuilder, rebuild};
 use aurora_page::Lsn;
-use aurora_proto::{Copy, Manifest, NodeId, NodeInfo, NodeSet, Volume, VolumeState};
+use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Volume, VolumeState};
 use aurora_redo::PgId;
 use aurora_store::{LogEntry, NodeIdentity, WalSet};
 use parking_lot::Mutex;
@@ -290,19 +290,11 @@ impl Repair {
             // What is left of it. Clones read the rest at their other nodes.
             let _ = old.store.name_blobs_of_clones();
         }
-        let mut node = create_empty_node(site, manifest, info, manifest.epoch)?;
-        // What comes back late for the lost one must not pass for something that this one waits for.
-        let tickets = old.as_ref().map_or(0, |old| {
-            old.with_copies(|copies| copies.iter().map(Copy::last_ticket).max().unwrap_or(0))
-        });
+        let mut node = create_empty_node(site, manifest, info)?;
         // A fault that is injected is one of the place.
         if let Some(old) = old {
             node.gate = old.gate.clone();
         }
-        node.with_copies(|copies| {
-            let above = |copy: Copy| copy.with_tickets_above(tickets);
-            *copies = std::mem::take(copies).into_iter().map(above).collect();
-        });
         self.begin_log(info, &dir, device)?;
         Ok(Arc::new(node))
     }

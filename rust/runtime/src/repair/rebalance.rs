@@ -126,7 +126,6 @@ mod tests {
     use crate::cluster::Parts;
     use crate::meta::layout::NodePlacement;
     use crate::node::Node;
-    use crate::node::copy_replay::restore_copies;
     use crate::{Cluster, OpenOptions};
 
     const GROUP: PgId = PgId(0);
@@ -135,7 +134,7 @@ mod tests {
     fn begin_again(parts: &Parts, node: &Node) {
         parts.repair.drop_copy(GROUP, node.id());
         assert!(parts.volume.forget([node.id()].into_iter().collect()));
-        node.add_copy(GROUP, parts.volume.epoch(), &parts.volume.history());
+        node.add_copy(GROUP);
     }
 
     /// Drains `path`, and runs the maintenance steps until the members of the group are as `is_done` wants them.
@@ -175,8 +174,10 @@ mod tests {
         drain_until(parts, "az1/spare", |group| group.holds(node.id()));
 
         let manifest = parts.storage.manifest();
-        let restored = restore_copies(&manifest, &node.store, &[]).unwrap();
-        assert!(restored[0].scl().is_none(), "{:?}", restored[0].state());
+        let mut restored = aurora_node::Node::new(node.id(), Some(node.store.clone()));
+        restored.restore_members(&manifest, &[]).unwrap();
+        let copy = &restored.copies[&GROUP];
+        assert!(copy.scl().is_none(), "{:?}", copy.state());
     }
 
     /// It counted for the empty copy, in quorums and for reads. Found by the simulator (`managed`, seed 101).
@@ -188,7 +189,7 @@ mod tests {
             parts.storage.lock_maintenance().unwrap(),
             parts.storage.living().swap_remove(5),
         );
-        let late = node.with_copies(|copies| copies.get(GROUP).unwrap().ack());
+        let late = node.acks()[0];
         let counts = || parts.volume.readable(GROUP, late.scl).contains(node.id());
         assert!(counts());
         begin_again(parts, &node);

@@ -6,14 +6,14 @@ use std::time::Instant;
 
 use aurora_coordinator::{CopyStatus, Group, RepairTask, Stepped, Verdict, by_pages};
 use aurora_page::Lsn;
-use aurora_proto::{Ack, Job, Volume};
+use aurora_proto::{Job, Volume};
 use aurora_redo::PgId;
 
 use crate::error::Error;
 use crate::io::parallel::parallel_map;
 use crate::node::Node;
 use crate::repair::Repair;
-use crate::repair::hydrate::{Progress, hydration};
+use crate::repair::hydrate::Progress;
 use crate::repair::node_rebuild::failure;
 use crate::storage::TICK;
 
@@ -64,7 +64,7 @@ impl Repair {
         let (begun, now, mut moved) = (Instant::now(), self.began.elapsed(), 0);
         while moved < budget && begun.elapsed() < TICK && !self.storage.is_closed() {
             let tails = self.volume.tails();
-            // A step that ends a repair writes the states of all copies of its node, and a step of records writes its WAL.
+            // Steps of records would only wait for each other at the WAL.
             let moves_pages = |task: &Task| match &task.progress {
                 Some(progress) => progress.moves_pages(),
                 None => by_pages(&task.job, tails) && !tails.contains(task.job.to),
@@ -123,15 +123,15 @@ impl Repair {
         let stepped = match task.revise(&self.group(pg), floor, self.began.elapsed()) {
             Verdict::Over => (Stepped::Over, Ok(0)),
             Verdict::Failed(why) => (Stepped::Failed(task), Err(failure(&to.dir, why))),
-            Verdict::Go => match self.move_chunk(&mut task) {
-                Ok((Some(ack), bytes)) => {
-                    self.volume.acknowledge_one(&to, ack);
-                    (Stepped::Over, Ok(bytes))
-                }
-                Ok((None, bytes)) => {
+            Verdict::Go => match self.copy_part(&task.job, &mut task.progress) {
+                Ok(bytes) => {
                     self.rebuilds.moved(to.id(), bytes);
-                    task.on_chunk(&sources(&task.job));
-                    (Stepped::GoesOn(task), Ok(bytes))
+                    if task.progress.is_some() {
+                        task.on_chunk(&sources(&task.job));
+                        (Stepped::GoesOn(task), Ok(bytes))
+                    } else {
+                        (Stepped::Over, Ok(bytes))
+                    }
                 }
                 Err(error) => {
                     // Another source does not help a receiver that has no room.
@@ -144,22 +144,5 @@ impl Repair {
         };
         to.note_repair(pg, stepped.1.is_err());
         stepped
-    }
-
-    /// Returns the bytes of the chunk, and the copy's acknowledgement after the last one.
-    fn move_chunk(&self, task: &mut Task) -> Result<(Option<Ack>, u64), Error> {
-        let (job, volume) = (task.job, &self.volume);
-        if job.pages && volume.is_tail(job.to) && task.progress.is_none() {
-            self.storage.settle_full()?;
-        }
-        let (nodes, devices) = (volume.nodes(), volume.devices());
-        let mut hydration = {
-            let meta = self.storage.meta.lock();
-            hydration(&meta.manifest, &nodes, &devices, &job, volume.vdl(), false)?
-        };
-        hydration.last = volume.last_upto(job.pg, job.upto);
-        let progress = task.progress.get_or_insert_with(|| hydration.begin(&job));
-        let before = progress.bytes;
-        Ok((hydration.step(&job, progress)?, progress.bytes - before))
     }
 }

@@ -5,9 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_page::VolumeId;
-use aurora_proto::{
-    ClusterId, Copy, Manifest, MetaStore, NewCluster, NodeId, NodeInfo, WriterStart,
-};
+use aurora_proto::{ClusterId, Manifest, MetaStore, NewCluster, NodeId, NodeInfo, WriterStart};
 use aurora_store::NodeStore;
 
 use crate::error::Error;
@@ -36,7 +34,6 @@ pub(crate) fn create(mut site: Site, options: &OpenOptions) -> Result<Opened, Er
     announce(&site, options)?;
     site.sync_at_once(options);
     let manifest = first_manifest(&site, options)?;
-    let history = Arc::new(manifest.history.clone());
     let mut nodes = Vec::new();
     for info in &manifest.nodes {
         let dir = layout::node_dir(&site.dir, info);
@@ -46,15 +43,9 @@ pub(crate) fn create(mut site: Site, options: &OpenOptions) -> Result<Opened, Er
             identity(&manifest, info),
             node_config(&manifest),
         )?;
-        let groups = placement::groups_of(&manifest, info.id);
-        let copies = groups.map(|pg| Copy::new(pg, info.id, manifest.epoch, history.clone()));
-        nodes.push(Arc::new(Node::new(
-            info.clone(),
-            dir,
-            info.device,
-            store,
-            copies.collect::<Vec<_>>(),
-        )));
+        let node = Node::new(info.clone(), dir, info.device, store);
+        node.with_state(|state| state.begin(&manifest, Vec::new()));
+        nodes.push(Arc::new(node));
     }
     let devices = make_logs(&site, &manifest)?;
     let meta = begin(&site, &manifest)?;

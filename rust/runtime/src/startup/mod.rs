@@ -2,6 +2,7 @@
 
 pub(crate) mod clone_links;
 pub(crate) mod create;
+mod fence;
 mod loss;
 pub(crate) mod open;
 pub(crate) mod recover;

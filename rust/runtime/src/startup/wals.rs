@@ -178,7 +178,7 @@ pub(crate) fn make_devices(
             }
             site.create_device(manifest, open.wals).map_err(Error::from)
         } else {
-            open.repair(site).map(|()| open.into_device())
+            open.repair(site).map(|()| open.into_device(manifest))
         };
         let made = made.and_then(|device| {
             device.log().layout().end_salvage()?;
@@ -201,8 +201,8 @@ fn has_place(site: &Site, manifest: &Manifest, wal: &Path) -> bool {
 }
 
 /// The devices of an opening that writes nothing.
-pub(crate) fn devices_as_found(all: Vec<OpenWals>) -> Vec<Arc<Device>> {
-    all.into_iter().map(OpenWals::into_device).collect()
+pub(crate) fn devices_as_found(manifest: &Manifest, all: Vec<OpenWals>) -> Vec<Arc<Device>> {
+    all.into_iter().map(|it| it.into_device(manifest)).collect()
 }
 
 impl OpenWals {
@@ -237,8 +237,8 @@ impl OpenWals {
         fatal.map_or(Ok(()), |error| Err(error.into()))
     }
 
-    fn into_device(self) -> Arc<Device> {
+    fn into_device(self, manifest: &Manifest) -> Arc<Device> {
         let DeviceWals { nodes, is_home, .. } = self.wals;
-        Arc::new(Device::new(self.found.set, nodes, is_home))
+        Arc::new(Device::new(manifest, self.found.set, nodes, is_home))
     }
 }

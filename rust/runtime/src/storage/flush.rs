@@ -60,6 +60,10 @@ impl Storage {
             {
                 self.background.note(error);
             }
+            let nodes = self.living();
+            for node in nodes.iter().filter(|it| device.nodes().contains(it.id())) {
+                self.note_failure(self.volume.acknowledge_waiting(node));
+            }
         }
     }
 

@@ -68,18 +68,12 @@ impl Storage {
         self.volume.node(id).is_some_and(|node| node.gate.is_hung())
     }
 
-    /// Writes down what a node's copies have.
+    /// Writes down what a node's copies have, unless its disk stands still.
     pub(crate) fn write_states(&self, node: &Node) -> Result<(), Error> {
-        let (states, unsettled) = match device_of(&self.volume.devices(), node.id()) {
-            // Everything before this moment has reached the page store.
-            Some(device) => {
-                let _io = device.io_unless_stalled()?;
-                node.states()
-            }
-            None => node.states(),
-        };
-        node.store.flush_settled(&states, unsettled)?;
-        Ok(())
+        if let Some(device) = device_of(&self.volume.devices(), node.id()) {
+            drop(device.io_unless_stalled()?);
+        }
+        Ok(node.write_states()?)
     }
 
     pub(crate) fn names(&self) -> Vec<(NodeId, NodeName)> {

@@ -90,7 +90,12 @@ impl Site {
         wals: DeviceWals,
     ) -> Result<Arc<Device>, LogError> {
         let set = WalSet::create(self.wal_layout(manifest, &wals))?;
-        Ok(Arc::new(Device::new(set, wals.nodes, wals.is_home)))
+        Ok(Arc::new(Device::new(
+            manifest,
+            set,
+            wals.nodes,
+            wals.is_home,
+        )))
     }
 
     /// The directories that a restore of this cluster writes to.

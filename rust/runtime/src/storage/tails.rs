@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use aurora_node::{Out, ToNode};
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 use aurora_redo::PgId;
@@ -51,23 +52,29 @@ impl Storage {
     pub(crate) fn settle_full(&self) -> Result<(), Error> {
         let mut full = self.full();
         full.retain(|node| node.acknowledges());
-        full.iter().try_for_each(|node| self.settle_state(node))
+        let (epoch, vdl) = (self.volume.epoch(), self.volume.vdl());
+        full.iter().try_for_each(|node| {
+            let settle = ToNode::Settle {
+                epoch,
+                round: 0,
+                vdl,
+                ends: Vec::new(),
+            };
+            match self.trim_step(node, settle)?.is_empty() {
+                true => Err(Error::corrupt(format!("{} lacks epoch {epoch}", node.id()))),
+                false => Ok(()),
+            }
+        })
     }
 
-    /// Writes down what a node's copies have by now: no layer is needed any more to find it out.
-    pub(crate) fn settle_state(&self, node: &Node) -> Result<(), Error> {
-        let vdl = self.volume.vdl();
+    /// Has a node write down the VDL, or also drop its layers, unless its disk stands still.
+    pub(crate) fn trim_step(&self, node: &Node, message: ToNode) -> Result<Vec<Out>, Error> {
         let devices = self.volume.devices();
         let Some(device) = device_of(&devices, node.id()) else {
-            return Ok(());
+            return Ok(Vec::new());
         };
-        let (states, unsettled) = {
-            // Everything before this moment has reached the page store.
-            let _io = device.io_unless_stalled()?;
-            node.with_copies(|copies| copies.iter_mut().for_each(|copy| copy.hear_vdl(vdl)));
-            node.states()
-        };
-        let quiet = unsettled.map_or(vdl, |lsn| lsn.prev().min(vdl));
-        Ok(node.store.write_states(&states, quiet)?)
+        drop(device.io_unless_stalled()?);
+        device.host.lock().tails = self.volume.tails();
+        device.request(node, message, &|_| Ok(()))
     }
 }

@@ -285,7 +285,7 @@ impl Branching<'_> {
         let of_node = |node: &Arc<Node>| {
             let copies = node.with_copies(|copies| {
                 let of = |copy: &Copy| (copy.state().pg, copy.scl(), copy.agreed(history));
-                copies.iter().map(of).collect::<Vec<_>>()
+                copies.values().map(of).collect::<Vec<_>>()
             });
             let of_copy = |(pg, scl, agreed): (PgId, Lsn, Lsn)| {
                 let tail = volume.tail(pg);
@@ -325,9 +325,8 @@ impl Branching<'_> {
             let writes: Vec<_> = living
                 .map(|node| {
                     let write = || {
-                        let (states, unsettled) = node.states();
-                        let quiet = unsettled.map_or(last, |lsn| lsn.prev().min(last));
-                        node.store.write_states(&states, quiet)
+                        let states = node.with_state(|state| state.states());
+                        states.map_or(Ok(()), |states| states.write(last))
                     };
                     (node, scope.spawn(write))
                 })
@@ -380,8 +379,9 @@ fn install(
 ) -> Writer {
     let mut tails = vec![Lsn::NONE; manifest.pgs.len()];
     for (node, known) in nodes.iter().zip(known) {
-        node.with_copies(|copies| {
-            for (copy, known) in copies.iter_mut().zip(known) {
+        node.with_state(|state| {
+            state.install(manifest.epoch, history);
+            for (copy, known) in state.copies.values_mut().zip(known) {
                 let (epoch, index) = (manifest.epoch, copy.state().pg.0 as usize);
                 let falls = matches!(known, Known::Links(_)) && copy.agreed(history) >= at;
                 if falls && let Some(end) = ends.get_mut(index) {
@@ -434,7 +434,7 @@ mod tests {
         cluster.failover(None, true, &|| false).unwrap();
         let (first, parts) = (make_table(&cluster, "first"), cluster.parts());
         for node in &parts.storage.living()[..3] {
-            node.with_copies(|copies| copies.iter_mut().for_each(|copy| copy.hear_vdl(first)));
+            node.with_state(|state| state.hear_vdl(first));
         }
         cluster
             .backtrack(&Target::Lsn(before), false, &|| false)

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use aurora_control::backup::branched;
 use aurora_page::{Lsn, VolumeId};
 use aurora_proto::{
-    ClusterId, Copy, CopyState, Manifest, Membership, NewCluster, NodeId, NodeInfo, WriterStart,
+    ClusterId, CopyState, Manifest, Membership, NewCluster, NodeId, NodeInfo, WriterStart,
 };
 use aurora_redo::{History, PgId};
 use aurora_store::{Fork, ForkTarget, NodeStore, StoreError, fork_linked};
@@ -286,7 +286,7 @@ fn fork_nodes(
         .iter()
         .zip(seed.sources.iter().cycle())
         .map(|(branch, sources)| Fork {
-            sources: sources.iter().map(|node| &node.store).collect(),
+            sources: sources.iter().map(|node| &*node.store).collect(),
             target: &branch.target,
             states: &branch.states,
         })
@@ -329,6 +329,7 @@ fn name_together(stores: Vec<NodeStore>) -> Result<Vec<NodeStore>, Error> {
 
 /// A node of a volume that begins as a branch of another.
 pub(crate) struct Branch<'a> {
+    manifest: &'a Manifest,
     info: &'a NodeInfo,
     /// Where its store is to be made, of the other's layers.
     pub(crate) target: ForkTarget,
@@ -339,7 +340,7 @@ pub(crate) struct Branch<'a> {
 impl<'a> Branch<'a> {
     pub(crate) fn new(
         site: &Site,
-        manifest: &Manifest,
+        manifest: &'a Manifest,
         info: &'a NodeInfo,
         seed: &Seed,
         blobs: Option<PathBuf>,
@@ -352,6 +353,7 @@ impl<'a> Branch<'a> {
             blobs,
         };
         Branch {
+            manifest,
             info,
             target,
             states: manifest.branch_states(info.id, seed.at, &seed.tails),
@@ -360,10 +362,9 @@ impl<'a> Branch<'a> {
 
     /// The node, once it has its store.
     pub(crate) fn node(self, store: NodeStore) -> Node {
-        let copies = self.states.into_iter();
-        let copies: Vec<Copy> = copies.map(|state| Copy::restore(state, [])).collect();
-        let (info, dir) = (self.info.clone(), self.target.dir);
-        Node::new(info, dir, self.info.device, store, copies)
+        let node = Node::new(self.info.clone(), self.target.dir, self.info.device, store);
+        node.with_state(|state| state.begin(self.manifest, self.states));
+        node
     }
 }
 

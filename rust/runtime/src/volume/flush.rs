@@ -6,8 +6,9 @@
 //!   at last                   what has to be known before, then the log gives up what is before
 //! ```
 
+use aurora_node::write_layers;
 use aurora_proto::{NodeSet, Volume};
-use aurora_store::{Flush, Position, StoreError, flush_together};
+use aurora_store::{Position, StoreError};
 
 use crate::error::Error;
 use crate::sync::{planted, thread};
@@ -23,7 +24,7 @@ impl EmbeddedVolume {
         tell: &dyn Fn(Result<u64, StoreError>),
         before_trim: impl FnOnce() -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let Some(position) = self.write_layers(device, tell)? else {
+        let Some(position) = self.flush_nodes(device, tell)? else {
             return Ok(());
         };
         before_trim()?;
@@ -35,47 +36,33 @@ impl EmbeddedVolume {
     }
 
     /// Gives the position in the log up to which everything is in layers; `None` where the log keeps it all the same, as too few nodes are left.
-    fn write_layers(
+    fn flush_nodes(
         &self,
         device: &Device,
         tell: &dyn Fn(Result<u64, StoreError>),
     ) -> Result<Option<Position>, Error> {
         let mut nodes = self.living();
         nodes.retain(|node| device.nodes().contains(node.id()));
-        let (position, frozen) = {
-            // Everything before a position that is read under this lock has reached the page stores.
+        let (position, (nodes, frozen)): (_, (Vec<_>, Vec<_>)) = {
+            // Everything before a position that is read under this lock has reached the page stores. No record comes
+            // meanwhile, so the nodes freeze the same ones.
             let _io = device.io_unless_stalled()?;
             // Copies hear of the VDL with the next batch, and of the last one never.
             let vdl = self.vdl();
-            let frozen: Vec<_> = nodes
-                .iter()
-                .map(|node| {
-                    node.with_copies(|copies| {
-                        copies.iter_mut().for_each(|copy| copy.hear_vdl(vdl))
-                    });
-                    // First the states, which promise what is in memory then; and all nodes at one moment, so that they have the same there.
-                    let states = node.states();
-                    (states, node.store.freeze())
+            let frozen = nodes.iter().filter_map(|node| {
+                node.with_state(|state| {
+                    state.hear_vdl(vdl);
+                    Some((node, state.freeze()?))
                 })
-                .collect();
-            (device.log().position(), frozen)
+            });
+            (device.log().position(), frozen.unzip())
         };
-        let flushes: Vec<Flush<'_>> = nodes
-            .iter()
-            .zip(&frozen)
-            .map(|(node, ((states, unsettled), frozen))| Flush {
-                store: &node.store,
-                frozen: frozen.clone(),
-                states,
-                unsettled: *unsettled,
-            })
-            .collect();
         if planted("the log is trimmed before the layers are there") {
             device.log().trim(position)?;
             thread::yield_now();
         }
         let (mut blocked, mut failed, mut written) = (None, Vec::new(), NodeSet::EMPTY);
-        for (node, flushed) in nodes.iter().zip(flush_together(&flushes)) {
+        for (node, flushed) in nodes.into_iter().zip(write_layers(&frozen)) {
             match flushed {
                 Ok(bytes) => {
                     written.insert(node.id());

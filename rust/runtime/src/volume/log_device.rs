@@ -1,4 +1,4 @@
-//! A WAL device: the WALs of the nodes on one disk, and its thread's queue if there are several.
+//! A WAL device: the WALs and the host of the nodes on one disk, and its thread's queue if there are several.
 
 use std::collections::VecDeque;
 use std::io;
@@ -6,8 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aurora_node::{Group, Host, HostConfig};
 use aurora_page::Lsn;
-use aurora_proto::{Fresh, NodeId, NodeSet};
+use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::PgBatch;
 use aurora_store::{Appended, LogEntry, LogError, Shortage, WalSet};
 
@@ -29,19 +30,15 @@ const STALLED: Duration = Duration::from_secs(1);
 /// How often a device's thread looks at its stop flag.
 const IDLE: Duration = Duration::from_millis(200);
 
-/// What copies have taken and the device must write: entries with tickets, and what is then read from which node's store.
-#[derive(Default)]
-pub(crate) struct Offered {
-    pub(crate) entries: Vec<LogEntry>,
-    pub(crate) taken: Vec<(Arc<PgBatch>, Arc<Node>, Fresh)>,
-    /// Why the entries are held, if they are.
-    pub(crate) shortage: Shortage,
-}
+/// Bytes of records or pages in one message from node to node. The unit tests of repairs need many parts.
+const PART_BYTES: u64 = if cfg!(test) { 1 } else { 8 << 20 };
 
 /// One log device.
 pub(crate) struct Device {
     /// Another one after that of a node on a disk of its own was made anew.
     log: RwLock<Arc<WalSet>>,
+    /// The state of its nodes. It is locked after the writer, and never while a disk is used.
+    pub(crate) host: Arc<Mutex<Host>>,
     /// The nodes of each WAL. More may come.
     nodes: RwLock<Vec<NodeSet>>,
     /// Whether it is the cluster directory's device.
@@ -54,8 +51,8 @@ pub(crate) struct Device {
     full: AtomicBool,
     /// What is in the log could not be put into layers lately by as many nodes as must have it.
     unflushed: AtomicBool,
-    /// Taken by the copies, and refused for lack of space.
-    held: Mutex<Offered>,
+    /// What ran out, while the host holds entries that the WAL had no room for.
+    held: Mutex<Option<Shortage>>,
     queue: Mutex<VecDeque<Arc<PgBatch>>>,
     thread: Mutex<Option<Arc<Parker>>>,
     /// It has a thread, or will have one.
@@ -64,9 +61,21 @@ pub(crate) struct Device {
 
 impl Device {
     /// The WALs of a disk, with the nodes of each.
-    pub(crate) fn new(log: WalSet, nodes: Vec<NodeSet>, is_home: bool) -> Device {
+    pub(crate) fn new(
+        manifest: &Manifest,
+        log: WalSet,
+        nodes: Vec<NodeSet>,
+        is_home: bool,
+    ) -> Device {
+        let log = Arc::new(log);
+        let mut host = Host::new(HostConfig {
+            checks_files: false,
+            ..HostConfig::of(manifest, PART_BYTES)
+        });
+        host.log = Some(log.clone());
         Device {
-            log: RwLock::new(Arc::new(log)),
+            log: RwLock::new(log),
+            host: Arc::new(Mutex::new(host)),
             nodes: RwLock::new(nodes),
             is_home,
             io: Mutex::new(()),
@@ -141,6 +150,7 @@ impl Device {
         for nodes in self.nodes.write().iter_mut() {
             nodes.remove(node);
         }
+        self.host.lock().nodes.remove(&node);
     }
 
     /// The log as it is now.
@@ -152,8 +162,10 @@ impl Device {
     pub(crate) fn renew(&self, log: WalSet) -> Result<(), Error> {
         let _io = self.io_unless_stalled()?;
         self.queue.lock().clear();
-        drop(self.take_held());
-        *self.log.write() = Arc::new(log);
+        drop(self.begin_sync(&mut self.host.lock()));
+        let log = Arc::new(log);
+        self.host.lock().log = Some(log.clone());
+        *self.log.write() = log;
         Ok(())
     }
 
@@ -180,20 +192,24 @@ impl Device {
     }
 
     pub(crate) fn has_held(&self) -> bool {
-        !self.held.lock().entries.is_empty()
+        self.held.lock().is_some()
     }
 
     /// What ran out when the held entries were refused.
     pub(crate) fn shortage(&self) -> Shortage {
-        self.held.lock().shortage
+        self.held.lock().unwrap_or_default()
     }
 
-    pub(crate) fn take_held(&self) -> Offered {
-        std::mem::take(&mut self.held.lock())
+    /// Takes what its host has accepted, the held entries first. The caller holds `io`.
+    pub(crate) fn begin_sync(&self, host: &mut Host) -> Option<Group> {
+        *self.held.lock() = None;
+        host.begin_sync()
     }
 
-    pub(crate) fn hold(&self, offered: Offered) {
-        *self.held.lock() = offered;
+    /// Keeps a group that the WAL had no room for.
+    pub(crate) fn hold(&self, group: Group, shortage: Shortage) {
+        self.host.lock().put_back(group);
+        *self.held.lock() = Some(shortage);
     }
 
     /// Gives batches to the device's thread. What is durable elsewhere may be dropped, for gossip brings it; what is not yet
@@ -264,4 +280,13 @@ impl Device {
 /// The log device of a node.
 pub(crate) fn device_of(devices: &[Arc<Device>], node: NodeId) -> Option<&Arc<Device>> {
     devices.iter().find(|device| device.nodes().contains(node))
+}
+
+/// Puts each node that has a device into that device's host.
+pub(crate) fn join_hosts(nodes: &[Arc<Node>], devices: &[Arc<Device>]) {
+    for node in nodes {
+        if let Some(device) = device_of(devices, node.id()) {
+            node.join(&device.host);
+        }
+    }
 }

@@ -12,7 +12,7 @@ use aurora_store::{IDENTITY_FILE, LogError};
 use crate::error::Error;
 use crate::io::dir_lock::DirectoryLock;
 use crate::node::Node;
-use crate::volume::log_device::Device;
+use crate::volume::log_device::{Device, join_hosts};
 use crate::volume::{EmbeddedVolume, Failure};
 
 /// Copies of a group.
@@ -384,6 +384,7 @@ impl EmbeddedVolume {
     /// A node that was made anew takes the place of the one that was lost. From the next round on it is offered what the others are.
     /// The caller holds the manifest, in which the node is, so the volume does not grow meanwhile, and no branch begins.
     pub(crate) fn replace(&self, node: Arc<Node>) {
+        join_hosts(std::slice::from_ref(&node), &self.devices());
         {
             let mut nodes = self.nodes.write();
             let mut next = nodes.to_vec();

@@ -14,6 +14,7 @@
 //! | `wait` | waiting for an LSN to become durable |
 //! | `leader` | who leads a round |
 //! | `write` | one device's part of it |
+//! | `messages` | everything else that the nodes of a device are told |
 //! | `remote` | a round when the nodes are in other processes |
 //! | `failure` | why no more commits become durable |
 
@@ -27,6 +28,7 @@ pub(crate) mod flush;
 mod leader;
 pub(crate) mod log_device;
 pub(crate) mod members;
+pub(crate) mod messages;
 mod outage;
 pub(crate) mod redo_stream;
 pub(crate) mod remote;
@@ -55,7 +57,7 @@ use crate::volume::commit_delay::CommitDelay;
 use crate::volume::commit_outcomes::CommitOutcomes;
 use crate::volume::completions::CompletionQueue;
 use crate::volume::delayed::DelayedBatches;
-use crate::volume::log_device::Device;
+use crate::volume::log_device::{Device, join_hosts};
 use crate::volume::members::first_acks;
 use crate::volume::redo_stream::Stream;
 use crate::volume::remote::{Commits, RemoteNodes};
@@ -155,6 +157,7 @@ impl EmbeddedVolume {
             CompletionQueue::new().map_err(|source| Error::io("eventfd".as_ref(), source))?;
         let since = writer.vdl().max(writer.numbered());
         let out = out_of(&writer);
+        join_hosts(&nodes, &devices);
         Ok(EmbeddedVolume {
             origin: writer.origin(),
             epoch: AtomicU64::new(writer.epoch()),
@@ -349,12 +352,11 @@ impl EmbeddedVolume {
 
     /// The volume grew: the manifest with the new group is written.
     pub(crate) fn add_segment(&self, members: Membership) {
-        let history = self.history();
         let mut writer = self.writer.lock();
         let pg = PgId(writer.pgs() as u32);
         let holders = members.nodes();
         for node in self.nodes().iter().filter(|n| holders.contains(n.id())) {
-            node.add_copy(pg, self.epoch(), &history);
+            node.add_copy(pg);
         }
         writer.add_pg(members);
         let segments = writer.pgs() as u64;

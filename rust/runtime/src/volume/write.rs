@@ -2,19 +2,21 @@
 
 use std::sync::Arc;
 
+use aurora_node::{Caller, Group, Out, Reply, ToInstance, ToNode, referred_to};
 use aurora_page::Lsn;
-use aurora_proto::{Ack, NodeId, Refuse, Volume};
-use aurora_redo::{BlobId, PgBatch};
-use aurora_store::{LogEntry, LogError, Shortage, Ticket};
+use aurora_proto::{Ack, NodeId, Volume};
+use aurora_redo::PgBatch;
+use aurora_store::{LogError, Shortage};
 use smallvec::SmallVec;
 
 use super::{COUNTS, EmbeddedVolume, Failure, GONE};
 use crate::error::Error;
 use crate::io::dir_lock::LOCK_FILE;
-use crate::node::{Node, referenced};
+use crate::node::Node;
 use crate::sync::atomic::Ordering;
 use crate::util::clock::wall_us;
-use crate::volume::log_device::{Device, Offered};
+use crate::volume::log_device::Device;
+use crate::volume::messages::answers;
 
 impl EmbeddedVolume {
     /// Writes batches to one device and acknowledges them: offer, persist, ingest, acknowledge, in this order [8].
@@ -43,32 +45,21 @@ impl EmbeddedVolume {
             },
         };
         let nodes = self.nodes();
-        let mut offered = device.take_held();
-        self.offer(&nodes, device, batches, only, &mut offered);
-        let appended = match device.append(&offered.entries) {
-            Ok(appended) => appended,
-            Err(LogError::Full {
-                path,
-                needed,
-                source,
-            }) => {
-                offered.shortage = Shortage::of(&source);
-                device.hold(offered);
-                return Err(LogError::Full {
-                    path,
-                    needed,
-                    source,
-                });
-            }
+        let Some(group) = self.offer(&nodes, device, batches, only) else {
+            return Ok(());
+        };
+        let outs = match device.append(&group.entries) {
+            Ok(appended) => device.host.lock().finish_sync(group, appended),
             Err(error) => {
-                drop(io);
-                self.device_failed(&nodes, device, &error);
+                if let LogError::Full { source, .. } = &error {
+                    device.hold(group, Shortage::of(source));
+                } else {
+                    drop(io);
+                    self.device_failed(&nodes, device, &error);
+                }
                 return Err(error);
             }
         };
-        for (batch, node, fresh) in &offered.taken {
-            node.ingest(batch, fresh);
-        }
         drop(io);
         if !device.nodes_without_wal().is_empty() {
             self.update_wal_faults(device);
@@ -79,22 +70,34 @@ impl EmbeddedVolume {
         if !complete && !self.is_owner() {
             return Ok(());
         }
-        let alive: SmallVec<[NodeId; 6]> = match complete {
-            true => logged(&nodes, device).map(|node| node.id()).collect(),
+        let alive: SmallVec<[&Node; 6]> = match complete {
+            true => logged(&nodes, device).map(|node| &**node).collect(),
             false => self
                 .still_there(&nodes, device)
-                .map(|node| node.id())
+                .map(|node| &**node)
                 .collect(),
         };
-        let mut acks: SmallVec<[(&Node, Ack); 12]> = SmallVec::new();
-        for token in appended.tokens {
-            if alive.contains(&token.node())
-                && let Some(node) = nodes.iter().find(|node| node.id() == token.node())
-            {
-                acks.extend(node.persisted(token).map(|ack| (&**node, ack)));
-            }
+        self.acknowledge_all(&alive, outs);
+        Ok(())
+    }
+
+    /// Counts the acknowledgements of these nodes among what a host has put out.
+    fn acknowledge_all(&self, nodes: &[&Node], outs: Vec<Out>) {
+        let acks = answers(outs).filter_map(|(id, answer)| match answer {
+            ToInstance::Ack(ack) => Some((*nodes.iter().find(|node| node.id() == id)?, ack)),
+            _ => None,
+        });
+        self.acknowledge(&acks.collect::<SmallVec<[_; 12]>>());
+    }
+
+    /// Writes the states that a node's acknowledgements wait for, and counts those.
+    pub(crate) fn acknowledge_waiting(&self, node: &Node) -> Result<(), Error> {
+        node.write_owed_states()?;
+        let outs = node.with_state(|state| state.take_answers());
+        if !outs.is_empty() && node.is_alive() {
+            self.acknowledge_all(&[node], outs);
+            self.hand_on();
         }
-        self.acknowledge(&acks);
         Ok(())
     }
 
@@ -121,49 +124,59 @@ impl EmbeddedVolume {
         held
     }
 
-    /// Offers batches to the copies on a device, and notes what they took.
+    /// Offers batches to the copies on a device, and returns what must be written for them.
     fn offer(
         &self,
         nodes: &[Arc<Node>],
         device: &Device,
         batches: &[Arc<PgBatch>],
         only: Option<NodeId>,
-        offered: &mut Offered,
-    ) {
+    ) -> Option<Group> {
+        // Before the host is locked, because a look for a blob waits for the disk.
+        let mut offers: SmallVec<[(&Arc<PgBatch>, &Node); 12]> = SmallVec::new();
         for batch in batches {
-            let mut tickets: SmallVec<[Ticket; 6]> = SmallVec::new();
-            let blobs: SmallVec<[BlobId; 2]> = referenced(&batch.records).collect();
+            let blobs = referred_to(&batch.records, &[]);
             let takers = self.takers(nodes, device, only, batch);
-            for node in takers.filter(|node| !node.lacks(batch.pg, &blobs)) {
-                let Some(received) = node.receive(batch) else {
-                    // The group is at other nodes.
-                    continue;
-                };
-                match received {
-                    // A copy that has all of it already waits for the token of the first time.
-                    Ok(accepted) if accepted.is_duplicate() => {}
-                    Ok(accepted) => {
-                        tickets.push(Ticket {
-                            node: node.id(),
-                            pg: batch.pg,
-                            number: accepted.ticket,
-                        });
-                        offered
-                            .taken
-                            .push((batch.clone(), node.clone(), accepted.fresh));
-                    }
-                    // Sent before the volume went over to another branch, to a device that is slow: others have it.
-                    Err(Refuse::StaleEpoch { have, .. }) if have <= self.epoch() => {}
-                    Err(Refuse::StaleEpoch { have, .. }) => self.fenced(have),
-                    Err(refuse) => self.lose(node, &format!("it rejected {}: {refuse}", batch.pg)),
-                }
-            }
-            if !tickets.is_empty() {
-                offered
-                    .entries
-                    .push(LogEntry::batch(batch.clone(), tickets));
+            let takers = takers.filter(|node| !node.lacks(batch.pg, &blobs));
+            offers.extend(takers.map(|node| (batch, &**node)));
+        }
+        let (mut outs, mut at_once) = (Vec::new(), Vec::new());
+        let mut host = device.host.lock();
+        for (batch, node) in offers {
+            // With more than six nodes, the group may be at others.
+            let state = host.nodes.get(&node.id());
+            if state.is_some_and(|it| it.copies.contains_key(&batch.pg)) {
+                let message = ToNode::Batch(batch.clone());
+                host.dispatch(node.id(), Caller::default(), message, &mut outs);
+                at_once.extend(outs.pop().map(|out| (node, batch.pg, out)));
             }
         }
+        let group = device.begin_sync(&mut host);
+        drop(host);
+        for (node, pg, out) in at_once {
+            match out {
+                // A copy that has all of the batch has acknowledged it, or will.
+                Out::Reply(Reply {
+                    message: ToInstance::Ack(_),
+                    ..
+                }) => {}
+                // Sent before the volume went over to another branch, to a device that is slow: others have it.
+                Out::Reply(Reply {
+                    message: ToInstance::Stale { epoch },
+                    ..
+                }) => {
+                    if epoch > self.epoch() {
+                        self.fenced(epoch);
+                    }
+                }
+                Out::Violation(why) => self.lose(node, &why),
+                _ => self.lose(
+                    node,
+                    &format!("it rejected {pg}: it lacks the writer's epoch"),
+                ),
+            }
+        }
+        group
     }
 
     /// The nodes of a device that a batch reaches now.
@@ -269,10 +282,7 @@ impl EmbeddedVolume {
 
     /// What a node may have missed of what is on its way to a quorum. What is there, it gets from its peers.
     pub(crate) fn missed(&self, node: &Node) -> Vec<Arc<PgBatch>> {
-        let scls = node.with_copies(|copies| {
-            let scl = |copy: &aurora_proto::Copy| (copy.state().pg, copy.scl());
-            copies.iter().map(scl).collect::<Vec<_>>()
-        });
+        let scls = node.scls();
         let writer = self.writer.lock();
         let missed = scls.into_iter().map(|(pg, scl)| writer.resend(pg, scl));
         missed.flatten().collect()

@@ -109,7 +109,8 @@ impl LogEntry {
         }
     }
 
-    fn tickets(&self) -> &[Ticket] {
+    /// Its tickets, in the order in which their tokens come back.
+    pub fn tickets(&self) -> &[Ticket] {
         match self {
             LogEntry::Batch { tickets, .. }
             | LogEntry::Fence { tickets, .. }

@@ -257,8 +257,8 @@ impl<'a> Volume<'a> {
                 match out {
                     Out::Reply(reply) => answers.push((reply.node, reply.message)),
                     Out::Peer { to, message, .. } => queue.push((to, message)),
-                    Out::Violation(what) | Out::Failed(what) => return Err(what),
                     Out::Note(_) => {}
+                    other => return Err(format!("{other:?}")),
                 }
             }
         }

@@ -30,10 +30,6 @@ mod io {
     pub(crate) mod unlink_watch;
     pub(crate) use crate::stand_ins::dir_lock;
 }
-#[path = "../../../../runtime/src/meta"]
-mod meta {
-    pub(crate) mod placement;
-}
 #[path = "../../../../runtime/src/telemetry"]
 mod telemetry {
     pub(crate) mod metrics;

@@ -10,7 +10,7 @@ use aurora_shuttle::harness::Scenario;
 use aurora_shuttle::sync::one_in;
 use aurora_store::{LogDevice, MemDisk, NodeConfig, NodeStore, StoreError};
 
-use crate::node::copy_replay::restore_copies;
+use crate::node::Node;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Condvar, Mutex, thread};
 use crate::util::worker::{Rounds, Work};
@@ -78,7 +78,7 @@ impl Site {
     /// The power fails now: whoever opens next finds every node with all that it has acknowledged.
     fn survives(&self) {
         let nodes = self.volume.nodes();
-        let acked = |node: &Arc<crate::node::Node>| node.scl(PgId(0)).expect("a copy");
+        let acked = |node: &Arc<Node>| node.scl(PgId(0)).expect("a copy");
         let acked: Vec<Lsn> = nodes.iter().map(acked).collect();
         // Of what was not synced some is there and some is not.
         let seed = (0..8).fold(0, |seed, _| seed * 2 + u64::from(one_in(2)));
@@ -90,15 +90,20 @@ impl Site {
         for (node, acked) in nodes.iter().zip(acked) {
             let store =
                 NodeStore::open(left.clone(), &node.dir, manifest.cluster, node.id(), config);
-            let store = store.expect("a node");
-            let copies = restore_copies(&manifest, &store, &replay.entries);
-            let scl = copies.expect("copies")[0].scl();
+            let found = Node::new(
+                node.info.clone(),
+                node.dir.clone(),
+                1,
+                store.expect("a node"),
+            );
+            found.restore(&manifest, &replay.entries).expect("copies");
+            let scl = found.scl(PgId(0)).expect("a copy");
             assert!(
                 scl >= acked,
                 "{} has acknowledged {acked}, and has {scl}",
                 node.id()
             );
-            let records = store
+            let records = (found.store)
                 .records(PgId(0), Lsn::NONE, acked, u64::MAX)
                 .expect("records");
             assert_eq!(records.len() as u64, acked.0, "{} up to {acked}", node.id());

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use aurora_page::{Geometry, Lsn, ObjectId, PageId, VolumeId};
 use aurora_proto::{
-    ClusterId, Copy, Manifest, NewCluster, NodeId, NodeInfo, NodeSet, Volume, Writer, WriterStart,
+    ClusterId, Manifest, NewCluster, NodeId, NodeInfo, NodeSet, Volume, Writer, WriterStart,
 };
-use aurora_redo::{Mtr, Op, PgId, Prev};
+use aurora_redo::{Mtr, Op, Prev};
 use aurora_store::{
     Disk, LogConfig, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalLayout, WalPlace, WalSet,
     one_by_one,
@@ -70,9 +70,9 @@ fn node(disk: &Arc<dyn Disk>, manifest: &Manifest, info: &NodeInfo) -> Arc<Node>
     };
     let config = NodeConfig::new(PAGE_BYTES, SEGMENT_PAGES);
     let store = NodeStore::create(disk.clone(), &dir, identity, config).expect("a store");
-    let history = Arc::new(manifest.history.clone());
-    let copies = vec![Copy::new(PgId(0), info.id, manifest.epoch, history)];
-    Arc::new(Node::new(info.clone(), dir, info.device, store, copies))
+    let node = Node::new(info.clone(), dir, info.device, store);
+    node.with_state(|state| state.begin(manifest, Vec::new()));
+    Arc::new(node)
 }
 
 /// Seeds the checksums of a log.
@@ -106,7 +106,7 @@ pub(crate) fn volume_on(disk: Arc<dyn Disk>, devices: u16) -> Arc<EmbeddedVolume
             submit: one_by_one,
         };
         let log = WalSet::create(layout).expect("a log");
-        Arc::new(Device::new(log, vec![own], devices == 1))
+        Arc::new(Device::new(&manifest, log, vec![own], devices == 1))
     };
     let volume = EmbeddedVolume::new(
         Writer::new(WriterStart::of_new(&manifest, 1 << 20)),

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use aurora_control::backup::{self as decide, BaseFacts};
 use aurora_node::Node;
-use aurora_node::Out;
 use aurora_page::{Lsn, crc32c};
 use aurora_proto::{Manifest, NodeId};
 use aurora_redo::{BlobId, PgId};
@@ -123,7 +122,7 @@ impl World {
         if !self.config.has(InjectedBug::SealedWithoutFlush)
             && let Err(error) = self.machines[home].flush()
         {
-            self.route(home, None, vec![Out::Failed(error)]);
+            self.on_disk_failure(home, error);
             return Answer::None;
         }
         let clock_us = self.clock_us();

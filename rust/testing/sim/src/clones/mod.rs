@@ -12,7 +12,6 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_node::Out;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId};
 use aurora_redo::History;
@@ -229,7 +228,7 @@ impl World {
     /// A disk that refuses stops its machine, as it does for everybody. Damage of the source is found and mended there.
     fn on_clone_error(&mut self, machine: usize, error: &StoreError) {
         if !matches!(error, StoreError::Corrupt { .. }) {
-            self.route(machine, None, vec![Out::Failed(error.to_string())]);
+            self.on_disk_failure(machine, error);
         }
     }
 

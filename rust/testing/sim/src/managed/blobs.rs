@@ -1,6 +1,6 @@
 //! Blobs go before the chunk of a repair that refers to them, from the same source, as in `runtime::hydrate`.
 
-use aurora_node::{Out, ToNode, referred_to};
+use aurora_node::{Out, ToNode};
 use aurora_page::injected_bug::Bug;
 use aurora_proto::NodeId;
 use aurora_redo::PgId;
@@ -19,16 +19,11 @@ impl World {
         (pg, from, to): (PgId, NodeId, NodeId),
         writer: InstanceId,
     ) -> u64 {
-        let blobs = match chunk {
-            _ if self.config.has(InjectedBug::In(Bug::GossipWithoutBlob)) => return 0,
-            ToNode::Answer(_, answer) => referred_to(&answer.batch.records, &[]),
-            ToNode::Hydrate { answer, pages, .. } => {
-                referred_to(&answer.batch.records, &pages.exports)
-            }
-            _ => return 0,
-        };
+        if self.config.has(InjectedBug::In(Bug::GossipWithoutBlob)) {
+            return 0;
+        }
         let (mut bytes, writer) = (0, self.caller(writer));
-        for blob in blobs {
+        for blob in chunk.blobs() {
             if self.store_of(to).is_none_or(|store| store.has_blob(blob)) {
                 continue;
             }

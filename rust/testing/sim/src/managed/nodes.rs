@@ -5,7 +5,6 @@ use aurora_control::nodes::{with_node, without_node};
 use aurora_control::placement::has_spare;
 use aurora_control::{Geometry, geometry};
 use aurora_coordinator::Change;
-use aurora_node::Out;
 use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo, NodeSet};
 
 use super::{NARROW_LOOKS, Occurrence};
@@ -29,7 +28,7 @@ impl World {
         self.incarnations.insert(id, incarnation);
         self.machines[home].disk.disarm();
         if let Err(error) = self.machines[home].create_node(id, incarnation, Some(&latest)) {
-            return self.route(home, None, vec![Out::Failed(error)]);
+            return self.on_disk_failure(home, error);
         }
         let info = NodeInfo {
             incarnation,

@@ -3,7 +3,6 @@
 use aurora_control::liveness::Absences;
 use aurora_control::{Seen, renewals};
 use aurora_coordinator::{Rebuilder, rebuild};
-use aurora_node::Out;
 use aurora_proto::{Ack, Manifest, NodeId, NodeInfo, NodeSet};
 
 use super::{Occurrence, RENEW_LOOKS};
@@ -116,7 +115,7 @@ impl Rebuilder for Rebuilt<'_> {
         let home = world.home[&info.id];
         let created =
             world.machines[home].create_node(info.id, info.incarnation, Some(&self.manifest));
-        created.map_err(|error| world.route(home, None, vec![Out::Failed(error)]))?;
+        created.map_err(|error| world.on_disk_failure(home, error))?;
         Ok(info.clone())
     }
 

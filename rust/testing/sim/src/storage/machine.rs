@@ -95,6 +95,7 @@ impl Machine {
                 part_bytes: config.part_bytes(),
                 export_bytes: config.part_bytes().min(16 << 10),
                 blobs_at_once: 2,
+                checks_files: true,
             }),
             ids,
             up: true,
@@ -175,7 +176,7 @@ impl Machine {
         let store = NodeStore::create(self.arc(), &dir, identity, self.node_config())
             .map_err(|e| e.to_string())?;
         self.forget(id);
-        let mut node = Node::new(id, Some(store));
+        let mut node = Node::new(id, Some(store.into()));
         if let Some(manifest) = anew_for {
             node.begin_empty(manifest).map_err(|e| e.to_string())?;
         }
@@ -265,7 +266,7 @@ impl Machine {
             let store = store
                 .map_err(|e| notes.push(format!("{id} is lost: {e}")))
                 .ok();
-            self.nodes.insert(id, Node::new(id, store));
+            self.nodes.insert(id, Node::new(id, store.map(Arc::new)));
         }
         let Some(entries) = self.open_wals(&mut notes)? else {
             notes.push("the log is lost".to_owned());
@@ -327,6 +328,7 @@ impl Machine {
         if self.has_pending_reference() {
             return Ok(());
         }
+        self.host.kept.clone_from(&roots.histories);
         let tails = self.tails;
         let full = |node: &&Node| node.alive() && !tails.contains(node.id);
         for node in self.nodes.values().filter(full) {

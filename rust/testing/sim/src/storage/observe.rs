@@ -46,15 +46,15 @@ impl Machine {
             .lie(self.config.has(InjectedBug::AcknowledgeBeforeSync));
         let appended = group.append();
         self.disk.lie(false);
-        let outs = self.host.finish_sync(group, appended);
-        let has_failed = matches!(outs[..], [Out::Failed(_)]);
-        if !has_failed
-            && self.unflushed_bytes() >= self.config.flush_bytes
-            && let Err(error) = self.flush()
-        {
-            return vec![Out::Failed(error)];
-        }
-        self.observe(outs)
+        let finish = || {
+            let mut outs = self.host.finish_sync(group, appended?);
+            outs.extend(self.host.write_owed_states()?);
+            if self.unflushed_bytes() >= self.config.flush_bytes {
+                self.host.flush()?;
+            }
+            Ok(self.observe(outs))
+        };
+        finish().unwrap_or_else(|error| vec![Out::Failed(error)])
     }
 
     fn observe(&mut self, mut outs: Vec<Out>) -> Vec<Out> {

@@ -70,6 +70,7 @@ fn kind(event: &Event) -> &'static str {
             ToNode::Install { .. } => "an install",
             ToNode::PutBlob { .. } => "a blob",
             ToNode::WantBlob { .. } => "an ask for a blob",
+            ToNode::WantPages { .. } | ToNode::Patch { .. } => "a step of a repair",
             ToNode::Read { .. } => "a read",
             ToNode::Scan { .. } => "a scan",
             ToNode::FindCommit { .. } => "a search for a commit",
@@ -160,8 +161,8 @@ mod tests {
                     complete_to: Lsn(9),
                 },
                 pages: aurora_node::Pages {
-                    resume: None,
                     exports: Arc::new(vec![export.clone(), export]),
+                    ..Default::default()
                 },
             },
         };

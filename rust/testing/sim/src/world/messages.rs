@@ -133,6 +133,8 @@ pub(crate) fn name(message: &ToNode) -> String {
             format!("blob {} of {} e{epoch}", blob.id, blob.pg)
         }
         ToNode::WantBlob { asker, blob, .. } => format!("{asker} wants blob {blob}"),
+        ToNode::WantPages { asker, request } => format!("{asker} wants {request:?}"),
+        ToNode::Patch { request, .. } => format!("patch {request:?}"),
         ToNode::Read { page, point, .. } => format!("read page {page} at {}", point.at),
         ToNode::Scan { pages, point, .. } => format!("scan pages {pages:?} at {}", point.at),
         ToNode::FindCommit { query, .. } => format!("find {query:?}"),

@@ -83,7 +83,7 @@ impl World {
                     self.note(format_args!("{} cannot be made anew: {error}", info.id));
                     // As when a sync fails: what the log takes is not known any more before the machine starts again.
                     if let Some(error) = poisoned {
-                        self.route(self.home[&info.id], None, vec![Out::Failed(error)]);
+                        self.on_disk_failure(self.home[&info.id], error);
                         return None;
                     }
                     continue;
@@ -243,7 +243,7 @@ impl World {
             self.disk_takes(machine, before);
             self.note(format_args!("m{machine} tends its layers"));
             if let Err(error) = done {
-                self.route(machine, None, vec![Out::Failed(error)]);
+                self.on_disk_failure(machine, error);
                 return;
             }
             if let Some(what) = self.machines[machine].image_above(self.durable) {

@@ -1,5 +1,7 @@
 //! Delivers messages and routes their replies.
 
+use std::fmt::Display;
+
 use aurora_coordinator::Send;
 use aurora_node::{Caller, Out, Reply, ToInstance, ToNode};
 use aurora_proto::NodeId;
@@ -116,13 +118,20 @@ impl World {
                     self.send_late(from, (to, message), late_us);
                 }
                 Out::Violation(what) => self.fail(what),
-                Out::Note(what) => self.note(format_args!("{what}")),
-                Out::Failed(what) => {
-                    self.note(format_args!("m{machine} fails: {what}"));
-                    return self.crash(machine);
+                Out::Note(what) | Out::Refused(what) => self.note(format_args!("{what}")),
+                Out::Unreadable(error) => {
+                    self.note(format_args!("m{machine} cannot read: {error}"))
                 }
+                Out::Again(message) => self.fail(format!("a host left {} undone", name(&message))),
+                Out::Failed(error) => return self.on_disk_failure(machine, error),
             }
         }
+    }
+
+    /// A machine whose disk has refused a write starts again.
+    pub(crate) fn on_disk_failure(&mut self, machine: usize, error: impl Display) {
+        self.note(format_args!("m{machine} fails: {error}"));
+        self.crash(machine);
     }
 
     /// Sends on behalf of an instance.

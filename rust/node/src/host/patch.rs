@@ -1,0 +1,91 @@
+//! Replaces a corrupt part of a layer with the pages of a peer.
+//!
+//! ```text
+//!   Host::next_patch ──> WantPages ──> Patch ──> Host::next_patch ... ──> NodeStore::repair
+//! ```
+//! The driver chooses the peer of each request. That peer must have had as much of abandoned timelines, or the manifest must
+//! say first that this node has lost them (`Manifest::had_as_much`).
+
+use std::sync::Arc;
+
+use aurora_page::PageId;
+use aurora_proto::NodeId;
+use aurora_store::Damage;
+
+use crate::host::{At, Host, Task};
+use crate::message::{Out, PageRequest, Pages, ToNode};
+use crate::node::Patching;
+
+impl Host {
+    /// What the repair of a part needs next: the same request until it is answered, and `None` once all pages are here.
+    /// A node repairs one part at a time.
+    pub fn next_patch(&mut self, id: NodeId, damage: &Damage) -> Option<PageRequest> {
+        let node = self.nodes.get_mut(&id)?;
+        let epoch = node.promised;
+        let begun = node.patching.take();
+        let mut patching = (begun.filter(|it| it.damage == *damage && it.epoch == epoch))
+            .unwrap_or_else(|| Patching {
+                damage: damage.clone(),
+                epoch,
+                next: Some(*damage.pages.start()),
+                request: None,
+            });
+        let (next, last) = (patching.next?, *damage.pages.end());
+        // The pages of groups that have no copy here are garbage.
+        let group = node.store.as_ref()?.group_of(next);
+        let (pg, copy) = node.copies.range(group..).next()?;
+        let (first_of_group, last_of_group) = self.config.pages_of(*pg);
+        let pages = (next.max(first_of_group), last.min(last_of_group));
+        if pages.0 > pages.1 {
+            return None;
+        }
+        // The corrupt part may belong to a transfer that has not ended.
+        let filling = node.filling.get(pg).filter(|it| it.epoch == epoch);
+        let need = (filling.iter().map(|it| it.gap.upto)).fold(copy.highest_on_disk(), Ord::max);
+        // A peer would never catch up with a need that grows with every commit.
+        let request = patching.request.filter(|it| it.pages == pages);
+        let request = *patching.request.insert(request.unwrap_or(PageRequest {
+            pg: *pg,
+            epoch,
+            need,
+            pages,
+        }));
+        node.patching = Some(patching);
+        Some(request)
+    }
+
+    pub(super) fn give_pages(&self, at: At, asker: NodeId, request: PageRequest) -> Option<Task> {
+        let copy = self.copy_of(at.0, request.pg, request.epoch)?;
+        if !copy.is_open() || copy.scl() < request.need || self.tails.contains(at.0) {
+            return None;
+        }
+        self.reading_for((at, asker), copy, move |source| {
+            let (first, last) = request.pages;
+            let pages = Pages {
+                exports: Arc::new(vec![source.export(first, last)?]),
+                ..Pages::default()
+            };
+            Ok(Some(ToNode::Patch { request, pages }))
+        })
+    }
+
+    pub(super) fn on_patch(
+        &mut self,
+        (id, from): At,
+        request: PageRequest,
+        pages: Pages,
+        outs: &mut Vec<Out>,
+    ) -> Option<Task> {
+        let patching = self.nodes.get_mut(&id)?.patching.as_mut();
+        let patching = patching.filter(|it| it.request == Some(request))?;
+        if pages.is_stored {
+            let next_group = || request.pages.1.0.checked_add(1).map(PageId);
+            (patching.next, patching.request) = (pages.next().or_else(next_group), None);
+            return None;
+        }
+        if !self.has_blobs((id, from), None, (request.pg, &[], &pages.exports), outs) {
+            return None;
+        }
+        self.importing(id, pages, move |pages| ToNode::Patch { request, pages })
+    }
+}

@@ -1,0 +1,128 @@
+//! Carries the messages of a transfer between the nodes of this process. They are passed as they are, without encoding.
+
+use std::sync::Arc;
+
+use aurora_node::{Out, ToNode};
+use aurora_proto::{Manifest, NodeId, NodeSet};
+use aurora_redo::BlobId;
+use aurora_store::StoreError;
+
+use crate::error::Error;
+use crate::io::parallel::parallel_map;
+use crate::node::Node;
+use crate::storage::blob_transfer::{Uncopied, copy_blob};
+use crate::volume::log_device::{Device, device_of};
+
+/// The nodes and devices of a volume under one epoch.
+pub(crate) struct Exchange {
+    pub(crate) nodes: Arc<[Arc<Node>]>,
+    devices: Arc<[Arc<Device>]>,
+    pub(crate) epoch: u64,
+    pub(crate) tails: NodeSet,
+    pub(crate) segment_pages: u64,
+}
+
+impl Exchange {
+    /// Tells the hosts which nodes are log-only, and which timelines are kept.
+    pub(crate) fn new(
+        manifest: &Manifest,
+        nodes: Arc<[Arc<Node>]>,
+        devices: Arc<[Arc<Device>]>,
+    ) -> Exchange {
+        for device in devices.iter() {
+            device.host.lock().configure(manifest);
+        }
+        Exchange {
+            nodes,
+            devices,
+            epoch: manifest.epoch,
+            tails: manifest.tails(),
+            segment_pages: manifest.segment_pages,
+        }
+    }
+
+    /// A node that answers, and its device.
+    pub(crate) fn reach(&self, id: NodeId) -> Result<(&Node, &Device), Error> {
+        let node = self.nodes.iter().find(|it| it.id() == id && it.answers());
+        match node.zip(device_of(&self.devices, id)) {
+            Some((node, device)) => Ok((node, device)),
+            None => Err(Error::corrupt(format!(
+                "cannot copy data to or from {id}: the node or its WAL is missing"
+            ))),
+        }
+    }
+
+    /// See [`Device::request`].
+    pub(crate) fn deliver(
+        &self,
+        to: NodeId,
+        message: ToNode,
+        on_stored: &dyn Fn(&ToNode) -> Result<(), Error>,
+    ) -> Result<Vec<Out>, Error> {
+        let (node, device) = self.reach(to)?;
+        let outs = device.request(node, message, on_stored)?;
+        node.write_owed_states()?;
+        // A node whose directory is gone is a lost copy, whatever was written.
+        match node.is_alive() {
+            true => Ok(outs),
+            false => Err(Error::corrupt(format!("{to} is gone"))),
+        }
+    }
+
+    /// The data that a node sends for a request. `None` if it does not have all of it.
+    pub(crate) fn fetch(&self, from: NodeId, request: ToNode) -> Result<Option<ToNode>, Error> {
+        let (node, device) = self.reach(from)?;
+        let mut outs = device.request(node, request, &|_| Ok(()))?;
+        Ok(take_for_peer(&mut outs))
+    }
+
+    /// The blobs that a message refers to and a node lacks. No SCL passes a reference without its blob.
+    pub(crate) fn missing_blobs(&self, to: NodeId, message: &ToNode) -> Result<Vec<BlobId>, Error> {
+        let store = &self.reach(to)?.0.store;
+        let blobs = message.blobs().into_iter();
+        Ok(blobs.filter(|blob| !store.has_blob(*blob)).collect())
+    }
+
+    /// Copies blobs, unless the receiver has them and they are sound. Returns their bytes.
+    pub(crate) fn copy_blobs(
+        &self,
+        (from, to): (NodeId, NodeId),
+        blobs: &[BlobId],
+    ) -> Result<u64, Error> {
+        let (from, to) = (self.reach(from)?.0, self.reach(to)?.0);
+        let copy = |blob: &BlobId| copy_blob(&from.store, &to.store, *blob, self.epoch);
+        let copied: Result<u64, Uncopied> = blobs.iter().map(copy).sum();
+        Ok(copied.map_err(Uncopied::into_error)?)
+    }
+
+    /// The same at once, each from another peer. It leaves out a blob that its peer cannot read.
+    pub(crate) fn gather_blobs(&self, to: NodeId, blobs: &[BlobId]) -> Result<u64, Error> {
+        let from = |(turn, blob): (usize, &BlobId)| {
+            let mut peers = self.peers_with(to, *blob).into_iter().cycle();
+            Some((peers.nth(turn)?, *blob))
+        };
+        let asked: Vec<(&Node, BlobId)> = blobs.iter().enumerate().filter_map(from).collect();
+        let to = self.reach(to)?.0;
+        let copied = parallel_map("aurora-copy", &asked, |(peer, blob)| {
+            match copy_blob(&peer.store, &to.store, *blob, self.epoch) {
+                Err(Uncopied::Giver(_)) => Ok(0),
+                copied => copied.map_err(Uncopied::into_error),
+            }
+        });
+        Ok(copied.into_iter().sum::<Result<u64, StoreError>>()?)
+    }
+
+    /// The other nodes that answer and have a blob.
+    pub(crate) fn peers_with(&self, of: NodeId, blob: BlobId) -> Vec<&Node> {
+        let has = |node: &&Node| node.id() != of && node.answers() && node.store.has_blob(blob);
+        self.nodes.iter().map(|node| &**node).filter(has).collect()
+    }
+}
+
+/// Removes the message that a node has put out for its peer.
+pub(crate) fn take_for_peer(outs: &mut Vec<Out>) -> Option<ToNode> {
+    match outs.pop_if(|out| matches!(out, Out::Peer { .. })) {
+        Some(Out::Peer { message, .. }) => Some(message),
+        _ => None,
+    }
+}

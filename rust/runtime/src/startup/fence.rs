@@ -1,0 +1,201 @@
+//! Drives the [`Opener`] with the nodes of this process. They answer at once or never, so it needs no clock.
+
+use std::sync::Arc;
+
+use aurora_coordinator::{Opener, Send};
+use aurora_node::{ToInstance, ToNode};
+use aurora_page::Lsn;
+use aurora_proto::{Job, Manifest, NodeId, NodeSet, Plan, Refuse};
+use aurora_store::{LogEntry, StoreError};
+
+use crate::error::Error;
+use crate::node::Node;
+use crate::repair::exchange::{Exchange, take_for_peer};
+use crate::volume::log_device::Device;
+use crate::volume::messages::answers;
+
+/// Each round of a job goes to another source, and a group has no more than so many.
+const SOURCES_MAX: usize = 6;
+
+/// The nodes and devices of a recovery.
+pub(super) struct Recovering<'a> {
+    pub(super) nodes: &'a [Arc<Node>],
+    pub(super) devices: &'a [Arc<Device>],
+    /// What has kept a node from taking part.
+    pub(super) failed: Option<Error>,
+}
+
+impl Recovering<'_> {
+    /// Fences every copy. The WALs first learn which nodes are `rebuilt`, so that no record of a lost node counts for its
+    /// successor. The answers of nodes without a sound WAL do not count.
+    pub(super) fn fence(&mut self, opener: &mut Opener, rebuilt: NodeSet) -> Result<(), Error> {
+        let mut sends = Vec::new();
+        opener.tick(0, &mut sends).map_err(Error::corrupt)?;
+        let begin = |node: &Arc<Node>| LogEntry::NewIncarnation {
+            node: node.id(),
+            incarnation: node.info.incarnation,
+        };
+        let rebuilt = self.nodes.iter().filter(|it| rebuilt.contains(it.id()));
+        let answers = self.tell_all(&Vec::from_iter(rebuilt.map(begin)), sends)?;
+        let faulty = self.devices.iter().map(|device| device.nodes_without_wal());
+        let faulty = faulty.fold(NodeSet::EMPTY, NodeSet::union);
+        for node in self.nodes {
+            node.set_wal_faulty(faulty.contains(node.id()));
+        }
+        for (node, answer) in answers {
+            match answer {
+                ToInstance::Inventory {
+                    inventory,
+                    released,
+                } if !faulty.contains(node) => {
+                    opener
+                        .on_inventory(inventory, released)
+                        .map_err(Error::corrupt)?;
+                }
+                answer => check_epoch(node, &answer, opener.epoch())?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Every node takes the epoch with its History, and logs it, before it takes anything of the epoch.
+    pub(super) fn install(&mut self, opened: &Manifest) -> Result<(), Error> {
+        let history = Arc::new(opened.history.clone());
+        let install = |node: &Arc<Node>| {
+            let install = ToNode::Install {
+                epoch: opened.epoch,
+                history: history.clone(),
+                incarnation: node.info.incarnation,
+                // The fence has told it.
+                recalled: Lsn::NONE,
+                pgs: node.groups(),
+            };
+            (node.id(), install)
+        };
+        let answers = self.tell_all(&[], self.nodes.iter().map(install).collect())?;
+        (answers.iter()).try_for_each(|(node, answer)| check_epoch(*node, answer, opened.epoch))
+    }
+
+    /// Gives each device its entries and then its messages, and returns the answers. A device that fails is lost with its
+    /// nodes, as long as there are others.
+    fn tell_all(
+        &mut self,
+        entries: &[LogEntry],
+        mut sends: Vec<Send>,
+    ) -> Result<Vec<(NodeId, ToInstance)>, Error> {
+        let mut all = Vec::new();
+        for device in self.devices {
+            let ids = device.nodes();
+            let entries = entries.iter().filter(|it| it.nodes().is_subset(ids));
+            let sends = sends.extract_if(.., |(node, _)| ids.contains(*node));
+            match self.tell(device, &Vec::from_iter(entries.cloned()), sends) {
+                Ok(answers) => all.extend(answers),
+                Err(error) if self.devices.len() == 1 => return Err(error),
+                Err(error) => {
+                    let here = self.nodes.iter().filter(|node| ids.contains(node.id()));
+                    here.for_each(|node| node.silence(&error.to_string()));
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    fn tell(
+        &mut self,
+        device: &Device,
+        entries: &[LogEntry],
+        sends: impl Iterator<Item = Send>,
+    ) -> Result<Vec<(NodeId, ToInstance)>, Error> {
+        let begun = (!entries.is_empty()).then(|| device.append(entries));
+        // Also after a failure, so that the copies in memory drop what the epoch cuts off.
+        let outs = device.handle(Some(device.io.lock()), sends);
+        let mut outs = begun.transpose().map_err(Error::from).and(outs)?;
+        let here = |node: &&Arc<Node>| device.nodes().contains(node.id()) && !node.is_lost();
+        for node in self.nodes.iter().filter(here) {
+            match node.write_owed_states() {
+                Ok(()) => outs.extend(node.with_state(|state| state.take_answers())),
+                // Nothing is wrong with the node, and a successor would need room too.
+                Err(error @ StoreError::Full { .. }) => return Err(error.into()),
+                // It would forget its SCL in a crash. So it does not answer, and is rebuilt like any other lost node.
+                Err(error) => {
+                    node.lose(&error.to_string());
+                    self.failed = Some(error.into());
+                }
+            }
+        }
+        let is_there = |id| self.nodes.iter().any(|it| it.id() == id && !it.is_lost());
+        Ok(answers(outs).filter(|(id, _)| is_there(*id)).collect())
+    }
+}
+
+/// Does the jobs of a plan until the volume may open. The others go on beside the writer.
+pub(super) fn replicate(opener: &mut Opener, exchange: &Exchange) -> Result<(), Error> {
+    let is_ready = |opener: &Opener| opener.plan().is_some_and(Plan::ready);
+    let (mut fruitless, mut failed) = (0, None);
+    while !is_ready(opener) {
+        if fruitless == SOURCES_MAX {
+            let why = "no node can give the others the records that they lack; restore a backup";
+            return Err(failed.unwrap_or_else(|| Error::corrupt(why)));
+        }
+        fruitless += 1;
+        let mut sends = Vec::new();
+        opener.tick(0, &mut sends).map_err(Error::corrupt)?;
+        for (_, message) in sends {
+            let (ToNode::Give { job, .. } | ToNode::Replicate { job, .. }) = message else {
+                continue;
+            };
+            let scl = || exchange.reach(job.to).ok()?.0.scl(job.pg);
+            let before = scl();
+            if let Err(error) = carry(opener, exchange, &job, message) {
+                // A log-only copy waits for the full ones, so their error is the reason.
+                if failed.is_none() || !exchange.tails.contains(job.to) {
+                    failed = Some(error);
+                }
+                continue;
+            }
+            if scl() > before {
+                fruitless = 0;
+            }
+            // The cheap jobs come first, and the rest of one is cheaper than the next.
+            if is_ready(opener) || scl() > before && scl() < Some(job.upto) {
+                break;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Passes the messages of a job between its two nodes, until the target asks for no more.
+fn carry(opener: &mut Opener, exchange: &Exchange, job: &Job, first: ToNode) -> Result<(), Error> {
+    let mut next = Some(first);
+    while let Some(message) = next {
+        if let ToNode::Give { .. } = message {
+            next = exchange.fetch(job.from, message)?;
+            continue;
+        }
+        let missing = exchange.missing_blobs(job.to, &message)?;
+        if !missing.is_empty() {
+            exchange.copy_blobs((job.from, job.to), &missing)?;
+        }
+        let mut outs = exchange.deliver(job.to, message, &|_| Ok(()))?;
+        next = take_for_peer(&mut outs);
+        outs.extend((exchange.reach(job.to)?.0).with_state(|state| state.take_answers()));
+        for (_, answer) in answers(outs) {
+            if let ToInstance::Ack(ack) = answer {
+                opener.on_ack(&ack);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// A node that has promised a later epoch than the manifest's proves that the manifest is out of date.
+fn check_epoch(node: NodeId, answer: &ToInstance, got: u64) -> Result<(), Error> {
+    match *answer {
+        ToInstance::Stale { epoch: have } => {
+            let refuse = Refuse::StaleEpoch { have, got };
+            Err(Error::corrupt(format!("{node}: {refuse}")))
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,101 @@
+//! Gives messages other than commits to the nodes of a device, and waits for what they put out.
+
+use aurora_node::{Caller, Out, ToInstance, ToNode};
+use aurora_proto::NodeId;
+
+use crate::error::Error;
+use crate::node::Node;
+use crate::sync::MutexGuard;
+use crate::volume::log_device::Device;
+
+impl Device {
+    /// Has a node handle a message. `on_stored` sees the message once its pages are stored, and before they count.
+    ///
+    /// # Errors
+    /// Why the node could not do it. A message that it ignores is no error.
+    pub(crate) fn request(
+        &self,
+        node: &Node,
+        message: ToNode,
+        on_stored: &dyn Fn(&ToNode) -> Result<(), Error>,
+    ) -> Result<Vec<Out>, Error> {
+        let io = may_log(&message).then(|| self.io_for(node)).transpose()?;
+        let mut outs = self.handle(io, [(node.id(), message)])?;
+        if let Some(message) = Out::take_again(&mut outs) {
+            on_stored(&message)?;
+            return self.request(node, message, on_stored);
+        }
+        let check = |out| match out {
+            Out::Failed(error) => Err(Error::from(error)),
+            Out::Unreadable(error) => Err(error.into()),
+            Out::Refused(why) | Out::Violation(why) => Err(Error::corrupt(why)),
+            out => Ok(out),
+        };
+        outs.into_iter().map(check).collect()
+    }
+
+    /// Has its nodes handle messages. With `io`, what they accept is written to the WAL in one append.
+    ///
+    /// # Errors
+    /// What the WAL has answered. The copies then forget the records that they had accepted.
+    pub(crate) fn handle(
+        &self,
+        io: Option<MutexGuard<'_, ()>>,
+        messages: impl IntoIterator<Item = (NodeId, ToNode)>,
+    ) -> Result<Vec<Out>, Error> {
+        let (mut outs, mut tasks) = (Vec::new(), Vec::new());
+        let mut host = self.host.lock();
+        for (id, message) in messages {
+            tasks.extend(host.dispatch(id, Caller::default(), message, &mut outs));
+        }
+        let group = io.as_ref().and_then(|_| self.begin_sync(&mut host));
+        drop(host);
+        if let Some(group) = group.filter(|group| !group.entries.is_empty()) {
+            match self.append(&group.entries) {
+                Ok(appended) => outs.extend(self.host.lock().finish_sync(group, appended)),
+                Err(error) => {
+                    self.host.lock().withdraw(group);
+                    return Err(error.into());
+                }
+            }
+        }
+        drop(io);
+        outs.extend(tasks.into_iter().flat_map(|task| task()));
+        Ok(outs)
+    }
+
+    /// The right to write to the WAL for a node. What it had no room for must go first, or a copy that waits for those
+    /// records could be told that it has everything.
+    fn io_for(&self, node: &Node) -> Result<MutexGuard<'_, ()>, Error> {
+        let io = self.io_unless_stalled()?;
+        // The disk may have been given up during the wait. It would refuse the write, and that would fail the WAL.
+        if node.gate.is_hung() {
+            return Err(Error::io(&node.dir, std::io::ErrorKind::TimedOut.into()));
+        }
+        if self.has_held() {
+            return Err(Error::DiskFull {
+                path: node.dir.clone(),
+                shortage: self.shortage(),
+            });
+        }
+        Ok(io)
+    }
+}
+
+fn may_log(message: &ToNode) -> bool {
+    match message {
+        ToNode::Hydrate { pages, .. } => pages.is_stored && pages.next().is_none(),
+        message => matches!(
+            message,
+            ToNode::Answer(..) | ToNode::Replicate { .. } | ToNode::Skip { .. }
+        ),
+    }
+}
+
+/// The answers among what a host has put out, each with its node.
+pub(crate) fn answers(outs: Vec<Out>) -> impl Iterator<Item = (NodeId, ToInstance)> {
+    outs.into_iter().filter_map(|out| match out {
+        Out::Reply(reply) => Some((reply.node, reply.message)),
+        _ => None,
+    })
+}
