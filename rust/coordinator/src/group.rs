@@ -1,7 +1,8 @@
 //! The copies of one protection group at one moment: what a copy that is far behind needs, and who can give it.
 
-use aurora_page::Lsn;
-use aurora_proto::{Job, NodeId, NodeSet, shared_by_full};
+use aurora_node::ToNode;
+use aurora_page::{Lsn, PageId};
+use aurora_proto::{Ask, Gap, Job, NodeId, NodeSet, shared_by_full};
 use aurora_redo::PgId;
 
 /// A copy on a node that is not lost.
@@ -41,6 +42,20 @@ pub struct Group {
 /// Whether a job brings pages instead of records. An empty full copy always gets pages.
 pub fn by_pages(job: &Job, tails: NodeSet) -> bool {
     job.pages || job.after.is_none() && !tails.contains(job.to)
+}
+
+/// The request to a job's source for its first part.
+pub fn first_request(job: &Job, epoch: u64, tails: NodeSet, segment_pages: u64) -> ToNode {
+    let Job {
+        pg, after, upto, ..
+    } = *job;
+    let pages = by_pages(job, tails) && !tails.contains(job.from);
+    let gap = Gap { after, upto };
+    ToNode::Ask {
+        asker: job.to,
+        ask: Ask { pg, epoch, gap },
+        resume: pages.then_some(PageId(u64::from(pg.0) * segment_pages)),
+    }
 }
 
 impl Group {

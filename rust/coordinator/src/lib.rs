@@ -7,6 +7,7 @@
 //!
 //! | Module | Role |
 //! |---|---|
+//! | `manifest_writer` | compare-and-swap of the manifest when answers are lost [4] |
 //! | `opener` | recovery: fence, plan, and copy until a write quorum has everything [11][12] |
 //! | `roster` | after that: whose answers count, and what must be sent again [20] |
 //! | `reads` | which copy a read goes to next, and what that copy must have [21] |
@@ -19,6 +20,7 @@
 //! | `tails` | what log-only copies may drop or skip |
 
 mod group;
+mod manifest_writer;
 mod members;
 mod opener;
 mod questions;
@@ -29,7 +31,8 @@ mod roster;
 mod tails;
 mod upload;
 
-pub use group::{CopyStatus, Group, by_pages};
+pub use group::{CopyStatus, Group, by_pages, first_request};
+pub use manifest_writer::{ManifestWriter, Register, Written};
 pub use members::{Change, MemberChange, Members, Outcome};
 pub use opener::{Opener, Patience, Progress};
 pub use questions::{CommitSearch, EpochCheck};

@@ -271,9 +271,9 @@ impl Opener {
 
     /// Whether enough full copies have a range, or all that can get it.
     fn may_skip(&self, plan: &Plan, job: &Job) -> bool {
-        let is_filled = |other: &Job| other.pg == job.pg && !self.tails.contains(other.to);
         let full = plan.complete(job.pg).difference(self.tails);
-        plan.may_pass(job) && (full.len() >= FULL_COPIES_MIN || !plan.open_jobs().any(is_filled))
+        plan.may_pass(job)
+            && (full.len() >= FULL_COPIES_MIN || plan.awaited_full(job.pg).is_empty())
     }
 
     /// The message that does a job, after so many have had no answer.

@@ -103,7 +103,7 @@ impl<P> RepairTask<P> {
         }
     }
 
-    /// A step has failed. The task waits, and then starts over with the next of `sources`, if there is another one.
+    /// A step has failed. The task waits, and then asks the next of `sources`, if there is another one.
     pub fn on_failure(&mut self, sources: &[NodeId], now: Duration) {
         let next = self.back_off.failed(self.job.from, sources, now);
         inject_bug!(FailedSourceKept => return);

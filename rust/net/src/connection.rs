@@ -34,7 +34,9 @@ const READ_BYTES_MAX: usize = 4 << 20;
 const HELLO_LIMIT: Duration = Duration::from_secs(10);
 const PING_EVERY: Duration = Duration::from_secs(1);
 /// The connection ends after so many pings without a byte from the peer. A pause of this process counts as one.
-const SILENT_PINGS_MAX: u32 = 15;
+const SILENT_PINGS_MAX: usize = 15;
+/// A frame gets that long too, and one more ping for so many of its bytes that have arrived.
+const BYTES_PER_PING_MIN: usize = 64 << 10;
 
 /// An encoded message, which the frames for several nodes share.
 #[derive(Clone, Debug)]
@@ -140,10 +142,37 @@ pub(crate) struct Input {
     taken: usize,
     frame_bytes_max: usize,
     pinged: Instant,
-    silent_pings: u32,
+    /// The pings since the last byte, and since the last whole frame.
+    silent_pings: usize,
+    frameless_pings: usize,
 }
 
 impl Input {
+    fn new(now: Instant) -> Input {
+        Input {
+            bytes: Vec::new(),
+            taken: 0,
+            frame_bytes_max: HELLO_BYTES_MAX,
+            pinged: now,
+            silent_pings: 0,
+            frameless_pings: 0,
+        }
+    }
+
+    /// Counts a ping, and fails if the peer is silent or lets a frame trickle in.
+    fn on_ping(&mut self) -> io::Result<()> {
+        self.silent_pings += 1;
+        self.frameless_pings += 1;
+        let fault = if self.silent_pings > SILENT_PINGS_MAX {
+            "the peer is unresponsive"
+        } else if self.frameless_pings > SILENT_PINGS_MAX + self.bytes.len() / BYTES_PER_PING_MIN {
+            "a frame from the peer did not arrive in time"
+        } else {
+            return Ok(());
+        };
+        Err(io::Error::new(ErrorKind::TimedOut, fault))
+    }
+
     /// The next frame that has arrived in full.
     pub(crate) fn next<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
         while let Some((length, rest)) = self.bytes[self.taken..].split_first_chunk() {
@@ -157,6 +186,7 @@ impl Input {
                 break;
             };
             self.taken += LENGTH_BYTES + length;
+            self.frameless_pings = 0;
             if length > 0 {
                 return wire::decode(frame).map(Some).map_err(invalid);
             }
@@ -191,13 +221,7 @@ impl Connection {
             }),
         };
         let begun = Instant::now();
-        let mut input = Input {
-            bytes: Vec::new(),
-            taken: 0,
-            frame_bytes_max: HELLO_BYTES_MAX,
-            pinged: begun,
-            silent_pings: 0,
-        };
+        let mut input = Input::new(begun);
         // rustls holds it back until the handshake has checked the peer's certificate.
         connection.send(&Frame::new(own).map_err(invalid)?);
         let peer: Hello = loop {
@@ -307,13 +331,8 @@ impl Connection {
         }
         // A tunnel has no frames after the greeting, and the greeting has its own deadline.
         if input.frame_bytes_max > HELLO_BYTES_MAX && input.pinged.elapsed() >= PING_EVERY {
-            (input.pinged, input.silent_pings) = (Instant::now(), input.silent_pings + 1);
-            if input.silent_pings > SILENT_PINGS_MAX {
-                return Err(io::Error::new(
-                    ErrorKind::TimedOut,
-                    "the peer is unresponsive",
-                ));
-            }
+            input.pinged = Instant::now();
+            input.on_ping()?;
             self.send(&Frame::of(Frame::start(), None));
         }
         Ok(())
@@ -357,4 +376,28 @@ pub(crate) fn read_available(
 
 fn invalid(fault: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, fault)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The pings after which a peer is dropped that sends a frame of 10 MB at this rate, if it is.
+    fn dropped_after(bytes_per_ping: usize) -> Option<usize> {
+        let frame = Frame::new(&vec![7_u8; 10_000_000]).unwrap().0;
+        let mut input = Input::new(Instant::now());
+        input.frame_bytes_max = FRAME_BYTES_MAX;
+        frame.chunks(bytes_per_ping).position(|part| {
+            input.bytes.extend(part);
+            input.silent_pings = 0;
+            input.next::<Vec<u8>>().unwrap();
+            input.on_ping().is_err()
+        })
+    }
+
+    #[test]
+    fn a_frame_that_trickles_in_ends_the_connection() {
+        assert_eq!(dropped_after(1), Some(SILENT_PINGS_MAX));
+        assert_eq!(dropped_after(BYTES_PER_PING_MIN), None);
+    }
 }

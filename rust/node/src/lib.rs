@@ -21,11 +21,13 @@
 //! | `node` | one node: its page store, its copies and the epochs that bind it |
 //! | `replay` | restoring its copies after a restart |
 //! | `host` | one WAL and the nodes that write to it; handles the messages |
+//! | `corruption` | the scrub, and asking peers for what it finds |
 //! | `wire` | the frames of a connection, with those that manage a storage server |
 //! | `directory` | the files of a storage server |
 
 mod asking;
 mod codec;
+mod corruption;
 mod directory;
 mod host;
 mod message;
@@ -35,6 +37,7 @@ mod states;
 pub mod wire;
 
 pub use aurora_store::CommitPoint;
+pub use corruption::{CorruptionRepair, RepairRound};
 pub use directory::{Directory, Found, Marks, Seed};
 pub use host::blobs::reference;
 pub use host::log::Group;

@@ -37,8 +37,10 @@ pub struct Node {
     pub(crate) fetching: BTreeMap<PgId, Fetching>,
     /// The copies that have asked a peer for what they lack.
     pub(crate) asking: BTreeMap<PgId, Asking>,
-    /// The repair of a corrupt part that has begun.
-    pub(crate) patching: Option<Patching>,
+    /// The repairs of corrupt parts that have begun, by their layers and offsets.
+    pub(crate) patching: BTreeMap<(u64, u64), Patching>,
+    /// The group that gossip goes on with, and the number of complete passes over the groups, which chooses the peer.
+    pub(crate) gossip: (PgId, usize),
     /// The newest ticket of a dropped copy, so that its late tokens match no ticket of a new copy.
     spent: u64,
     turns: Turns,
@@ -123,7 +125,8 @@ impl Node {
             filling: BTreeMap::new(),
             fetching: BTreeMap::new(),
             asking: BTreeMap::new(),
-            patching: None,
+            patching: BTreeMap::new(),
+            gossip: Default::default(),
             spent: 0,
             turns: Turns::default(),
             owing: BTreeMap::new(),
@@ -160,10 +163,10 @@ impl Node {
 
     /// The copy of a group, which is created if there is none.
     pub fn copy(&mut self, pg: PgId) -> &mut Copy {
-        let (blank, spent, store) = (self.blank(pg), self.spent, &self.store);
+        let blank = blank(self.id, (self.promised, self.installed), &self.aligned);
         self.copies.entry(pg).or_insert_with(|| {
-            store.iter().for_each(|store| store.join(pg));
-            Copy::restore(blank, []).with_tickets_above(spent)
+            self.store.iter().for_each(|store| store.join(pg));
+            Copy::restore(blank(pg), []).with_tickets_above(self.spent)
         })
     }
 
@@ -209,15 +212,7 @@ impl Node {
     }
 
     pub(crate) fn blank(&self, pg: PgId) -> CopyState {
-        CopyState {
-            pg,
-            node: self.id,
-            epoch: self.promised,
-            installed: self.installed,
-            history: Arc::clone(&self.aligned),
-            scl: Lsn::NONE,
-            vdl_hint: Lsn::NONE,
-        }
+        blank(self.id, (self.promised, self.installed), &self.aligned)(pg)
     }
 
     /// A blob has arrived. Returns the message with which its transfer goes on.
@@ -337,6 +332,23 @@ impl Node {
     pub fn vdl_hint(&self) -> Lsn {
         let hints = self.copies.values().map(|copy| copy.state().vdl_hint);
         self.history.floor(hints.max().unwrap_or(Lsn::NONE))
+    }
+}
+
+/// Makes the state of an empty copy, under the epochs that its node has promised and installed.
+fn blank(
+    node: NodeId,
+    (epoch, installed): (u64, u64),
+    history: &Arc<History>,
+) -> impl FnOnce(PgId) -> CopyState {
+    move |pg| CopyState {
+        pg,
+        node,
+        epoch,
+        installed,
+        history: Arc::clone(history),
+        scl: Lsn::NONE,
+        vdl_hint: Lsn::NONE,
     }
 }
 

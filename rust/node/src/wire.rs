@@ -118,6 +118,8 @@ pub struct Report {
     pub failure: Option<String>,
     /// Whether it has corruption that it cannot repair from its peers.
     pub is_corrupt: bool,
+    /// The corrupt parts that it has repaired since it was opened.
+    pub repaired: u64,
     /// Bytes of its layers and blobs, and of records that are not yet in layers.
     pub bytes: u64,
     /// The number of its layers.

@@ -191,6 +191,10 @@ pub enum Bug {
     AnyNodeKnowsTheCommit,
     /// Coordinator: a new copy counts before its node was told to keep it.
     AdmittedUntold,
+    /// Coordinator: a manifest does not name its author, so two processes that make the same edit both win.
+    AuthorNotNamed,
+    /// Coordinator and node: a new writer assumes that its copies have installed the epoch, and they serve without it.
+    InstallAssumed,
     /// Coordinator: members change before what is durable has met the quorums of both memberships.
     StepUnsettled,
     /// Coordinator: a node is rebuilt before a write quorum of the others has everything.
@@ -211,7 +215,7 @@ pub enum Bug {
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 75] = [
+    pub const ALL: [Bug; 77] = [
         Bug::ReadOnlyAtNumbered,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -279,6 +283,8 @@ impl Bug {
         Bug::EpochConfirmedByOne,
         Bug::AnyNodeKnowsTheCommit,
         Bug::AdmittedUntold,
+        Bug::AuthorNotNamed,
+        Bug::InstallAssumed,
         Bug::StepUnsettled,
         Bug::RenewedBeforeQuorum,
         Bug::RepairsUnordered,

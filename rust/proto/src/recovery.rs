@@ -312,6 +312,7 @@ impl Recovery {
             tails: Vec::with_capacity(self.pgs.len()),
             complete: Vec::with_capacity(self.pgs.len()),
             jobs: Vec::new(),
+            filled: Vec::with_capacity(self.pgs.len()),
             anew: self.anew,
         };
         // This visits every group, so it must stay outside the loop.
@@ -341,15 +342,21 @@ impl Recovery {
                 .map(|target| target.node)
                 .collect();
             let floor = self.manifest.collection_floor;
+            let mut filled = NodeSet::EMPTY;
             for target in targets.filter(|target| target.scl < tail) {
                 if target.is_tail() {
                     let shared = self.shared_by_full(full, &holdings, tail);
                     let jobs = jobs_for_tail(pg, target, &holdings, (shared, tail, floor));
                     plan.jobs.extend(jobs);
                 } else {
+                    let before = plan.jobs.len();
                     jobs_for(pg, target, &holdings, tail, floor, &mut plan.jobs)?;
+                    if plan.jobs.len() > before {
+                        filled.insert(target.node);
+                    }
                 }
             }
+            plan.filled.push(filled);
             plan.tails.push(tail);
             plan.complete.push(complete);
         }
@@ -457,6 +464,8 @@ pub struct Plan {
     tails: Vec<Lsn>,
     complete: Vec<NodeSet>,
     jobs: Vec<Job>,
+    /// The full copies of each group that have jobs.
+    filled: Vec<NodeSet>,
     /// Who has nothing, and is filled with pages.
     anew: NodeSet,
 }
@@ -465,12 +474,13 @@ impl Plan {
     /// Whether a tail may pass over what a job would bring in pages: every full copy that answered has it by now. Those that are made anew are
     /// filled with pages too, and need not be waited for.
     pub fn may_pass(&self, job: &Job) -> bool {
-        let others = self.jobs.iter().filter(|other| other.pg == job.pg);
-        let mut filled = others.map(|other| other.to).filter(|id| {
-            let keeps_pages = !self.manifest.tails().contains(*id);
-            keeps_pages && !self.anew.contains(*id)
-        });
-        filled.all(|id| self.complete(job.pg).contains(id))
+        self.awaited_full(job.pg).is_subset(self.anew)
+    }
+
+    /// The full copies of a group whose jobs are not done.
+    pub fn awaited_full(&self, pg: PgId) -> NodeSet {
+        let filled = self.filled.get(pg.0 as usize).copied();
+        filled.unwrap_or_default().difference(self.complete(pg))
     }
 
     /// The epoch of the recovery, which re-replicated batches carry.

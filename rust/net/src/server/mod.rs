@@ -8,7 +8,6 @@
 //! ```
 //! The server needs etcd only to be found. It learns everything else from the writer.
 
-mod corruption;
 mod peers;
 mod requests;
 mod state;

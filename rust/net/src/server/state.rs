@@ -9,13 +9,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use aurora_node::wire::{Identity, Report};
-use aurora_node::{Checkpoint, Directory, Found, Host, HostError, Marks, Out, Seed};
+use aurora_node::{
+    Checkpoint, CorruptionRepair, Directory, Found, Host, HostError, Marks, Out, Seed,
+};
 use aurora_proto::{Manifest, VolumeState};
 use parking_lot::{Condvar, Mutex, RwLock};
 
 use crate::connection::Connection;
 use crate::link::Dialer;
-use crate::server::corruption::Repairs;
 use crate::server::peers::Peers;
 use crate::server::work::Queue;
 
@@ -63,7 +64,8 @@ pub(super) struct Served {
     /// The highest epoch that it has promised, also after a failure.
     promised: AtomicU64,
     /// Only the upkeep thread locks it.
-    pub(super) repairs: Mutex<Repairs>,
+    pub(super) repairs: Mutex<CorruptionRepair>,
+    pub(super) repaired: AtomicU64,
     /// Whether it has corruption that it cannot repair.
     pub(super) is_corrupt: AtomicBool,
     /// Its bytes and its layers, as of the last count.
@@ -86,6 +88,7 @@ impl Served {
             failure: Mutex::default(),
             promised: AtomicU64::new(0),
             repairs: Mutex::default(),
+            repaired: AtomicU64::new(0),
             is_corrupt: AtomicBool::new(false),
             size: Mutex::default(),
             marks: Mutex::new(marks),
@@ -294,6 +297,7 @@ impl State {
             seen_version: manifest_version.max(served.marks.lock().seen_version),
             failure: served.failure.lock().clone(),
             is_corrupt: served.is_corrupt.load(Ordering::Relaxed),
+            repaired: served.repaired.load(Ordering::Relaxed),
             bytes,
             layers,
         }

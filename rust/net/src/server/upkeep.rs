@@ -1,11 +1,11 @@
 //! What a storage server does by itself: flush, compaction, garbage collection, scrub and gossip.
 
-use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aurora_node::{Caller, HostError, ToNode, compact};
-use aurora_redo::PgId;
-use aurora_store::Roots;
+use aurora_proto::Manifest;
+use aurora_store::NodeStore;
 
 use crate::server::state::{Served, Slot, State};
 
@@ -19,26 +19,15 @@ const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
 const FLUSH_AT_WAL_BYTES: u64 = 40 << 20;
 /// What compaction and garbage collection may each write in a round.
 const COMPACT_BYTES: u64 = 2 << 20;
-/// A node tells one peer about so many groups in a round.
-const GOSSIP_GROUPS: usize = 256;
-
-/// The position of the thread in its cycles.
-#[derive(Default)]
-struct Turn {
-    round: u64,
-    /// The group that gossip goes on with.
-    next_group: PgId,
-    /// The number of complete passes over the groups, which chooses the peer.
-    passes: usize,
-}
+const SCRUB_BYTES: u64 = 128 << 10;
 
 /// The body of the thread.
 pub(super) fn run(state: &State) {
-    let mut turn = Turn::default();
+    let mut round = 0_u64;
     while state.sleep(TICK) {
-        let is_slow = turn.round % SLOW_EVERY == 0;
-        turn.round += 1;
-        let is_rare = turn.round % RARE_EVERY == 0;
+        let is_slow = round.is_multiple_of(SLOW_EVERY);
+        round += 1;
+        let is_rare = round.is_multiple_of(RARE_EVERY);
         if is_rare {
             retry_lost(state);
         }
@@ -50,7 +39,7 @@ pub(super) fn run(state: &State) {
                         .mark(&state.directory, is_rare)
                         .map_err(|it| it.to_string())
                 };
-                if let Err(fault) = tend(state, served, &mut turn, is_slow).and_then(mark) {
+                if let Err(fault) = tend(state, served, is_slow).and_then(mark) {
                     served.fail(&mut served.host.lock(), fault);
                 }
                 served.failure.lock().clone()
@@ -88,7 +77,7 @@ fn reopen(state: &State, fault: &str) {
     }
 }
 
-fn tend(state: &State, served: &Served, turn: &mut Turn, is_slow: bool) -> Result<(), String> {
+fn tend(state: &State, served: &Served, is_slow: bool) -> Result<(), String> {
     let id = served.identity.node;
     let is_tail = served.host.lock().tails.contains(id);
     let (store, wal) = {
@@ -120,13 +109,18 @@ fn tend(state: &State, served: &Served, turn: &mut Turn, is_slow: bool) -> Resul
         if is_slow && leave_groups(served) {
             served.flush()?;
         }
-        if let Some(roots) = roots(served).filter(|_| !is_tail) {
+        served.repairs.lock().scrub(&store, SCRUB_BYTES)?;
+        let Some(manifest) = served.peers.lock().manifest.clone() else {
+            return Ok(());
+        };
+        let roots = served.host.lock().roots(id, &manifest);
+        if let Some(roots) = roots {
             compact(&store, [], &roots, COMPACT_BYTES)?;
         }
-        served.repairs.lock().tend(served, &store, &state.events)
+        gossip(served, &manifest);
+        repair(state, served, &store, &manifest)
     };
     work().map_err(|error| error.to_string())?;
-    gossip(served, turn);
     if is_slow {
         let bytes = store.used_bytes() + store.unflushed_bytes();
         *served.size.lock() = (bytes, store.layers().len() as u64);
@@ -143,52 +137,42 @@ fn leave_groups(served: &Served) -> bool {
     manifest.is_some_and(|it| host.nodes.values_mut().any(|node| node.leave_groups(&it)))
 }
 
-/// What must be kept.
-fn roots(served: &Served) -> Option<Roots> {
-    let host = served.host.lock();
-    let node = host.nodes.get(&served.identity.node)?;
-    let manifest = served.peers.lock().manifest.clone();
-    let manifest = manifest.filter(|it| node.follows(it) && !host.has_pending_reference())?;
-    Some(Roots {
-        histories: manifest.histories().cloned().map(Arc::new).collect(),
-        vdl: node.vdl_hint(),
-        floor: manifest.collection_floor,
-    })
+/// One round of the repair of what is corrupt. If the peers do not help, the writer rebuilds the node.
+fn repair(
+    state: &State,
+    served: &Served,
+    store: &NodeStore,
+    manifest: &Manifest,
+) -> Result<(), HostError> {
+    let id = served.identity.node;
+    if !(served.host.lock().nodes.get(&id)).is_some_and(|node| node.follows(manifest)) {
+        return Ok(());
+    }
+    let next_patch = |damage: &_| served.host.lock().next_patch(id, damage);
+    let round = served.repairs.lock().round(store, manifest, next_patch)?;
+    for file in round.repaired {
+        served.repaired.fetch_add(1, Ordering::Relaxed);
+        state
+            .events
+            .warn(format!("repaired corruption in {file} from a peer"));
+    }
+    served
+        .is_corrupt
+        .fetch_or(round.is_stuck, Ordering::Relaxed);
+    if let Some((peer, message)) = round.send {
+        let route = served.peers.lock().route(peer);
+        route.inspect(|it| it.send(Caller::default(), message));
+    }
+    Ok(())
 }
 
-/// Tells one peer what the node has of the next groups. The peer asks for what it lacks.
-fn gossip(served: &Served, turn: &mut Turn) {
-    let id = served.identity.node;
-    let Some(manifest) = served.peers.lock().manifest.clone() else {
+fn gossip(served: &Served, manifest: &Manifest) {
+    let round = served.host.lock().gossip(served.identity.node, manifest);
+    let Some((peer, summaries)) = round else {
         return;
     };
-    // Each node starts with its successor, so that a peer hears from one node at a time.
-    let (earlier, later): (Vec<_>, Vec<_>) = (manifest.nodes.iter().map(|info| info.id))
-        .filter(|other| *other != id)
-        .partition(|other| *other < id);
-    let others = [later, earlier].concat();
-    let Some(peer) = others.get(turn.passes % others.len().max(1)).copied() else {
-        return;
-    };
-    let is_shared = |pg: &PgId| {
-        let members = manifest.membership(*pg);
-        members.map_or(!manifest.is_spread(), |it| it.holds(id) && it.holds(peer))
-    };
-    let route = served.peers.lock().route(peer);
-    let summaries: Vec<_> = {
-        let host = served.host.lock();
-        let copies = host
-            .nodes
-            .get(&id)
-            .map(|it| it.copies.range(turn.next_group..));
-        let mut groups = copies.into_iter().flatten().map(|(pg, _)| *pg);
-        let due = groups.by_ref().filter(is_shared).take(GOSSIP_GROUPS);
-        let summaries = due.filter_map(|pg| host.summary(id, pg)).collect();
-        turn.next_group = groups.next().unwrap_or_default();
-        summaries
-    };
-    turn.passes += usize::from(turn.next_group == PgId::default());
     // A peer that has not taken the last answers yet would only ask for the same again.
+    let route = served.peers.lock().route(peer);
     if let Some(route) = route.filter(|route| route.link.is_idle()) {
         for summary in summaries {
             route.send(Caller::default(), ToNode::Summary(summary));

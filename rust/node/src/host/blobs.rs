@@ -121,7 +121,7 @@ impl Host {
     }
 
     /// Whether a record that waits for the disk refers to a blob. The store would take that blob for garbage.
-    pub fn has_pending_reference(&self) -> bool {
+    pub(super) fn has_pending_reference(&self) -> bool {
         self.pending.entries.iter().any(|entry| match entry {
             aurora_store::LogEntry::Batch { batch, .. } => {
                 batch.records.iter().any(|it| reference(it).is_some())

@@ -5,7 +5,7 @@
 //! | `log` | batches, fences and installs: what is answered after an fsync |
 //! | `blobs` | the pages of bulk loads |
 //! | `read` | pages and commit times |
-//! | `upkeep` | none: flush, compaction and garbage collection |
+//! | `upkeep` | none: flush, compaction, garbage collection and the rounds of gossip |
 //! | `log_only` | what a copy that keeps no pages may drop or skip |
 //! | `source` | requests of peers for records and pages |
 //! | `transfer` | the records and pages that arrive, by gossip and in a recovery |

@@ -18,11 +18,11 @@ use crate::node::Patching;
 
 impl Host {
     /// What the repair of a part needs next: the same request until it is answered, and `None` once all pages are here.
-    /// A node repairs one part at a time.
     pub fn next_patch(&mut self, id: NodeId, damage: &Damage) -> Option<PageRequest> {
         let node = self.nodes.get_mut(&id)?;
         let epoch = node.promised;
-        let begun = node.patching.take();
+        let place = (damage.layer, damage.offset);
+        let begun = node.patching.remove(&place);
         let mut patching = (begun.filter(|it| it.damage == *damage && it.epoch == epoch))
             .unwrap_or_else(|| Patching {
                 damage: damage.clone(),
@@ -32,8 +32,8 @@ impl Host {
             });
         let (next, last) = (patching.next?, *damage.pages.end());
         // The pages of groups that have no copy here are garbage.
-        let group = node.store.as_ref()?.group_of(next);
-        let (pg, copy) = node.copies.range(group..).next()?;
+        let store = node.store.as_ref()?;
+        let (pg, copy) = node.copies.range(store.group_of(next)..).next()?;
         let (first_of_group, last_of_group) = self.config.pages_of(*pg);
         let pages = (next.max(first_of_group), last.min(last_of_group));
         if pages.0 > pages.1 {
@@ -42,6 +42,11 @@ impl Host {
         // The corrupt part may belong to a transfer that has not ended.
         let filling = node.filling.get(pg).filter(|it| it.epoch == epoch);
         let need = (filling.iter().map(|it| it.gap.upto)).fold(copy.highest_on_disk(), Ord::max);
+        let layer = store
+            .layers()
+            .into_iter()
+            .find(|it| it.layer == damage.layer);
+        let need = layer.map_or(need, |it| need.min(*it.lsns.end()));
         // A peer would never catch up with a need that grows with every commit.
         let request = patching.request.filter(|it| it.pages == pages);
         let request = *patching.request.insert(request.unwrap_or(PageRequest {
@@ -50,7 +55,7 @@ impl Host {
             need,
             pages,
         }));
-        node.patching = Some(patching);
+        node.patching.insert(place, patching);
         Some(request)
     }
 
@@ -76,11 +81,13 @@ impl Host {
         pages: Pages,
         outs: &mut Vec<Out>,
     ) -> Option<Task> {
-        let patching = self.nodes.get_mut(&id)?.patching.as_mut();
-        let patching = patching.filter(|it| it.request == Some(request))?;
+        let all = self.nodes.get_mut(&id)?.patching.values_mut();
+        let mut waiting = all.filter(|it| it.request == Some(request)).peekable();
+        waiting.peek()?;
         if pages.is_stored {
             let next_group = || request.pages.1.0.checked_add(1).map(PageId);
-            (patching.next, patching.request) = (pages.next().or_else(next_group), None);
+            let next = pages.next().or_else(next_group);
+            waiting.for_each(|it| (it.next, it.request) = (next, None));
             return None;
         }
         if !self.has_blobs((id, from), None, (request.pg, &[], &pages.exports), outs) {

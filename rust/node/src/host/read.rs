@@ -58,7 +58,9 @@ impl Host {
         self.nodes.get(&id).is_some_and(|node| {
             let is_complete = node.scl(pg) >= need;
             inject_bug!(IncompleteCopyServes => let is_complete = true);
-            is_complete && node.installed == epoch && !self.tails.contains(id)
+            let is_installed = node.installed == epoch;
+            inject_bug!(InstallAssumed => let is_installed = true);
+            is_complete && is_installed && !self.tails.contains(id)
         })
     }
 

@@ -15,6 +15,8 @@ use crate::message::{Out, Pages, ToNode};
 pub(super) struct Source {
     store: Arc<NodeStore>,
     state: CopyState,
+    /// No recovery needs the links of the records up to here.
+    settled: Lsn,
     config: HostConfig,
     /// Empty unless the host knows all timelines that are kept.
     kept: Vec<Arc<History>>,
@@ -37,7 +39,10 @@ impl Host {
         let state = copy.state().clone();
         // The list is of an older manifest unless it begins with the copy's timeline.
         let is_known = self.kept.first() == Some(&state.history);
+        // A copy that was just filled with pages has heard of no VDL.
+        let branch = state.history.first_new_lsn().prev();
         let source = Source {
+            settled: (copy.unsettled().map_or(Lsn::MAX, Lsn::prev)).max(branch),
             store: self.nodes.get(&id)?.store.clone()?,
             kept: if is_known {
                 self.kept.clone()
@@ -170,15 +175,16 @@ impl Source {
     /// One part of a group's pages, and with the last part the records whose links the receiver needs.
     fn pages(&self, gap: Gap, resume: Option<PageId>) -> Result<(Pages, Vec<Record>), StoreError> {
         let (first, last) = self.config.pages_of(self.state.pg);
-        let (mut exports, mut bytes) = (Vec::new(), 0);
-        let mut next = resume.or(Some(first));
-        while let Some(page) = next.filter(|_| bytes < self.config.part_bytes) {
+        let (mut exports, mut next) = (Vec::new(), resume.or(Some(first)));
+        // Counted by exports and not by their bytes, because one may read much garbage and keep little.
+        for _ in 0..self.config.part_bytes.div_ceil(self.config.export_bytes) {
+            let Some(page) = next else { break };
             let export = self.export(page, last)?;
-            (next, bytes) = (export.next, bytes + export.bytes().max(1));
+            next = export.next;
             exports.push(export);
         }
         // The pages carry every record that is kept, so only those that may not be durable yet are repeated.
-        let after = self.state.vdl_hint.clamp(gap.after, gap.upto);
+        let after = self.settled.clamp(gap.after, gap.upto);
         let records = match next {
             Some(_) => Vec::new(),
             None => self.records(Gap { after, ..gap }, u64::MAX)?.0,

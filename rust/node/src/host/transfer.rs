@@ -34,7 +34,7 @@ enum Part {
 
 impl Host {
     /// What a copy can tell its peers. A copy that is being recovered tells nothing.
-    pub fn summary(&self, id: NodeId, pg: PgId) -> Option<Summary> {
+    pub(super) fn summary(&self, id: NodeId, pg: PgId) -> Option<Summary> {
         let copy = self.nodes.get(&id)?.copies.get(&pg)?;
         (copy.is_open()).then(|| gossip::summary(copy, self.records_from(id, pg)))
     }

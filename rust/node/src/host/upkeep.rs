@@ -1,8 +1,9 @@
-//! Flush, compaction and garbage collection. The slow parts run without the host.
+//! Flush, compaction, garbage collection and the rounds of gossip. The slow parts run without the host.
 
 use std::sync::Arc;
 
 use aurora_page::{Lsn, inject_bug};
+use aurora_proto::{Manifest, NodeId, NodeSet, Summary};
 use aurora_redo::PgId;
 use aurora_store::{NodeStore, Position, Roots, StoreError, WalSet};
 
@@ -10,6 +11,9 @@ use crate::host::Host;
 use crate::message::HostError;
 use crate::node::Node;
 use crate::states::{FrozenNode, write_layers};
+
+/// A node tells one peer about so many groups in a round.
+const GOSSIP_GROUPS: usize = 256;
 
 /// What the nodes of a host had in memory at one position of the WAL.
 #[derive(Debug)]
@@ -47,6 +51,47 @@ impl Host {
     /// Takes a checkpoint and writes it.
     pub fn flush(&mut self) -> Result<(), HostError> {
         self.checkpoint().map_or(Ok(()), Checkpoint::write)
+    }
+
+    /// What a full node must keep. `None` if it may not compact now.
+    pub fn roots(&self, id: NodeId, manifest: &Manifest) -> Option<Roots> {
+        let node = self.nodes.get(&id).filter(|it| it.follows(manifest))?;
+        (!self.tails.contains(id) && !self.has_pending_reference()).then(|| Roots {
+            histories: manifest.histories().cloned().map(Arc::new).collect(),
+            vdl: node.vdl_hint(),
+            floor: manifest.collection_floor,
+        })
+    }
+
+    /// One round of gossip: a peer, and what the node has of the next groups that they share. The peer asks for what it
+    /// lacks.
+    pub fn gossip(&mut self, id: NodeId, manifest: &Manifest) -> Option<(NodeId, Vec<Summary>)> {
+        let node = self.nodes.get(&id)?;
+        let (first, passes) = node.gossip;
+        let members = |pg: PgId| manifest.membership(pg).map(|it| it.nodes());
+        // A group may be newer than the manifest.
+        let peers = match manifest.is_spread() {
+            true => (node.copies.keys().filter_map(|pg| members(*pg)))
+                .fold(NodeSet::EMPTY, NodeSet::union),
+            false => manifest.nodes.iter().map(|info| info.id).collect(),
+        };
+        // Each node starts with its successor, so that a peer hears from one node at a time.
+        let (earlier, later): (Vec<_>, Vec<_>) = peers.without(id).iter().partition(|it| *it < id);
+        let peers = [later, earlier].concat();
+        let peer = *peers.get(passes % peers.len().max(1))?;
+        let is_shared = |pg: &PgId| {
+            members(*pg).map_or(!manifest.is_spread(), |it| {
+                it.contains(id) && it.contains(peer)
+            })
+        };
+        let mut groups = node.copies.range(first..).map(|(pg, _)| *pg);
+        let due = groups.by_ref().filter(is_shared).take(GOSSIP_GROUPS);
+        let summaries = due.filter_map(|pg| self.summary(id, pg)).collect();
+        let next = groups
+            .next()
+            .map_or((PgId(0), passes + 1), |pg| (pg, passes));
+        self.nodes.get_mut(&id)?.gossip = next;
+        Some((peer, summaries))
     }
 
     /// The most bytes that one of the nodes has only in memory and in the WAL.

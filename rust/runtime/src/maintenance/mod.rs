@@ -12,12 +12,13 @@ mod repack;
 pub(crate) mod shrink;
 pub(crate) mod tail_trim;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use aurora_control::repair::Budget;
-use aurora_proto::NodeSet;
+use aurora_proto::{NodeId, NodeSet};
 use aurora_store::SharedImages;
 use parking_lot::Mutex;
 
@@ -96,6 +97,8 @@ struct Turn {
     short: SpaceShortage,
     survey: Survey,
     absences: Absences,
+    /// How many corrupt parts each storage server had repaired at the last look.
+    repaired: BTreeMap<NodeId, u64>,
     /// Whether etcd did not answer at the last look.
     lacks_etcd: bool,
 }
@@ -150,6 +153,7 @@ impl Maintenance {
             short: SpaceShortage::default(),
             survey: Survey::default(),
             absences: Absences::default(),
+            repaired: BTreeMap::new(),
             lacks_etcd: false,
         };
         self.storage.background.rounds.make(|| {

@@ -30,6 +30,7 @@ impl Maintenance {
                     .note(what, &self.volume.path_of(node), None, None);
             }
         }
+        self.report_repairs(remote, turn);
         if self.storage.has_tails() {
             remote.trim_tails(&self.volume, self.is_loading());
         }
@@ -71,6 +72,18 @@ impl Maintenance {
         if turn.has_more_to_sweep || turn.upkept.elapsed() >= UPKEEP_EVERY {
             turn.upkept = Instant::now();
             turn.has_more_to_sweep = !self.volume.lacks_quorum() && self.engine_upkeep();
+        }
+    }
+
+    /// Records the corruption that nodes have repaired since this writer first heard from them.
+    fn report_repairs(&self, remote: &Remote, turn: &mut Turn) {
+        for (node, repaired) in remote.repaired_parts() {
+            let known = turn.repaired.insert(node, repaired).unwrap_or(repaired);
+            for _ in known..repaired {
+                let path = self.volume.path_of(node);
+                self.repair.report_corruption(&path, &"a file of the node");
+                self.repair.report_repaired(&path, &"a file of the node");
+            }
         }
     }
 

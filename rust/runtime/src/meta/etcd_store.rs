@@ -3,50 +3,50 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use aurora_coordinator::{ManifestWriter, Register, Written};
 use aurora_net::{Etcd, MANIFEST_KEY};
 use aurora_proto::{Manifest, ManifestError, MetaError, MetaStore};
 use parking_lot::Mutex;
 
 use crate::error::Error;
 
-/// The stored manifest names its author. Two processes that recover at once make the same edit, and each must be able
-/// to tell whether its own write won.
-const AUTHOR_KEY: &str = "author";
-
 /// See the module. A manifest must be read before it is changed.
 pub(crate) struct EtcdMetaStore {
     etcd: Arc<Etcd>,
-    /// The random number that names this process.
-    author: u64,
-    known: Mutex<Known>,
+    writer: Mutex<ManifestWriter>,
 }
 
-#[derive(Default)]
-struct Known {
-    /// etcd's revision of the manifest that was read or written last.
-    revision: i64,
-    /// Writes that got no answer. One of them may take effect at any time until the next write succeeds.
-    in_doubt: Vec<Vec<u8>>,
+impl Register for EtcdMetaStore {
+    type Error = Error;
+
+    fn get(&self) -> Result<Option<(i64, Vec<u8>)>, Error> {
+        Ok(self
+            .etcd
+            .get(MANIFEST_KEY)?
+            .map(|it| (it.revision, it.value)))
+    }
+
+    fn swap(&self, revision: i64, value: &[u8]) -> Result<Option<i64>, Error> {
+        Ok(self.etcd.swap(MANIFEST_KEY, revision, value, 0)?)
+    }
 }
 
 impl EtcdMetaStore {
+    /// `author` is the random number that names this process.
     pub(crate) fn new(etcd: Arc<Etcd>, author: u64) -> EtcdMetaStore {
-        let known = Mutex::default();
-        EtcdMetaStore {
-            etcd,
-            author,
-            known,
-        }
+        let writer = Mutex::new(ManifestWriter::new(author));
+        EtcdMetaStore { etcd, writer }
     }
 
     /// Whether the next writer may find a change that failed.
     pub(crate) fn is_in_doubt(&self) -> bool {
-        !self.known.lock().in_doubt.is_empty()
+        self.writer.lock().is_in_doubt()
     }
 
     /// Removes the manifest that was read or written last.
     pub(crate) fn remove(&self) -> Result<(), Error> {
-        self.etcd.remove(MANIFEST_KEY, self.known.lock().revision)?;
+        self.etcd
+            .remove(MANIFEST_KEY, self.writer.lock().revision())?;
         let found = self.read()?;
         found.map_or(Ok(()), |other| Err(Error::Fenced { by: other.epoch }))
     }
@@ -64,48 +64,23 @@ impl EtcdMetaStore {
     }
 
     fn read(&self) -> Result<Option<Manifest>, Error> {
-        let found = self.etcd.get(MANIFEST_KEY)?;
-        self.known.lock().revision = found.as_ref().map_or(0, |entry| entry.revision);
-        found.map(|entry| self.decode(&entry.value)).transpose()
+        let found = self.writer.lock().read(self)?;
+        found.map(|bytes| self.decode(&bytes)).transpose()
     }
 
     fn write(&self, next: &Manifest) -> Result<(), Error> {
-        let mut signed = next.clone();
-        signed
-            .config
-            .insert(AUTHOR_KEY.into(), self.author.to_string());
-        let (mut known, bytes) = (self.known.lock(), signed.encode());
-        if !known.in_doubt.contains(&bytes) {
-            known.in_doubt.push(bytes.clone());
+        match self.writer.lock().write(self, next)? {
+            Written::Done => Ok(()),
+            Written::Overtaken(other) => Err(Error::Fenced {
+                by: self.decode(&other)?.epoch,
+            }),
+            Written::Missing => Err(Error::Unreachable {
+                detail: format!(
+                    "{}: the manifest is missing from etcd; bring back etcd's data directory",
+                    self.etcd.url()
+                ),
+            }),
         }
-        let revision = loop {
-            if let Some(revision) = self.etcd.swap(MANIFEST_KEY, known.revision, &bytes, 0)? {
-                break revision;
-            }
-            match self.etcd.get(MANIFEST_KEY)? {
-                Some(found) if found.value == bytes => break found.revision,
-                // The caller was told that this one failed, and nobody else has acted on it. It is replaced.
-                Some(found) if known.in_doubt.contains(&found.value) => {
-                    known.revision = found.revision
-                }
-                Some(found) => {
-                    let by = self.decode(&found.value)?.epoch;
-                    return Err(Error::Fenced { by });
-                }
-                None => {
-                    let url = self.etcd.url();
-                    let detail = format!(
-                        "{url}: the manifest is missing from etcd; bring back etcd's data directory"
-                    );
-                    return Err(Error::Unreachable { detail });
-                }
-            }
-        };
-        *known = Known {
-            revision,
-            in_doubt: Vec::new(),
-        };
-        Ok(())
     }
 }
 

@@ -108,7 +108,21 @@ impl Remote {
         (absent >= options.replace_after).then_some((spare, "did not answer"))
     }
 
-    /// The server of a node that has found corruption, if a write quorum of sound nodes has everything.
+    /// How many corrupt parts each node that answers has repaired since its start.
+    pub(crate) fn repaired_parts(&self) -> Vec<(NodeId, u64)> {
+        let repaired = |route: &Route| {
+            let report = route.endpoint.report(self.silent_after)?;
+            Some((route.identity.node, report.repaired))
+        };
+        self.client
+            .members()
+            .1
+            .iter()
+            .filter_map(repaired)
+            .collect()
+    }
+
+    /// The server of a node that cannot repair its corruption, if a write quorum of sound nodes has everything.
     fn corrupt_server(
         &self,
         volume: &EmbeddedVolume,

@@ -54,7 +54,7 @@ impl Repair {
             }
             let damages = node.store.damage();
             if let Some(damage) = damages.first() {
-                self.report_corruption(&node, &damage.path.display());
+                self.report_corruption(&node.info.path, &damage.path.display());
             }
             if self.volume.is_tail(node.id()) {
                 self.repair_tail(&node);
@@ -91,7 +91,7 @@ impl Repair {
             return;
         }
         let what = format!("page {page}");
-        self.report_corruption(&node, &what);
+        self.report_corruption(&node.info.path, &what);
         let of_no_layer = Damage {
             layer: u64::MAX,
             path: node.dir.clone(),
@@ -99,25 +99,21 @@ impl Repair {
             pages: page..=page,
         };
         match self.fetch_from_peers(&node, &of_no_layer, &|_| true, &|| false) {
-            Ok(_) => self.report_repaired(&node, &what),
+            Ok(_) => self.report_repaired(&node.info.path, &what),
             Err(error) => self.storage.background.note(error.into_error()),
         }
     }
 
     /// A disk that rots is worth knowing of, though its peers make up for it.
-    fn report_corruption(&self, node: &Node, what: &dyn Display) {
+    pub(crate) fn report_corruption(&self, node: &str, what: &dyn Display) {
         let events = &self.storage.events;
-        events.note_rarely("damage found", &node.info.path, format!("in {what}"));
+        events.note_rarely("damage found", node, format!("in {what}"));
     }
 
-    fn report_repaired(&self, node: &Node, what: &dyn Display) {
+    pub(crate) fn report_repaired(&self, node: &str, what: &dyn Display) {
         self.count_repaired_part();
         let events = &self.storage.events;
-        events.note_rarely(
-            "damage mended",
-            &node.info.path,
-            format!("{what}, from a peer"),
-        );
+        events.note_rarely("damage mended", node, format!("{what}, from a peer"));
     }
 
     /// Repairs a part, or notes in `look` why that has failed. Returns false if there was no time for all of its pages.
@@ -134,7 +130,7 @@ impl Repair {
             Err(error) => Err(error),
         };
         let Err(error) = repaired else {
-            self.report_repaired(node, &damage.path.display());
+            self.report_repaired(&node.info.path, &damage.path.display());
             return true;
         };
         look.left += 1;
@@ -188,9 +184,9 @@ impl Repair {
     /// Brings a blob that was found damaged from a peer.
     pub(crate) fn repair_blob(&self, node: &Node, blob: BlobId) {
         let what = format!("blob {blob}");
-        self.report_corruption(node, &what);
+        self.report_corruption(&node.info.path, &what);
         if self.refetch_blob(node, blob) {
-            self.report_repaired(node, &what);
+            self.report_repaired(&node.info.path, &what);
         }
     }
 

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use aurora_coordinator::first_request;
 use aurora_node::{Out, ToNode};
-use aurora_proto::{Manifest, NodeId, NodeSet};
+use aurora_proto::{Job, Manifest, NodeId, NodeSet};
 use aurora_redo::BlobId;
 use aurora_store::StoreError;
 
@@ -50,6 +51,11 @@ impl Exchange {
                 "cannot copy data to or from {id}: the node or its WAL is missing"
             ))),
         }
+    }
+
+    /// See [`first_request`].
+    pub(crate) fn first_request(&self, job: &Job) -> ToNode {
+        first_request(job, self.epoch, self.tails, self.segment_pages)
     }
 
     /// See [`Device::request`].

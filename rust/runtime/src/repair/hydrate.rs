@@ -3,10 +3,10 @@
 //! The nodes do the transfer (`aurora_node`). This driver chooses the source of each part, brings its blobs first, and
 //! compares its pages with a third copy.
 
-use aurora_coordinator::{FULL_COPIES_MIN, by_pages};
+use aurora_coordinator::FULL_COPIES_MIN;
 use aurora_node::ToNode;
-use aurora_page::{Lsn, PageId};
-use aurora_proto::{Ack, Ask, Copy, Gap, Job, Volume};
+use aurora_page::Lsn;
+use aurora_proto::{Ack, Copy, Job, Volume};
 use aurora_redo::BlobId;
 
 use crate::error::Error;
@@ -78,7 +78,7 @@ impl Repair {
             self.skip(&exchange, job).map(|()| (None, 0))?
         } else {
             let begun = progress.clone();
-            let begun = begun.unwrap_or_else(|| Progress::new(first_request(&exchange, job)));
+            let begun = begun.unwrap_or_else(|| Progress::new(exchange.first_request(job)));
             self.next_part(&exchange, job, begun)?
         };
         if next.is_none() {
@@ -135,7 +135,12 @@ impl Repair {
             exports.try_for_each(|export| exchange.compare(job, export, at))
         };
         let next = take_for_peer(&mut exchange.deliver(job.to, part, &compare)?);
-        let rest = || (complete_to < job.upto).then(|| ask(exchange, job, complete_to, None));
+        let rest = Job {
+            after: complete_to,
+            pages: false,
+            ..*job
+        };
+        let rest = || (rest.after < rest.upto).then(|| exchange.first_request(&rest));
         Ok((next.or_else(rest).map(Progress::new), bytes))
     }
 
@@ -180,21 +185,5 @@ impl Repair {
             }
         }
         unread.map_or(Ok(job.upto), |error| Err(error.into()))
-    }
-}
-
-fn first_request(exchange: &Exchange, job: &Job) -> ToNode {
-    let pages = by_pages(job, exchange.tails) && !exchange.tails.contains(job.from);
-    let first = PageId(u64::from(job.pg.0) * exchange.segment_pages);
-    ask(exchange, job, job.after, pages.then_some(first))
-}
-
-fn ask(exchange: &Exchange, job: &Job, after: Lsn, resume: Option<PageId>) -> ToNode {
-    let (pg, epoch, upto) = (job.pg, exchange.epoch, job.upto);
-    let gap = Gap { after, upto };
-    ToNode::Ask {
-        asker: job.to,
-        ask: Ask { pg, epoch, gap },
-        resume,
     }
 }

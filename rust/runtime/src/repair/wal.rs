@@ -68,6 +68,7 @@ impl Repair {
         drop(io);
         self.volume.update_wal_faults(device);
         for node in faulty.iter().filter_map(|id| self.volume.node(id)) {
+            node.write_owed_states()?;
             for ack in node.acks() {
                 self.volume.acknowledge_one(&node, ack);
             }

@@ -16,11 +16,14 @@ use crate::volume::messages::answers;
 
 /// Each round of a job goes to another source, and a group has no more than so many.
 const SOURCES_MAX: usize = 6;
+/// So often a failed job goes to its next source at once. Otherwise the dearer jobs after it would be done first.
+const RETRIES_MAX: usize = 60;
 
 /// The nodes and devices of a recovery.
 pub(super) struct Recovering<'a> {
     pub(super) nodes: &'a [Arc<Node>],
     pub(super) devices: &'a [Arc<Device>],
+    pub(super) epoch: u64,
     /// What has kept a node from taking part.
     pub(super) failed: Option<Error>,
 }
@@ -43,16 +46,15 @@ impl Recovering<'_> {
             node.set_wal_faulty(faulty.contains(node.id()));
         }
         for (node, answer) in answers {
-            match answer {
-                ToInstance::Inventory {
-                    inventory,
-                    released,
-                } if !faulty.contains(node) => {
-                    opener
-                        .on_inventory(inventory, released)
-                        .map_err(Error::corrupt)?;
-                }
-                answer => check_epoch(node, &answer, opener.epoch())?,
+            if let ToInstance::Inventory {
+                inventory,
+                released,
+            } = answer
+                && !faulty.contains(node)
+            {
+                opener
+                    .on_inventory(inventory, released)
+                    .map_err(Error::corrupt)?;
             }
         }
         Ok(())
@@ -72,8 +74,8 @@ impl Recovering<'_> {
             };
             (node.id(), install)
         };
-        let answers = self.tell_all(&[], self.nodes.iter().map(install).collect())?;
-        (answers.iter()).try_for_each(|(node, answer)| check_epoch(*node, answer, opened.epoch))
+        self.tell_all(&[], self.nodes.iter().map(install).collect())
+            .map(drop)
     }
 
     /// Gives each device its entries and then its messages, and returns the answers. A device that fails is lost with its
@@ -124,14 +126,27 @@ impl Recovering<'_> {
             }
         }
         let is_there = |id| self.nodes.iter().any(|it| it.id() == id && !it.is_lost());
-        Ok(answers(outs).filter(|(id, _)| is_there(*id)).collect())
+        let check = |(node, answer)| match answer {
+            ToInstance::Stale { epoch: have } => {
+                let refuse = Refuse::StaleEpoch {
+                    have,
+                    got: self.epoch,
+                };
+                Err(Error::corrupt(format!("{node}: {refuse}")))
+            }
+            answer => Ok((node, answer)),
+        };
+        answers(outs)
+            .filter(|(id, _)| is_there(*id))
+            .map(check)
+            .collect()
     }
 }
 
 /// Does the jobs of a plan until the volume may open. The others go on beside the writer.
 pub(super) fn replicate(opener: &mut Opener, exchange: &Exchange) -> Result<(), Error> {
     let is_ready = |opener: &Opener| opener.plan().is_some_and(Plan::ready);
-    let (mut fruitless, mut failed) = (0, None);
+    let (mut fruitless, mut retries, mut failed) = (0, 0_usize, None);
     while !is_ready(opener) {
         if fruitless == SOURCES_MAX {
             let why = "no node can give the others the records that they lack; restore a backup";
@@ -150,6 +165,11 @@ pub(super) fn replicate(opener: &mut Opener, exchange: &Exchange) -> Result<(), 
                 // A log-only copy waits for the full ones, so their error is the reason.
                 if failed.is_none() || !exchange.tails.contains(job.to) {
                     failed = Some(error);
+                }
+                retries += 1;
+                if retries < RETRIES_MAX && !retries.is_multiple_of(SOURCES_MAX) {
+                    fruitless = 0;
+                    break;
                 }
                 continue;
             }
@@ -187,15 +207,4 @@ fn carry(opener: &mut Opener, exchange: &Exchange, job: &Job, first: ToNode) -> 
         }
     }
     Ok(())
-}
-
-/// A node that has promised a later epoch than the manifest's proves that the manifest is out of date.
-fn check_epoch(node: NodeId, answer: &ToInstance, got: u64) -> Result<(), Error> {
-    match *answer {
-        ToInstance::Stale { epoch: have } => {
-            let refuse = Refuse::StaleEpoch { have, got };
-            Err(Error::corrupt(format!("{node}: {refuse}")))
-        }
-        _ => Ok(()),
-    }
 }

@@ -120,6 +120,7 @@ pub(crate) fn recover(
     let mut local = Recovering {
         nodes: &nodes,
         devices: &devices,
+        epoch: recovering.epoch,
         failed,
     };
     local.fence(&mut opener, rebuilt)?;

@@ -60,10 +60,10 @@ impl Storage {
             {
                 self.background.note(error);
             }
-            let nodes = self.living();
-            for node in nodes.iter().filter(|it| device.nodes().contains(it.id())) {
-                self.note_failure(self.volume.acknowledge_waiting(node));
-            }
+        }
+        // Again after a write of a node's states has failed.
+        for node in self.living().iter().filter(|it| !it.gate.is_hung()) {
+            self.note_failure(self.volume.acknowledge_waiting(node));
         }
     }
 

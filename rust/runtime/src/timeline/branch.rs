@@ -123,7 +123,7 @@ impl Branching<'_> {
             return remote.complete(volume);
         }
         let has_all = |node: &&Arc<Node>| {
-            // Not under the lock of the copies, which is taken under the writer's.
+            // Not under the host's lock, which is taken under the writer's.
             let is_complete = |pg: &PgId| node.has_upto(*pg, volume.tail(*pg));
             node.has_log() && node.groups().iter().all(is_complete)
         };

@@ -208,8 +208,8 @@ impl Device {
 
     /// Keeps a group that the WAL had no room for.
     pub(crate) fn hold(&self, group: Group, shortage: Shortage) {
+        *self.held.lock() = (!group.entries.is_empty()).then_some(shortage);
         self.host.lock().put_back(group);
-        *self.held.lock() = Some(shortage);
     }
 
     /// Gives batches to the device's thread. What is durable elsewhere may be dropped, for gossip brings it; what is not yet

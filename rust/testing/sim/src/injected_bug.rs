@@ -82,6 +82,8 @@ pub enum InjectedBug {
     LostStillCounts,
     /// A tail that passes over a stretch notes its end as given up, though that is no record of the group.
     GivenUpBetweenRecords,
+    /// A backtrack writes its manifest while the writer goes on committing, as if one lock covered all nodes.
+    WriterOutlivesBranch,
     /// Nobody looks whether the last segment is nearly full.
     GrowsOnDemandOnly,
     /// A volume that has grown counts as nearly full still.
@@ -106,7 +108,7 @@ pub enum InjectedBug {
 
 impl InjectedBug {
     /// Those of the shell.
-    pub const SHELL: [InjectedBug; 44] = [
+    pub const SHELL: [InjectedBug; 45] = [
         InjectedBug::AcknowledgeBeforeSync,
         InjectedBug::QuorumOfThree,
         InjectedBug::FenceNotPersisted,
@@ -142,6 +144,7 @@ impl InjectedBug {
         InjectedBug::LossUnnoticed,
         InjectedBug::LostStillCounts,
         InjectedBug::GivenUpBetweenRecords,
+        InjectedBug::WriterOutlivesBranch,
         InjectedBug::GrowsOnDemandOnly,
         InjectedBug::StaysNearlyFull,
         InjectedBug::LagIgnored,

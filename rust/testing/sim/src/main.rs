@@ -370,6 +370,25 @@ fn scale() -> bool {
             Err(error) => println!("| {nodes} | {groups} | failed: {error} |"),
         }
     }
+    println!(
+        "\n| nodes | groups | a rebuild: copies | CAS | copies with data | sources | most from one | messages | bytes | the writer's time |"
+    );
+    println!("|---|---|---|---|---|---|---|---|---|---|");
+    for (nodes, groups, costs) in &all {
+        let Ok(costs) = costs else { continue };
+        let r = costs.rebuild;
+        println!(
+            "| {nodes} | {groups} | {} | {} | {} | {} | {} | {} | {} | {:.1} ms |",
+            r.copies,
+            r.swaps,
+            r.jobs,
+            r.sources,
+            r.busiest,
+            r.traffic.sent,
+            r.traffic.bytes,
+            r.writer_s * 1e3
+        );
+    }
     println!("\n| nodes | groups | a status: SCLs read | time |\n|---|---|---|---|");
     for (nodes, groups, costs) in &all {
         let Ok(costs) = costs else { continue };

@@ -20,9 +20,13 @@ fn a_commit_costs_the_same_however_many_groups_and_nodes_there_are() {
 }
 
 #[test]
-fn a_status_on_a_thousand_nodes_reads_each_copy_twice_at_the_most() {
+fn on_a_thousand_nodes_a_status_reads_each_copy_twice_and_a_rebuild_has_many_sources() {
     let groups = u64::from(GROUPS_OF_128_TIB);
-    let status = costs(1_000, GROUPS_OF_128_TIB).status;
+    let Costs {
+        status, rebuild, ..
+    } = costs(1_000, GROUPS_OF_128_TIB);
+    assert_eq!((rebuild.swaps, rebuild.jobs), (1, rebuild.copies));
+    assert!(rebuild.sources > rebuild.jobs / 2, "{rebuild:?}");
     assert!(
         (6 * groups..=12 * groups).contains(&status.scls_read),
         "{status:?}"

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_node::wire::{self, Called, Hello, Identity, Report, Request, Response};
-use aurora_node::{Blob, Caller, Pages, ReadPoint, Reply, ToInstance, ToNode};
+use aurora_node::{Blob, Caller, PageRequest, Pages, ReadPoint, Reply, ToInstance, ToNode};
 use aurora_page::{Lsn, VolumeId};
 use aurora_proto::{ClusterId, Job, NodeId};
 use aurora_redo::{BlobId, History, PgId};
@@ -38,6 +38,15 @@ fn requests() -> Vec<Request> {
         ToNode::Replicate {
             job,
             batch,
+            pages: Pages::default(),
+        },
+        ToNode::Patch {
+            request: PageRequest {
+                pg,
+                epoch,
+                need: Lsn(7),
+                pages: (ID, ID),
+            },
             pages: Pages::default(),
         },
         ToNode::Release {

@@ -26,7 +26,7 @@ impl World {
         }
         self.tend_loads();
         self.tend_clones();
-        self.repair_damage();
+        self.scrub_harmed();
         self.mend_tails();
         self.leave_groups();
         self.tend_servers();
@@ -460,20 +460,47 @@ fn read_logged(got: &Page, expected: &Content) -> Result<Content, String> {
 
 /// Reads everything once more. A repaired blob counts only when its name is durable, or a crash brings the corrupt one back.
 fn sound(store: &NodeStore) -> bool {
-    let is_kept = |blob: &BlobId| store.keeps_blob(*blob).is_ok_and(|kept| kept);
-    damaged_blobs(store).is_some_and(|blobs| blobs.is_empty())
+    let is_kept = |blob: BlobId| store.keeps_blob(blob).is_ok_and(|kept| kept);
+    store.scrub(u64::MAX).is_ok()
         && store.damage().is_empty()
-        && store.blobs().is_ok_and(|it| it.first().is_none_or(is_kept))
+        && store.blobs().is_ok_and(|it| it.into_iter().all(is_kept))
 }
 
-/// Reads everything, and gives the blobs that are not as they were; nothing if the disk fails.
-pub(crate) fn damaged_blobs(store: &NodeStore) -> Option<Vec<BlobId>> {
-    let mut damaged = Vec::new();
-    loop {
-        let report = store.scrub(1 << 20).ok()?;
-        damaged.extend(report.blobs);
-        if report.finished {
-            return Some(damaged);
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+    use std::sync::Arc;
+
+    use aurora_store::{MemDisk, NodeConfig, NodeIdentity};
+
+    use super::*;
+    use crate::storage::machine::CLUSTER;
+
+    /// The machine stopped between the rename of a repaired blob and the sync of its directory.
+    #[test]
+    fn a_blob_that_counts_as_sound_is_so_after_a_crash() {
+        let (dir, node, blob) = (Path::new("/node"), NodeId(0), BlobId(1));
+        let (config, pages) = (NodeConfig::new(1024, 64), [vec![7; 500].into()]);
+        let identity = NodeIdentity {
+            cluster: CLUSTER,
+            node,
+            incarnation: 1,
+        };
+        let mut repaired = 0;
+        for (changes, seed) in (0..12).flat_map(|it| (0..8).map(move |seed| (it, seed))) {
+            let disk = MemDisk::faulty();
+            let store = NodeStore::create(Arc::new(disk.clone()), dir, identity, config).unwrap();
+            store.put_blob(blob, 1, &pages).unwrap();
+            disk.flip(&disk.files(&dir.join("blobs"))[0], 200, 1)
+                .unwrap();
+            disk.stop_after(changes);
+            let _ = store.put_blob(blob, 1, &pages);
+            if sound(&store) {
+                let left = NodeStore::open(Arc::new(disk.crash(seed)), dir, CLUSTER, node, config);
+                assert_eq!(left.unwrap().blob_pages(blob).unwrap(), pages, "{changes}");
+                repaired += 1;
+            }
         }
+        assert!(repaired > 0);
     }
 }

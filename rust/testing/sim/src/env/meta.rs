@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 
+use aurora_coordinator::Register;
 use aurora_page::crc32c;
 use aurora_proto::{Manifest, MetaError, MetaStore, NodeSet};
 
@@ -69,5 +70,42 @@ impl MetaStore for SimMeta {
         self.contents.add(crc32c(&bytes).into());
         versions.push(Manifest::decode(&bytes)?);
         Ok(())
+    }
+}
+
+/// What becomes of an instance's write of the manifest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Fate {
+    /// It arrives, and is answered.
+    #[default]
+    Answered,
+    /// Its answer is lost, and the repeated request finds the new revision.
+    Repeated,
+    /// It takes effect, and the instance hears nothing.
+    AnswerLost,
+    /// It does not arrive.
+    RequestLost,
+}
+
+/// The way from an instance to the store.
+#[derive(Clone, Copy, Debug)]
+pub struct MetaLink<'m>(pub &'m SimMeta, pub Fate);
+
+impl Register for MetaLink<'_> {
+    type Error = String;
+
+    fn get(&self) -> Result<Option<(i64, Vec<u8>)>, String> {
+        let versions = self.0.versions.borrow();
+        Ok(versions.last().map(|it| (it.version as i64, it.encode())))
+    }
+
+    fn swap(&self, revision: i64, value: &[u8]) -> Result<Option<i64>, String> {
+        let next = Manifest::decode(value).map_err(|error| error.to_string())?;
+        let is_written = self.1 != Fate::RequestLost && self.0.cas(revision as u64, &next).is_ok();
+        match self.1 {
+            Fate::Answered => Ok(is_written.then_some(next.version as i64)),
+            Fate::Repeated => Ok(None),
+            Fate::AnswerLost | Fate::RequestLost => Err("the store does not answer".into()),
+        }
     }
 }

@@ -12,7 +12,7 @@ use aurora_coordinator::{Send, Upload};
 use aurora_node::reference;
 use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::{BlobId, PgId, Record};
-use aurora_store::{NodeStore, StoreError};
+use aurora_store::StoreError;
 
 use crate::database::TaskId;
 use crate::database::session::{Response, Session};
@@ -196,21 +196,6 @@ impl World {
                     }
                 }
             }
-        }
-    }
-}
-
-/// Reads every blob of a node, and brings those that are damaged from another store.
-pub(crate) fn mend_blobs(store: &NodeStore, damaged: &[BlobId], peers: &[&NodeStore]) {
-    for blob in damaged {
-        let epoch = store.blob_digest(*blob).map_or(0, |(_, epoch)| epoch);
-        let pages = peers.iter().find_map(|peer| {
-            let epoch = peer.blob_digest(*blob).map_or(epoch, |(_, epoch)| epoch);
-            Some((epoch, peer.blob_pages(*blob).ok()?))
-        });
-        if let Some((epoch, pages)) = pages {
-            // A disk that refuses is tried again at the next look.
-            let _ = store.put_blob(*blob, epoch, &pages);
         }
     }
 }

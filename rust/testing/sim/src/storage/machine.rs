@@ -7,12 +7,12 @@ use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_node::{Host, HostConfig, Node, compact};
+use aurora_node::{CorruptionRepair, Host, HostConfig, Node, compact};
 use aurora_page::Lsn;
 use aurora_proto::{ClusterId, Manifest, NodeId, NodeSet};
 use aurora_redo::{BlobId, PgId};
 use aurora_store::{
-    Disk, LayerKind, LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, Roots, WalSet,
+    Disk, LayerKind, LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalSet,
 };
 
 use crate::config::Config;
@@ -32,6 +32,7 @@ pub struct Machine {
     pub disk: LyingDisk,
     /// Its WAL and its nodes while it runs.
     pub(super) host: Host,
+    pub(super) repairs: BTreeMap<NodeId, CorruptionRepair>,
     /// Which nodes it has, running or not.
     pub ids: NodeSet,
     /// Does it run?
@@ -97,6 +98,7 @@ impl Machine {
                 blobs_at_once: 2,
                 checks_files: true,
             }),
+            repairs: BTreeMap::new(),
             ids,
             up: true,
             boot: 1,
@@ -181,6 +183,7 @@ impl Machine {
             node.begin_empty(manifest).map_err(|e| e.to_string())?;
         }
         self.host.insert(node);
+        self.repairs.remove(&id);
         Ok(())
     }
 
@@ -247,6 +250,7 @@ impl Machine {
     pub fn crash(&mut self, seed: u64) {
         self.up = false;
         self.host.stop();
+        self.repairs.clear();
         self.syncing = false;
         self.disk = self.disk.crash(seed);
         (self.log_is_flipped, self.log_is_astray) = (false, false);
@@ -324,19 +328,12 @@ impl Machine {
     }
 
     /// Background work on layers. Damage is not its business.
-    pub fn tend_layers(&mut self, roots: &Roots) -> Result<(), String> {
-        if self.has_pending_reference() {
-            return Ok(());
-        }
-        self.host.kept.clone_from(&roots.histories);
-        let tails = self.tails;
-        let full = |node: &&Node| node.alive() && !tails.contains(node.id);
-        for node in self.nodes.values().filter(full) {
-            let Some(store) = &node.store else { continue };
-            let hint = node.vdl_hint();
-            let roots = Roots {
-                vdl: roots.vdl.min(hint),
-                ..roots.clone()
+    pub fn tend_layers(&mut self, manifest: &Manifest) -> Result<(), String> {
+        self.host.kept = manifest.histories().cloned().map(Arc::new).collect();
+        for node in self.nodes.values().filter(|node| node.alive()) {
+            let Some((store, roots)) = node.store.as_ref().zip(self.roots(node.id, manifest))
+            else {
+                continue;
             };
             // Bare pages have no maps, and the first group has the catalogue.
             let has_maps = self.config.kind.workload().is_some();

@@ -1,10 +1,7 @@
 //! Passes messages to a machine's host, and records what its nodes promise, for the checkers.
 
-use std::collections::BTreeMap;
-
 use aurora_node::{Caller, Out, Reply, ToInstance, ToNode};
-use aurora_proto::{NodeId, Summary};
-use aurora_redo::PgId;
+use aurora_proto::NodeId;
 
 use crate::injected_bug::InjectedBug;
 use crate::storage::machine::Machine;
@@ -83,13 +80,5 @@ impl Machine {
         }
         self.spoil_answers(&mut outs);
         outs
-    }
-
-    /// What the nodes tell their peers now.
-    pub fn summaries(&self) -> BTreeMap<(NodeId, PgId), Summary> {
-        let alive = self.nodes.values().filter(|node| node.alive());
-        let copies = alive.flat_map(|node| node.copies.keys().map(|pg| (node.id, *pg)));
-        let summaries = copies.filter_map(|(id, pg)| Some(((id, pg), self.summary(id, pg)?)));
-        summaries.collect()
     }
 }

@@ -1,83 +1,55 @@
-//! Drives the repair of corrupt layers and blobs. The nodes of a repair talk without a network between them.
+//! Drives the scrub and the repair of corruption on the nodes that were harmed.
 
-use aurora_node::{Caller, Out, PageRequest, ToNode};
+use aurora_node::{Caller, Out};
 use aurora_proto::{MetaStore, NodeId};
-use aurora_store::{Damage, NodeStore};
+use aurora_store::NodeStore;
 
-use crate::check::damaged_blobs;
-use crate::storage::blobs::mend_blobs;
 use crate::world::World;
 use crate::writer::instance::Instance;
 
 impl World {
-    /// Repairs what damage is known.
-    pub(crate) fn repair_damage(&mut self) {
-        self.repair_blobs();
-        for id in self.harmed.difference(self.tails) {
-            for damage in self.store_of(id).map(NodeStore::damage).unwrap_or_default() {
-                if self.fetch_pages(id, &damage).is_some()
-                    && let Some(store) = self.store_of(id)
-                {
-                    let done = store.repair(&damage, &[]);
-                    self.note(format_args!("{id} repairs {damage:?}: {done:?}"));
-                }
-            }
-        }
-    }
-
-    /// Gives a node the pages of a corrupt part. `None` if some cannot be had now.
-    fn fetch_pages(&mut self, id: NodeId, damage: &Damage) -> Option<()> {
-        let (home, mut last) = (self.home[&id], None);
-        self.store_of(id)?;
-        while let Some(request) = self.machines[home].next_patch(id, damage) {
-            // Otherwise a blob is missing, or the disk has refused the pages.
-            (last.replace(request) != Some(request)).then_some(())?;
-            let (peer, patch) = self.ask_peers(id, request)?;
-            self.note_what_it_loses(id, peer).then_some(())?;
-            let store = self.store_of(id)?;
-            let mut lacking = Vec::from_iter(patch.blobs());
-            lacking.retain(|blob| !store.has_blob(*blob));
-            mend_blobs(store, &lacking, &self.sound_stores());
-            self.machines[home].handle(id, Caller::default(), patch);
-        }
-        Some(())
-    }
-
-    /// The answer of a sound peer. Those that had as much of abandoned timelines come first.
-    fn ask_peers(&mut self, asker: NodeId, request: PageRequest) -> Option<(NodeId, ToNode)> {
-        let mut peers = Vec::from_iter(self.home.keys().copied());
-        peers.retain(|peer| !self.harmed.contains(*peer) && self.store_of(*peer).is_some());
-        let latest = self.meta.latest();
-        peers.sort_by_key(|peer| !latest.had_as_much(self.known_as(*peer), self.known_as(asker)));
-        peers.into_iter().find_map(|peer| {
-            let (machine, want) = (self.home[&peer], ToNode::WantPages { asker, request });
-            match self.machines[machine]
-                .handle(peer, Caller::default(), want)
-                .pop()?
-            {
-                Out::Peer { message, .. } => Some((peer, message)),
-                _ => None,
-            }
-        })
-    }
-
-    fn known_as(&self, id: NodeId) -> (NodeId, u64) {
-        let incarnation = self.machines[self.home[&id]].incarnation(id);
-        (id, incarnation.unwrap_or(0))
-    }
-
-    /// Damaged blobs come again from a peer.
-    fn repair_blobs(&mut self) {
+    /// Each harmed node ends a pass of its scrub.
+    pub(crate) fn scrub_harmed(&mut self) {
         for id in self.harmed {
-            let Some(store) = self.store_of(id) else {
-                continue;
-            };
-            if store.blobs().map_or(true, |blobs| blobs.is_empty()) {
-                continue;
+            let machine = &mut self.machines[self.home[&id]];
+            if let Some(store) = machine.alive(id).and_then(|node| node.store.clone()) {
+                // A disk that refuses is read again at the next look.
+                let _ = machine
+                    .repairs
+                    .entry(id)
+                    .or_default()
+                    .scrub(&store, u64::MAX);
             }
-            let damaged = damaged_blobs(store).unwrap_or_default();
-            mend_blobs(store, &damaged, &self.sound_stores());
         }
+    }
+
+    /// One round of a node's repairs.
+    pub(crate) fn repair_corruption(&mut self, id: NodeId, from: Caller) {
+        if !self.harmed.contains(id) {
+            return;
+        }
+        let (home, manifest) = (self.home[&id], self.meta.latest());
+        let machine = &mut self.machines[home];
+        let node = machine.alive(id).filter(|node| node.follows(&manifest));
+        let Some(store) = node.and_then(|node| node.store.clone()) else {
+            return;
+        };
+        let next_patch = |damage: &_| machine.host.next_patch(id, damage);
+        let repairs = machine.repairs.entry(id).or_default();
+        let round = match repairs.round(&store, &manifest, next_patch) {
+            Ok(round) => round,
+            Err(error) => return self.on_disk_failure(home, error),
+        };
+        for file in round.repaired {
+            self.note(format_args!("{id} has repaired {file}"));
+        }
+        if round.is_stuck {
+            self.give_up_abandoned(id);
+        }
+        let send = round
+            .send
+            .map(|(to, message)| Out::Peer { to, from, message });
+        self.route(home, Some(id), Vec::from_iter(send));
     }
 
     pub(crate) fn store_of(&self, id: NodeId) -> Option<&NodeStore> {
@@ -86,28 +58,21 @@ impl World {
         node.store.as_deref().filter(|store| store.is_alive())
     }
 
-    fn sound_stores(&self) -> Vec<&NodeStore> {
-        let sound = self
-            .home
-            .keys()
-            .filter(|peer| !self.harmed.contains(**peer));
-        sound.filter_map(|peer| self.store_of(*peer)).collect()
-    }
-
-    /// What backtracks have left goes with the damage where the peer does not have it. False if that cannot be written down.
-    fn note_what_it_loses(&mut self, id: NodeId, peer: NodeId) -> bool {
+    /// Writes down that a node no longer has all of the abandoned timelines. Any peer may then repair it, as in an embedded
+    /// cluster.
+    fn give_up_abandoned(&mut self, id: NodeId) {
         let latest = self.meta.latest();
-        let (damaged, peer) = (self.known_as(id), self.known_as(peer));
-        if latest.had_as_much(peer, damaged) {
-            return true;
+        let known_as = (
+            id,
+            self.machines[self.home[&id]].incarnation(id).unwrap_or(0),
+        );
+        let next = latest.lost_by(known_as);
+        if next.abandoned == latest.abandoned || self.meta.cas(latest.version, &next).is_err() {
+            return;
         }
-        let next = latest.lost_by(damaged);
-        let done = self.meta.cas(latest.version, &next).is_ok();
-        let writer = self.writer();
-        let writer = writer.and_then(|id| self.instances.get_mut(&id));
-        if let Some(writing) = writer.and_then(Instance::writing).filter(|_| done) {
+        let writer = self.writer().and_then(|id| self.instances.get_mut(&id));
+        if let Some(writing) = writer.and_then(Instance::writing) {
             writing.roster.manifest = next;
         }
-        done
     }
 }

@@ -22,7 +22,7 @@ use crate::clones::Clones;
 use crate::config::{Config, Kind};
 use crate::database::Base;
 use crate::database::session::Hub;
-use crate::env::meta::SimMeta;
+use crate::env::meta::{MetaLink, SimMeta};
 use crate::env::net::{InstanceId, Net};
 use crate::env::queue::Queue;
 use crate::env::rng::Rng;
@@ -370,24 +370,16 @@ impl World {
         let mut sends = Vec::new();
         let mut step = Step::Nothing;
         match self.instances[&id].phase {
-            Phase::Start => {
-                let now = self.queue.now_us();
-                // Too few copies can be seen: whoever wants to open waits.
-                if let Some(replace) = self.recreate_lost()
-                    && let Some(instance) = self.instances.get_mut(&id)
-                {
-                    step = instance.take_epoch(&self.meta, &replace, now);
-                }
-            }
+            Phase::Start => step = self.take_epoch(id),
             Phase::Writing(_) => {
                 self.regroup();
                 self.trim_tails(id, &mut sends);
                 self.write(id, &mut sends);
             }
             _ => {
-                let now = self.queue.now_us();
+                let (now, fate) = (self.queue.now_us(), self.fate_of_write());
                 if let Some(instance) = self.instances.get_mut(&id) {
-                    step = instance.tick(&self.meta, now, &mut sends);
+                    step = instance.tick(MetaLink(&self.meta, fate), now, &mut sends);
                 }
             }
         }

@@ -1,21 +1,19 @@
 //! The fault-free activity of a run: writes, compaction and node rebuilds.
 
-use std::sync::Arc;
-
 use aurora_control::{Opening, Policy, Seen, opening};
 use aurora_coordinator::Send;
 use aurora_node::Out;
 use aurora_node::ToNode;
-use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Refused, Replacement};
-use aurora_store::{NodeStore, Roots};
+use aurora_store::NodeStore;
 
 use crate::check::model::Numbered;
 use crate::config::Kind;
+use crate::env::meta::{Fate, MetaLink};
 use crate::env::net::InstanceId;
 use crate::world::messages::Event;
 use crate::world::{ORIGIN, World};
-use crate::writer::instance::{Instance, Phase};
+use crate::writer::instance::{Instance, Phase, Step};
 use crate::writer::random_mtrs::{self, Draft};
 
 /// What openings may do by themselves.
@@ -106,6 +104,46 @@ impl World {
             }
         }
         Some(replace)
+    }
+
+    /// What becomes of the next write of the manifest. Worlds that bound the time of a failover lose none.
+    pub(crate) fn fate_of_write(&mut self) -> Fate {
+        let fates = [Fate::Repeated, Fate::AnswerLost, Fate::RequestLost];
+        match self.may_disturb_meta() && self.chaos.chance(60) {
+            true => *self.chaos.pick(&fates),
+            false => Fate::Answered,
+        }
+    }
+
+    fn may_disturb_meta(&self) -> bool {
+        !self.ending && !self.config.kind.is_managed() && self.machines.len() > 1
+    }
+
+    /// An instance takes the next epoch. At times it pauses after it has read the manifest, and another one starts.
+    pub(crate) fn take_epoch(&mut self, id: InstanceId) -> Step {
+        let pauses = self.may_disturb_meta() && self.chaos.chance(40);
+        let (fate, now_us) = (self.fate_of_write(), self.queue.now_us());
+        // Too few copies can be seen: whoever wants to open waits.
+        let replace = self.recreate_lost();
+        let Some((replace, instance)) = replace.zip(self.instances.get_mut(&id)) else {
+            return Step::Nothing;
+        };
+        if pauses {
+            instance.read_manifest(MetaLink(&self.meta, fate));
+            let rival = self.start_instance();
+            return self.take_epoch(rival);
+        }
+        let before = instance.epoch;
+        let step = instance.take_epoch(MetaLink(&self.meta, fate), &replace, now_us);
+        let epoch = instance.epoch;
+        let has_it = |it: &&Instance| epoch > before && it.epoch == epoch && it.id != id;
+        match self.instances.values().find(has_it) {
+            Some(other) => Step::Violation(format!(
+                "[4] {id} and {} have both taken e{epoch}",
+                other.id
+            )),
+            None => step,
+        }
     }
 
     /// The writer appends, sends, and reminds those who lag.
@@ -215,31 +253,28 @@ impl World {
         }
         // Nodes tell each other without an instance; if a blob is asked for on the way, somebody has to be told that it came.
         let from = self.caller(self.newest_instance());
-        for ((node, pg), summary) in self.machines[machine].summaries() {
-            let peers = self
-                .meta
-                .latest()
-                .membership(pg)
-                .map_or(NodeSet::EMPTY, |members| members.nodes());
-            let others: Vec<NodeId> = peers.without(node).iter().collect();
-            if !others.is_empty() {
-                let to = *self.work.pick(&others);
-                let message = ToNode::Summary(summary);
-                self.route(machine, Some(node), vec![Out::Peer { to, from, message }]);
+        let manifest = self.meta.latest();
+        for id in self.machines[machine].ids {
+            let running = &mut self.machines[machine];
+            let round = running
+                .incarnation(id)
+                .and_then(|_| running.gossip(id, &manifest));
+            if let Some((to, summaries)) = round {
+                let messages = summaries.into_iter().map(ToNode::Summary);
+                let outs = messages.map(|message| Out::Peer { to, from, message });
+                self.route(machine, Some(id), outs.collect());
             }
+            self.repair_corruption(id, from);
+        }
+        if !self.machines[machine].up {
+            return;
         }
         if self.work.chance(300) {
             let manifest = self.meta.latest();
-            let histories = manifest.histories().cloned().map(Arc::new).collect();
-            let roots = Roots {
-                histories,
-                vdl: Lsn::MAX,
-                floor: manifest.collection_floor,
-            };
             let before = self.machines[machine].disk.operations();
             let done = self.machines[machine]
                 .flush()
-                .and_then(|()| self.machines[machine].tend_layers(&roots));
+                .and_then(|()| self.machines[machine].tend_layers(&manifest));
             self.disk_takes(machine, before);
             self.note(format_args!("m{machine} tends its layers"));
             if let Err(error) = done {

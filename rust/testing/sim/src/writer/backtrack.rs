@@ -13,6 +13,7 @@ use aurora_proto::{Manifest, MetaStore, NodeSet};
 use aurora_redo::History;
 
 use crate::check::model::Numbered;
+use crate::injected_bug::InjectedBug;
 use crate::world::World;
 use crate::writer::instance::{Instance, Phase};
 
@@ -174,9 +175,9 @@ impl World {
             "from {vdl} to {at}, {place:?}: {}",
             next.history
         ));
-        self.instances
-            .values_mut()
-            .for_each(|instance| instance.phase = Phase::Dead);
+        if !self.config.has(InjectedBug::WriterOutlivesBranch) {
+            (self.instances.values_mut()).for_each(|instance| instance.phase = Phase::Dead);
+        }
         self.start_instance();
     }
 

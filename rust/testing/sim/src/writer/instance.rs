@@ -2,18 +2,19 @@
 
 use std::sync::Arc;
 
-use aurora_coordinator::{Opener, Patience, Progress, Roster, Send, TailTrim};
+use aurora_coordinator::{
+    ManifestWriter, Opener, Patience, Progress, Roster, Send, TailTrim, Written,
+};
 use aurora_node::{Caller, Reply, ToInstance, ToNode};
 use aurora_page::Lsn;
 use aurora_page::injected_bug::Bug;
 use aurora_proto::{
-    Ack, Inventory, Job, Manifest, MetaStore, NodeId, RecoveryError, Replacement, Writer,
-    WriterStart,
+    Ack, Inventory, Job, Manifest, NodeId, RecoveryError, Replacement, Writer, WriterStart,
 };
 use aurora_redo::PgId;
 use parking_lot::MutexGuard;
 
-use crate::env::meta::SimMeta;
+use crate::env::meta::MetaLink;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
 use crate::writer::random_mtrs::Heads;
@@ -97,6 +98,9 @@ pub struct Instance {
     /// Whether it goes on fencing while those that have answered are too few to open the volume. Otherwise it plans with them, and
     /// starts over much later: as safe, and too slow for a bound on failovers.
     pub(crate) awaits_quorum: bool,
+    manifests: ManifestWriter,
+    /// The manifest that it has read, and will replace to take the next epoch.
+    read: Option<Manifest>,
     bug: Option<InjectedBug>,
     pace: u64,
 }
@@ -106,6 +110,7 @@ impl Instance {
     pub fn new(id: InstanceId, bug: Option<InjectedBug>, pace: u64) -> Instance {
         Instance {
             id,
+            manifests: ManifestWriter::new(id.0.into()),
             bug,
             pace,
             ..Instance::default()
@@ -147,13 +152,36 @@ impl Instance {
         }
     }
 
+    /// Reads the manifest, unless it has done so for its next epoch.
+    pub fn read_manifest(&mut self, meta: MetaLink<'_>) {
+        if self.read.is_none() && self.manifests.read(&meta).is_ok() {
+            self.read = Some(meta.0.latest());
+        }
+    }
+
+    /// Replaces the manifest. An instance that is overtaken ends, and one without an answer starts over.
+    fn write_manifest(&mut self, meta: MetaLink<'_>, next: &Manifest) -> Result<(), Step> {
+        let (phase, why) = match self.manifests.write(&meta, next) {
+            Ok(Written::Done) => return Ok(()),
+            Ok(_) if self.epoch < next.epoch => (Phase::Start, "another was first".into()),
+            Ok(_) => (Phase::Dead, "it is overtaken".into()),
+            Err(error) => (Phase::Start, error),
+        };
+        self.phase = phase;
+        Err(Step::Note(format!(
+            "{} gives up e{}: {why}",
+            self.id, next.epoch
+        )))
+    }
+
     /// Takes the next epoch, with these nodes created anew.
-    pub fn take_epoch(&mut self, meta: &SimMeta, replace: &[Replacement], now_us: u64) -> Step {
-        let manifest = meta.latest();
-        let next = manifest.recovering();
-        if let Err(error) = meta.cas(manifest.version, &next) {
-            self.phase = Phase::Dead;
-            return Step::Note(format!("{} gives up: {error}", self.id));
+    pub fn take_epoch(&mut self, meta: MetaLink<'_>, replace: &[Replacement], now_us: u64) -> Step {
+        self.read_manifest(meta);
+        let Some(next) = self.read.take().map(|it| it.recovering()) else {
+            return Step::Nothing;
+        };
+        if let Err(step) = self.write_manifest(meta, &next) {
+            return step;
         }
         let replace = match self.bug {
             Some(InjectedBug::In(Bug::LostCopyNotNoticed)) => &[],
@@ -197,7 +225,7 @@ impl Instance {
     }
 
     /// Its periodic work while it recovers. The writer's is the world's.
-    pub fn tick(&mut self, meta: &SimMeta, now_us: u64, sends: &mut Vec<Send>) -> Step {
+    pub fn tick(&mut self, meta: MetaLink<'_>, now_us: u64, sends: &mut Vec<Send>) -> Step {
         let (id, Phase::Recovering(opener)) = (self.id, &mut self.phase) else {
             return Step::Nothing;
         };
@@ -248,7 +276,7 @@ impl Instance {
     }
 
     /// The CAS that makes the recovery happen [4].
-    fn open(&mut self, meta: &SimMeta) -> Step {
+    fn open(&mut self, meta: MetaLink<'_>) -> Step {
         let Some(plan) = self.plan() else {
             return Step::Nothing;
         };
@@ -261,13 +289,33 @@ impl Instance {
             opened.history = kept.branch(plan.vdl(), opened.origin, 0);
         }
         let vdl = plan.vdl();
-        if let Err(error) = meta.cas(opened.version - 1, &opened) {
-            self.phase = Phase::Dead;
-            return Step::Note(format!("{} is overtaken: {error}", self.id));
-        }
         let start = plan.writer_start(&opened, BYTES_IN_FLIGHT_MAX);
-        self.phase = Phase::Writing(Box::new(Writing::new(start, opened, self.bug)));
+        let assumed = self.assumed_acks(plan, &opened);
+        if let Err(step) = self.write_manifest(meta, &opened) {
+            return step;
+        }
+        let writing = Writing::new(start, opened, self.bug);
+        assumed
+            .iter()
+            .for_each(|ack| _ = writing.writer().on_ack(ack.node, ack));
+        self.phase = Phase::Writing(Box::new(writing));
         Step::Opened { vdl }
+    }
+
+    /// With the injected bug, what every member would acknowledge after its install.
+    fn assumed_acks(&self, plan: &aurora_proto::Plan, opened: &Manifest) -> Vec<Ack> {
+        let groups = (0..).map(PgId).zip(&opened.pgs);
+        let groups = groups.filter(|_| self.bug == Some(InjectedBug::In(Bug::InstallAssumed)));
+        let acks = groups.flat_map(|(pg, members)| {
+            let (epoch, scl) = (opened.epoch, plan.tail(pg));
+            (members.nodes().iter()).map(move |node| Ack {
+                pg,
+                node,
+                epoch,
+                scl,
+            })
+        });
+        acks.collect()
     }
 
     /// An answer to a fence.

@@ -1,7 +1,9 @@
-//! What a volume of many groups on many nodes costs: messages and bytes of commits, of growth, of a status and of a recovery.
+//! What a volume of many groups on many nodes costs: messages and bytes of commits, of a status, of a failover and of a rebuild.
 //!
 //! The production writer, recovery, copies, logs and stores, with every message counted on its way. Nothing goes wrong but what is asked
 //! for: the last commits reach two zones only, then the writer dies, and of each group that it changed one node that has everything. Groups are placed by [`aurora_control::Placement`].
+
+mod rebuild;
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -17,7 +19,7 @@ use aurora_redo::PgId;
 use crate::check::model::Table;
 use crate::config::Config;
 use crate::env::digest::Contents;
-use crate::env::meta::SimMeta;
+use crate::env::meta::{Fate, MetaLink, SimMeta};
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
 use crate::storage::machine::{CLUSTER, Machine, node_dir};
@@ -25,6 +27,8 @@ use crate::world::ORIGIN;
 use crate::world::messages::payload_bytes;
 use crate::writer::instance::{Instance, PATIENCE_US, Phase, Step};
 use crate::writer::random_mtrs::{self, Heads};
+
+pub use rebuild::RebuildCosts;
 
 /// Commits that are counted.
 pub const COMMITS: u64 = 200;
@@ -124,12 +128,14 @@ pub struct Costs {
     pub status: StatusCosts,
     /// A recovery after them.
     pub recovery: RecoveryCosts,
+    /// The rebuild of a lost node after that.
+    pub rebuild: RebuildCosts,
 }
 
 /// A clock for processor time; worlds have none.
 pub type Clock<'a> = &'a dyn Fn() -> f64;
 
-/// Builds a volume, commits, kills the writer and recovers.
+/// Builds a volume, commits, kills the writer, recovers, and rebuilds a node.
 ///
 /// # Errors
 /// What did not go as it must: a commit that does not become durable, a recovery that does not open the volume or loses a commit.
@@ -154,6 +160,7 @@ pub fn measure(scale: Scale, clock: Clock<'_>) -> Result<Costs, String> {
         commit,
         status: volume.status(&manifest)?,
         recovery: volume.recover()?,
+        rebuild: volume.rebuild_node()?,
     })
 }
 
@@ -359,7 +366,10 @@ impl<'a> Volume<'a> {
         let mut costs = RecoveryCosts::default();
         let began = (self.clock)();
         self.instance = Instance::new(InstanceId(2), None, 1);
-        checked(self.instance.take_epoch(&self.meta, &[], 0))?;
+        checked(
+            self.instance
+                .take_epoch(MetaLink(&self.meta, Fate::Answered), &[], 0),
+        )?;
         costs.instance_s += (self.clock)() - began;
         while !matches!(self.instance.phase, Phase::Writing(_)) {
             self.round(&mut costs)?;
@@ -379,7 +389,11 @@ impl<'a> Volume<'a> {
     /// One tick of the recovering instance, its messages, and their answers.
     fn round(&mut self, costs: &mut RecoveryCosts) -> Result<(), String> {
         let (mut sends, began) = (Vec::new(), (self.clock)());
-        let step = self.instance.tick(&self.meta, self.now_us, &mut sends);
+        let step = self.instance.tick(
+            MetaLink(&self.meta, Fate::Answered),
+            self.now_us,
+            &mut sends,
+        );
         costs.instance_s += (self.clock)() - began;
         checked(step)?;
         if sends.is_empty() {
