@@ -35,6 +35,8 @@ MINUTES ?= 1
 INPUTS ?= 10000000
 ORDERS ?= 20000
 CASES ?= 5000
+# The last commit without storage servers.
+BASELINE ?= 7155f46f
 # An installation of MySQL 8, with its programs in bin/. The tests read it too.
 export MYSQL_DIR ?= $(CURDIR)/.mysql
 
@@ -186,8 +188,15 @@ asan: ## The Rust tests under AddressSanitizer (needs a nightly toolchain)
 
 ##@ Measure it
 .PHONY: bench
-bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY)),mariadb),mariadb) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
+bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY)),mariadb) $(findstring baseline,$(ONLY)),mariadb baseline) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
 	$(PY) -m benches.run $(if $(ONLY),--only $(ONLY)) $(BENCH_ARGS)
+
+.PHONY: baseline
+baseline: | $(PY) ## Build the commit BASELINE, with which `make bench ONLY=baseline` compares embedded commits
+	@test "$$(cat .baseline/commit 2>/dev/null)" != $(BASELINE) || exit 0; set -x; \
+	rm -rf .baseline; mkdir .baseline; git archive $(BASELINE) | tar -x -C .baseline; cd .baseline; \
+	CARGO_TARGET_DIR=target cargo build --release --locked -p aurora-py; \
+	install target/release/lib_engine.so $(EXTENSION); rm -r target; echo $(BASELINE) > commit
 
 .PHONY: bench-quick
 bench-quick: ## The README's figures only, in about five minutes; publishes nothing
@@ -269,7 +278,7 @@ lock: $(VENV)/.lock ## Resolve requirements/*.in into exact versions
 
 .PHONY: clean
 clean: ## Remove everything that was built or installed here
-	rm -rf target .venv .mysql dist site demo-data .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
+	rm -rf target .venv .mysql dist site demo-data .baseline .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
 	rm -f bench-report.json python/aurora_engine/*.so
 	find $(PYTHON_PATHS) -name __pycache__ -type d -prune -exec rm -rf {} +
 

@@ -10,7 +10,9 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -168,6 +170,29 @@ class Deployment:
         assert not [name for name, text in logs.items() if "panicked" in text or "Traceback" in text]
 
 
+GARBAGE = b"\xa5" * 512
+
+
+def corrupt(cluster: Deployment, name: str, pattern: str) -> list[Path]:
+    """Overwrites a part of each of these files of a node's store, once there is one."""
+    store = cluster.directory / name / "store"
+    assert eventually(lambda: any(store.glob(pattern)))
+    cluster.signal(signal.SIGSTOP, name)
+    paths = list(store.glob(pattern))
+    for path in paths:
+        with path.open("r+b") as file:
+            file.seek(path.stat().st_size // 3)
+            file.write(GARBAGE)
+    cluster.signal(signal.SIGCONT, name)
+    return paths
+
+
+def is_corrupted(path: Path) -> bool:
+    with contextlib.suppress(FileNotFoundError):
+        return GARBAGE in path.read_bytes()
+    return False
+
+
 def wait_until_whole(db: au.Cluster) -> None:
     """Waits until six copies have everything."""
 
@@ -187,6 +212,27 @@ def insert(db: au.Cluster, keys: range) -> None:
     db.sql("CREATE TABLE IF NOT EXISTS t (id int PRIMARY KEY, text text)")
     for key in keys:
         db.sql("INSERT INTO t VALUES ($1, $2)", [key, f"row {key}"])
+
+
+@contextlib.contextmanager
+def under_load(db: au.Cluster) -> Iterator[list[int]]:
+    """The list has the keys that were committed."""
+    committed, done = [], threading.Event()
+
+    def commit() -> None:
+        for key in itertools.count():
+            insert(db, range(key, key + 1))
+            committed.append(key)
+            if done.wait(0.01):
+                return
+
+    with ThreadPoolExecutor(1) as pool:
+        client = pool.submit(commit)
+        try:
+            yield committed
+        finally:
+            done.set()
+        client.result()
 
 
 def keys(db: au.Cluster) -> list[int]:

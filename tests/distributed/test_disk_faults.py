@@ -80,12 +80,12 @@ def test_a_read_that_fails_is_not_taken_for_corruption(cluster: Deployment) -> N
     assert cluster.log("az1-a").count("created node") == 1
 
 
-def test_a_node_finds_a_corrupt_page_and_is_rebuilt(cluster: Deployment) -> None:
+def test_a_node_finds_a_corrupt_page_and_repairs_it(cluster: Deployment) -> None:
     db = cluster.open()
     insert(db, range(20))
     wait_until_whole(db)
     corruption = db.faults.corrupt_page("az3-a")
     assert cluster.directory.resolve() in Path(corruption.path).parents
-    wait_for_event(db, "node replaced")
-    wait_until_whole(db)
+    wait_for_event(db, "damage mended")
+    assert db.status().background.mended_parts > 0
     assert keys(db) == list(range(20))

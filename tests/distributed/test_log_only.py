@@ -1,6 +1,7 @@
 """Clusters whose second node in each zone keeps only the end of the log."""
 
 import datetime as dt
+import signal
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,7 @@ from tests.distributed.deployment import (
     Deployment,
     check_big,
     check_wide,
+    corrupt,
     fill_wide,
     insert,
     keys,
@@ -108,3 +110,17 @@ def test_a_clone_a_backup_and_other_instances_use_the_full_nodes(cluster: Deploy
     cluster.kill(tails[0], full[1], tails[1])
     insert(member, range(6, 8))
     check(member, 8)
+
+
+def test_one_with_a_corrupt_layer_is_rebuilt(cluster: Deployment) -> None:
+    db = cluster.open(tails=True)
+    full, tails = kinds(cluster, db)
+    # The log-only nodes keep their layers for this one.
+    cluster.signal(signal.SIGKILL, full[0])
+    fill_wide(db)
+    corrupt(cluster, tails[1], "layers/layer-*")
+    wait_for_event(db, "node replaced")
+    assert "had corrupt files" in next(event.detail for event in db.events() if event.what == "node replaced")
+    cluster.start(full[0])
+    wait_until_whole(db)
+    check_wide(db)

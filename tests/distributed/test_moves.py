@@ -2,39 +2,21 @@
 
 from __future__ import annotations
 
-import contextlib
-import itertools
-import threading
-from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
-
 import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.distributed.deployment import NAMES, Deployment, check_wide, fill_wide, insert, keys, wait_for_event
+from tests.distributed.deployment import (
+    NAMES,
+    Deployment,
+    check_wide,
+    fill_wide,
+    insert,
+    keys,
+    under_load,
+    wait_for_event,
+)
 from tests.support import eventually
-
-
-@contextlib.contextmanager
-def under_load(db: au.Cluster) -> Iterator[list[int]]:
-    """The list has the keys that were committed."""
-    committed, done = [], threading.Event()
-
-    def commit() -> None:
-        for key in itertools.count():
-            insert(db, range(key, key + 1))
-            committed.append(key)
-            if done.wait(0.01):
-                return
-
-    with ThreadPoolExecutor(1) as pool:
-        client = pool.submit(commit)
-        try:
-            yield committed
-        finally:
-            done.set()
-        client.result()
 
 
 def groups(db: au.Cluster, cluster: Deployment) -> dict[str, int]:

@@ -14,10 +14,13 @@ from tests.distributed.deployment import (
     Deployment,
     check_big,
     check_wide,
+    corrupt,
     fill_wide,
     insert,
+    is_corrupted,
     keys,
     load_big,
+    under_load,
     wait_for_event,
     wait_until_whole,
 )
@@ -87,16 +90,19 @@ def test_stopped_nodes_delay_neither_commits_nor_reads(cluster: Deployment) -> N
 
 def test_nodes_restart_one_by_one_at_new_addresses(cluster: Deployment) -> None:
     db = cluster.open()
-    for number, name in enumerate(NAMES):
-        cluster.signal(signal.SIGTERM, name)
-        assert cluster.nodes[name].wait() == 0
-        insert(db, range(5 * number, 5 * number + 5))
-        cluster.start(name, moved=True)
-        wait_until_whole(db)
+    with under_load(db) as committed:
+        for name in NAMES:
+            cluster.signal(signal.SIGTERM, name)
+            assert cluster.nodes[name].wait() == 0
+            goal = len(committed) + 5
+            assert eventually(lambda goal=goal: len(committed) >= goal)
+            cluster.start(name, moved=True)
+            assert eventually(lambda: all(node.state == "healthy" for node in db.status().nodes), every_s=0.05)
+    wait_until_whole(db)
     assert {node.path for node in db.status().nodes} == set(cluster.addresses.values())
     assert not [event for event in db.events() if event.what == "node replaced"]
     db.close()
-    assert keys(cluster.open()) == list(range(30))
+    assert keys(cluster.open()) == committed
 
 
 def test_every_node_is_rebuilt_from_pages_after_its_records_were_collected(cluster: Deployment) -> None:
@@ -210,18 +216,18 @@ def test_four_lost_disks_are_reported_and_the_rest_is_kept(cluster: Deployment) 
     assert eventually(lambda: surveyed_states(cluster) == ["lost"] * 4 + ["up"] * 2, every_s=0.1)
 
 
-def test_a_node_with_a_corrupt_layer_is_rebuilt(cluster: Deployment) -> None:
+@pytest.mark.parametrize("files", ["layers/layer-*", "blobs/blob-*"])
+def test_a_node_repairs_its_corrupt_files_from_its_peers(cluster: Deployment, files: str) -> None:
     db = cluster.open()
-    fill_wide(db)
-    layers = cluster.directory / "az1-a" / "store" / "layers"
-    assert eventually(lambda: any(layers.glob("layer-*")))
-    cluster.signal(signal.SIGSTOP, "az1-a")
-    for layer in layers.glob("layer-*"):
-        with layer.open("r+b") as file:
-            file.seek(layer.stat().st_size // 3)
-            file.write(b"\xa5" * 512)
-    cluster.signal(signal.SIGCONT, "az1-a")
-    wait_for_event(db, "node replaced")
+    (fill_wide if "layer" in files else load_big)(db)
     wait_until_whole(db)
-    assert "had corrupt files" in next(event.detail for event in db.events() if event.what == "node replaced")
-    check_wide(db)
+    corrupted = corrupt(cluster, "az1-a", files)
+    wait_for_event(db, "damage mended")
+    assert eventually(lambda: not any(map(is_corrupted, corrupted)), every_s=0.1)
+    assert not [event for event in db.events() if event.what == "node replaced"]
+    db.close()
+    cluster.signal(signal.SIGTERM, "az1-a")
+    assert cluster.nodes["az1-a"].wait() == 0
+    report = au.verify(cluster.directory / "az1-a")
+    assert report.ok, report.problems
+    assert report.table("wide" if "layer" in files else "big").num_rows == (3000 if "layer" in files else 20_000)

@@ -122,6 +122,24 @@ const KNOWN: [Known; 119] = [
         "[12] n# promised",
     ),
     known(
+        InjectedBug::In(Bug::AuthorNotNamed),
+        Kind::Pages,
+        3,
+        "[4] i# and i# have both taken e#",
+    ),
+    known(
+        InjectedBug::WriterOutlivesBranch,
+        Kind::Pages,
+        0,
+        "[12] i# of e# acknowledges",
+    ),
+    known(
+        InjectedBug::In(Bug::InstallAssumed),
+        Kind::Database(Workload::Bank),
+        0,
+        "page # at # of n#: expected",
+    ),
+    known(
         InjectedBug::GivenUpBetweenRecords,
         Kind::MendingTails,
         1,
