@@ -480,6 +480,14 @@ pub enum Out {
 }
 
 impl Out {
+    /// Removes the message that a node has just put out for a peer.
+    pub fn take_for_peer(outs: &mut Vec<Out>) -> Option<ToNode> {
+        match outs.pop_if(|out| matches!(out, Out::Peer { .. })) {
+            Some(Out::Peer { message, .. }) => Some(message),
+            _ => None,
+        }
+    }
+
     /// Removes the [`Out::Again`] that a task has just put out.
     pub fn take_again(outs: &mut Vec<Out>) -> Option<ToNode> {
         match outs.pop_if(|out| matches!(out, Out::Again(_))) {

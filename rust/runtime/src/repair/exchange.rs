@@ -79,7 +79,7 @@ impl Exchange {
     pub(crate) fn fetch(&self, from: NodeId, request: ToNode) -> Result<Option<ToNode>, Error> {
         let (node, device) = self.reach(from)?;
         let mut outs = device.request(node, request, &|_| Ok(()))?;
-        Ok(take_for_peer(&mut outs))
+        Ok(Out::take_for_peer(&mut outs))
     }
 
     /// The blobs that a message refers to and a node lacks. No SCL passes a reference without its blob.
@@ -122,13 +122,5 @@ impl Exchange {
     pub(crate) fn peers_with(&self, of: NodeId, blob: BlobId) -> Vec<&Node> {
         let has = |node: &&Node| node.id() != of && node.answers() && node.store.has_blob(blob);
         self.nodes.iter().map(|node| &**node).filter(has).collect()
-    }
-}
-
-/// Removes the message that a node has put out for its peer.
-pub(crate) fn take_for_peer(outs: &mut Vec<Out>) -> Option<ToNode> {
-    match outs.pop_if(|out| matches!(out, Out::Peer { .. })) {
-        Some(Out::Peer { message, .. }) => Some(message),
-        _ => None,
     }
 }

@@ -4,14 +4,14 @@
 //! compares its pages with a third copy.
 
 use aurora_coordinator::FULL_COPIES_MIN;
-use aurora_node::ToNode;
+use aurora_node::{Out, ToNode};
 use aurora_page::Lsn;
-use aurora_proto::{Ack, Copy, Job, Volume};
+use aurora_proto::{Copy, Job, Volume};
 use aurora_redo::BlobId;
 
 use crate::error::Error;
 use crate::repair::Repair;
-use crate::repair::exchange::{Exchange, take_for_peer};
+use crate::repair::exchange::Exchange;
 
 /// Peers that each give a blob at one time.
 const PEERS_MAX: usize = 3;
@@ -53,11 +53,12 @@ impl Repair {
     /// What a node has answered. Another source may do, and repeating a job is harmless.
     pub(crate) fn copy_now(&self, job: &Job) -> Result<(), Error> {
         let mut progress = None;
-        while self
-            .copy_part(job, &mut progress)
-            .map(|_| progress.is_some())?
-        {}
-        Ok(())
+        loop {
+            self.copy_part(job, &mut progress)?;
+            if progress.is_none() {
+                return Ok(());
+            }
+        }
     }
 
     /// Moves one part of a job, and returns its bytes. `progress` is `None` before the first part and after the last.
@@ -83,8 +84,9 @@ impl Repair {
         };
         if next.is_none() {
             self.volume.acknowledge_waiting(to)?;
-            let ack: Option<Ack> = to.with_copy(job.pg, Copy::ack);
-            ack.inspect(|ack| self.volume.acknowledge_one(to, *ack));
+            if let Some(ack) = to.with_copy(job.pg, Copy::ack) {
+                self.volume.acknowledge_one(to, ack);
+            }
         }
         *progress = next;
         Ok(bytes)
@@ -106,21 +108,14 @@ impl Repair {
         let at = self.storage.scl(exchange.reach(job.from)?.0, job.pg);
         let at = at.min(self.volume.vdl());
         let part = exchange.fetch(job.from, request.clone())?;
-        let (part, complete_to) = match part {
-            Some(ToNode::Answer(_, ref answer) | ToNode::Hydrate { ref answer, .. }) => {
-                let complete_to = answer.complete_to;
-                part.map(|part| (part, complete_to))
-            }
-            _ => None,
-        }
-        .ok_or_else(|| {
+        let Some((complete_to, part)) = part.and_then(|it| Some((complete_to(&it)?, it))) else {
             let Job {
                 pg, from, to, upto, ..
             } = job;
-            Error::corrupt(format!(
+            return Err(Error::corrupt(format!(
                 "{from} does not have what {to} lacks of {pg} up to LSN {upto}"
-            ))
-        })?;
+            )));
+        };
         let missing = exchange.missing_blobs(job.to, &part)?;
         let (records, exports) = part.data();
         if blobs.is_none() && !exports.is_empty() && !missing.is_empty() {
@@ -134,7 +129,7 @@ impl Repair {
             let mut exports = stored.data().1.iter();
             exports.try_for_each(|export| exchange.compare(job, export, at))
         };
-        let next = take_for_peer(&mut exchange.deliver(job.to, part, &compare)?);
+        let next = Out::take_for_peer(&mut exchange.deliver(job.to, part, &compare)?);
         let rest = Job {
             after: complete_to,
             pages: false,
@@ -185,5 +180,13 @@ impl Repair {
             }
         }
         unread.map_or(Ok(job.upto), |error| Err(error.into()))
+    }
+}
+
+/// The LSN up to which a part leaves nothing out, once the parts of its pages have all come.
+fn complete_to(part: &ToNode) -> Option<Lsn> {
+    match part {
+        ToNode::Answer(_, answer) | ToNode::Hydrate { answer, .. } => Some(answer.complete_to),
+        _ => None,
     }
 }

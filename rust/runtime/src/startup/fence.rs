@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use aurora_coordinator::{Opener, Send};
-use aurora_node::{ToInstance, ToNode};
+use aurora_node::{Out, ToInstance, ToNode};
 use aurora_page::Lsn;
 use aurora_proto::{Job, Manifest, NodeId, NodeSet, Plan, Refuse};
 use aurora_store::{LogEntry, StoreError};
 
 use crate::error::Error;
 use crate::node::Node;
-use crate::repair::exchange::{Exchange, take_for_peer};
+use crate::repair::exchange::Exchange;
 use crate::volume::log_device::Device;
 use crate::volume::messages::answers;
 
@@ -198,7 +198,7 @@ fn carry(opener: &mut Opener, exchange: &Exchange, job: &Job, first: ToNode) -> 
             exchange.copy_blobs((job.from, job.to), &missing)?;
         }
         let mut outs = exchange.deliver(job.to, message, &|_| Ok(()))?;
-        next = take_for_peer(&mut outs);
+        next = Out::take_for_peer(&mut outs);
         outs.extend((exchange.reach(job.to)?.0).with_state(|state| state.take_answers()));
         for (_, answer) in answers(outs) {
             if let ToInstance::Ack(ack) = answer {

@@ -24,7 +24,7 @@ const fn known(bug: InjectedBug, kind: Kind, seed: u64, says: &'static str) -> K
 
 /// One world for each mistake, found by `aurora-sim --mutations --planted NAME --kind KIND`. What a seed means changes with whatever
 /// changes a history: then another is looked for, and the checker that finds it is compared with the one that did.
-const KNOWN: [Known; 119] = [
+const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::EpochConfirmedByOne),
         Kind::Servers,

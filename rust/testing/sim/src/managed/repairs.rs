@@ -4,26 +4,28 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use aurora_control::repair::Budget;
-use aurora_coordinator::{CopyStatus, Group, RepairQueue, RepairTask, Stepped, Verdict};
+use aurora_coordinator::{
+    CopyStatus, Group, RepairQueue, RepairTask, Stepped, Verdict, first_request,
+};
 use aurora_node::Out;
 use aurora_node::ToNode;
 use aurora_page::Lsn;
-use aurora_proto::{Ask, Gap, Job, Manifest, NodeId, NodeSet};
+use aurora_proto::{Job, Manifest, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use super::Occurrence;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
 use crate::world::World;
-use crate::world::messages::payload_bytes;
+use crate::world::messages::{name, payload_bytes};
 
 /// What a look counts for in a back-off, at every pace: its length in worlds with a database.
 const LOOK: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
 pub(super) struct Repairs {
-    /// A copy's SCL tells how far it is, so a task needs no progress of its own.
-    queue: RepairQueue<()>,
+    /// The progress of a task is the request for its next part of pages. With records, the copy's SCL tells it.
+    queue: RepairQueue<ToNode>,
     /// How many groups the volume had when the repair of a copy was queued.
     groups: BTreeMap<(PgId, NodeId), usize>,
     /// Another epoch may have another timeline, so its repairs are found again.
@@ -162,10 +164,10 @@ impl World {
     /// Moves a chunk, and adds its bytes to `moved`. A step that gets no further has failed.
     fn step_repair(
         &mut self,
-        mut task: RepairTask<()>,
+        mut task: RepairTask<ToNode>,
         writer: InstanceId,
         moved: &mut u64,
-    ) -> Stepped<()> {
+    ) -> Stepped<ToNode> {
         let (Job { pg, to, .. }, manifest) = (task.job, self.meta.latest());
         let (floor, now) = (manifest.collection_floor, self.back_off_time());
         let group = self.group((&manifest, self.presence().mute), pg, writer);
@@ -180,10 +182,13 @@ impl World {
         }
         let (job, sources) = (task.job, group.sources(&task.job, floor));
         let all: NodeSet = sources.iter().copied().collect();
-        *moved += self.move_chunk(&job, all, writer).unwrap_or(0);
+        let (bytes, next) = self.move_chunk(&task, all, writer).unwrap_or_default();
+        *moved += bytes;
         let scl = self.scl(pg, to);
-        self.check_step(&job, (Some(job.from), all), scl <= before);
-        if scl <= before {
+        let has_failed = scl <= before && next.is_none();
+        task.progress = next;
+        self.check_step(&job, (Some(job.from), all), has_failed);
+        if has_failed {
             task.on_failure(&sources, now);
             return Stepped::Failed(task);
         }
@@ -243,7 +248,7 @@ impl World {
             repairs.groups.insert((job.pg, job.to), groups.len());
             self.managed.failures.remove(&(job.pg, job.to));
         }
-        let of_full = |queue: &RepairQueue<()>| {
+        let of_full = |queue: &RepairQueue<ToNode>| {
             queue
                 .tasks()
                 .filter(|it| !self.tails.contains(it.job.to))
@@ -257,38 +262,51 @@ impl World {
         }
     }
 
-    /// Reads a chunk at the job's source, and writes it at the copy. Returns its bytes. As in the product, no network is between.
-    fn move_chunk(&mut self, job: &Job, sources: NodeSet, writer: InstanceId) -> Option<u64> {
-        let (
-            Job {
-                pg, from, to, upto, ..
-            },
-            hanging,
-        ) = (*job, self.hanging());
+    /// Reads a part at the job's source, and writes it at the copy. Returns its bytes, and the copy's request for more
+    /// pages. As in the product, no network is between.
+    fn move_chunk(
+        &mut self,
+        task: &RepairTask<ToNode>,
+        sources: NodeSet,
+        writer: InstanceId,
+    ) -> Option<(u64, Option<ToNode>)> {
+        let Job {
+            pg, from, to, upto, ..
+        } = task.job;
+        let hanging = self.hanging();
         let after = self.scl(pg, to).filter(|_| !hanging.contains(to))?;
-        if job.pages && self.tails.contains(to) {
+        if task.job.pages && self.tails.contains(to) {
             let passed = self.pass_over(to, (pg, upto), sources.difference(hanging), writer);
-            return passed.map(|()| 0);
+            return passed.map(|()| (0, None));
         }
         if hanging.contains(from) {
             return None;
         }
-        let ask = Ask {
-            pg,
-            epoch: self.meta.epoch(),
-            gap: Gap { after, upto },
-        };
-        let (caller, asker, resume) = (self.caller(writer), to, None);
-        let ask = ToNode::Ask { asker, ask, resume };
-        let mut outs = self.machines[self.home[&from]].handle(from, caller, ask);
-        let Out::Peer { message, .. } = outs.pop()? else {
-            return None;
-        };
-        let of_blobs = self.bring_blobs_for(&message, (pg, from, to), writer);
-        let (bytes, home) = (of_blobs + payload_bytes(&message), self.home[&to]);
+        let (job, pages) = (Job { after, ..task.job }, self.config.segment_pages);
+        let first = || first_request(&job, self.meta.epoch(), self.tails, pages);
+        let (request, caller) = (
+            task.progress.clone().unwrap_or_else(first),
+            self.caller(writer),
+        );
+        let mut outs = self.machines[self.home[&from]].handle(from, caller, request);
+        let part = Out::take_for_peer(&mut outs)?;
+        let of_blobs = self.bring_blobs_for(&part, (pg, from, to), writer);
+        let (bytes, home) = (of_blobs + payload_bytes(&part), self.home[&to]);
         self.managed.meter.add(bytes);
-        self.on_node_message(to, caller, message);
+        self.note(format_args!("{to} <- {from} {}", name(&part)));
+        let mut outs = self.machines[home].handle(to, caller, part);
+        let next = Out::take_for_peer(&mut outs);
+        self.route(home, Some(to), outs);
         self.on_sync(home, self.machines[home].boot);
-        Some(bytes)
+        let wants_pages = |it: &ToNode| {
+            matches!(
+                it,
+                ToNode::Ask {
+                    resume: Some(_),
+                    ..
+                }
+            )
+        };
+        Some((bytes, next.filter(wants_pages)))
     }
 }
