@@ -6,11 +6,14 @@ use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::{BlobId, PgId};
 use aurora_store::{Damage, NodeStore, StoreError};
 
+use crate::host::patch::NextPatch;
 use crate::message::{PageRequest, ToNode};
 
 /// In rounds: the pause before an unanswered request goes to the next peer, and how long a repair may make no progress.
 const ASK_AGAIN: u64 = 5;
 const STUCK_MAX: u64 = 100;
+/// So often in a row the rewrite of a layer may fail.
+const FAILED_REWRITES_MAX: u32 = 10;
 
 /// The repairs of one incarnation of a node. No garbage collection may run during a round.
 #[derive(Debug, Default)]
@@ -21,6 +24,7 @@ pub struct CorruptionRepair {
     rounds: u64,
     /// Chooses the peer. It moves on only when one does not answer.
     turn: usize,
+    failed_rewrites: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -36,7 +40,7 @@ pub struct RepairRound {
     pub repaired: Vec<String>,
     /// A message, and the peer that it is for.
     pub send: Option<(NodeId, ToNode)>,
-    /// Whether the peers do not help, so that the node should be rebuilt.
+    /// Whether the repair gets nowhere for now, so that the node should be rebuilt.
     pub is_stuck: bool,
 }
 
@@ -54,7 +58,7 @@ impl CorruptionRepair {
         &mut self,
         store: &NodeStore,
         manifest: &Manifest,
-        next_patch: impl FnMut(&Damage) -> Option<PageRequest>,
+        next_patch: impl FnMut(&Damage) -> NextPatch,
     ) -> Result<RepairRound, StoreError> {
         let (id, mut round) = (store.identity().node, RepairRound::default());
         self.blobs.extend(store.take_damaged_blobs());
@@ -65,15 +69,21 @@ impl CorruptionRepair {
                 round.is_stuck = !store.damage().is_empty();
                 None
             }
-            None => next_pages(store, next_patch, &mut round)?.map(Wanted::Pages),
+            None => self
+                .next_pages(store, next_patch, &mut round)?
+                .map(Wanted::Pages),
         };
         let is_repeat = std::mem::replace(&mut self.wanted, wanted) == wanted;
         self.rounds = if is_repeat { self.rounds + 1 } else { 0 };
-        if let Some(wanted) = wanted.filter(|_| self.rounds.is_multiple_of(ASK_AGAIN)) {
+        let Some(wanted) = wanted else {
+            return Ok(round);
+        };
+        let (peers, message) = request(manifest, id, wanted);
+        let peers = peers.without(id);
+        // Any node of a large cluster may have a blob, and each is asked twice.
+        round.is_stuck |= self.rounds >= STUCK_MAX.max(2 * ASK_AGAIN * peers.len() as u64);
+        if self.rounds.is_multiple_of(ASK_AGAIN) {
             self.turn += usize::from(is_repeat);
-            round.is_stuck = self.rounds >= STUCK_MAX;
-            let (peers, message) = request(manifest, id, wanted);
-            let peers = peers.without(id);
             let peer = peers.iter().nth(self.turn % peers.len().max(1));
             round.send = peer.map(|peer| (peer, message));
         }
@@ -96,28 +106,33 @@ impl CorruptionRepair {
         }
         Ok(None)
     }
-}
 
-/// Rewrites the layers whose pages have all arrived, and returns what the next one lacks.
-fn next_pages(
-    store: &NodeStore,
-    mut next_patch: impl FnMut(&Damage) -> Option<PageRequest>,
-    round: &mut RepairRound,
-) -> Result<Option<PageRequest>, StoreError> {
-    while let Some(damage) = store.damage().first() {
-        if let Some(request) = next_patch(damage) {
-            return Ok(Some(request));
-        }
-        match store.repair(damage, &[]) {
-            Ok(()) => round.repaired.push(damage.path.display().to_string()),
-            Err(error) if error.other_copy_may_have_it() => {
-                round.is_stuck = true;
-                break;
+    /// Rewrites the layers whose pages have all arrived, and returns what the next one lacks.
+    fn next_pages(
+        &mut self,
+        store: &NodeStore,
+        mut next_patch: impl FnMut(&Damage) -> NextPatch,
+        round: &mut RepairRound,
+    ) -> Result<Option<PageRequest>, StoreError> {
+        while let Some(damage) = store.damage().first() {
+            round.is_stuck = self.failed_rewrites >= FAILED_REWRITES_MAX;
+            match next_patch(damage) {
+                NextPatch::Ask(request) => return Ok(Some(request)),
+                NextPatch::Stopped => break,
+                NextPatch::Done => {}
             }
-            Err(error) => return Err(error),
+            match store.repair(damage, &[]) {
+                Ok(()) => round.repaired.push(damage.path.display().to_string()),
+                Err(error) if error.other_copy_may_have_it() => {
+                    self.failed_rewrites += 1;
+                    break;
+                }
+                Err(error) => return Err(error),
+            }
+            (self.failed_rewrites, round.is_stuck) = (0, false);
         }
+        Ok(None)
     }
-    Ok(None)
 }
 
 /// The peers that may be asked for something, and the message.
@@ -138,5 +153,109 @@ fn request(manifest: &Manifest, asker: NodeId, wanted: Wanted) -> (NodeSet, ToNo
             let peers = full.iter().filter(had_as_much).collect();
             (peers, ToNode::WantPages { asker, request })
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+    use std::sync::Arc;
+
+    use aurora_page::{Lsn, PageId, VolumeId};
+    use aurora_redo::{Op, PgBatch, Record};
+    use aurora_store::MemDisk;
+
+    use super::*;
+    use crate::testing::{host, manifest};
+    use crate::{Caller, Host, Out};
+
+    const OWN: NodeId = NodeId(0);
+    const PEER: NodeId = NodeId(1);
+
+    fn commit(host: &mut Host, id: NodeId, lsn: u64) {
+        let (manifest, pg) = (manifest(), PgId(0));
+        let install = ToNode::Install {
+            epoch: manifest.epoch,
+            history: manifest.history.into(),
+            incarnation: 2,
+            recalled: Lsn::NONE,
+            pgs: vec![pg],
+        };
+        let record = Record {
+            lsn: Lsn(lsn),
+            origin: VolumeId(1),
+            prev_pg: Lsn(lsn - 1),
+            prev_page: Lsn::NONE,
+            page: PageId(lsn),
+            cpl: Some(1),
+            op: Op::Free.encode(),
+        };
+        let batch = PgBatch {
+            pg,
+            epoch: manifest.epoch,
+            vdl: Lsn(lsn - 1),
+            records: vec![record],
+        };
+        host.handle(id, Caller::default(), install);
+        host.handle(id, Caller::default(), ToNode::Batch(batch.into()));
+        let group = host.begin_sync().unwrap();
+        let appended = group.append().unwrap();
+        host.finish_sync(group, appended);
+    }
+
+    /// A node whose two records are in a corrupt block, and its repairs after a scrub.
+    fn corrupted() -> (Host, Arc<NodeStore>, CorruptionRepair) {
+        let disk = MemDisk::new();
+        let mut own = host(OWN, &disk);
+        (1..=2).for_each(|lsn| commit(&mut own, OWN, lsn));
+        own.flush().unwrap();
+        let store = own.nodes[&OWN].store.clone().unwrap();
+        let layer = aurora_store::layer_path(Path::new("/node/store"), store.layers()[0].layer);
+        disk.flip(&layer, 20, 1).unwrap();
+        let mut repairs = CorruptionRepair::default();
+        repairs.scrub(&store, u64::MAX).unwrap();
+        assert_eq!(store.damage().len(), 1);
+        (own, store, repairs)
+    }
+
+    #[test]
+    fn a_node_is_stuck_only_until_a_peer_has_all_that_it_had() {
+        let (mut own, store, mut repairs) = corrupted();
+        let mut peer = host(PEER, &MemDisk::new());
+        let mut is_stuck_after = |rounds: u64, peer: &mut Host| {
+            let mut is_stuck = false;
+            for _ in 0..rounds {
+                let round = repairs.round(&store, &manifest(), |it| own.next_patch(OWN, it));
+                let round = round.unwrap();
+                if let Some((PEER, want)) = round.send
+                    && let Some(patch) =
+                        Out::take_for_peer(&mut peer.handle(PEER, Caller::default(), want))
+                {
+                    own.handle(OWN, Caller::default(), patch);
+                }
+                is_stuck = round.is_stuck;
+            }
+            is_stuck
+        };
+        commit(&mut peer, PEER, 1);
+        assert!(!is_stuck_after(STUCK_MAX, &mut peer) && is_stuck_after(1, &mut peer));
+        commit(&mut peer, PEER, 2);
+        assert!(!is_stuck_after(6 * ASK_AGAIN, &mut peer));
+        assert_eq!(
+            store
+                .records(PgId(0), Lsn::NONE, Lsn(2), 1 << 20)
+                .unwrap()
+                .len(),
+            2
+        );
+    }
+
+    /// Another thread stopped the host after a failed write, and the corrupt block was dropped as if its pages had come.
+    #[test]
+    fn a_node_that_has_stopped_keeps_its_corrupt_part() {
+        let (mut own, store, mut repairs) = corrupted();
+        own.stop();
+        let round = repairs.round(&store, &manifest(), |it| own.next_patch(OWN, it));
+        assert!(round.unwrap().repaired.is_empty() && store.damage().len() == 1);
     }
 }

@@ -34,6 +34,8 @@ mod message;
 mod node;
 mod replay;
 mod states;
+#[cfg(test)]
+mod testing;
 pub mod wire;
 
 pub use aurora_store::CommitPoint;
@@ -41,6 +43,7 @@ pub use corruption::{CorruptionRepair, RepairRound};
 pub use directory::{Directory, Found, Marks, Seed};
 pub use host::blobs::reference;
 pub use host::log::Group;
+pub use host::patch::NextPatch;
 pub use host::upkeep::{Checkpoint, compact};
 pub use host::{Host, HostConfig, Task};
 pub use message::{

@@ -156,9 +156,7 @@ fn repair(
             .events
             .warn(format!("repaired corruption in {file} from a peer"));
     }
-    served
-        .is_corrupt
-        .fetch_or(round.is_stuck, Ordering::Relaxed);
+    served.is_corrupt.store(round.is_stuck, Ordering::Relaxed);
     if let Some((peer, message)) = round.send {
         let route = served.peers.lock().route(peer);
         route.inspect(|it| it.send(Caller::default(), message));

@@ -4,7 +4,6 @@ use std::collections::VecDeque;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use aurora_node::wire::{Called, Identity, Response};
 use aurora_node::{HostError, Seed};
@@ -131,11 +130,6 @@ impl LocalNode<'_> {
             let failed = |error| served.fail(&mut served.host.lock(), error);
             served.flush().map_err(failed).ok()
         })
-    }
-
-    /// Makes the writer rebuild the node.
-    pub fn report_corruption(&self) {
-        self.with(|served| Some(served.is_corrupt.swap(true, Ordering::Relaxed)));
     }
 
     /// Stores a piece of a file for [`LocalNode::adopt`].

@@ -14,7 +14,7 @@
 pub(crate) mod blobs;
 pub(crate) mod log;
 mod log_only;
-mod patch;
+pub(crate) mod patch;
 mod read;
 mod source;
 mod transfer;
@@ -264,42 +264,18 @@ type At = (NodeId, Caller);
 
 #[cfg(test)]
 mod tests {
-    use aurora_page::VolumeId;
-    use aurora_proto::{ClusterId, NewCluster, NodeInfo};
     use aurora_store::MemDisk;
 
     use super::*;
-    use crate::directory::Directory;
-    use crate::wire::Identity;
+    use crate::testing::{host, manifest};
 
     /// After a backtrack to an abandoned timeline, an install tells a node what it has of that timeline. An empty
     /// successor of that node believed it, and served pages that it did not have.
     #[test]
     fn a_rebuilt_node_does_not_recall_what_its_predecessor_had() {
-        let node = |id| NodeInfo {
-            id: NodeId(id),
-            az: format!("az{}", id / 2),
-            path: format!("n{id}"),
-            device: 1,
-            incarnation: 2,
-        };
-        let manifest = Manifest::create(NewCluster {
-            cluster: ClusterId(1),
-            origin: VolumeId(1),
-            region: "local".into(),
-            page_bytes: 32 << 10,
-            segment_pages: 64,
-            window: 100,
-            nodes: (0..6).map(node).collect(),
-            config: BTreeMap::new(),
-            created_us: 0,
-        });
-        let (id, pg) = (NodeId(0), PgId(0));
+        let (manifest, id, pg) = (manifest(), NodeId(0), PgId(0));
         let scl_after_install_for = |incarnation| {
-            let directory = Directory::new(Arc::new(MemDisk::new()), "/node".into());
-            let mut host = directory
-                .create(Identity::of(&manifest, id).unwrap(), &manifest)
-                .unwrap();
+            let mut host = host(id, &MemDisk::new());
             let install = ToNode::Install {
                 epoch: manifest.epoch + 1,
                 history: manifest

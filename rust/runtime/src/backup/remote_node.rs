@@ -147,8 +147,17 @@ impl SourceNode for RemoteNode {
         true
     }
 
-    fn report(&self, _: &StoreError) {
-        self.remote.tell(&self.route, &Work::ReportCorruption);
+    fn report(&self, error: &StoreError) {
+        if let StoreError::Corrupt { path, offset, .. } = error {
+            let layer = path
+                .file_name()
+                .unwrap_or_default()
+                .to_string_lossy()
+                .into_owned();
+            let offset = *offset;
+            self.remote
+                .tell(&self.route, &Work::ReportCorruption { layer, offset });
+        }
     }
 
     fn verified_blob(&self, blob: BlobId) -> Result<SealedFile, BackupError> {

@@ -49,8 +49,8 @@ pub(crate) enum Work {
     Unseal(u64),
     /// The file of a blob, after its digest was checked: [`Bytes`].
     Blob { blob: BlobId },
-    /// A file of the node has failed its checksums: `()`.
-    ReportCorruption,
+    /// A block of a layer has failed its checksum: `()`.
+    ReportCorruption { layer: String, offset: u64 },
     /// A piece of a file for a new node: `()`.
     Put {
         file: NodeFile,

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_node::{PageRequest, ToNode};
+use aurora_node::{NextPatch, PageRequest, ToNode};
 use aurora_page::PageId;
 use aurora_proto::NodeId;
 use aurora_redo::BlobId;
@@ -267,7 +267,7 @@ impl Repair {
         peers.retain(|peer| counts(peer));
         sort_by_size(&mut peers);
         let (mut next, mut checked) = (next_request(), BTreeSet::new());
-        while let Some(request) = next {
+        while let NextPatch::Ask(request) = next {
             let mut patched = Ok(false);
             for peer in &peers {
                 match patch(&exchange, (peer, node), request, &mut checked) {
@@ -279,14 +279,14 @@ impl Repair {
                 }
             }
             next = patched.map(|_| next_request())?;
-            if next == Some(request) {
+            if next == NextPatch::Ask(request) {
                 return Err(RepairFailure::Peers(self.volume.quorum_lost()));
             }
             if is_late() {
                 break;
             }
         }
-        Ok(next.is_none())
+        Ok(next == NextPatch::Done)
     }
 
     /// Damage at a tail goes with its layer. One that stays has a tail made anew, which takes no more than the end of the log.

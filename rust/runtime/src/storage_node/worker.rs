@@ -74,8 +74,8 @@ impl Worker for NodeWorker {
                 encode(Some(Ok(())))
             }
             Work::Blob { blob } => encode(read_blob(node, blob)),
-            Work::ReportCorruption => {
-                node.report_corruption();
+            Work::ReportCorruption { layer, offset } => {
+                node.store()?.report_in_layer(&layer, offset);
                 encode(Some(Ok(())))
             }
             Work::Put {
@@ -161,7 +161,7 @@ fn read_blob(node: &LocalNode<'_>, blob: BlobId) -> Done<Bytes> {
     let store = node.store()?;
     let checked = || {
         let file = text(store.sealed_blob(blob))?;
-        text(store.check_blob(blob))?;
+        text(store.check_blob(blob).inspect_err(|it| store.report(it)))?;
         read_at(&file, 0, file.bytes)
     };
     Some(checked())

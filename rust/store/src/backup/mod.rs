@@ -122,6 +122,17 @@ impl NodeStore {
         self.note(error);
     }
 
+    /// The same for a reader elsewhere, who knows only the name of the layer's file.
+    pub fn report_in_layer(&self, name: &str, offset: u64) {
+        if let Some(layer) = self.map.set().all().find(|it| it.path.ends_with(name)) {
+            self.note(&StoreError::corrupt(
+                &layer.path,
+                offset,
+                "a block fails its checksum",
+            ));
+        }
+    }
+
     /// Records of all groups with an LSN in `(after, upto]` that count in one of these Histories, and up to which LSN they are all
     /// of them: less than `upto` where they would be more than about `max_bytes`.
     pub fn records_in(
