@@ -41,6 +41,7 @@
 //! | `storage` | B+trees, overflow chains, extents and MTRs |
 //! | `txn` | a transaction's snapshot, write buffer and read set; conflict detection |
 //! | `engine` | shared state, the commit lock, and the writer or replica role |
+//! | `failover` | replacing the writer by another instance of its process |
 //! | `catalog` | creating, altering, dropping and looking up tables |
 //! | `read` | point reads, cursors, locking reads and prefetching |
 //! | `index` | index maintenance, index reads and online builds |
@@ -59,6 +60,7 @@ mod constraint_build;
 mod ddl;
 mod engine;
 mod error;
+mod failover;
 mod index;
 mod load;
 mod lock_wait;
@@ -93,6 +95,7 @@ pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
 pub use engine::{Engine, EngineConfig, Prefetch};
 pub use error::{Attempt, EngineError, ErrorClass, Stop};
+pub use failover::{InstanceSet, OldWriter, Succession};
 pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
 pub use load::{Load, LoadEntry, LoadPart, Repack};

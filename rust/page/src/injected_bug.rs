@@ -103,6 +103,8 @@ pub enum Bug {
     RedoNotNoted,
     /// Engine: a writer that was retired goes on writing.
     RetiredWrites,
+    /// Engine: a replica becomes the writer before it has applied everything.
+    PromotedBehind,
     /// Engine: the sequencer trusts a follower's validation, however old.
     ForwardedNotValidated,
     /// Engine: a forwarded commit does not store its identity.
@@ -211,7 +213,7 @@ pub enum Bug {
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 75] = [
+    pub const ALL: [Bug; 76] = [
         Bug::ReadOnlyAtNumbered,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -235,6 +237,7 @@ impl Bug {
         Bug::RejoinKeepsPages,
         Bug::RedoNotNoted,
         Bug::RetiredWrites,
+        Bug::PromotedBehind,
         Bug::ForwardedNotValidated,
         Bug::IdentityNotStored,
         Bug::EarlierCommitCounts,

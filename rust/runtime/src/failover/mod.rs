@@ -8,8 +8,7 @@
 //! | open transactions | go on at the new writer | go on, or get a retryable error where the new writer cannot know whether a row has changed since |
 //! | the old one after | follows, with its cache | is made anew and follows |
 //!
-//! All instances of a process share one volume, so nothing has to be recovered and no epoch to be taken: the commit lock of the old
-//! engine is the fence.
+//! [`Succession`] has the procedure. This module chooses the target, waits, and keeps the threads and the registry.
 
 pub(crate) mod crash;
 pub(crate) mod monitor;
@@ -21,7 +20,7 @@ use std::thread::Builder;
 use std::time::{Duration, Instant};
 
 use aurora_control::{Candidate, choose, class_rank};
-use aurora_engine::{HandOver, Role};
+use aurora_engine::{InstanceSet, OldWriter, Succession};
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 use parking_lot::{Mutex, MutexGuard};
@@ -29,6 +28,7 @@ use parking_lot::{Mutex, MutexGuard};
 use crate::error::Error;
 use crate::instance::Instance;
 use crate::instance::set::{Choose, Instances};
+use crate::instance::volume::InstanceVolume;
 use crate::repair::Repair;
 use crate::storage::Storage;
 use crate::timeline::Timeline;
@@ -201,121 +201,55 @@ impl Supervisor {
         if let Some(target) = &target {
             check_target(&old, target)?;
         }
-        match (target, cause.forced) {
-            (Some(target), false) => self.hand_over(&old, target, cause, interrupt),
-            (target, _) => self.take_over(&old, target, cause, interrupt),
-        }
-    }
-
-    /// Waits until all that was numbered is durable: the next writer begins after it.
-    ///
-    /// # Errors
-    /// [`Error::Interrupted`] when the writer is to crash first, the cluster is closed, or the caller wants no failover any more: then the
-    /// old writer goes on, and commits in flight stay what they are.
-    fn settle_numbered(&self, interrupt: &dyn Fn() -> bool) -> Result<Lsn, Error> {
-        let numbered = self.volume.numbered();
-        let ends = || interrupt() || self.storage.is_closed() || self.volume.is_halted();
-        self.volume.wait(numbered, &ends).map(|()| numbered)
-    }
-
-    /// Planned: nothing is lost, and nobody gets an error.
-    fn hand_over(
-        &self,
-        old: &Arc<Instance>,
-        target: Arc<Instance>,
-        cause: Cause<'_>,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Failover, Error> {
-        // While the old one still writes, so that little is left to be done when nobody does. Of a writer that dies meanwhile
-        // nothing can be planned any more, and a target that dies is none.
-        let died = || !old.beats() || !target.beats();
-        let ends = || interrupt() || self.storage.is_closed() || died();
-        match target.wait_shown(self.volume.vdl(), Some(CATCH_UP_MAX), &ends) {
-            Err(Error::Interrupted) if died() => check_target(old, &target)?,
-            caught_up => caught_up?,
+        if let Some(target) = target.as_ref().filter(|_| !cause.forced) {
+            self.wait_caught_up(&old, target, interrupt)?;
         }
         let begun = Instant::now();
-        let handed = old.retire(Role::Fenced {
-            writer: target.name().into(),
-        });
-        if !handed.is_trusted() {
-            return self.succeed(old, handed, Some(target), (cause, begun), interrupt);
-        }
-        if let Err(error) = self
-            .settle_numbered(interrupt)
-            .and_then(|numbered| self.catch_up(&target, numbered))
-        {
-            self.resume(old, handed);
-            return Err(error);
-        }
-        let tip = self.volume.join_stream(old.id);
-        old.take(tip);
-        target.promote(Some(handed), 0);
-        self.instances.put(old.clone(), Some(target.id));
-        let done = self.install_writer(old, target, (cause, begun));
-        old.become_replica(&done.to, tip);
-        if !old.has_thread() && self.instances.start_following(old).is_err() {
-            // It is made anew when there are threads again.
-            old.crash();
+        let succession = Succession::begin(old.clone(), target, cause.forced);
+        // A writer that is to crash at a commit makes nothing durable before it has.
+        let ends = || interrupt() || self.storage.is_closed() || self.volume.is_halted();
+        let durable = self.volume.wait(succession.numbered(), &ends);
+        let install = |target, fate| self.install_writer((&old, fate), target, (cause, begun));
+        let finished = succession.finish(self, durable, install);
+        // Writes that wait continue at the old writer.
+        let (done, fate) = finished.inspect_err(|_| self.instances.wake_all())?;
+        match fate {
+            OldWriter::Follows if old.has_thread() => {}
+            OldWriter::Follows => self.start_following(&old),
+            OldWriter::Dropped => self.drop_writer(&old, &done),
         }
         Ok(done)
     }
 
-    /// The old writer does not follow afterwards. Without a target the writer is made anew.
-    fn take_over(
+    /// Waits while the old writer still writes, so that little is left to do when nobody does. It ends early if either
+    /// instance crashes, with an error if that is the target.
+    fn wait_caught_up(
         &self,
-        old: &Arc<Instance>,
-        target: Option<Arc<Instance>>,
-        cause: Cause<'_>,
+        old: &Instance,
+        target: &Instance,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Failover, Error> {
-        let begun = Instant::now();
-        let name = target.as_ref().map_or(old.name(), |target| target.name());
-        let handed = old.retire(Role::Fenced {
-            writer: name.into(),
-        });
-        self.succeed(old, handed, target, (cause, begun), interrupt)
+    ) -> Result<(), Error> {
+        let died = || !old.beats() || !target.beats();
+        let ends = || interrupt() || self.storage.is_closed() || died();
+        match target.wait_shown(self.volume.vdl(), Some(CATCH_UP_MAX), &ends) {
+            Err(Error::Interrupted) if died() => check_target(old, target),
+            caught_up => caught_up,
+        }
     }
 
-    /// The rest of that. Of what a writer hands over that was forced or had broken down, only its time is trusted, as times must rise.
-    fn succeed(
-        &self,
-        old: &Arc<Instance>,
-        handed: HandOver,
-        target: Option<Arc<Instance>>,
-        why: (Cause<'_>, Instant),
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Failover, Error> {
-        let settled = self.settle_numbered(interrupt);
-        let target = settled.and_then(|numbered| match target {
-            Some(target) => self.catch_up(&target, numbered).map(|()| target),
-            None => {
-                let fresh = self.instances.follower(old.spec().clone())?;
-                self.catch_up(&fresh, numbered)?;
-                self.instances.start_following(&fresh)?;
-                Ok(fresh)
-            }
-        });
-        let target = match target {
-            Ok(target) => target,
-            Err(error) => {
-                self.resume(old, handed);
-                return Err(error);
-            }
-        };
-        let (is_trusted, last_time_us) =
-            (!why.0.forced && handed.is_trusted(), handed.last_time_us());
-        target.promote(is_trusted.then_some(handed), last_time_us);
-        self.instances.drop_replica(target.id);
-        let done = self.install_writer(old, target, why);
+    fn start_following(&self, replica: &Arc<Instance>) {
+        if self.instances.start_following(replica).is_err() {
+            // It is made anew when there are threads again.
+            replica.crash();
+        }
+    }
+
+    fn drop_writer(&self, old: &Arc<Instance>, done: &Failover) {
         self.instances.remove(old);
         if done.to != done.from {
             match self.instances.follower(old.spec().clone()) {
                 Ok(again) => {
-                    if self.instances.start_following(&again).is_err() {
-                        // It is made anew when there are threads again.
-                        again.crash();
-                    }
+                    self.start_following(&again);
                     self.instances.put(again, None);
                 }
                 // The failover has happened all the same.
@@ -325,41 +259,18 @@ impl Supervisor {
             }
         }
         self.instances.warmup.inherit(old);
-        Ok(done)
-    }
-
-    /// Nobody took over.
-    fn resume(&self, old: &Instance, handed: HandOver) {
-        old.resume(handed);
-        self.instances.wake_all();
-    }
-
-    /// Has a target apply everything up to `upto`, which is durable, in the calling thread.
-    fn catch_up(&self, target: &Instance, upto: Lsn) -> Result<(), Error> {
-        while target.readable() < upto {
-            self.storage.check_open()?;
-            if !self.instances.follow(target, usize::MAX) && target.readable() < upto {
-                return Err(Error::ReplicaLag {
-                    instance: target.name().to_owned(),
-                    expected: upto,
-                    got: target.readable(),
-                });
-            }
-        }
-        Ok(())
     }
 
     /// The new writer takes its place, and everybody hears of it: for which cause, and since when nobody could write.
     fn install_writer(
         &self,
-        old: &Arc<Instance>,
+        (old, fate): (&Arc<Instance>, OldWriter),
         target: Arc<Instance>,
         (cause, begun): (Cause<'_>, Instant),
     ) -> Failover {
-        for replica in self.instances.replicas() {
-            if replica.id != target.id && replica.id != old.id {
-                replica.set_writer(target.name());
-            }
+        match fate {
+            OldWriter::Follows => self.instances.put(old.clone(), Some(target.id)),
+            OldWriter::Dropped => self.instances.drop_replica(target.id),
         }
         self.volume.stream.leave(target.id);
         let done = Failover {
@@ -393,6 +304,40 @@ impl Supervisor {
         };
         // Nobody else changes the instances meanwhile, and a cluster that closes waits for it.
         run_interruptible(interrupt, |ends| self.failover(to, cause, ends))
+    }
+}
+
+impl InstanceSet for Supervisor {
+    type Volume = InstanceVolume;
+    type Instance = Arc<Instance>;
+    type Error = Error;
+
+    fn name(instance: &Arc<Instance>) -> &str {
+        instance.name()
+    }
+
+    fn replicas(&self) -> Vec<Arc<Instance>> {
+        self.instances.replicas()
+    }
+
+    fn restart(&self, old: &Arc<Instance>) -> Result<Arc<Instance>, Error> {
+        let fresh = self.instances.follower(old.spec().clone())?;
+        self.instances.start_following(&fresh).map(|()| fresh)
+    }
+
+    fn follow(&self, replica: &Arc<Instance>) -> Result<bool, Error> {
+        self.storage.check_open()?;
+        Ok(self.instances.follow(replica, usize::MAX))
+    }
+
+    fn lag_error(replica: &Arc<Instance>, expected: Lsn) -> Error {
+        replica.lag_error(expected)
+    }
+
+    fn join_stream(&self, old: &Arc<Instance>) -> Lsn {
+        let tip = self.volume.join_stream(old.id);
+        old.take(tip);
+        tip
     }
 }
 

@@ -258,11 +258,7 @@ impl Instance {
                 limit.saturating_sub(begun.elapsed())
             });
             if left.is_zero() {
-                return Err(Error::ReplicaLag {
-                    instance: self.name().to_owned(),
-                    expected: lsn,
-                    got: self.readable(),
-                });
+                return Err(self.lag_error(lsn));
             }
             self.waiters.register(lsn, &parker);
             let woken = self.readable() >= lsn || parker.park(left.min(INTERRUPT_EVERY));
@@ -270,6 +266,14 @@ impl Instance {
             if !woken && interrupt() {
                 return Err(Error::Interrupted);
             }
+        }
+    }
+
+    pub(crate) fn lag_error(&self, expected: Lsn) -> Error {
+        Error::ReplicaLag {
+            instance: self.name().to_owned(),
+            expected,
+            got: self.readable(),
         }
     }
 

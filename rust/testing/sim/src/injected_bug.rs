@@ -34,8 +34,6 @@ pub enum InjectedBug {
     CommitInTwoParts,
     /// Pages are read from copies that may not have them yet.
     ReadAnywhere,
-    /// A replica becomes the writer before it has applied everything.
-    PromotedBehind,
     /// Replicas get an MTR in two parts.
     RedoInParts,
     /// A manifest is written before what it names.
@@ -106,7 +104,7 @@ pub enum InjectedBug {
 
 impl InjectedBug {
     /// Those of the shell.
-    pub const SHELL: [InjectedBug; 44] = [
+    pub const SHELL: [InjectedBug; 43] = [
         InjectedBug::AcknowledgeBeforeSync,
         InjectedBug::QuorumOfThree,
         InjectedBug::FenceNotPersisted,
@@ -118,7 +116,6 @@ impl InjectedBug {
         InjectedBug::CopyDiverges,
         InjectedBug::CommitInTwoParts,
         InjectedBug::ReadAnywhere,
-        InjectedBug::PromotedBehind,
         InjectedBug::RedoInParts,
         InjectedBug::ManifestBeforeObjects,
         InjectedBug::DeletedBeforeManifest,

@@ -392,9 +392,9 @@ const KNOWN: [Known; 119] = [
         "n# is complete to #, beyond the reference",
     ),
     known(
-        InjectedBug::PromotedBehind,
+        InjectedBug::In(Bug::PromotedBehind),
         Kind::Database(Workload::Replicas),
-        0,
+        3,
         "[5] record # of page # follows",
     ),
     known(

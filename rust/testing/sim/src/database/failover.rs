@@ -1,8 +1,9 @@
-//! Failovers: planned, forced, and after a crash of the writer's engine.
+//! Starts failovers: planned, forced, and after a crash of the writer's engine. [`Succession`] has the procedure.
 
 use std::rc::Rc;
 
 use aurora_control::{Candidate, choose};
+use aurora_engine::{OldWriter, Succession};
 use aurora_proto::Volume;
 
 use crate::database::session::{Client, Session};
@@ -18,8 +19,7 @@ pub(crate) async fn switch_writers(client: Client, session: Rc<Session>) {
             return;
         }
         let wrong = match client.below(10) {
-            0..5 => hand_over(&client, &session).await,
-            5..8 => take_over(&client, &session).await,
+            0..8 => switch_writer(&client, &session).await,
             _ => restart_replica(&client, &session),
         };
         if let Err(what) = wrong {
@@ -42,74 +42,60 @@ fn target(client: &Client, session: &Session) -> Option<usize> {
     members.seat_of(&choose(&candidates)?.name)
 }
 
-/// Planned: what is under way is handed over.
-async fn hand_over(client: &Client, session: &Rc<Session>) -> Result<(), String> {
-    let Some(seat) = target(client, session) else {
-        return Ok(());
-    };
-    let (members, begun) = (&session.members, client.hub.now_us.get());
-    let shown = session.volume.vdl();
-    while members.at(seat).readable() < shown {
-        client.sleep(2_000).await;
-        if !session.alive.get() || client.hub.now_us.get() - begun > CATCH_UP_US {
-            return Ok(());
-        }
-    }
-    let handed = members.retire(seat);
-    let numbered = session.volume.numbered();
-    if client.durable(session, numbered).await.is_err() {
-        // The storage does not answer: the old one goes on, if its process does.
-        members.resume(handed);
-        return Ok(());
-    }
-    client.note(format_args!(
-        "{:?} hands over to {:?}",
-        members.at(members.writer()),
-        members.at(seat)
-    ));
-    members.promote(seat, handed, true)
-}
-
-/// Forced: nobody is asked; or the writer has broken down, and is found to be silent after a while.
-async fn take_over(client: &Client, session: &Rc<Session>) -> Result<(), String> {
-    let members = &session.members;
-    if client.chance(500) {
-        client.note(format_args!(
-            "{:?} breaks down",
-            members.at(members.writer())
-        ));
-        members.at(members.writer()).crash();
+/// One failover. The writer may have crashed before it, and it may have no target.
+async fn switch_writer(client: &Client, session: &Rc<Session>) -> Result<(), String> {
+    let (members, is_forced) = (&session.members, client.chance(375));
+    let old = members.at(members.writer());
+    if client.chance(if is_forced { 500 } else { 150 }) {
+        client.note(format_args!("{old:?} breaks down"));
+        old.crash();
         client.pause(20_000, 800_000).await;
     }
-    let Some(seat) = target(client, session).filter(|_| session.alive.get()) else {
-        return Ok(());
-    };
-    force(client, session, seat).await
-}
-
-/// The member in this seat becomes the writer, and the old one is made anew.
-pub(crate) async fn force(
-    client: &Client,
-    session: &Rc<Session>,
-    seat: usize,
-) -> Result<(), String> {
-    let members = &session.members;
-    let handed = members.retire(seat);
-    loop {
-        let numbered = session.volume.numbered();
-        if client.durable(session, numbered).await.is_ok() {
-            break;
-        }
-        if !session.alive.get() {
-            return Ok(());
+    let seat = target(client, session).filter(|_| !client.chance(100));
+    if let Some(seat) = seat.filter(|_| !is_forced) {
+        let (shown, begun) = (session.volume.vdl(), client.hub.now_us.get());
+        while members.at(seat).readable() < shown && !old.is_crashed() {
+            client.sleep(2_000).await;
+            if !session.alive.get() || client.hub.now_us.get() - begun > CATCH_UP_US {
+                return Ok(());
+            }
         }
     }
-    client.note(format_args!(
-        "{:?} takes the place of {:?}",
-        members.at(seat),
-        members.at(members.writer())
-    ));
-    members.promote(seat, handed, false)
+    match session.alive.get() {
+        true => fail_over(client, session, seat, is_forced).await,
+        false => Ok(()),
+    }
+}
+
+/// The member in this seat becomes the writer. Without a seat, the writer is restarted.
+pub(crate) async fn fail_over(
+    client: &Client,
+    session: &Rc<Session>,
+    seat: Option<usize>,
+    is_forced: bool,
+) -> Result<(), String> {
+    let (members, old_seat) = (&*session.members, session.members.writer());
+    let (old, target) = (members.at(old_seat), seat.map(|seat| members.at(seat)));
+    // Only a writer that is well can continue if storage does not answer.
+    let insists = is_forced || old.is_crashed();
+    let succession = Succession::begin(old.clone(), target, is_forced);
+    let durable = loop {
+        let durable = client.durable(session, succession.numbered()).await;
+        if durable.is_ok() || !insists || !session.alive.get() {
+            break durable.or(Err(None));
+        }
+    };
+    let finished = succession.finish(members, durable, |target, fate| {
+        client.note(format_args!("{target:?} replaces {old:?}: {fate:?}"));
+        members.set_writer(members.seat(&target));
+    });
+    match finished {
+        Ok(((), OldWriter::Dropped)) if seat.is_some() => {
+            members.add_follower(Some(old_seat)).map(drop)
+        }
+        Ok(_) | Err(None) => Ok(()),
+        Err(Some(wrong)) => Err(wrong),
+    }
 }
 
 /// A replica breaks down, and is made anew.

@@ -1,15 +1,15 @@
-//! The writer and the replicas of an open volume, and the promotion of a replica.
+//! The writer and the replicas of an open volume.
 //!
 //! As in the product they live in one process and share its volume. The driver's duties are those in the headers of
-//! `proto::replica` and `engine::replica`: every MTR goes into the redo log under the lock that numbers it, a replica takes what
-//! [`aurora_proto::RedoLog::next`] gives, and a writer is retired before another one is promoted.
+//! `proto::replica` and `engine::replica`: every MTR goes into the redo log under the lock that numbers it, and a replica takes what
+//! [`aurora_proto::RedoLog::next`] gives.
 
 use std::cell::{Cell, RefCell};
 use std::ops::Deref;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use aurora_engine::{Engine, EngineConfig, HandOver, Role};
+use aurora_engine::{Engine, EngineConfig, InstanceSet, Role};
 use aurora_page::{Lsn, Page};
 use aurora_proto::{Next, Volume};
 
@@ -187,76 +187,54 @@ impl Members {
 
     /// What every replica has taken is given up.
     fn trim(&self) {
-        let seats = self.seats.borrow();
-        let replicas = seats
-            .iter()
-            .enumerate()
-            .filter(|(seat, _)| *seat != self.writer());
-        let slowest = replicas.map(|(_, member)| member.taken.get()).min();
-        if let Some(slowest) = slowest {
-            seats[0].volume().trim_redo(slowest);
+        if let Some(slowest) = self.replicas().iter().map(|it| it.taken.get()).min() {
+            self.at(0).volume().trim_redo(slowest);
         }
     }
 
-    /// Has a member apply everything up to an LSN, which is durable.
-    fn catch_up(&self, seat: usize, upto: Lsn) -> Result<(), String> {
-        if self.bug == Some(InjectedBug::PromotedBehind) {
-            return Ok(());
-        }
-        while self.at(seat).readable() < upto {
-            let followed = self.follow(seat, usize::MAX);
-            if let Some(wrong) = followed.wrong {
-                return Err(wrong);
-            }
-            if !followed.worked && self.at(seat).readable() < upto {
-                return Err(format!("{:?} does not come to {upto}", self.at(seat)));
-            }
-        }
-        Ok(())
-    }
-
-    /// The writer is to write no more. Gives what the next one may go on with.
-    pub(crate) fn retire(&self, next: usize) -> HandOver {
-        let role = Role::Fenced {
-            writer: self.at(next).name.as_str().into(),
-        };
-        self.at(self.writer()).retire(role)
-    }
-
-    /// Nobody took over: it goes on.
-    pub(crate) fn resume(&self, handed: HandOver) {
-        self.at(self.writer()).resume(handed);
-    }
-
-    /// A member becomes the writer, once all that the one before it numbered is durable. With a hand-over the old writer follows from
-    /// now on; otherwise it is made anew.
-    pub(crate) fn promote(
-        &self,
-        seat: usize,
-        handed: HandOver,
-        is_planned: bool,
-    ) -> Result<(), String> {
-        let (old, target) = (self.writer(), self.at(seat));
-        self.catch_up(seat, target.volume().numbered())?;
-        let tip = target.volume().join_stream();
-        let last_time_us = handed.last_time_us();
-        match is_planned {
-            true => target.promote(Some(handed), 0),
-            false => target.promote(None, last_time_us),
-        }
+    /// The member in this seat has been promoted.
+    pub(crate) fn set_writer(&self, seat: usize) {
         self.writer.set(seat);
-        for (other, member) in self.seats.borrow().iter().enumerate() {
-            if other != seat && other != old {
-                member.set_writer(&target.name);
-            }
-        }
-        if is_planned {
-            let retired = self.at(old);
-            retired.taken.set(tip);
-            retired.become_replica(&target.name, tip);
-            return Ok(());
-        }
-        self.add_follower(Some(old)).map(drop)
+    }
+
+    /// The seat of a member that has one.
+    pub(crate) fn seat(&self, member: &Member) -> usize {
+        self.seat_of(&member.name).expect("the member has a seat")
+    }
+}
+
+impl InstanceSet for Members {
+    type Volume = SimVolume;
+    type Instance = Rc<Member>;
+    /// What must never happen, or `None` for a failover that was given up.
+    type Error = Option<String>;
+
+    fn name(member: &Rc<Member>) -> &str {
+        &member.name
+    }
+
+    fn replicas(&self) -> Vec<Rc<Member>> {
+        let mut members = self.seats.borrow().clone();
+        members.remove(self.writer());
+        members
+    }
+
+    fn restart(&self, _: &Rc<Member>) -> Result<Rc<Member>, Option<String>> {
+        Ok(self.at(self.add_follower(Some(self.writer()))?))
+    }
+
+    fn follow(&self, replica: &Rc<Member>) -> Result<bool, Option<String>> {
+        let Followed { worked, wrong } = self.follow(self.seat(replica), usize::MAX);
+        wrong.map_or(Ok(worked), |wrong| Err(Some(wrong)))
+    }
+
+    fn lag_error(replica: &Rc<Member>, expected: Lsn) -> Option<String> {
+        Some(format!("{replica:?} does not come to {expected}"))
+    }
+
+    fn join_stream(&self, old: &Rc<Member>) -> Lsn {
+        old.taken.set(old.volume().join_stream());
+        old.taken.get()
     }
 }
 

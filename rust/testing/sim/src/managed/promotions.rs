@@ -8,7 +8,7 @@ use aurora_control::{Candidate, Detector, choose};
 
 use super::{DETECTION_LOOKS, Occurrence};
 use crate::config::{Config, Kind};
-use crate::database::failover::force;
+use crate::database::failover::fail_over;
 use crate::database::session::{Client, Session};
 use crate::injected_bug::InjectedBug;
 
@@ -119,7 +119,7 @@ impl Watch {
         }
         for seat in dead {
             if seat == members.writer() {
-                force(&self.client, &self.session, self.successor()?).await?;
+                fail_over(&self.client, &self.session, Some(self.successor()?), true).await?;
             } else {
                 members.at(seat).crash();
                 members.add_follower(Some(seat))?;

@@ -1,0 +1,130 @@
+//! Failover among the instances of one process.
+//!
+//! They share one volume, so nothing is recovered and no epoch is taken: the old engine's commit lock is the fence.
+//!
+//! The driver's duties, for one failover at a time:
+//!
+//! 1. Choose the target. In a planned failover, let it catch up while the old writer still writes.
+//! 2. Call [`Succession::begin`]. Nobody can write from then on.
+//! 3. Wait until [`Succession::numbered`] is durable, and pass the outcome to [`Succession::finish`].
+//! 4. Do with the old writer what [`OldWriter`] says.
+
+use std::ops::Deref;
+
+use aurora_page::{Lsn, skip_if_bug};
+use aurora_proto::Volume;
+
+use crate::engine::Engine;
+use crate::engine::replica::{HandOver, Role};
+
+/// What a [`Succession`] needs of a process. No method waits for storage.
+pub trait InstanceSet {
+    /// The volume that the instances share.
+    type Volume: Volume;
+    /// A pointer to an instance.
+    type Instance: Deref<Target: Deref<Target = Engine<Self::Volume>>>;
+    /// Why a failover has not happened.
+    type Error;
+
+    /// The name of an instance.
+    fn name(instance: &Self::Instance) -> &str;
+    /// All instances but the writer.
+    fn replicas(&self) -> Vec<Self::Instance>;
+    /// A follower with an empty cache, which is to take the old writer's place.
+    fn restart(&self, old: &Self::Instance) -> Result<Self::Instance, Self::Error>;
+    /// Has a replica apply the redo that is due. Returns false if there was none.
+    fn follow(&self, replica: &Self::Instance) -> Result<bool, Self::Error>;
+    /// The error for a replica that does not reach an LSN.
+    fn lag_error(replica: &Self::Instance, expected: Lsn) -> Self::Error;
+    /// Puts the old writer at the end of the redo stream, and returns that LSN.
+    fn join_stream(&self, old: &Self::Instance) -> Lsn;
+}
+
+/// What becomes of the old writer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum OldWriter {
+    /// It is a replica, with its cache.
+    Follows,
+    /// It is fenced. A new replica takes its place, unless the new writer has.
+    Dropped,
+}
+
+/// A failover whose old writer is retired.
+#[must_use = "nobody can write until it is finished"]
+pub struct Succession<S: InstanceSet> {
+    old: S::Instance,
+    target: Option<S::Instance>,
+    handed: HandOver,
+    is_forced: bool,
+    numbered: Lsn,
+}
+
+impl<S: InstanceSet> Succession<S> {
+    /// Retires the old writer. Without a target, the writer is restarted.
+    pub fn begin(old: S::Instance, target: Option<S::Instance>, is_forced: bool) -> Self {
+        let writer = S::name(target.as_ref().unwrap_or(&old)).into();
+        Succession {
+            handed: old.retire(Role::Fenced { writer }),
+            numbered: old.volume().numbered(),
+            old,
+            target,
+            is_forced,
+        }
+    }
+
+    /// The old writer's last LSN. The next writer begins after it.
+    pub fn numbered(&self) -> Lsn {
+        self.numbered
+    }
+
+    /// Promotes the target, and has `install` send the writes to it.
+    ///
+    /// # Errors
+    /// That of `durable`, or of a target that cannot catch up. The old writer then continues, with its commits in flight.
+    pub fn finish<T>(
+        self,
+        set: &S,
+        durable: Result<(), S::Error>,
+        install: impl FnOnce(S::Instance, OldWriter) -> T,
+    ) -> Result<(T, OldWriter), S::Error> {
+        let (old, handed) = (self.old, self.handed);
+        // Of a writer that was not asked or has crashed, only the time is believed, because commit times must rise.
+        let is_trusted = !self.is_forced && handed.is_trusted();
+        let follows = is_trusted && self.target.is_some();
+        let caught_up = durable.and_then(|()| {
+            let target = self.target.map_or_else(|| set.restart(&old), Ok)?;
+            skip_if_bug!(PromotedBehind, catch_up(set, &target, self.numbered)?);
+            Ok(target)
+        });
+        let target = match caught_up {
+            Ok(target) => target,
+            Err(error) => {
+                old.resume(handed);
+                return Err(error);
+            }
+        };
+        // Before the promotion, so that it misses no MTR of the new writer.
+        let joined = follows.then(|| set.join_stream(&old));
+        let (name, last_time_us) = (S::name(&target).to_owned(), handed.last_time_us());
+        target.promote(is_trusted.then_some(handed), last_time_us);
+        for replica in set.replicas().iter().filter(|it| S::name(it) != name) {
+            replica.set_writer(&name);
+        }
+        let fate = joined.map_or(OldWriter::Dropped, |_| OldWriter::Follows);
+        let installed = install(target, fate);
+        // Only now: as a replica it refuses writes, instead of having them wait for the new writer.
+        if let Some(joined) = joined {
+            old.become_replica(&name, joined);
+        }
+        Ok((installed, fate))
+    }
+}
+
+fn catch_up<S: InstanceSet>(set: &S, target: &S::Instance, upto: Lsn) -> Result<(), S::Error> {
+    while target.readable() < upto {
+        if !set.follow(target)? && target.readable() < upto {
+            return Err(S::lag_error(target, upto));
+        }
+    }
+    Ok(())
+}
