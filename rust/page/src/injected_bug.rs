@@ -117,6 +117,12 @@ pub enum Bug {
     UnknownSlotReused,
     /// Engine: a follower keeps its cache under a new sequencer although it has missed commits.
     MissedCommitsIgnored,
+    /// Engine: a member keeps its open transactions under an owner that does not know their locks.
+    LostLocksAssumed,
+    /// Engine: an owner acknowledges a commit without advancing the mapped word.
+    AcknowledgedBeforePublished,
+    /// Engine: a new owner collects garbage before its members have reported their read points.
+    ReadPointsNotAwaited,
     /// Protocol: replicas are given what is not durable yet.
     RedoAboveVdl,
     /// Engine: a dropped table's extents are not given back.
@@ -213,7 +219,7 @@ pub enum Bug {
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 76] = [
+    pub const ALL: [Bug; 79] = [
         Bug::ReadOnlyAtNumbered,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -244,6 +250,9 @@ impl Bug {
         Bug::ResentWithoutAsking,
         Bug::UnknownSlotReused,
         Bug::MissedCommitsIgnored,
+        Bug::LostLocksAssumed,
+        Bug::AcknowledgedBeforePublished,
+        Bug::ReadPointsNotAwaited,
         Bug::RedoAboveVdl,
         Bug::DropKeepsExtents,
         Bug::LalIgnored,

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Lsn, Page, PageId, inject_bug};
+use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::{Redo, Volume};
-use aurora_redo::History;
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::table_of;
@@ -21,22 +20,6 @@ use crate::txn::{Commit, Txn};
 pub struct OldestPoints {
     pub(crate) reader: Lsn,
     pub(crate) writer: Lsn,
-}
-
-impl BranchUpdate {
-    /// For a follower that has applied `old` up to `applied`, and whose next feed starts after `at` in `history`. It keeps its
-    /// cached pages unless it has missed a commit [19].
-    pub fn of_rejoin(old: &History, applied: Lsn, history: History, at: Lsn) -> BranchUpdate {
-        let common = old.common_prefix(&history);
-        inject_bug!(MissedCommitsIgnored => let applied = at);
-        let kept = (at <= applied.min(common)).then_some(at);
-        BranchUpdate {
-            history,
-            common,
-            kept,
-            at,
-        }
-    }
 }
 
 impl<V: Volume> Engine<V> {
@@ -85,29 +68,6 @@ impl<V: Volume> Engine<V> {
     pub fn follow_branch(&self, update: BranchUpdate, switch: impl FnOnce()) {
         let history = Arc::new(update.history);
         self.rebranch(&history, update.common, update.kept, update.at, switch);
-    }
-
-    /// Starts over with a sequencer that knows none of this follower's locks, or whose feed does not continue the last
-    /// one. Open transactions can still read, but their writes fail with a retryable error.
-    pub fn rejoin_sequencer(&self, update: BranchUpdate, switch: impl FnOnce()) {
-        let (at, has_missed) = (update.at, update.kept.is_none());
-        if let Some(remote) = self.remote_locks() {
-            remote.lose_all();
-        }
-        self.follow_branch(update, || {
-            if has_missed {
-                self.names.write().missed_upto = at;
-            }
-            switch();
-        });
-    }
-
-    /// The cached pages that are still right although the follower has missed the commits after `applied`, which changed
-    /// the pages in `missed`. Those ascend.
-    pub fn cached_heads_but(&self, missed: &[PageId], applied: Lsn) -> Vec<Arc<Page>> {
-        let mut heads = self.cached_heads();
-        heads.retain(|head| head.lsn() <= applied && missed.binary_search(&head.id()).is_err());
-        heads
     }
 
     /// Warms the cache with pages that are right as of `at` on this engine's `branch`.

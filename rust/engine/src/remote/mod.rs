@@ -9,7 +9,9 @@
 //! Both sides keep a conflict index from the same feed. So a transaction needs no state in the sequencer but its
 //! locks, and it survives a hand-over.
 
+pub(crate) mod admission;
 pub(crate) mod follower;
 pub(crate) mod forwarder;
+pub(crate) mod publisher;
 pub(crate) mod sequencer;
 pub(crate) mod write_set;

@@ -35,7 +35,7 @@ pub struct Violation(&'static str);
 
 /// What the sequencer keeps for one follower. Dropping it releases the follower's locks and read points.
 pub struct Guest {
-    follower: u32,
+    pub(super) follower: u32,
     name: String,
     locks: Arc<Locks>,
     points: ReadPoints,
@@ -56,7 +56,7 @@ impl Guest {
     }
 
     /// Takes the locks that the follower held under the last sequencer. Returns false, and keeps none, if one is taken.
-    pub fn claim(&self, held: &HeldLocks) -> bool {
+    pub(super) fn claim(&self, held: &HeldLocks) -> bool {
         let claim = |(txn, wants): &(TxnId, Vec<Want>)| {
             let mut held = Held::of(&self.locks, *txn);
             let has_all = txn.follower() == self.follower

@@ -1,10 +1,9 @@
 //! The messages between an owner and its members.
 
 use aurora_engine::{
-    Commit, CommitRequest, HeldLocks, LockReply, LockRequest, OldestPoints, Update,
+    Admission, Commit, CommitRequest, HeldLocks, LockReply, LockRequest, OldestPoints, Update,
 };
 use aurora_page::{Geometry, Lsn, ObjectId, PageId, VolumeId, wire};
-use aurora_redo::History;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::status::CacheStatus;
@@ -55,21 +54,7 @@ pub(super) struct Welcome {
     pub name: String,
     pub origin: VolumeId,
     pub geometry: Geometry,
-    pub start: FeedStart,
-    /// The feed continues where the member's last one ended, and the member has kept its locks.
-    pub is_resumed: bool,
-    /// The pages that changed between the end of its last feed and `start`, if the owner knows them.
-    pub missed: Option<Vec<PageId>>,
-}
-
-/// The state after which a member's feed begins.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct FeedStart {
-    pub at: Lsn,
-    pub durable: Lsn,
-    pub history: History,
-    /// Names the owner's branch. It starts at a random number, and each branch adds one.
-    pub branch: u64,
+    pub admission: Admission,
 }
 
 /// What a member sends on its link.

@@ -92,19 +92,13 @@ pub enum InjectedBug {
     DeadReaderTaken,
     /// A session does not wait for what it has seen.
     SessionForgets,
-    /// A member keeps its open transactions under an owner that does not know their locks.
-    LostLocksAssumed,
-    /// An owner advances the mapped word only at its heartbeats.
-    AcknowledgedBeforePublished,
-    /// A new owner collects garbage before its members have reported their read points.
-    ReadPointsNotAwaited,
     /// A mistake in the product itself.
     In(Bug),
 }
 
 impl InjectedBug {
     /// Those of the shell.
-    pub const SHELL: [InjectedBug; 43] = [
+    pub const SHELL: [InjectedBug; 40] = [
         InjectedBug::AcknowledgeBeforeSync,
         InjectedBug::QuorumOfThree,
         InjectedBug::FenceNotPersisted,
@@ -145,9 +139,6 @@ impl InjectedBug {
         InjectedBug::ConnectionsIgnored,
         InjectedBug::DeadReaderTaken,
         InjectedBug::SessionForgets,
-        InjectedBug::LostLocksAssumed,
-        InjectedBug::AcknowledgedBeforePublished,
-        InjectedBug::ReadPointsNotAwaited,
     ];
 
     /// All of them.
@@ -212,16 +203,16 @@ impl InjectedBug {
             | InjectedBug::ConnectionsIgnored
             | InjectedBug::DeadReaderTaken
             | InjectedBug::SessionForgets => Some(Kind::Elastic),
-            InjectedBug::LostLocksAssumed
-            | InjectedBug::AcknowledgedBeforePublished
-            | InjectedBug::ReadPointsNotAwaited
-            | InjectedBug::In(
+            InjectedBug::In(
                 Bug::ForwardedNotValidated
                 | Bug::IdentityNotStored
                 | Bug::EarlierCommitCounts
                 | Bug::ResentWithoutAsking
                 | Bug::UnknownSlotReused
-                | Bug::MissedCommitsIgnored,
+                | Bug::MissedCommitsIgnored
+                | Bug::LostLocksAssumed
+                | Bug::AcknowledgedBeforePublished
+                | Bug::ReadPointsNotAwaited,
             ) => Some(Kind::Shared),
             _ => None,
         }

@@ -98,19 +98,19 @@ const KNOWN: [Known; 119] = [
         "shared: [10] lost",
     ),
     known(
-        InjectedBug::LostLocksAssumed,
+        InjectedBug::In(Bug::LostLocksAssumed),
         Kind::Shared,
         0,
         "[16] the follower sent a row that it has not locked",
     ),
     known(
-        InjectedBug::AcknowledgedBeforePublished,
+        InjectedBug::In(Bug::AcknowledgedBeforePublished),
         Kind::Shared,
         0,
         "shared: G-single",
     ),
     known(
-        InjectedBug::ReadPointsNotAwaited,
+        InjectedBug::In(Bug::ReadPointsNotAwaited),
         Kind::Shared,
         0,
         "[19] shared: a snapshot was collected",

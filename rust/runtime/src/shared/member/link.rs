@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use aurora_engine::{BranchUpdate, HeldLocks, Update};
+use aurora_engine::{HeldLocks, Update};
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 use aurora_redo::History;
@@ -277,8 +277,10 @@ impl Core {
                     Ok(()) => {
                         let is_owner = self.owner.lock().is_some();
                         if let Some((sequencer, branch)) = cold_sequencer.filter(|_| is_owner) {
-                            let (pages, at) =
-                                (self.instance.cached_heads(), joined.welcome.start.at);
+                            let (pages, at) = (
+                                self.instance.cached_heads(),
+                                joined.welcome.admission.start.at,
+                            );
                             sequencer.warm_with(branch, pages, at);
                         }
                         return Some(joined);
@@ -353,7 +355,7 @@ impl Core {
         told: Option<(Lsn, &HeldLocks)>,
     ) -> Result<(), Error> {
         let (welcome, dir) = (&joined.welcome, &self.seeker.dir);
-        let start = &welcome.start;
+        let start = &welcome.admission.start;
         // A reader does not count as a member: it would keep a plain open out, and never take over.
         let is_member = welcome.is_shared && self.seeker.can_own();
         let members = match &self.seeker.locator {
@@ -372,21 +374,9 @@ impl Core {
         *self.members.write() = members;
         let mut commits = self.commits.lock();
         let switch = || self.switch(&start.history, start.at, start.durable);
-        match told {
-            Some((applied, _)) if !welcome.is_resumed => {
-                let (history, at) = (start.history.clone(), start.at);
-                let update =
-                    BranchUpdate::of_rejoin(&self.link.lock().history, applied, history, at);
-                let missed = welcome.missed.as_ref().filter(|_| applied <= update.common);
-                let spared = missed.map(|missed| self.instance.cached_heads_but(missed, applied));
-                if update.kept.is_none() && spared.is_none() {
-                    self.instance.rejoined();
-                }
-                self.instance.rejoin_sequencer(update, switch);
-                self.instance
-                    .warm_with(self.instance.branch(), spared.unwrap_or_default(), at);
-            }
-            _ => switch(),
+        let (old, applied) = (self.link.lock().history.clone(), told.map(|it| it.0));
+        if (self.instance).join_feed(&welcome.admission, (&old, applied), switch) {
+            self.instance.rejoined();
         }
         match self.seeker.member().role == MemberRole::Replica && self.owner.lock().is_none() {
             true => self.instance.set_writer(&welcome.owner),

@@ -209,11 +209,12 @@ impl Member {
         let (welcome, dir) = (&joined.welcome, seeker.dir.clone());
         let io = |source| Error::io(&dir, source);
         seeker.settle(&welcome.name);
-        let (sender, at) = (Arc::<Sender>::default(), welcome.start.at);
+        let start = &welcome.admission.start;
+        let (sender, at) = (Arc::<Sender>::default(), start.at);
         let volume = Arc::new(FollowedVolume {
             origin: welcome.origin,
             geometry: welcome.geometry,
-            durable: AtomicU64::new(welcome.start.durable.0),
+            durable: AtomicU64::new(start.durable.0),
             numbered: AtomicU64::new(at.0),
         });
         let config = EngineConfig {
@@ -250,7 +251,7 @@ impl Member {
                 owner_name: String::new(),
                 owner_process: String::new(),
                 fault: None,
-                history: welcome.start.history.clone(),
+                history: start.history.clone(),
                 settings: welcome.settings.clone(),
                 tickets: (0, 0),
                 not_durable: None,

@@ -283,8 +283,7 @@ impl Server {
         };
         let reply = (self.service)(&served, request);
         *inbox = served.inbox.take();
-        self.hub
-            .note_durable(&mut self.hub.lock(), self.cluster.vdl());
+        self.hub.lock().publisher.note_durable(self.cluster.vdl());
         if served.has_received.get() && !matches!(reply, Err(Error::Interrupted)) {
             // What the member has sent meanwhile is no call, so the connection ends with this reply.
             socket.shut_down(Shutdown::Read);

@@ -1,7 +1,8 @@
-//! Holds back a new owner's locks until the members that held some at the hand-over have claimed them.
+//! Blocks the threads that would grant locks, until [`LockClaims`] allows it.
 
 use std::time::{Duration, Instant};
 
+use aurora_engine::{Guest, HeldLocks, LockClaims};
 use parking_lot::{Condvar, Mutex};
 
 use crate::util::deadline::stretched;
@@ -10,43 +11,32 @@ use crate::util::deadline::stretched;
 const CLAIM_WITHIN: Duration = Duration::from_secs(2);
 
 pub(super) struct Gate {
-    /// The gate is open once this is empty.
-    awaited: Mutex<Vec<u32>>,
+    claims: Mutex<LockClaims>,
     opened: Condvar,
-    deadline: Instant,
+    begun: Instant,
 }
 
 impl Gate {
     pub fn new(holders: Vec<u32>) -> Gate {
         Gate {
-            awaited: Mutex::new(holders),
+            claims: Mutex::new(LockClaims::new(holders, stretched(CLAIM_WITHIN))),
             opened: Condvar::new(),
-            deadline: Instant::now() + stretched(CLAIM_WITHIN),
+            begun: Instant::now(),
         }
     }
 
-    /// Runs `claim` if the member is awaited, and returns its result. No lock has been granted then.
-    pub fn arrive(&self, member: u32, claim: impl FnOnce() -> bool) -> bool {
-        let mut awaited = self.awaited.lock();
-        let has_claimed = awaited.contains(&member) && claim();
-        awaited.retain(|other| *other != member);
-        if awaited.is_empty() {
-            self.opened.notify_all();
-        }
-        has_claimed
+    /// See [`LockClaims::arrive`].
+    pub fn arrive(&self, guest: &Guest, held: &HeldLocks) -> bool {
+        let has_locks = self.claims.lock().arrive(guest, held);
+        self.opened.notify_all();
+        has_locks
     }
 
     /// Waits until locks may be granted.
     pub fn pass(&self) {
-        let mut awaited = self.awaited.lock();
-        while !awaited.is_empty() {
-            if self
-                .opened
-                .wait_until(&mut awaited, self.deadline)
-                .timed_out()
-            {
-                awaited.clear();
-            }
+        let mut claims = self.claims.lock();
+        while let Some(left) = claims.expire(self.begun.elapsed()) {
+            self.opened.wait_for(&mut claims, left);
         }
     }
 }

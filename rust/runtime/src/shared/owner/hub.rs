@@ -7,21 +7,19 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use aurora_engine::{Guest, LockWaker, Subscriber, TxnId, Update};
+use aurora_engine::{Guest, LockWaker, Publisher, Subscriber, TxnId, Update};
 use aurora_page::Lsn;
-use aurora_redo::History;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use crate::faults::RemoteReplicas;
 use crate::options::MemberRole;
-use crate::shared::message::{FeedStart, Report, ToMember};
+use crate::shared::message::{Report, ToMember};
 use crate::shared::owner::Server;
 use crate::shared::presence::Presence;
 use crate::shared::socket::{Frame, Outbox, frame_of};
 
 /// A member with more than this in its queue, beside the largest message, is dropped. It rejoins with an empty cache.
 const QUEUE_BYTES_MAX: usize = 64 << 20;
-const BACKLOG_BYTES_MAX: usize = 16 << 20;
 /// Commits whose time is kept, to compute lags.
 const TIMES_MAX: usize = 4096;
 
@@ -72,23 +70,9 @@ impl Peer {
     }
 }
 
-/// The feed since the owner started, for members that come from its predecessor.
-struct Backlog {
-    start: FeedStart,
-    frames: Vec<Frame>,
-    bytes: usize,
-}
-
-#[derive(Default)]
 pub(super) struct Feed {
     pub peers: Vec<Arc<Peer>>,
-    tip: Lsn,
-    durable: Lsn,
-    history: History,
-    /// The engine's branch.
-    branch: u64,
-    position: u64,
-    backlog: Option<Backlog>,
+    pub publisher: Publisher<Frame>,
     times: VecDeque<(Lsn, i64)>,
 }
 
@@ -102,7 +86,13 @@ pub(super) struct Hub {
 
 impl Hub {
     pub fn new(salt: u64, members: Option<Arc<Presence>>) -> Hub {
-        let feed = Mutex::default();
+        let word = members.clone();
+        let raise = move |last| word.as_deref().map_or(last + 1, Presence::advance);
+        let feed = Mutex::new(Feed {
+            peers: Vec::new(),
+            publisher: Publisher::new(raise),
+            times: VecDeque::new(),
+        });
         Hub {
             feed,
             salt,
@@ -122,90 +112,21 @@ impl Hub {
     pub fn engine_branch(&self, named: u64) -> u64 {
         named.wrapping_sub(self.salt)
     }
-
-    /// Sets the History at the start of the feed.
-    pub fn set_history(&self, history: &History) {
-        let mut feed = self.lock();
-        if history.first_new_lsn() >= feed.history.first_new_lsn() {
-            feed.history = history.clone();
-        }
-    }
-
-    /// Keeps the feed from here on, until [`Hub::drop_backlog`].
-    pub fn keep_backlog(&self) {
-        let mut feed = self.lock();
-        feed.durable = feed.tip;
-        feed.backlog = Some(Backlog {
-            start: self.start_now(&feed),
-            frames: Vec::new(),
-            bytes: 0,
-        });
-    }
-
-    /// The LSN after which the backlog begins.
-    pub fn backlog_start(&self) -> Option<Lsn> {
-        self.lock().backlog.as_ref().map(|backlog| backlog.start.at)
-    }
-
-    pub fn drop_backlog(&self) {
-        self.lock().backlog = None;
-    }
-
-    fn start_now(&self, feed: &Feed) -> FeedStart {
-        FeedStart {
-            at: feed.tip,
-            durable: feed.durable,
-            history: feed.history.clone(),
-            branch: feed.branch.wrapping_add(self.salt),
-        }
-    }
-
-    /// Where a member's feed begins, and its first frames. The backlog is of use to one that has all before it.
-    pub fn start_for(&self, feed: &Feed, applied: Option<Lsn>) -> (FeedStart, Vec<Frame>) {
-        match &feed.backlog {
-            Some(backlog) if applied >= Some(backlog.start.at) => {
-                (backlog.start.clone(), backlog.frames.clone())
-            }
-            _ => (self.start_now(feed), Vec::new()),
-        }
-    }
-
-    /// Notes the VDL. Commits up to it may be acknowledged once this returns [18].
-    pub fn note_durable(&self, feed: &mut Feed, vdl: Lsn) {
-        // An MTR can be durable a moment before it is in the feed.
-        let durable = vdl.min(feed.tip);
-        if durable > feed.durable {
-            feed.durable = durable;
-            self.advance(feed);
-        }
-    }
-
-    /// The same before a reply on a member's link. The reply itself tells that member, so only others need the word to
-    /// change. If it changed, the member's transactions would wait for the reply to arrive.
-    pub fn note_durable_for(&self, feed: &mut Feed, vdl: Lsn, peer: &Peer) {
-        match &feed.peers[..] {
-            [only] if std::ptr::eq(&**only, peer) => {
-                feed.durable = feed.durable.max(vdl.min(feed.tip))
-            }
-            _ => self.note_durable(feed, vdl),
-        }
-    }
-
-    /// Makes every member ask for the feed before its next transaction.
-    pub fn advance(&self, feed: &mut Feed) {
-        feed.position = self
-            .members
-            .as_deref()
-            .map_or(feed.position + 1, Presence::advance);
-    }
 }
 
 impl Feed {
+    /// See [`Publisher::before_reply`].
+    pub fn before_reply(&mut self, vdl: Lsn, peer: &Peer) {
+        let is_only = matches!(&self.peers[..], [only] if std::ptr::eq(&**only, peer));
+        self.publisher.before_reply(vdl, is_only);
+    }
+
     /// Queues the durable LSN for a member.
     pub fn tell_durable(&self, peer: &Peer, ticket: u64) {
-        peer.told.store(self.position, Ordering::Relaxed);
+        peer.told
+            .store(self.publisher.position(), Ordering::Relaxed);
         let (lsn, position) = match &*peer.withheld.lock() {
-            None => (self.durable, self.position),
+            None => (self.publisher.durable(), self.publisher.position()),
             Some(withheld) => (withheld.durable, withheld.position),
         };
         peer.outbox.put(&ToMember::Durable {
@@ -216,69 +137,48 @@ impl Feed {
     }
 
     pub fn has_news_for(&self, peer: &Peer) -> bool {
-        peer.told.load(Ordering::Relaxed) != self.position
+        peer.told.load(Ordering::Relaxed) != self.publisher.position()
     }
 
     /// How many LSNs a reader at `readable` is behind, and the time of the oldest durable commit that it lacks.
     pub fn behind(&self, readable: Lsn) -> (u64, Option<i64>) {
+        let durable = self.publisher.durable();
         let next = self.times.partition_point(|(lsn, _)| *lsn <= readable);
-        let next = self.times.get(next).filter(|(lsn, _)| *lsn <= self.durable);
-        (
-            self.durable.0.saturating_sub(readable.0),
-            next.map(|(_, time_us)| *time_us),
-        )
-    }
-
-    fn queue(&mut self, frame: &Frame) {
-        for peer in &self.peers {
-            if peer.queue(frame.clone()) > QUEUE_BYTES_MAX {
-                peer.outbox.close();
-            }
-        }
-        if let Some(backlog) = &mut self.backlog {
-            backlog.bytes += frame.len();
-            backlog.frames.push(frame.clone());
-        }
-        self.backlog
-            .take_if(|backlog| backlog.bytes > BACKLOG_BYTES_MAX);
+        let next = self.times.get(next).filter(|(lsn, _)| *lsn <= durable);
+        (durable.0.saturating_sub(readable.0), next.map(|it| it.1))
     }
 }
 
 impl Subscriber for Hub {
     fn start(&self, at: Lsn, branch: u64) {
         let mut feed = self.lock();
-        (feed.tip, feed.durable, feed.branch) = (at, Lsn::NONE, branch);
         feed.times.clear();
-        self.advance(&mut feed);
+        feed.publisher.start(at, branch.wrapping_add(self.salt));
     }
 
     fn publish(&self, update: Update) {
         let message = ToMember::Feed(update);
-        let frame = frame_of(&message);
+        let frame = frame_of(&message).ok();
+        let ToMember::Feed(update) = &message else {
+            return;
+        };
         let mut feed = self.lock();
-        match &frame {
-            Ok(frame) => feed.queue(frame),
-            // Nobody may continue without it.
-            Err(_) => {
-                feed.peers.iter().for_each(|peer| peer.outbox.close());
-                feed.backlog = None;
+        for peer in &feed.peers {
+            // Nobody may continue without the update.
+            if (frame.clone()).is_none_or(|frame| peer.queue(frame) > QUEUE_BYTES_MAX) {
+                peer.outbox.close();
             }
         }
-        match message {
-            ToMember::Feed(Update::Mtr(mtr)) => {
-                feed.tip = mtr.numbered.last;
+        let frame = frame.as_ref().map(|frame| (frame, frame.len()));
+        feed.publisher.publish(update, frame);
+        match update {
+            Update::Mtr(mtr) => {
                 if feed.times.len() == TIMES_MAX {
                     feed.times.pop_front();
                 }
                 feed.times.push_back((mtr.numbered.last, mtr.time_us()));
             }
-            ToMember::Feed(Update::Branch(branch)) => {
-                (feed.tip, feed.durable, feed.history) = (branch.at, branch.at, branch.history);
-                feed.branch += 1;
-                feed.times.clear();
-                self.advance(&mut feed);
-            }
-            _ => {}
+            Update::Branch(_) => feed.times.clear(),
         }
     }
 }
@@ -296,8 +196,8 @@ impl RemoteReplicas for Server {
             let mut withheld = peer.withheld.lock();
             if names.contains(&peer.name.as_str()) {
                 withheld.get_or_insert_with(|| Withheld {
-                    durable: feed.durable,
-                    position: feed.position,
+                    durable: feed.publisher.durable(),
+                    position: feed.publisher.position(),
                     frames: Vec::new(),
                     bytes: 0,
                 });

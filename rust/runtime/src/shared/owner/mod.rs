@@ -89,8 +89,6 @@ struct Server {
     admitting: Mutex<()>,
     /// When this owner started, if the cluster had members then.
     took_over: Option<Instant>,
-    /// Holds back garbage collection for one lease, until the members have reported their read points [19].
-    grace: Mutex<Option<aurora_engine::Guest>>,
     draining: OnceLock<()>,
     stopped: OnceLock<Instant>,
     calls: AtomicUsize,
@@ -109,7 +107,7 @@ impl Owner {
             return None;
         }
         let (hub, listener) = (Arc::new(Hub::new(0, None)), listener_of(cluster).ok()?);
-        Owner::start(cluster.clone(), hub, listener, (service, 0), None, false).ok()
+        Owner::start(cluster.clone(), hub, listener, (service, 0), false).ok()
     }
 
     /// Opens a cluster for members, or fails with [`Error::AlreadyOpen`] or [`Error::WriterExists`].
@@ -118,13 +116,13 @@ impl Owner {
         service: Service,
         own_session: u64,
     ) -> Result<Owner, Error> {
-        let (salt, mut grace) = (random_u64()?, None);
-        let mut subscribe = |hub: &Arc<Hub>, engine: &Engine<InstanceVolume>, history: &History| {
+        let salt = random_u64()?;
+        let subscribe = |hub: &Arc<Hub>, engine: &Engine<InstanceVolume>, history: &History| {
             engine.subscribe(Some(hub.clone()));
             engine.set_guest_waker(Arc::new(GrantSender(Arc::downgrade(hub))));
-            hub.set_history(history);
-            hub.keep_backlog();
-            grace = Some(engine.guest(0, ""));
+            let publisher = &mut hub.lock().publisher;
+            publisher.set_history(history);
+            publisher.begin_grace(engine);
         };
         let hub_of = |presence| Arc::new(Hub::new(salt, Some(Arc::new(presence))));
         let (cluster, hub, is_successor) = if options.remote.is_some() {
@@ -151,14 +149,7 @@ impl Owner {
             )
         };
         let listener = listener_of(&cluster)?;
-        Owner::start(
-            cluster,
-            hub,
-            listener,
-            (service, own_session),
-            grace,
-            is_successor,
-        )
+        Owner::start(cluster, hub, listener, (service, own_session), is_successor)
     }
 
     fn start(
@@ -166,7 +157,6 @@ impl Owner {
         hub: Arc<Hub>,
         listener: Listener,
         (service, own_session): (Service, u64),
-        grace: Option<aurora_engine::Guest>,
         is_successor: bool,
     ) -> Result<Owner, Error> {
         let holders = hub
@@ -183,7 +173,6 @@ impl Owner {
             listener,
             admitting: Mutex::default(),
             took_over: is_successor.then(Instant::now),
-            grace: Mutex::new(grace),
             draining: OnceLock::new(),
             stopped: OnceLock::new(),
             calls: AtomicUsize::new(0),
@@ -448,9 +437,8 @@ impl Server {
                 return;
             }
             drop(ticker);
-            if begun.elapsed() > self.settings.lease() && self.grace.lock().take().is_some() {
-                self.hub.drop_backlog();
-            }
+            let (elapsed, lease) = (begun.elapsed(), self.settings.lease());
+            self.hub.lock().publisher.expire_grace(elapsed, lease);
             self.tick(tick == 0);
             thread::park_timeout(TICK);
         }
@@ -458,7 +446,7 @@ impl Server {
 
     fn tick(&self, is_heartbeat: bool) {
         let mut feed = self.hub.lock();
-        self.hub.note_durable(&mut feed, self.cluster.vdl());
+        feed.publisher.note_durable(self.cluster.vdl());
         let mut due = feed.peers.clone();
         due.retain(|peer| {
             let is_replica = peer.role == MemberRole::Replica;

@@ -158,7 +158,7 @@ impl Server {
             .wait_durable(durable.min(cluster.engine().published()), &gives_up)
             .err();
         let mut feed = self.hub.lock();
-        self.hub.note_durable_for(&mut feed, cluster.vdl(), peer);
+        feed.before_reply(cluster.vdl(), peer);
         feed.tell_durable(peer, ticket);
         drop(feed);
         let is_final =

@@ -24,8 +24,6 @@ use crate::util::text::plural;
 const RANK_AFTER_SUCCESSOR: u32 = 20;
 /// After a takeover, a new writer or replica waits this long. Returning members keep their names and places that way.
 const RETURN_WAIT: Duration = Duration::from_millis(500);
-/// A member that has missed more records than this starts with an empty cache: finding their pages would delay it.
-const MISSED_RECORDS_MAX: u64 = 1 << 16;
 
 impl Server {
     /// Registers a member, and queues its welcome and the start of its feed.
@@ -61,25 +59,18 @@ impl Server {
         let (engine, volume) = (self.cluster.engine(), &self.cluster.parts().volume);
         if self.hub.members.is_none() && self.hub.peers().is_empty() {
             engine.subscribe(Some(self.hub.clone()));
-            self.hub.set_history(&volume.history());
+            let history = volume.history();
+            self.hub.lock().publisher.set_history(&history);
         }
         self.start_ticker();
         let returning = hello.returning.as_ref();
         let applied = returning.map(|returning| returning.applied);
-        // Locks count only if nobody can have taken them since the last owner granted them.
-        let has_locks = returning.is_some_and(|returning| {
-            let claim = || peer.guest.claim(&returning.held);
-            self.gate.arrive(peer.number, claim) || returning.held.is_empty()
-        });
-        let gap = applied.zip(self.hub.backlog_start());
-        let missed =
-            gap.and_then(|(applied, upto)| Some((upto, self.pages_changed(applied, upto)?)));
+        let has_locks = returning.is_some_and(|it| self.gate.arrive(&peer.guest, &it.held));
+        let missed = applied.and_then(|applied| self.missed_after(applied));
         let mut feed = self.hub.lock();
-        self.hub.note_durable(&mut feed, volume.vdl());
-        let known = missed.as_ref().map(|(upto, _)| *upto).or(applied);
-        let (start, frames) = self.hub.start_for(&feed, known);
-        let missed = missed.and_then(|(upto, pages)| (upto == start.at).then_some(pages));
-        let is_resumed = has_locks && applied == Some(start.at);
+        let (admission, frames) =
+            (feed.publisher).admit(volume.vdl(), (applied, has_locks), missed);
+        let is_resumed = admission.is_resumed;
         let own = feed
             .peers
             .iter()
@@ -93,9 +84,7 @@ impl Server {
             name: peer.name.clone(),
             origin: volume.origin(),
             geometry: volume.geometry(),
-            start,
-            is_resumed,
-            missed,
+            admission,
         }));
         frames.into_iter().for_each(|frame| _ = outbox.push(frame));
         feed.tell_durable(&peer, 0);
@@ -109,13 +98,11 @@ impl Server {
     }
 
     /// The pages that a member missed with the last owner's final commits, if it missed few and storage can tell.
-    fn pages_changed(&self, applied: Lsn, upto: Lsn) -> Option<Vec<PageId>> {
+    fn missed_after(&self, applied: Lsn) -> Option<(Lsn, Vec<PageId>)> {
         let storage = &self.cluster.parts().storage;
-        let is_short = applied < upto && upto.0 - applied.0 <= MISSED_RECORDS_MAX;
-        if !is_short || applied.is_none() || storage.is_restoring() {
-            return None;
-        }
-        storage.link.pages_changed(applied, upto)
+        let upto = self.hub.lock().publisher.short_gap_after(applied);
+        let upto = upto.filter(|_| !storage.is_restoring())?;
+        Some((upto, storage.link.pages_changed(applied, upto)?))
     }
 
     /// The owner's own member joins first, because it gives the owner its name and hands over for it.
@@ -227,7 +214,7 @@ impl Server {
         let mut feed = self.hub.lock();
         feed.peers.retain(|other| !Arc::ptr_eq(other, peer));
         // It may be alive, and must not take its state for current once the others commit without it [18].
-        self.hub.advance(&mut feed);
+        feed.publisher.advance();
         let is_last = feed.peers.is_empty();
         drop(feed);
         peer.outbox.close();

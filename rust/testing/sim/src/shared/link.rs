@@ -7,12 +7,11 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 
 use aurora_engine::{
-    CommitReply, CommitRequest, EngineError, HeldLocks, LockReply, LockRequest, OldestPoints,
-    Update,
+    Admission, CommitReply, CommitRequest, EngineError, HeldLocks, LockReply, LockRequest,
+    OldestPoints, Update,
 };
 use aurora_page::Lsn;
 use aurora_proto::NodeId;
-use aurora_redo::History;
 
 use crate::env::net::Way;
 use crate::shared::Cluster;
@@ -36,10 +35,7 @@ pub(super) struct Hello {
 
 /// What an owner sends.
 pub(super) enum ToMember {
-    Welcome {
-        start: FeedStart,
-        is_resumed: bool,
-    },
+    Welcome(Admission),
     Feed(Update),
     Durable {
         lsn: Lsn,
@@ -61,16 +57,6 @@ impl From<EngineError> for CommitError {
     fn from(error: EngineError) -> CommitError {
         CommitError::Refused(error)
     }
-}
-
-/// The state after which a member's feed begins.
-#[derive(Clone)]
-pub(super) struct FeedStart {
-    pub at: Lsn,
-    pub durable: Lsn,
-    pub history: History,
-    /// The owner's name for its branch.
-    pub branch: u64,
 }
 
 #[derive(Default)]

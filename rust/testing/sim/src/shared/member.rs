@@ -4,12 +4,13 @@ use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 
 use aurora_engine::{
-    Attempt, BranchUpdate, Commit, CommitChannel, CommitRequest, DirectRequest, Engine,
-    EngineError, Forwarder, Guest, HeldLocks, LockChannel, LockRequest, LockWait, RemoteLocks,
-    Stop, Txn, Update,
+    Admission, Attempt, Commit, CommitChannel, CommitRequest, DirectRequest, Engine, EngineError,
+    FeedStart, Forwarder, Guest, HeldLocks, LockChannel, LockRequest, LockWait, RemoteLocks, Stop,
+    Txn, Update,
 };
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
@@ -18,7 +19,7 @@ use parking_lot::Mutex;
 
 use crate::database::session::Task;
 use crate::managed::Occurrence;
-use crate::shared::link::{CommitError, FeedStart, Hello, Link, ToMember, ToOwner};
+use crate::shared::link::{CommitError, Hello, Link, ToMember, ToOwner};
 use crate::shared::volume::FollowedVolume;
 use crate::shared::{Cluster, client};
 
@@ -165,12 +166,12 @@ impl Process {
         };
         while let Some(message) = link.to_member.next(cluster) {
             match (message, &self.member) {
-                (ToMember::Welcome { start, is_resumed }, Some(member)) => {
-                    member.link_up(&start, self.told.take(), is_resumed);
+                (ToMember::Welcome(admission), Some(member)) => {
+                    member.link_up(&admission, self.told.take());
                 }
-                (ToMember::Welcome { start, .. }, None) => {
-                    let member = Rc::new(Member::new(cluster, self.number, &start)?);
-                    member.link_up(&start, None, false);
+                (ToMember::Welcome(admission), None) => {
+                    let member = Rc::new(Member::new(cluster, self.number, &admission.start)?);
+                    member.link_up(&admission, None);
                     let client = || Box::pin(client::run(member.clone())) as Task;
                     self.clients = std::iter::repeat_with(client).take(CLIENTS).collect();
                     self.member = Some(member);
@@ -265,20 +266,14 @@ impl Member {
             .expect("the engine is a follower")
     }
 
-    fn link_up(&self, start: &FeedStart, told: Option<(Lsn, HeldLocks)>, is_resumed: bool) {
+    fn link_up(&self, admission: &Admission, told: Option<(Lsn, HeldLocks)>) {
+        let (start, applied) = (&admission.start, told.as_ref().map(|it| it.0));
         let old = self.history.replace(start.history.clone());
-        let switch = || self.engine.volume().set(start.durable, start.at);
-        match &told {
-            Some((applied, _)) if !is_resumed => {
-                if *applied > old.common_prefix(&start.history) {
-                    self.cluster.count(Occurrence::AppliedCommitLost);
-                }
-                let update =
-                    BranchUpdate::of_rejoin(&old, *applied, start.history.clone(), start.at);
-                self.engine.rejoin_sequencer(update, switch);
-            }
-            _ => switch(),
+        if !admission.is_resumed && applied > Some(old.common_prefix(&start.history)) {
+            self.cluster.count(Occurrence::AppliedCommitLost);
         }
+        let switch = || self.engine.volume().set(start.durable, start.at);
+        self.engine.join_feed(admission, (&old, applied), switch);
         self.lapses.set(self.lapses());
         self.cluster.lapsed.borrow_mut().remove(&self.number);
         self.feed_start.set(start.at);
@@ -317,7 +312,7 @@ impl Member {
             ToMember::Committed(slot, reply) => {
                 self.commits.borrow_mut().receive(self, slot, reply)
             }
-            ToMember::Feed(Update::Branch(_)) | ToMember::Welcome { .. } => {
+            ToMember::Feed(Update::Branch(_)) | ToMember::Welcome(_) => {
                 unreachable!("these runs have no backtrack, and a link has one welcome")
             }
         }
@@ -343,7 +338,7 @@ impl Member {
 
     /// Waits until a transaction that begins now sees every acknowledged commit [18].
     pub async fn catch_up(&self) {
-        if self.position.get() != self.cluster.position.get() {
+        if self.position.get() != self.cluster.position.load(Ordering::Relaxed) {
             let is_answered = |ticket| (self.tickets.get().1 >= ticket).then_some(());
             self.synced(Lsn::NONE, is_answered).await;
         }

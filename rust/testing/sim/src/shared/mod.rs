@@ -1,7 +1,7 @@
 //! Several processes on one cluster: forwarded commits, remote locks and changes of sequencer.
 //!
-//! The sequencer, the followers, their locks and their commits in flight are the engine's code. This module has the
-//! drivers around them. Storage is a model, because the other kinds of run test the quorums.
+//! The sequencer, the followers, their locks, their commits in flight and their admission are the engine's code. This
+//! module has the drivers around them. Storage is a model, because the other kinds of run test the quorums.
 //!
 //! | Module | Role |
 //! |---|---|
@@ -21,6 +21,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use aurora_engine::EngineConfig;
 use aurora_page::Geometry;
@@ -57,7 +58,7 @@ struct Cluster {
     /// The number of the newest member.
     members: Cell<u32>,
     /// The mapped word. The owner advances it before it acknowledges a commit [18].
-    position: Cell<u64>,
+    position: Arc<AtomicU64>,
     /// The members that held locks at a hand-over.
     holders: RefCell<Vec<u32>>,
     /// The members whose read points an owner was right to drop, until they have a link again.
@@ -78,7 +79,7 @@ pub(crate) fn run(config: Config, trace: Trace) -> Report {
         volume: Arc::new(ModelVolume::new(geometry)),
         owner: RefCell::default(),
         members: Cell::new(0),
-        position: Cell::new(0),
+        position: Arc::default(),
         holders: RefCell::default(),
         lapsed: RefCell::default(),
         lists: RefCell::default(),

@@ -2,24 +2,25 @@
 
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use aurora_engine::{
-    Attempt, CommitReply, CommitRequest, Engine, EngineError, Guest, LockWaker, Subscriber, TxnId,
-    Update, Violation,
+    Attempt, CommitReply, CommitRequest, Engine, EngineError, Guest, LockClaims, LockWaker,
+    Publisher, Subscriber, TxnId, Update, Violation,
 };
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::Volume;
 use parking_lot::Mutex;
 
-use crate::injected_bug::InjectedBug;
 use crate::managed::Occurrence;
 use crate::shared::client::create_lists;
-use crate::shared::link::{CommitError, FeedStart, Hello, Link, ToMember, ToOwner};
+use crate::shared::link::{CommitError, Hello, Link, ToMember, ToOwner};
 use crate::shared::volume::ModelVolume;
 use crate::shared::{Cluster, LEASE_US};
 
 /// How long a new owner grants no lock while members that held some at the hand-over are missing.
-const CLAIM_US: u64 = LEASE_US / 2;
+const CLAIM_WITHIN: Duration = Duration::from_micros(LEASE_US / 2);
 
 /// What the engine has done, in order: a grant follows the commit that released the lock.
 enum Event {
@@ -64,12 +65,11 @@ pub(super) struct Owner {
     /// Links whose first message has not arrived.
     accepted: Vec<Rc<Link>>,
     peers: Vec<Peer>,
-    durable: Lsn,
     started_us: u64,
-    /// The members that may still claim locks.
-    holders: Vec<u32>,
-    /// For one lease: holds back garbage collection [19], and keeps the feed for members that come late.
-    grace: Option<(Guest, FeedStart, Vec<Update>)>,
+    claims: LockClaims,
+    publisher: Publisher<Update>,
+    /// Whether it has run for a lease. The checker of read points does not ask the publisher, which it checks.
+    has_waited: bool,
 }
 
 impl Owner {
@@ -95,25 +95,23 @@ impl Owner {
         engine.subscribe(Some(events.clone()));
         engine.set_guest_waker(events.clone());
         cluster.report.borrow_mut().opened += 1;
-        cluster.position.set(cluster.position.get() + 1);
         cluster.note(format_args!("an owner opens at {}", engine.published()));
-        let mut owner = Owner {
-            durable: engine.published(),
+        let (word, branch) = (cluster.position.clone(), cluster.report.borrow().opened);
+        let mut publisher = Publisher::new(move |_| word.fetch_add(1, Ordering::Relaxed) + 1);
+        publisher.start(engine.published(), branch);
+        publisher.set_history(&cluster.volume.history());
+        publisher.begin_grace(&engine);
+        Ok(Owner {
             engine,
             events,
-            branch: cluster.report.borrow().opened,
+            branch,
             accepted: Vec::new(),
             peers: Vec::new(),
             started_us: cluster.now_us.get(),
-            holders: cluster.holders.take(),
-            grace: None,
-        };
-        let (present, guest) = (owner.engine.oldest_points(), owner.engine.guest(0, ""));
-        if cluster.config.has(InjectedBug::ReadPointsNotAwaited) {
-            guest.report(present);
-        }
-        owner.grace = Some((guest, owner.start_now(cluster), Vec::new()));
-        Ok(owner)
+            claims: LockClaims::new(cluster.holders.take(), CLAIM_WITHIN),
+            publisher,
+            has_waited: false,
+        })
     }
 
     /// The process dies. Any part of what it has numbered turns out to be durable.
@@ -154,7 +152,7 @@ impl Owner {
             .peers
             .iter()
             .find(|peer| Rc::ptr_eq(&peer.link, link))?;
-        self.holders.is_empty().then(|| peer.guest.clone())
+        self.claims.is_over().then(|| peer.guest.clone())
     }
 
     pub fn run<T>(
@@ -175,7 +173,8 @@ impl Owner {
     }
 
     pub fn step(&mut self, cluster: &Cluster) {
-        let age_us = cluster.now_us.get() - self.started_us;
+        let age = Duration::from_micros(cluster.now_us.get() - self.started_us);
+        let lease = Duration::from_micros(LEASE_US);
         if cluster.chance(100) {
             cluster.volume.sync(cluster.between(1, 4) as usize);
         }
@@ -186,64 +185,49 @@ impl Owner {
                 _ => self.accepted.push(link),
             }
         }
-        if age_us > CLAIM_US {
-            self.holders.clear();
-        }
-        if self.holders.is_empty() {
+        if self.claims.expire(age).is_none() {
             self.serve_links(cluster);
         }
         self.reply(cluster);
-        if age_us > LEASE_US && self.grace.take().is_some() {
+        self.publisher.expire_grace(age, lease);
+        if age > lease && !std::mem::replace(&mut self.has_waited, true) {
             let is_missing = |number: &u32| self.peers.iter().all(|peer| peer.number != *number);
             let missing = (1..=cluster.members.get()).filter(is_missing);
             cluster.lapsed.borrow_mut().extend(missing);
         }
         cluster
             .volume
-            .collect(self.engine.oldest_read_point().min(self.durable));
-    }
-
-    fn start_now(&self, cluster: &Cluster) -> FeedStart {
-        FeedStart {
-            at: self.engine.published(),
-            durable: self.durable,
-            history: cluster.volume.history(),
-            branch: self.branch,
-        }
+            .collect(self.engine.oldest_read_point().min(cluster.volume.vdl()));
     }
 
     fn admit(&mut self, cluster: &Cluster, hello: &Hello, link: Rc<Link>) {
         let number = hello.number;
         self.dismiss(cluster, number);
         let guest = self.engine.guest(number, &format!("m{number}"));
-        // Locks count only if nobody can have taken them since the last owner granted them.
-        let has_locks = hello.returning.as_ref().is_some_and(|(_, held)| {
-            let has_claimed = self.holders.contains(&number) && guest.claim(held);
-            has_claimed || held.is_empty() || cluster.config.has(InjectedBug::LostLocksAssumed)
+        let returning = hello.returning.as_ref();
+        let applied = returning.map(|(applied, _)| *applied);
+        let has_locks = returning.is_some_and(|(_, held)| self.claims.arrive(&guest, held));
+        // Storage cannot always tell which pages have changed.
+        let missed = applied.filter(|_| cluster.chance(500)).and_then(|applied| {
+            let upto = self.publisher.short_gap_after(applied)?;
+            Some((upto, cluster.volume.pages_changed(applied, upto)))
         });
-        self.holders.retain(|other| *other != number);
-        let applied = hello.returning.as_ref().map(|(applied, _)| *applied);
-        let (start, backlog) = match &self.grace {
-            Some((_, start, backlog)) if applied >= Some(start.at) => {
-                (start.clone(), backlog.clone())
-            }
-            _ => (self.start_now(cluster), Vec::new()),
-        };
-        let is_resumed = has_locks && applied == Some(start.at);
+        let vdl = cluster.volume.vdl();
+        let (admission, backlog) = self.publisher.admit(vdl, (applied, has_locks), missed);
+        let (at, is_resumed) = (admission.start.at, admission.is_resumed);
         cluster.note(format_args!(
-            "m{number} joins at {}, resumed: {is_resumed}",
-            start.at
+            "m{number} joins at {at}, resumed: {is_resumed}"
         ));
         if !is_resumed {
             guest.release_locks();
         } else if guest.has_locks() {
             cluster.count(Occurrence::LocksHandedOver);
         }
-        link.to_member.put(ToMember::Welcome { start, is_resumed });
+        link.to_member.put(ToMember::Welcome(admission));
         backlog
             .into_iter()
             .for_each(|update| link.to_member.put(ToMember::Feed(update)));
-        self.tell_durable(cluster, &link, 0);
+        self.tell_durable(&link, 0);
         link.to_member.flush(cluster);
         self.peers.push(Peer {
             number,
@@ -259,6 +243,7 @@ impl Owner {
     fn dismiss(&mut self, cluster: &Cluster, number: u32) {
         if let Some(place) = self.peers.iter().position(|peer| peer.number == number) {
             self.peers.remove(place).link.cut(cluster);
+            self.publisher.advance();
             cluster.lapsed.borrow_mut().insert(number);
             self.send_events(cluster);
         }
@@ -377,9 +362,7 @@ impl Owner {
                     for peer in &self.peers {
                         peer.link.to_member.put(ToMember::Feed(update.clone()));
                     }
-                    if let Some((_, _, backlog)) = &mut self.grace {
-                        backlog.push(update);
-                    }
+                    self.publisher.publish(&update, Some((&update, 0)));
                 }
                 Event::Granted(txn) => {
                     let peer = self.peers.iter().find(|peer| peer.number == txn.follower());
@@ -395,17 +378,12 @@ impl Owner {
         }
     }
 
-    /// Publishes the VDL, and only then acknowledges what is durable [18].
+    /// Sends the replies that are durable, and the heartbeats.
     fn reply(&mut self, cluster: &Cluster) {
         let vdl = cluster.volume.vdl();
-        let is_due = match cluster.config.has(InjectedBug::AcknowledgedBeforePublished) {
-            true => cluster.is_tick(),
-            false => vdl > self.durable,
-        };
-        cluster
-            .position
-            .set(cluster.position.get() + u64::from(is_due));
-        self.durable = vdl;
+        if cluster.is_tick() {
+            self.publisher.note_durable(vdl);
+        }
         for place in 0..self.peers.len() {
             let peer = &mut self.peers[place];
             let replies: Vec<_> = peer
@@ -419,7 +397,8 @@ impl Owner {
                 continue;
             }
             let link = peer.link.clone();
-            self.tell_durable(cluster, &link, ticket.unwrap_or(0));
+            self.publisher.before_reply(vdl, self.peers.len() == 1);
+            self.tell_durable(&link, ticket.unwrap_or(0));
             for (_, slot, reply) in replies {
                 link.to_member.put(ToMember::Committed(slot, reply));
             }
@@ -427,11 +406,10 @@ impl Owner {
         }
     }
 
-    fn tell_durable(&self, cluster: &Cluster, link: &Link, ticket: u64) {
-        let (lsn, position) = (self.durable, cluster.position.get());
+    fn tell_durable(&self, link: &Link, ticket: u64) {
         link.to_member.put(ToMember::Durable {
-            lsn,
-            position,
+            lsn: self.publisher.durable(),
+            position: self.publisher.position(),
             ticket,
         });
     }

@@ -111,6 +111,15 @@ impl ModelVolume {
         log.floor = floor.max(log.floor);
     }
 
+    /// The pages that changed in a range of LSNs, ascending.
+    pub(super) fn pages_changed(&self, after: Lsn, upto: Lsn) -> Vec<PageId> {
+        let log = self.log.lock();
+        let is_within = |version: &&Page| after < version.lsn() && version.lsn() <= upto;
+        let changed =
+            (log.versions.values()).filter_map(|versions| versions.iter().find(is_within));
+        changed.map(Page::id).collect()
+    }
+
     pub(super) fn history(&self) -> History {
         self.log.lock().history.clone()
     }

@@ -1,0 +1,117 @@
+//! What a member keeps when it joins an owner: its locks, its open transactions and its cache [19].
+
+use std::time::Duration;
+
+use aurora_page::{Lsn, PageId, inject_bug};
+use aurora_proto::Volume;
+use aurora_redo::History;
+use serde::{Deserialize, Serialize};
+
+use crate::engine::Engine;
+use crate::engine::feed::BranchUpdate;
+use crate::locks::remote::HeldLocks;
+use crate::remote::sequencer::Guest;
+
+/// The state after which a member's feed begins.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct FeedStart {
+    /// The last LSN before the feed.
+    pub at: Lsn,
+    /// The durable LSN then.
+    pub durable: Lsn,
+    /// The History then.
+    pub history: History,
+    /// Names the owner's branch. It starts at a random number, and each branch adds one.
+    pub branch: u64,
+}
+
+/// An owner's terms for a member that joins.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Admission {
+    /// Where its feed begins.
+    pub start: FeedStart,
+    /// The feed continues where the member's last one ended, and the member keeps its locks. Otherwise the owner releases
+    /// those that it has claimed.
+    pub is_resumed: bool,
+    /// The pages that changed between the end of its last feed and `start`, ascending, if the owner knows them.
+    pub missed: Option<Vec<PageId>>,
+}
+
+/// Holds back a new owner's locks until the members that held some at the hand-over have claimed them.
+pub struct LockClaims {
+    awaited: Vec<u32>,
+    within: Duration,
+}
+
+impl LockClaims {
+    /// Waits for the members of these numbers, at most for so long.
+    pub fn new(awaited: Vec<u32>, within: Duration) -> LockClaims {
+        LockClaims { awaited, within }
+    }
+
+    /// Returns whether a returning member has all the locks that it believes it holds. It gets them only if it is
+    /// awaited, because nobody can have taken them since the last owner granted them.
+    pub fn arrive(&mut self, guest: &Guest, held: &HeldLocks) -> bool {
+        let has_claimed = self.awaited.contains(&guest.follower) && guest.claim(held);
+        self.awaited.retain(|other| *other != guest.follower);
+        inject_bug!(LostLocksAssumed => return true);
+        has_claimed || held.is_empty()
+    }
+
+    /// Gives up the missing members once their time is over. Returns how much is left while some are awaited.
+    pub fn expire(&mut self, elapsed: Duration) -> Option<Duration> {
+        if elapsed >= self.within {
+            self.awaited.clear();
+        }
+        (!self.is_over()).then(|| self.within - elapsed)
+    }
+
+    /// Whether locks may be granted.
+    pub fn is_over(&self) -> bool {
+        self.awaited.is_empty()
+    }
+}
+
+impl<V: Volume> Engine<V> {
+    /// Continues on an owner's terms. A returning follower has `applied` the History `old` up to an LSN. `switch` makes the
+    /// volume report the start of the feed. Returns whether the follower has lost its cache.
+    ///
+    /// Unless it is resumed, its open transactions can still read, but their writes fail with a retryable error.
+    pub fn join_feed(
+        &self,
+        admission: &Admission,
+        (old, applied): (&History, Option<Lsn>),
+        switch: impl FnOnce(),
+    ) -> bool {
+        let Some(applied) = applied.filter(|_| !admission.is_resumed) else {
+            switch();
+            return false;
+        };
+        let (history, at) = (admission.start.history.clone(), admission.start.at);
+        let common = old.common_prefix(&history);
+        let has_missed = at > applied.min(common);
+        inject_bug!(MissedCommitsIgnored => let has_missed = at > common);
+        // The list says nothing about commits that the follower has applied and a recovery has dropped.
+        let missed = admission.missed.as_ref().filter(|_| applied <= common);
+        let mut spared = missed.map_or(Vec::new(), |_| self.cached_heads());
+        let is_spared = |page| missed.is_some_and(|missed| missed.binary_search(&page).is_err());
+        spared.retain(|head| head.lsn() <= applied && is_spared(head.id()));
+        if let Some(remote) = self.remote_locks() {
+            remote.lose_all();
+        }
+        let update = BranchUpdate {
+            history,
+            common,
+            kept: (!has_missed).then_some(at),
+            at,
+        };
+        self.follow_branch(update, || {
+            if has_missed {
+                self.names.write().missed_upto = at;
+            }
+            switch();
+        });
+        self.warm_with(self.branch(), spared, at);
+        has_missed && missed.is_none()
+    }
+}

@@ -1,0 +1,171 @@
+//! What an owner tells its members: where the feed is, what is durable, and where each member begins.
+//!
+//! The driver keeps a [`Publisher`] under the lock of its members' queues. Its duties:
+//!
+//! 1. Pass on every update of the feed.
+//! 2. Call [`Publisher::before_reply`] before it acknowledges a commit [18], and send [`Publisher::durable`] and
+//!    [`Publisher::position`] ahead of the reply.
+//! 3. Call [`Publisher::advance`] when it drops a member, and [`Publisher::expire_grace`] at each heartbeat.
+
+use std::time::Duration;
+
+use aurora_page::{Lsn, PageId, inject_bug, skip_if_bug};
+use aurora_proto::Volume;
+use aurora_redo::History;
+
+use crate::engine::Engine;
+use crate::engine::feed::Update;
+use crate::remote::admission::{Admission, FeedStart};
+use crate::remote::sequencer::Guest;
+
+const BACKLOG_BYTES_MAX: usize = 16 << 20;
+/// A member that has missed more records than this starts with an empty cache: finding their pages would delay it.
+const MISSED_RECORDS_MAX: u64 = 1 << 16;
+
+/// The feed since the owner started, for members that come from its predecessor.
+struct Backlog<F> {
+    start: FeedStart,
+    frames: Vec<F>,
+    bytes: usize,
+}
+
+/// The state of an owner's feed. `F` is an update as the driver sends it.
+pub struct Publisher<F> {
+    /// Where the feed of a new member would begin.
+    now: FeedStart,
+    position: u64,
+    raise: Box<dyn Fn(u64) -> u64 + Send>,
+    /// Holds back garbage collection during the grace period.
+    grace: Option<Guest>,
+    backlog: Option<Backlog<F>>,
+}
+
+impl<F: Clone> Publisher<F> {
+    /// `raise` changes the word that members compare with their position. It gets the last position, and returns the next.
+    pub fn new(raise: impl Fn(u64) -> u64 + Send + 'static) -> Publisher<F> {
+        Publisher {
+            now: FeedStart::default(),
+            position: 0,
+            raise: Box::new(raise),
+            grace: None,
+            backlog: None,
+        }
+    }
+
+    /// The feed starts after `at`, on the branch of this name.
+    pub fn start(&mut self, at: Lsn, branch: u64) {
+        (self.now.at, self.now.durable, self.now.branch) = (at, Lsn::NONE, branch);
+        self.advance();
+    }
+
+    /// Sets the History at the start of the feed, unless the feed has brought a later one.
+    pub fn set_history(&mut self, history: &History) {
+        if history.first_new_lsn() >= self.now.history.first_new_lsn() {
+            self.now.history = history.clone();
+        }
+    }
+
+    /// Starts the grace period of an owner that has just recovered the volume [19]. Its predecessor's members have read
+    /// points that it does not know yet, so garbage collection waits. The feed is kept for them too.
+    pub fn begin_grace<V: Volume>(&mut self, engine: &Engine<V>) {
+        skip_if_bug!(ReadPointsNotAwaited, self.grace = Some(engine.guest(0, "")));
+        self.now.durable = self.now.at;
+        self.backlog = Some(Backlog {
+            start: self.now.clone(),
+            frames: Vec::new(),
+            bytes: 0,
+        });
+    }
+
+    /// Ends the grace period once the owner has admitted members for longer than a lease.
+    pub fn expire_grace(&mut self, elapsed: Duration, lease: Duration) {
+        if elapsed > lease {
+            (self.grace, self.backlog) = (None, None);
+        }
+    }
+
+    /// Takes the next update, with its frame and the size of that. Nobody can continue past an update without a frame.
+    pub fn publish(&mut self, update: &Update, frame: Option<(&F, usize)>) {
+        if let Some((backlog, (frame, bytes))) = self.backlog.as_mut().zip(frame) {
+            backlog.bytes += bytes;
+            backlog.frames.push(frame.clone());
+        }
+        self.backlog
+            .take_if(|backlog| frame.is_none() || backlog.bytes > BACKLOG_BYTES_MAX);
+        match update {
+            Update::Mtr(mtr) => self.now.at = mtr.numbered.last,
+            Update::Branch(update) => {
+                self.start(update.at, self.now.branch.wrapping_add(1));
+                (self.now.durable, self.now.history) = (update.at, update.history.clone());
+            }
+        }
+    }
+
+    /// Notes the VDL. Commits up to it may be acknowledged once this returns [18].
+    pub fn note_durable(&mut self, vdl: Lsn) {
+        self.before_reply(vdl, false);
+    }
+
+    /// The same before a reply on a member's link. The reply itself tells that member, so the word does not change for the
+    /// only one. If it did, that member's transactions would wait for the reply to arrive.
+    pub fn before_reply(&mut self, vdl: Lsn, is_only_member: bool) {
+        // An MTR can be durable a moment before it is in the feed.
+        let durable = vdl.min(self.now.at);
+        if durable > self.now.durable {
+            self.now.durable = durable;
+            inject_bug!(AcknowledgedBeforePublished => return);
+            if !is_only_member {
+                self.advance();
+            }
+        }
+    }
+
+    /// Makes every member ask for the feed before its next transaction.
+    pub fn advance(&mut self) {
+        self.position = (self.raise)(self.position);
+    }
+
+    /// The durable LSN that members may be told.
+    pub fn durable(&self) -> Lsn {
+        self.now.durable
+    }
+
+    /// A member that has followed the feed up to this position has every acknowledged commit.
+    pub fn position(&self) -> u64 {
+        self.position
+    }
+
+    /// The start of the backlog, if a member that has applied up to `applied` has missed only a few records before it.
+    pub fn short_gap_after(&self, applied: Lsn) -> Option<Lsn> {
+        let upto = self.backlog.as_ref()?.start.at;
+        let is_short = applied < upto && upto.0 - applied.0 <= MISSED_RECORDS_MAX;
+        (is_short && !applied.is_none()).then_some(upto)
+    }
+
+    /// Decides where a member's feed begins, and returns its first frames too.
+    ///
+    /// A returning member has `applied` the feed up to an LSN, and `has_locks` if [`crate::LockClaims::arrive`] said so.
+    /// `missed` is the end of its short gap with the pages that changed in it, if storage can tell.
+    pub fn admit(
+        &mut self,
+        vdl: Lsn,
+        (applied, has_locks): (Option<Lsn>, bool),
+        missed: Option<(Lsn, Vec<PageId>)>,
+    ) -> (Admission, Vec<F>) {
+        self.note_durable(vdl);
+        // The backlog is of use only to a member that knows all before it.
+        let known = missed.as_ref().map(|(upto, _)| *upto).or(applied);
+        let (start, frames) = match &self.backlog {
+            Some(backlog) if known >= Some(backlog.start.at) => {
+                (backlog.start.clone(), backlog.frames.clone())
+            }
+            _ => (self.now.clone(), Vec::new()),
+        };
+        let admission = Admission {
+            is_resumed: has_locks && applied == Some(start.at),
+            missed: missed.and_then(|(upto, pages)| (upto == start.at).then_some(pages)),
+            start,
+        };
+        (admission, frames)
+    }
+}
