@@ -6,7 +6,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::{self, Scope};
 
 use aurora_engine::Commit;
@@ -16,6 +16,10 @@ use crate::error::Error;
 use crate::shared::message::{ToMember, sendable};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
+
+/// The second thread answers about so many batches at once, and so many more may wait. Beyond that the link's thread waits
+/// for the disks too and stops reading, so the member's requests stay in the member's process.
+const BATCHES_MAX: usize = 1024;
 
 /// The replies that wait for durability.
 #[derive(Default)]
@@ -40,7 +44,7 @@ pub(super) struct Replies<'scope, 'env> {
     peer: &'env Peer,
     scope: &'scope Scope<'scope, 'env>,
     /// Leads to the second thread, once that has started.
-    queue: Option<Sender<Batch>>,
+    queue: Option<SyncSender<Batch>>,
     /// The batches that the second thread has not answered.
     pending: Arc<AtomicUsize>,
     /// Whether one of them needs a check of the epoch. The answer to a later ticket counts for it too [18].
@@ -95,9 +99,9 @@ impl<'scope, 'env> Replies<'scope, 'env> {
         }
     }
 
-    fn start_thread(&self) -> Option<Sender<Batch>> {
+    fn start_thread(&self) -> Option<SyncSender<Batch>> {
         let (server, peer, pending) = (self.server, self.peer, self.pending.clone());
-        let (queue, batches) = channel();
+        let (queue, batches) = sync_channel(BATCHES_MAX);
         let answer = move || {
             if catch_unwind(AssertUnwindSafe(|| {
                 server.reply_to_all(peer, &batches, &pending)
@@ -116,7 +120,7 @@ impl Server {
     fn reply_to_all(&self, peer: &Peer, batches: &Receiver<Batch>, pending: &AtomicUsize) {
         for mut batch in batches {
             let mut count = 1;
-            for later in batches.try_iter() {
+            for later in batches.try_iter().take(BATCHES_MAX) {
                 batch.commits.extend(later.commits);
                 later.sync.into_iter().for_each(|sync| batch.add_sync(sync));
                 batch.confirms |= later.confirms;
