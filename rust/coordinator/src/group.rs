@@ -5,6 +5,9 @@ use aurora_page::{Lsn, PageId};
 use aurora_proto::{Ask, Gap, Job, NodeId, NodeSet, shared_by_full};
 use aurora_redo::PgId;
 
+/// A log-only copy may skip only what so many full copies have. It would otherwise stand in a quorum for too few.
+pub const FULL_COPIES_MIN: usize = 2;
+
 /// A copy on a node that is not lost.
 #[derive(Clone, Copy, Debug)]
 pub struct CopyStatus {

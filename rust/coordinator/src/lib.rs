@@ -8,6 +8,7 @@
 //! | Module | Role |
 //! |---|---|
 //! | `manifest_writer` | compare-and-swap of the manifest when answers are lost [4] |
+//! | `group` | what a copy that is far behind needs, and who can give it |
 //! | `opener` | recovery: fence, plan, and copy until a write quorum has everything [11][12] |
 //! | `roster` | after that: whose answers count, and what must be sent again [20] |
 //! | `reads` | which copy a read goes to next, and what that copy must have [21] |
@@ -15,7 +16,6 @@
 //! | `questions` | whether the writer's epoch is the newest [18], and which commit belongs to a time or an LSN |
 //! | `members` | a change of the members of groups: moves, and a zone that leaves or rejoins the quorum |
 //! | `rebuild` | putting empty nodes in the place of lost ones |
-//! | `group` | what a copy that is far behind needs, and who can give it |
 //! | `repairs` | the queue of such repairs |
 //! | `tails` | what log-only copies may drop or skip |
 
@@ -31,7 +31,7 @@ mod roster;
 mod tails;
 mod upload;
 
-pub use group::{CopyStatus, Group, by_pages, first_request};
+pub use group::{CopyStatus, FULL_COPIES_MIN, Group, by_pages, first_request};
 pub use manifest_writer::{ManifestWriter, Register, Written};
 pub use members::{Change, MemberChange, Members, Outcome};
 pub use opener::{Opener, Patience, Progress};
@@ -40,7 +40,7 @@ pub use reads::{Next, Read, read_point};
 pub use rebuild::{Rebuilder, rebuild};
 pub use repairs::{RepairQueue, RepairTask, Stepped, Verdict};
 pub use roster::Roster;
-pub use tails::{FULL_COPIES_MIN, TailFacts, TailTrim, release_point};
+pub use tails::{TailFacts, TailTrim, release_point};
 pub use upload::Upload;
 
 /// A message and the node that it is for.

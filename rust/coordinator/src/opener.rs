@@ -15,8 +15,7 @@ use aurora_proto::{
 use aurora_redo::{PgBatch, PgId};
 
 use crate::Send;
-use crate::group::by_pages;
-use crate::tails::FULL_COPIES_MIN;
+use crate::group::{FULL_COPIES_MIN, by_pages};
 
 /// A job is requested at least so often before its attempt has stalled.
 const REQUESTS_MIN: u64 = 8;

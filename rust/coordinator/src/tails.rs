@@ -15,10 +15,9 @@ use aurora_proto::{Manifest, NodeId, NodeSet, Writer};
 use aurora_redo::PgId;
 
 use crate::Send;
+use crate::group::FULL_COPIES_MIN;
 use crate::roster::Roster;
 
-/// A log-only copy may skip only what so many full copies have. It would otherwise stand in a quorum for too few.
-pub const FULL_COPIES_MIN: usize = 2;
 /// In ticks: the pause between two rounds, the longest wait for a node to settle, and that for one to catch up.
 const PAUSE: u32 = 10;
 const SETTLE_MAX: u32 = 300;

@@ -103,6 +103,8 @@ pub enum Bug {
     RedoNotNoted,
     /// Engine: a writer that was retired goes on writing.
     RetiredWrites,
+    /// Engine: a replica becomes the writer before it has applied everything.
+    PromotedBehind,
     /// Engine: the sequencer trusts a follower's validation, however old.
     ForwardedNotValidated,
     /// Engine: a forwarded commit does not store its identity.
@@ -115,6 +117,12 @@ pub enum Bug {
     UnknownSlotReused,
     /// Engine: a follower keeps its cache under a new sequencer although it has missed commits.
     MissedCommitsIgnored,
+    /// Engine: a member keeps its open transactions under an owner that does not know their locks.
+    LostLocksAssumed,
+    /// Engine: an owner acknowledges a commit without advancing the mapped word.
+    AcknowledgedBeforePublished,
+    /// Engine: a new owner collects garbage before its members have reported their read points.
+    ReadPointsNotAwaited,
     /// Protocol: replicas are given what is not durable yet.
     RedoAboveVdl,
     /// Engine: a dropped table's extents are not given back.
@@ -215,7 +223,7 @@ pub enum Bug {
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 77] = [
+    pub const ALL: [Bug; 81] = [
         Bug::ReadOnlyAtNumbered,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -239,12 +247,16 @@ impl Bug {
         Bug::RejoinKeepsPages,
         Bug::RedoNotNoted,
         Bug::RetiredWrites,
+        Bug::PromotedBehind,
         Bug::ForwardedNotValidated,
         Bug::IdentityNotStored,
         Bug::EarlierCommitCounts,
         Bug::ResentWithoutAsking,
         Bug::UnknownSlotReused,
         Bug::MissedCommitsIgnored,
+        Bug::LostLocksAssumed,
+        Bug::AcknowledgedBeforePublished,
+        Bug::ReadPointsNotAwaited,
         Bug::RedoAboveVdl,
         Bug::DropKeepsExtents,
         Bug::LalIgnored,

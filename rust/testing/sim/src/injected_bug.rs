@@ -34,8 +34,6 @@ pub enum InjectedBug {
     CommitInTwoParts,
     /// Pages are read from copies that may not have them yet.
     ReadAnywhere,
-    /// A replica becomes the writer before it has applied everything.
-    PromotedBehind,
     /// Replicas get an MTR in two parts.
     RedoInParts,
     /// A manifest is written before what it names.
@@ -96,19 +94,13 @@ pub enum InjectedBug {
     DeadReaderTaken,
     /// A session does not wait for what it has seen.
     SessionForgets,
-    /// A member keeps its open transactions under an owner that does not know their locks.
-    LostLocksAssumed,
-    /// An owner advances the mapped word only at its heartbeats.
-    AcknowledgedBeforePublished,
-    /// A new owner collects garbage before its members have reported their read points.
-    ReadPointsNotAwaited,
     /// A mistake in the product itself.
     In(Bug),
 }
 
 impl InjectedBug {
     /// Those of the shell.
-    pub const SHELL: [InjectedBug; 45] = [
+    pub const SHELL: [InjectedBug; 41] = [
         InjectedBug::AcknowledgeBeforeSync,
         InjectedBug::QuorumOfThree,
         InjectedBug::FenceNotPersisted,
@@ -120,7 +112,6 @@ impl InjectedBug {
         InjectedBug::CopyDiverges,
         InjectedBug::CommitInTwoParts,
         InjectedBug::ReadAnywhere,
-        InjectedBug::PromotedBehind,
         InjectedBug::RedoInParts,
         InjectedBug::ManifestBeforeObjects,
         InjectedBug::DeletedBeforeManifest,
@@ -151,9 +142,6 @@ impl InjectedBug {
         InjectedBug::ConnectionsIgnored,
         InjectedBug::DeadReaderTaken,
         InjectedBug::SessionForgets,
-        InjectedBug::LostLocksAssumed,
-        InjectedBug::AcknowledgedBeforePublished,
-        InjectedBug::ReadPointsNotAwaited,
     ];
 
     /// All of them.
@@ -218,16 +206,16 @@ impl InjectedBug {
             | InjectedBug::ConnectionsIgnored
             | InjectedBug::DeadReaderTaken
             | InjectedBug::SessionForgets => Some(Kind::Elastic),
-            InjectedBug::LostLocksAssumed
-            | InjectedBug::AcknowledgedBeforePublished
-            | InjectedBug::ReadPointsNotAwaited
-            | InjectedBug::In(
+            InjectedBug::In(
                 Bug::ForwardedNotValidated
                 | Bug::IdentityNotStored
                 | Bug::EarlierCommitCounts
                 | Bug::ResentWithoutAsking
                 | Bug::UnknownSlotReused
-                | Bug::MissedCommitsIgnored,
+                | Bug::MissedCommitsIgnored
+                | Bug::LostLocksAssumed
+                | Bug::AcknowledgedBeforePublished
+                | Bug::ReadPointsNotAwaited,
             ) => Some(Kind::Shared),
             _ => None,
         }
