@@ -1,9 +1,9 @@
 //! Continuous backup to an object store, and restore from it.
 //!
 //! The crate is below the runtime and never names a cluster. The uploader reads one through
-//! [`BackupSource`], and a restore writes into the directories of a [`Destination`]. The decisions
-//! are in `aurora_control::backup`. No call here is on the commit path, and no commit lock is held
-//! during a request to the object store.
+//! [`BackupSource`], and a restore writes into the directories of a [`Destination`]. The upload round
+//! and the decisions are in `aurora_control::backup`. No call here is on the commit path, and no
+//! commit lock is held during a request to the object store.
 //!
 //! | Module | Purpose (bottom layer first) |
 //! |---|---|
@@ -14,7 +14,7 @@
 //! | `object_store` | the object store interface, for directories and S3 |
 //! | `options` | the location, key and retention of a backup |
 //! | `objects` | verified reads and idempotent writes of objects |
-//! | `upload` | the uploader: base backups, log ranges, manifests, garbage collection |
+//! | `upload` | the threads, I/O and progress of the uploader |
 //! | `setting` | the backup setting that a cluster stores, and when a backup pauses |
 //! | `task` | long calls that report progress and can be cancelled |
 //! | `lazy_restore` | serves a restored cluster while its objects are still downloading |

@@ -1,14 +1,17 @@
 //! Verified reads and idempotent writes of the objects of a backup.
 
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
+
+use aurora_control::backup::driver::{self, Failure, Fault, ObjectReader};
 use aurora_proto::Manifest;
 use aurora_store::StoreError;
 
 use crate::error::Error;
 use crate::format::manifest::{
-    BackupManifest, FORMAT_NAME, FormatObject, MANIFESTS, ObjectEntry, manifest_name,
-    manifest_number,
+    BackupManifest, FORMAT_NAME, FormatObject, ObjectEntry, manifest_name,
 };
-use crate::format::pack::{self, FORMAT, Packed, TAIL_BYTES, Tail, unpack};
+use crate::format::pack::{self, FORMAT, TAIL_BYTES, Tail, unpack};
 use crate::object_store::address::directory;
 use crate::object_store::{ObjectPlace, PlaceError, PlaceFault};
 use crate::options::BackupOptions;
@@ -39,6 +42,27 @@ impl StepError {
             StepError::Other(error) => error,
             other => options.failed(other),
         }
+    }
+}
+
+impl Failure for StepError {
+    fn fault(&self) -> Fault {
+        match self {
+            StepError::Place { error, .. } => match error.what {
+                PlaceFault::NotFound => Fault::Missing,
+                PlaceFault::Exists => Fault::Exists,
+                PlaceFault::Denied | PlaceFault::Unsupported => Fault::Denied,
+                PlaceFault::Stopped => Fault::Stopped,
+                _ => Fault::Other,
+            },
+            StepError::Damaged { .. } => Fault::Corrupt,
+            StepError::Source { .. } => Fault::CorruptSource,
+            _ => Fault::Other,
+        }
+    }
+
+    fn refused(detail: String) -> StepError {
+        StepError::Refused(detail)
     }
 }
 
@@ -219,64 +243,46 @@ pub(crate) fn check_arrived<'a>(
     Ok(())
 }
 
-/// Uploads an object that others may be uploading at this moment, and says which of them is there.
-///
-/// Never over a whole one: no two packings of one content are equal when they are encrypted, and a manifest has the SHA-256 of one.
-pub(crate) fn put_once(
-    place: &dyn ObjectPlace,
-    name: &str,
-    mut packed: impl FnMut() -> Result<(Vec<u8>, Packed), StepError>,
-) -> Result<ObjectEntry, StepError> {
-    let (object, ours) = packed()?;
-    let refused = match place.put(name, object, true) {
-        Ok(()) => return Ok(ours.into()),
-        Err(error) => error,
-    };
-    if refused.what != PlaceFault::Exists {
-        return Err(at(name)(refused));
+/// The objects of a backup, for the procedures of `aurora_control::backup`.
+pub(crate) struct Objects<'a>(pub(crate) &'a dyn ObjectPlace, pub(crate) &'a BackupOptions);
+
+impl ObjectReader for Objects<'_> {
+    type Error = StepError;
+
+    async fn list(&self, prefix: &'static str) -> Result<Vec<String>, StepError> {
+        self.0.list(prefix).map_err(at(prefix))
     }
-    if let Some(entry) = there(place, name, ours.raw)? {
-        return Ok(entry);
+
+    async fn read(&self, name: &str, entry: Option<&ObjectEntry>) -> Result<Vec<u8>, StepError> {
+        read_object(self.0, self.1, name, entry)
     }
-    // Cut off by the store: nobody has named it in a manifest.
-    let (object, ours) = packed()?;
-    place.put(name, object, false).map_err(at(name))?;
-    Ok(ours.into())
+
+    async fn read_manifest(&self, number: u64) -> Result<BackupManifest, StepError> {
+        let name = manifest_name(number);
+        let json = self.read(&name, None).await?;
+        serde_json::from_slice(&json).map_err(|error| StepError::Damaged {
+            name,
+            damage: pack::Damaged {
+                at: 0,
+                expected: "a manifest".into(),
+                got: error.to_string(),
+            },
+        })
+    }
 }
 
-pub(crate) fn read_manifest(
-    place: &dyn ObjectPlace,
-    options: &BackupOptions,
-    number: u64,
-) -> Result<BackupManifest, StepError> {
-    let name = manifest_name(number);
-    let json = read_object(place, options, &name, None)?;
-    let damaged = |error: serde_json::Error| StepError::Damaged {
-        name: name.clone(),
-        damage: pack::Damaged {
-            at: 0,
-            expected: "a manifest".into(),
-            got: error.to_string(),
-        },
-    };
-    serde_json::from_slice(&json).map_err(damaged)
-}
-
-/// The newest manifest in full, and the one that is whole which it is a change of.
+/// See [`driver::newest`].
 pub(crate) fn newest(
     place: &dyn ObjectPlace,
     options: &BackupOptions,
 ) -> Result<Option<(BackupManifest, BackupManifest)>, StepError> {
-    let names = place.list(MANIFESTS).map_err(at("manifests"))?;
-    let Some(number) = names.iter().filter_map(|name| manifest_number(name)).max() else {
-        return Ok(None);
-    };
-    let found = read_manifest(place, options, number)?;
-    match found.on {
-        None => Ok(Some((found.clone(), found))),
-        Some(on) => {
-            let whole = read_manifest(place, options, on)?;
-            Ok(Some((found.upon(&whole), whole)))
-        }
+    run(driver::newest(Objects(place, options)))
+}
+
+/// Runs a procedure of `aurora_control::backup` over the drivers of this crate, whose calls block.
+pub(crate) fn run<T>(procedure: impl Future<Output = T>) -> T {
+    match pin!(procedure).poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(done) => done,
+        Poll::Pending => unreachable!("a blocking driver never suspends"),
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! | Module | What it decides |
 //! |---|---|
-//! | `backup` | which backup objects a restore needs, and which may be deleted |
+//! | `backup` | the steps of an upload round, and which backup objects a restore needs |
 //! | `clock` | which times are unreliable because the wall clock was wrong |
 //! | `covering_sets` | which nodes together hold every protection group |
 //! | `growth` | when the volume gets its next segment |

@@ -165,6 +165,16 @@ pub enum Bug {
     BranchBelowFloor,
     /// Backup: an object is deleted as soon as the newest manifest does not name it.
     DeletedAtOnce,
+    /// Backup: a manifest is written before what it names.
+    ManifestBeforeObjects,
+    /// Backup: objects are deleted before the manifest that does not name them any more is written.
+    DeletedBeforeManifest,
+    /// Backup: a manifest is written over another one of its number.
+    ManifestOverwritten,
+    /// Backup: a range of log that the store has lost is left out when others are merged, and what comes of it counts as all.
+    LostRangeLeftOut,
+    /// Backup: a blob is uploaded over one that a manifest may name.
+    BlobOverwritten,
     /// Node: a rebuilt node answers the fence for the one that was lost.
     LostCopyNotNoticed,
     /// Node: the WAL is trimmed before the layers have its records.
@@ -211,7 +221,7 @@ pub enum Bug {
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 75] = [
+    pub const ALL: [Bug; 80] = [
         Bug::ReadOnlyAtNumbered,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -266,6 +276,11 @@ impl Bug {
         Bug::LogGoesOnOverCollected,
         Bug::BranchBelowFloor,
         Bug::DeletedAtOnce,
+        Bug::ManifestBeforeObjects,
+        Bug::DeletedBeforeManifest,
+        Bug::ManifestOverwritten,
+        Bug::LostRangeLeftOut,
+        Bug::BlobOverwritten,
         Bug::LostCopyNotNoticed,
         Bug::TrimBeforeFlush,
         Bug::ReferenceWithoutBlob,

@@ -36,6 +36,17 @@ impl Interval {
     }
 }
 
+/// A commit and its time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct CommitPoint {
+    /// Its LSN, a CPL.
+    pub lsn: Lsn,
+    /// Volume that gave the LSN.
+    pub origin: VolumeId,
+    /// Its time.
+    pub time_us: i64,
+}
+
 /// Intervals, ascending and without overlap; only the last one may be open.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct History(Vec<Interval>);

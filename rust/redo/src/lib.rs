@@ -25,7 +25,7 @@ pub mod varint;
 pub use apply::{apply, apply_op, apply_reference, edit_run, patch_leaf};
 pub use batch::PgBatch;
 pub use error::RedoError;
-pub use history::{History, Interval};
+pub use history::{CommitPoint, History, Interval};
 pub use list::{EntriesRef, RowsRef};
 pub use mtr::{Mtr, MtrRecord, Prev};
 pub use op::{BlobId, Op};

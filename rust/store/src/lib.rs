@@ -47,7 +47,9 @@ pub mod types;
 pub mod wal;
 
 pub use backup::block_check::{BlockCheck, SealedKind};
-pub use backup::{LogRange, NodeFile, Sealed, SealedFile, blob_path, layer_path};
+pub use backup::{
+    NodeFile, Sealed, SealedFile, blob_path, commits_in, encode_range, layer_path, merge_ranges,
+};
 pub use blob::run::BlobRun;
 pub use blob::writer::{BlobLayout, BlobPart, BlobWriter, PersistedBlob};
 pub use compact::flush::{Flush, Frozen, flush_together};

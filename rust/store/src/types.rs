@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId, VolumeId};
+pub use aurora_redo::CommitPoint;
 use aurora_redo::{BlobId, History, Record};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -139,17 +140,6 @@ pub struct ScrubReport {
     pub blobs: Vec<BlobId>,
     /// Whether this step came to the end; the next one begins anew.
     pub finished: bool,
-}
-
-/// A commit that this node knows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CommitPoint {
-    /// Its LSN, a CPL.
-    pub lsn: Lsn,
-    /// Volume that gave the LSN.
-    pub origin: VolumeId,
-    /// Its time.
-    pub time_us: i64,
 }
 
 /// What a layer holds.

@@ -11,6 +11,7 @@
 use std::ops::Range;
 use std::path::Path;
 
+pub(crate) use aurora_control::backup::manifest::FORMAT;
 use aurora_page::crc32c;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::digest::{self, SHA256};
@@ -20,8 +21,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 
-/// The format of packed objects and manifests.
-pub(crate) const FORMAT: u16 = 1;
 /// Raw bytes of a chunk.
 pub(crate) const CHUNK_BYTES: usize = 256 << 10;
 pub(crate) const HEAD_BYTES: usize = 48;

@@ -1,23 +1,22 @@
 //! The catalog of a backup: the points that can be restored, and the objects that each needs.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_control::backup::{self as decide, BaseFacts, Era, Lacks, Parts, RangeFacts};
+pub(crate) use aurora_control::backup::Wanted;
+use aurora_control::backup::{
+    self as decide, BaseFacts, CommitSearch, Era, Lacks, Parts, RangeFacts,
+};
 use aurora_control::clock::{DoubtfulTimes, is_ahead};
-use aurora_page::{Lsn, VolumeId};
+use aurora_page::Lsn;
 use aurora_redo::History;
-use aurora_store::{CommitPoint, LogRange};
+use aurora_store::{CommitPoint, commits_in};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
-use crate::format::manifest::{
-    BackupManifest, BaseEntry, FORMAT_NAME, FormatObject, LAYER, LogEntry, ObjectEntry, PART,
-    TableProof,
-};
+use crate::format::manifest::{BackupManifest, FORMAT_NAME, FormatObject, ObjectEntry, TableProof};
 use crate::format::pack::Key;
 use crate::object_store::{ObjectPlace, PlaceFault};
-use crate::objects::{StepError, at, check_key, newest, read_format, read_object};
+use crate::objects::{StepError, at, check_key, newest, read_format, read_object, run};
 use crate::options::BackupOptions;
 
 /// A running backup writes a manifest every minute. After this long without one, it has stopped.
@@ -135,79 +134,16 @@ pub(crate) struct Found {
     pub(crate) stale_since_us: Option<i64>,
 }
 
-/// The objects that a moment is made from.
-pub(crate) struct Wanted<'c> {
-    pub(crate) base: &'c BaseEntry,
-    pub(crate) log: Vec<&'c LogEntry>,
-}
-
-impl Wanted<'_> {
-    /// Layers and ranges by the number that each gets, in the directory of a node.
-    pub(crate) fn layers(&self) -> Result<BTreeMap<u64, String>, String> {
-        let (mut layers, mut parts, mut last) = (BTreeMap::new(), Vec::new(), 0);
-        for name in &self.base.objects {
-            let (number, is_part) = layer_number(name)
-                .ok_or_else(|| format!("invalid layer name {name:?} in the manifest"))?;
-            last = number.max(last);
-            match is_part {
-                true => parts.push(name),
-                false => drop(layers.insert(number, name.clone())),
-            }
+impl Found {
+    fn at(history: History, lsn: Lsn, time_us: i64) -> Found {
+        Found {
+            history,
+            lsn,
+            time_us,
+            alternatives: Vec::new(),
+            stale_since_us: None,
         }
-        // A layer replaces lower numbers only, so none that is given here is ever one that was replaced, at whichever node.
-        let ranges = self.log.iter().map(|log| &log.object);
-        layers.extend((last + 1..).zip(parts.into_iter().chain(ranges).cloned()));
-        Ok(layers)
     }
-
-    /// Names of the blobs.
-    pub(crate) fn blobs(&self) -> std::collections::BTreeSet<String> {
-        let log = self.log.iter().flat_map(|log| &log.blobs);
-        self.base.blobs.iter().chain(log).cloned().collect()
-    }
-}
-
-/// The place of the first commit of a range, or before it.
-fn first_commit(log: &LogEntry) -> CommitPoint {
-    CommitPoint {
-        lsn: Lsn(log.from).next(),
-        origin: VolumeId(0),
-        time_us: log.first_us,
-    }
-}
-
-/// What a gap in the log begins with, at the earliest.
-fn after(known: CommitPoint) -> CommitPoint {
-    CommitPoint {
-        lsn: known.lsn.next(),
-        time_us: known.time_us + 1,
-        ..known
-    }
-}
-
-/// Whether a base was taken after an LSN, or when what followed it in a History had been left.
-fn has_more(base: &BaseFacts, history: &History, known: Lsn) -> bool {
-    let next = history.next_after(known).unwrap_or(known);
-    decide::base_end(base, history, next) > known
-}
-
-fn base_commit(base: &BaseEntry) -> CommitPoint {
-    CommitPoint {
-        lsn: Lsn(base.lsn),
-        origin: VolumeId(0),
-        time_us: base.time_us,
-    }
-}
-
-/// The number that a layer had at its node, and whether layers of other nodes may have had the same.
-fn layer_number(name: &str) -> Option<(u64, bool)> {
-    let mut file = name.rsplit('/').next()?.split('-');
-    let is_part = match file.next()? {
-        LAYER => false,
-        PART => true,
-        _ => return None,
-    };
-    Some((file.next()?.parse().ok()?, is_part))
 }
 
 impl Catalog {
@@ -288,14 +224,7 @@ impl Catalog {
                 }
             })
         })?;
-        Ok(Wanted {
-            base: &self.manifest.bases[parts.base],
-            log: parts
-                .ranges
-                .iter()
-                .map(|i| &self.manifest.log[*i])
-                .collect(),
-        })
+        Ok(Wanted::of(&self.manifest, &parts))
     }
 
     /// The commit that a moment means, and the History that it lies in.
@@ -307,13 +236,7 @@ impl Catalog {
                 .failed("the first base backup is still being uploaded; wait for it to finish"));
         }
         match target {
-            RestoreAt::Latest => Ok(Found {
-                history: self.present()?,
-                lsn: Lsn(window.lsn),
-                time_us: window.time_us,
-                alternatives: Vec::new(),
-                stale_since_us: None,
-            }),
+            RestoreAt::Latest => Ok(Found::at(self.present()?, Lsn(window.lsn), window.time_us)),
             RestoreAt::Snapshot(name) => self.find_snapshot(name),
             RestoreAt::Time(time_us) => {
                 let known_us = self.newest_us();
@@ -428,126 +351,33 @@ impl Catalog {
             .find(|snapshot| snapshot.name == name);
         let snapshot = snapshot.ok_or_else(|| Error::UnknownSnapshot { name: name.into() })?;
         let history = snapshot.history.history();
-        Ok(Found {
-            history: history.map_err(|error| self.options.failed(error))?,
-            lsn: Lsn(snapshot.lsn),
-            time_us: snapshot.time_us,
-            alternatives: Vec::new(),
-            stale_since_us: None,
-        })
+        let history = history.map_err(|error| self.options.failed(error))?;
+        Ok(Found::at(history, Lsn(snapshot.lsn), snapshot.time_us))
     }
 
-    /// The newest commit of a History that `wanted` accepts. Whatever it refuses is newer than all that it accepts.
+    /// See [`CommitSearch`].
     fn newest_commit(
         &self,
         history: &History,
         wanted: impl Fn(&CommitPoint) -> bool,
     ) -> Result<Found, Error> {
-        let logged = self.newest_logged(history, &wanted)?;
-        let of_bases = self.manifest.bases.iter().map(base_commit);
-        let of_bases =
-            of_bases.filter(|commit| history.origin_of(commit.lsn).is_some() && wanted(commit));
-        let newest = logged
-            .into_iter()
-            .chain(of_bases)
-            .max_by_key(|commit| commit.lsn);
-        let commit = match newest {
-            Some(newest) if self.is_last(newest, history, &wanted) => newest,
-            // Where the log has a hole, and before the first base, it is in a base that was taken later.
-            _ => self.newest_in_base(newest, history, &wanted)?,
+        let search = CommitSearch {
+            manifest: &self.manifest,
+            bases: &self.bases,
+            history,
+            wanted: &wanted,
         };
-        Ok(Found {
-            history: history.clone(),
-            lsn: commit.lsn,
-            time_us: commit.time_us,
-            alternatives: Vec::new(),
-            stale_since_us: None,
-        })
-    }
-
-    fn newest_logged(
-        &self,
-        history: &History,
-        wanted: &impl Fn(&CommitPoint) -> bool,
-    ) -> Result<Option<CommitPoint>, Error> {
-        for log in self.manifest.log.iter().rev().filter(|log| log.commits > 0) {
-            let (first, last) = (Lsn(log.from), Lsn(log.to));
-            let overlaps = history
-                .intervals()
-                .iter()
-                .any(|i| i.first <= last && i.last > first);
-            if overlaps && wanted(&first_commit(log)) {
-                let commits = self.commits_of(&log.object)?;
-                let counts = |commit: &&CommitPoint| {
-                    history.contains(commit.origin, commit.lsn) && wanted(commit)
-                };
-                if let Some(commit) = commits.iter().rev().find(counts) {
-                    return Ok(Some(*commit));
-                }
-            }
-        }
-        Ok(None)
-    }
-
-    /// Whether the log says that the next commit of a History after this one is not wanted.
-    fn is_last(
-        &self,
-        mut known: CommitPoint,
-        history: &History,
-        wanted: &impl Fn(&CommitPoint) -> bool,
-    ) -> bool {
-        for log in &self.manifest.log {
-            if Lsn(log.to) <= known.lsn {
-                continue;
-            }
-            // Between two intervals of a History there is nothing to be logged.
-            let next = history.next_after(known.lsn).map_or(known.lsn, Lsn::prev);
-            if Lsn(log.from) > known.lsn.max(next) {
-                return !wanted(&after(known));
-            }
-            if log.commits > 0 && Lsn(log.from) >= known.lsn && !wanted(&first_commit(log)) {
-                return true;
-            }
-            known.lsn = known.lsn.max(Lsn(log.to));
-            known.time_us = known.time_us.max(log.last_us);
-        }
-        // A base that was taken after the last range knows more than that.
-        let has_more = |base: &BaseFacts| has_more(base, history, known.lsn);
-        !self.bases.iter().any(has_more) || !wanted(&after(known))
-    }
-
-    /// Looks into the first base that was taken after a commit: it still has versions from before.
-    fn newest_in_base(
-        &self,
-        after: Option<CommitPoint>,
-        history: &History,
-        wanted: &impl Fn(&CommitPoint) -> bool,
-    ) -> Result<CommitPoint, Error> {
-        let end = after.map_or(Lsn::NONE, |commit| commit.lsn);
-        let none = || {
+        let found = run(search.newest(async |name: &str| self.commits_of(name)))?;
+        let commit = found.map_err(|end| {
             self.options.failed(format!(
                 "the commits after LSN {end} are in neither the log nor a base backup"
             ))
-        };
-        let bases = self.bases.iter().zip(&self.manifest.bases);
-        let bases = bases.filter(|(facts, _)| has_more(facts, history, end));
-        let (_, base) = bases.min_by_key(|(base, _)| base.lsn).ok_or_else(none)?;
-        let counts =
-            |commit: &CommitPoint| history.contains(commit.origin, commit.lsn) && wanted(commit);
-        let mut newest = base.floor_commit().filter(counts);
-        for name in &base.objects {
-            let kept = self.commits_of(name)?.into_iter();
-            let kept = kept.filter(|commit| commit.lsn.0 >= base.floor && counts(commit));
-            newest = newest
-                .into_iter()
-                .chain(kept)
-                .max_by_key(|commit| commit.lsn);
-        }
-        newest.ok_or_else(none)
+        })?;
+        Ok(Found::at(history.clone(), commit.lsn, commit.time_us))
     }
 
     fn commits_of(&self, name: &str) -> Result<Vec<CommitPoint>, Error> {
-        LogRange::commits_in(&self.object(name)?)
+        commits_in(&self.object(name)?)
             .map_err(|error| self.options.failed(format!("object {name}: {error}")))
     }
 

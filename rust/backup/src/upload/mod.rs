@@ -7,11 +7,9 @@
 
 mod base;
 pub(crate) mod claim;
-mod expiry;
-mod gc;
+mod driver;
 pub(crate) mod lineage;
 pub(crate) mod progress;
-mod ranges;
 pub(crate) mod source;
 pub(crate) mod state;
 pub(crate) mod uploader;

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use aurora_page::Lsn;
 
+use super::driver::{cluster_state, metadata_of};
 use super::progress::{MetadataVersion, State, UploadState, WaitError};
 use super::source::BackupSource;
-use super::uploader::ClusterState;
 use crate::error::Error;
 use crate::options::BackupOptions;
 
@@ -74,8 +74,8 @@ impl BackupWait<'_> {
     }
 
     fn everything(&self) -> (Lsn, MetadataVersion) {
-        let now = ClusterState::of(self.source);
-        (now.vdl, now.metadata)
+        let now = cluster_state(self.source);
+        (now.vdl, metadata_of(&now))
     }
 
     fn until(&self, done: impl Fn(&UploadState) -> bool) -> Result<(), Error> {

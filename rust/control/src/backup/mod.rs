@@ -9,10 +9,14 @@ use std::collections::BTreeSet;
 use aurora_page::{Lsn, VolumeId, inject_bug};
 use aurora_redo::{History, Interval};
 
+pub mod driver;
+pub mod manifest;
 mod pending_deletions;
+mod restore;
 mod upload;
+pub mod uploader;
 
-pub use pending_deletions::PendingDeletions;
+pub use restore::{CommitSearch, Wanted};
 pub use upload::{
     KnownAs, base_is_wanted, covered, first_base, is_whole, known_histories, knows_left, log_from,
     next_stretch, pinned, upto,

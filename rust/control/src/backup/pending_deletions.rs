@@ -35,9 +35,9 @@ impl PendingDeletions {
         self.0.pop_front();
     }
 
-    /// All that wait.
-    pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(|(_, name)| name.as_str())
+    /// Whether nothing waits.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 }
 
@@ -54,7 +54,8 @@ mod tests {
         let mut pending = PendingDeletions::default();
         pending.left(10, named(&["a", "b"]));
         pending.found(15, named(&["b", "c"]));
-        assert_eq!(pending.names().collect::<Vec<_>>(), ["a", "b", "c"]);
+        let names: Vec<_> = pending.0.iter().map(|(_, name)| name).collect();
+        assert_eq!(names, ["a", "b", "c"]);
         assert_eq!(pending.due(19, 10), None);
         assert_eq!(pending.due(20, 10), Some("a"));
         pending.done();

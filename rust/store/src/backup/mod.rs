@@ -3,7 +3,7 @@
 //! ```text
 //!   sealed()          the layers as they are now; they stay readable for as long as the answer is held
 //!   records_in()      what came since, of all groups
-//!   LogRange          such records as one delta layer, and several of them as one
+//!   encode_range()    such records as one delta layer; merge_ranges() makes one of several
 //!   adopt()           a node whose layers are files that are there already
 //! ```
 
@@ -13,7 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_page::{Lsn, PageId, VolumeId, inject_bug};
+use aurora_control::backup::driver::LogRange;
+use aurora_page::{Lsn, PageId, VolumeId, crc32c, inject_bug};
 use aurora_proto::CopyState;
 use aurora_redo::{BlobId, History, Op, Record};
 
@@ -28,6 +29,9 @@ use crate::meta::layer_list;
 use crate::meta::state::State;
 use crate::node::{BLOBS, ForkTarget, LAYERS, NodeStore};
 use crate::types::{CommitPoint, LayerKind};
+
+/// Bytes at the end of a layer that tell it from another of its name.
+const FOOTER_BYTES: u64 = 512;
 
 /// A file of a node that does not change any more.
 #[derive(Clone, Debug)]
@@ -58,6 +62,14 @@ impl SealedFile {
     /// Checks what is read of it, from its beginning to its end.
     pub fn check(&self) -> BlockCheck {
         BlockCheck::new(&self.path, self.kind, self.bytes)
+    }
+
+    /// A checksum of its footer. It tells a layer from one that had the same number before a crash.
+    pub fn mark(&self) -> std::io::Result<u32> {
+        let mut footer = vec![0; FOOTER_BYTES.min(self.bytes) as usize];
+        let from = self.bytes - footer.len() as u64;
+        self.file.read_exact_at(&mut footer, from)?;
+        Ok(crc32c(&footer))
     }
 }
 
@@ -246,56 +258,41 @@ pub fn blob_path(dir: &Path, id: BlobId) -> PathBuf {
     dir.join(BLOBS).join(format!("blob-{:032x}", id.0))
 }
 
-/// Records of one stretch of LSNs as the bytes of a delta layer.
-#[derive(Clone, Debug, Default)]
-pub struct LogRange {
-    /// The layer file.
-    pub bytes: Vec<u8>,
-    /// Records in it.
-    pub records: u64,
-    /// Its commits, ascending by LSN.
-    pub commits: Vec<CommitPoint>,
-    /// Blobs that its records refer to.
-    pub blobs: BTreeSet<BlobId>,
-}
-
 /// The number that a layer has while it is made in memory.
 const SCRATCH: u64 = 1;
 
-impl LogRange {
-    /// A range of these records.
-    pub fn of(mut records: Vec<Record>) -> Result<LogRange, StoreError> {
-        records.sort_by_key(|record| (record.page, record.lsn, record.origin));
-        write(Merge::new(vec![Records::Memory(records.into_iter())]))
-    }
+/// A range of these records.
+pub fn encode_range(mut records: Vec<Record>) -> Result<LogRange, StoreError> {
+    records.sort_by_key(|record| (record.page, record.lsn, record.origin));
+    write(Merge::new(vec![Records::Memory(records.into_iter())]))
+}
 
-    /// One range of everything in these layer files.
-    pub fn merge(files: &[Vec<u8>]) -> Result<LogRange, StoreError> {
-        let dir = scratch();
-        let mut sources = Vec::new();
-        for (number, bytes) in (SCRATCH + 1..).zip(files) {
-            let layer = Arc::new(open(&dir, number, bytes)?);
-            sources.push(Records::Layer(LayerRecords::new(
-                layer,
-                PageId(0),
-                Arc::default(),
-            )?));
-        }
-        write(Merge::new(sources))
+/// One range of everything in these layer files.
+pub fn merge_ranges(files: &[Vec<u8>]) -> Result<LogRange, StoreError> {
+    let dir = scratch();
+    let mut sources = Vec::new();
+    for (number, bytes) in (SCRATCH + 1..).zip(files) {
+        let layer = Arc::new(open(&dir, number, bytes)?);
+        sources.push(Records::Layer(LayerRecords::new(
+            layer,
+            PageId(0),
+            Arc::default(),
+        )?));
     }
+    write(Merge::new(sources))
+}
 
-    /// The commits in a layer file, ascending by LSN; a layer of images has none.
-    pub fn commits_in(bytes: &[u8]) -> Result<Vec<CommitPoint>, StoreError> {
-        let layer = open(&scratch(), SCRATCH, bytes)?;
-        if layer.kind() == LayerKind::Image {
-            return Ok(Vec::new());
-        }
-        let mut commits = Vec::new();
-        for block in &layer.meta()?.commits {
-            commits.extend(layer.commits(block)?);
-        }
-        Ok(commits)
+/// The commits in a layer file, ascending by LSN; a layer of images has none.
+pub fn commits_in(bytes: &[u8]) -> Result<Vec<CommitPoint>, StoreError> {
+    let layer = open(&scratch(), SCRATCH, bytes)?;
+    if layer.kind() == LayerKind::Image {
+        return Ok(Vec::new());
     }
+    let mut commits = Vec::new();
+    for block in &layer.meta()?.commits {
+        commits.extend(layer.commits(block)?);
+    }
+    Ok(commits)
 }
 
 fn scratch() -> LayerDir {

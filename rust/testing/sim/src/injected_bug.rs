@@ -38,20 +38,10 @@ pub enum InjectedBug {
     PromotedBehind,
     /// Replicas get an MTR in two parts.
     RedoInParts,
-    /// A manifest is written before what it names.
-    ManifestBeforeObjects,
-    /// Objects are deleted before the manifest that does not name them any more is written.
-    DeletedBeforeManifest,
-    /// A manifest is written over another one of its number.
-    ManifestOverwritten,
     /// A base is the layers of a node, without what it has in memory.
     SealedWithoutFlush,
     /// What was read of an object counts as all of it.
     TornObjectAccepted,
-    /// A range of log that the store has lost is left out when others are merged, and what comes of it counts as all.
-    LostRangeLeftOut,
-    /// A blob is uploaded over one that a manifest may name.
-    BlobOverwritten,
     /// A copy gives its inventory, and promises nothing.
     InventoryUnfenced,
     /// A page is divided in two MTRs: it is cut, and then what was cut off comes to another page.
@@ -106,7 +96,7 @@ pub enum InjectedBug {
 
 impl InjectedBug {
     /// Those of the shell.
-    pub const SHELL: [InjectedBug; 44] = [
+    pub const SHELL: [InjectedBug; 39] = [
         InjectedBug::AcknowledgeBeforeSync,
         InjectedBug::QuorumOfThree,
         InjectedBug::FenceNotPersisted,
@@ -120,13 +110,8 @@ impl InjectedBug {
         InjectedBug::ReadAnywhere,
         InjectedBug::PromotedBehind,
         InjectedBug::RedoInParts,
-        InjectedBug::ManifestBeforeObjects,
-        InjectedBug::DeletedBeforeManifest,
-        InjectedBug::ManifestOverwritten,
         InjectedBug::SealedWithoutFlush,
         InjectedBug::TornObjectAccepted,
-        InjectedBug::LostRangeLeftOut,
-        InjectedBug::BlobOverwritten,
         InjectedBug::InventoryUnfenced,
         InjectedBug::SplitInTwoParts,
         InjectedBug::PagesFoldedTwice,
@@ -162,13 +147,8 @@ impl InjectedBug {
     /// The only kind of world that can show it, where there is one: elsewhere nothing is backed up, cloned or scanned.
     pub fn only_in(self) -> Option<Kind> {
         match self {
-            InjectedBug::ManifestBeforeObjects
-            | InjectedBug::DeletedBeforeManifest
-            | InjectedBug::ManifestOverwritten
-            | InjectedBug::SealedWithoutFlush
+            InjectedBug::SealedWithoutFlush
             | InjectedBug::TornObjectAccepted
-            | InjectedBug::BlobOverwritten
-            | InjectedBug::LostRangeLeftOut
             | InjectedBug::In(
                 Bug::RangeCutShort
                 | Bug::RangeHoleAccepted
@@ -178,7 +158,12 @@ impl InjectedBug {
                 | Bug::RetireTakesNeeded
                 | Bug::LogGoesOnOverCollected
                 | Bug::BranchBelowFloor
-                | Bug::DeletedAtOnce,
+                | Bug::DeletedAtOnce
+                | Bug::ManifestBeforeObjects
+                | Bug::DeletedBeforeManifest
+                | Bug::ManifestOverwritten
+                | Bug::LostRangeLeftOut
+                | Bug::BlobOverwritten,
             ) => Some(Kind::Backup),
             InjectedBug::In(Bug::TailReleasesAll | Bug::TailPassesForFull) => Some(Kind::Tails),
             InjectedBug::PagesFoldedTwice | InjectedBug::In(Bug::PatchesIgnored) => {

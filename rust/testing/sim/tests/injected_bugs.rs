@@ -260,7 +260,7 @@ const KNOWN: [Known; 119] = [
         "repairs: over budget",
     ),
     known(
-        InjectedBug::LostRangeLeftOut,
+        InjectedBug::In(Bug::LostRangeLeftOut),
         Kind::Backup,
         346,
         "[backup] restore of manifest # to Latest: page #",
@@ -404,34 +404,34 @@ const KNOWN: [Known; 119] = [
         "bank: at # the index has [[Int(#),",
     ),
     known(
-        InjectedBug::ManifestBeforeObjects,
+        InjectedBug::In(Bug::ManifestBeforeObjects),
+        Kind::Backup,
+        1,
+        "[backup] restore of manifest # to Time(#, Lsn(#)): log/",
+    ),
+    known(
+        InjectedBug::In(Bug::DeletedBeforeManifest),
         Kind::Backup,
         0,
-        "[backup] restore of manifest # to Latest: log/#-#-#b",
+        "[backup] restore of manifest # to Latest: base/",
     ),
     known(
-        InjectedBug::DeletedBeforeManifest,
+        InjectedBug::In(Bug::ManifestOverwritten),
         Kind::Backup,
-        27,
-        "[backup] restore of manifest # to Time(#, Lsn(#),",
-    ),
-    known(
-        InjectedBug::ManifestOverwritten,
-        Kind::Backup,
-        40,
-        "[backup] restore of manifest # to Time(#, Lsn(#),",
+        13,
+        "[backup] restore of manifest # to Promised(History([Interval",
     ),
     known(
         InjectedBug::SealedWithoutFlush,
         Kind::Backup,
-        1,
-        "[backup] restore of manifest # to Promised(History([Interval",
+        0,
+        "[backup] restore of manifest # to Latest: page #: expected LSN",
     ),
     known(
         InjectedBug::TornObjectAccepted,
         Kind::Backup,
-        6,
-        "[backup] restore of manifest # to Latest: page #: /restored/layers/layer-#: corrupt",
+        0,
+        "[backup] restore of manifest # to Time(#, Lsn(#)): page #: /restored/layers/",
     ),
     known(
         InjectedBug::InventoryUnfenced,
@@ -659,19 +659,19 @@ const KNOWN: [Known; 119] = [
         InjectedBug::In(Bug::RangeCutShort),
         Kind::Backup,
         0,
-        "[backup] restore of manifest # to Promised(History([Interval {",
+        "[backup] restore of manifest # to Latest: page #",
     ),
     known(
         InjectedBug::In(Bug::RangeHoleAccepted),
         Kind::Backup,
-        7,
-        "[backup] restore of manifest # to Snapshot(\"s#\"): page",
+        0,
+        "[backup] restore of manifest # to Time(#, Lsn(#)): page #",
     ),
     known(
         InjectedBug::In(Bug::AbandonedCounts),
         Kind::Backup,
         4,
-        "[backup] restore of manifest # to Time(#,",
+        "[backup] restore of manifest # to Time(#, Lsn(#)): expected commit",
     ),
     known(
         InjectedBug::In(Bug::LogGoesOnOverCollected),
@@ -688,8 +688,8 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::In(Bug::DeletedAtOnce),
         Kind::Backup,
-        18,
-        "[backup] restore of manifest # to Latest: log/",
+        13,
+        "[backup] restore of manifest # to Latest: base/",
     ),
     known(
         InjectedBug::In(Bug::LeftNotRecalled),
@@ -718,7 +718,7 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::In(Bug::RetireTakesNeeded),
         Kind::Backup,
-        18,
+        3,
         "[backup] restore of manifest # to Snapshot(\"s#\"): # of",
     ),
     known(
@@ -734,9 +734,9 @@ const KNOWN: [Known; 119] = [
         "[backup] restore of manifest # to Snapshot(\"s#\"): page #: expected LSN",
     ),
     known(
-        InjectedBug::BlobOverwritten,
+        InjectedBug::In(Bug::BlobOverwritten),
         Kind::Backup,
-        2,
+        9,
         "[backup] restore of manifest # to Latest: blob/#",
     ),
 ];

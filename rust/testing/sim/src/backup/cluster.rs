@@ -2,35 +2,35 @@
 
 use std::sync::Arc;
 
-use aurora_control::backup::{self as decide, BaseFacts};
+use aurora_control::backup::driver::{ClusterState, Seal, SealedNode};
+use aurora_control::backup::{self as decide, KnownAs};
 use aurora_node::Node;
-use aurora_page::{Lsn, crc32c};
+use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId};
-use aurora_redo::{BlobId, PgId};
+use aurora_redo::{BlobId, CommitPoint, History, PgId};
 use aurora_store::{NodeStore, SealedFile, StoreError};
 
-use super::desk::{Answer, Moment, Taken};
+use super::objects::File;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
 use crate::world::World;
 use crate::writer::instance::Instance;
 
-/// Bytes at the end of a layer that tell it from another of its name.
-const FOOTER_BYTES: usize = 512;
-
 impl World {
-    pub(super) fn moment_of(&mut self, id: InstanceId) -> Answer {
-        let writing = self.instances.get_mut(&id).and_then(Instance::writing);
-        match writing {
-            // A writer that knows that it was overtaken must not say what its backup is.
-            Some(writing) if writing.writer().fenced_by().is_none() => {
-                Answer::Moment(Box::new(Moment {
-                    manifest: writing.roster.manifest.clone(),
-                    vdl: writing.writer().vdl(),
-                }))
-            }
-            _ => Answer::None,
-        }
+    /// The highest LSN of a writer. One that knows that it was overtaken has none: it must not say what its backup is.
+    pub(super) fn assigned_by(&mut self, id: InstanceId) -> Option<Lsn> {
+        let writer = self.instances.get_mut(&id)?.writing()?.writer();
+        writer.fenced_by().is_none().then(|| writer.numbered())
+    }
+
+    pub(super) fn cluster_of(&mut self, id: InstanceId) -> Option<ClusterState> {
+        self.assigned_by(id)?;
+        let writing = self.instances.get_mut(&id)?.writing()?;
+        Some(ClusterState {
+            manifest: writing.roster.manifest.clone(),
+            vdl: writing.writer().vdl(),
+            proofs: 0,
+        })
     }
 
     /// Node `id`, if it is alive and its machine is up.
@@ -41,11 +41,16 @@ impl World {
     }
 
     /// A node that has everything up to the VDL, and of what backtracks have left above an LSN.
-    fn backup_source(&mut self, id: InstanceId, moment: &Moment, above: Lsn) -> Option<NodeId> {
-        let manifest = &moment.manifest;
+    pub(super) fn backup_source(
+        &mut self,
+        id: InstanceId,
+        cluster: &ClusterState,
+        above: Lsn,
+    ) -> Option<KnownAs> {
+        let manifest = &cluster.manifest;
         let writing = self.instances.get_mut(&id).and_then(Instance::writing)?;
         let tails: Vec<Lsn> = (0..manifest.pgs.len() as u32)
-            .map(|pg| writing.writer().tail(PgId(pg)).min(moment.vdl))
+            .map(|pg| writing.writer().tail(PgId(pg)).min(cluster.vdl))
             .collect();
         let has_all = |node: &NodeId| {
             let Some(node) = self.running_node(*node) else {
@@ -71,108 +76,70 @@ impl World {
         let mut living: Vec<NodeId> = nodes.filter(has_all).collect();
         // One that is to be mended comes last.
         living.sort_by_key(is_damaged);
-        let knows = |node: &&NodeId| {
-            let incarnation = self.machines[self.home[node]].incarnation(**node);
-            decide::knows_left(manifest, &[(**node, incarnation.unwrap_or(0))], above)
-        };
-        let best = living.iter().find(knows);
-        best.or(living.first()).copied()
+        let known_as = |id: NodeId| Some((id, self.machines[self.home[&id]].incarnation(id)?));
+        let living: Vec<KnownAs> = living.into_iter().filter_map(known_as).collect();
+        let knows = |node: &&KnownAs| decide::knows_left(manifest, &[**node], above);
+        living.iter().find(knows).or(living.first()).copied()
     }
 
-    pub(super) fn records_for(
+    /// The store of a node, unless the node has stopped or was rebuilt.
+    pub(super) fn source_store(&self, (id, incarnation): KnownAs) -> Option<&NodeStore> {
+        let store = self.running_node(id)?.store.as_deref()?;
+        (store.identity().incarnation == incarnation).then_some(store)
+    }
+
+    /// The newest commit of a History at or below an LSN, as a complete node knows it.
+    pub(super) fn commit_for(
         &mut self,
         id: InstanceId,
-        moment: &Moment,
-        (from, upto): (Lsn, Lsn),
-        bytes: u64,
-    ) -> Answer {
-        let Some(node) = self.backup_source(id, moment, from) else {
-            return Answer::None;
-        };
-        let histories: Vec<_> = moment.manifest.histories().cloned().collect();
-        let machine = &self.machines[self.home[&node]];
-        let store = machine
-            .nodes
-            .get(&node)
-            .and_then(|node| node.store.as_deref());
-        let known_as = (node, machine.incarnation(node).unwrap_or(0));
-        let (from, upto) = decide::next_stretch(&moment.manifest, &[known_as], from, upto);
-        let read = store.map(|store| store.records_in(from, upto, &histories, bytes));
-        match read {
-            Some(Ok((records, to))) => {
-                let count = records.len();
-                self.note(format_args!(
-                    "{node} gives {count} records of {from}..{to} for the backup of {id}"
-                ));
-                Answer::Records(records, (from, to))
-            }
-            _ => Answer::None,
-        }
+        lsn: Lsn,
+        history: &History,
+    ) -> Option<Option<CommitPoint>> {
+        let cluster = self.cluster_of(id)?;
+        let node = self.backup_source(id, &cluster, Lsn::NONE)?;
+        self.source_store(node)?.commit_at(lsn, history).ok()
     }
 
     /// The layers of a complete node, read and checked.
-    pub(super) fn seal_for(&mut self, id: InstanceId) -> Answer {
-        let Answer::Moment(moment) = self.moment_of(id) else {
-            return Answer::None;
-        };
-        let Some(node) = self.backup_source(id, &moment, Lsn::NONE) else {
-            return Answer::None;
-        };
-        let home = self.home[&node];
+    pub(super) fn seal_for(&mut self, id: InstanceId) -> Option<Seal<KnownAs, File>> {
+        let cluster = self.cluster_of(id)?;
+        let node = self.backup_source(id, &cluster, Lsn::NONE)?;
+        let home = self.home[&node.0];
         if !self.config.has(InjectedBug::SealedWithoutFlush)
             && let Err(error) = self.machines[home].flush()
         {
             self.on_disk_failure(home, error);
-            return Answer::None;
+            return None;
         }
-        let clock_us = self.clock_us();
-        let machine = &self.machines[home];
-        let Some(store) = machine.nodes.get(&node).and_then(|n| n.store.as_deref()) else {
-            return Answer::None;
-        };
-        let Ok(sealed) = store.sealed() else {
-            return Answer::None;
-        };
-        let incarnation = store.identity().incarnation;
+        let ClusterState { manifest, vdl, .. } = cluster;
+        let store = self.source_store(node)?;
+        let commit = store.commit_at(vdl, &manifest.history).ok()?;
+        let sealed = store.sealed().ok()?;
         let mut layers = Vec::with_capacity(sealed.layers.len());
-        for layer in &sealed.layers {
-            match read_checked(layer) {
-                Ok(bytes) => {
-                    let end = &bytes[bytes.len().saturating_sub(FOOTER_BYTES)..];
-                    let mark = crc32c(end);
-                    let name = format!("base/n{}-{incarnation}/{}-{mark:08x}", node.0, layer.name);
-                    let number = layer_number(&layer.name);
-                    layers.push((number, name, Arc::new(bytes)));
-                }
-                // Found before it went up. The node mends it; another one gives the next base.
-                Err(error) => {
-                    if let Some(error) = error {
-                        store.report(&error);
-                    }
-                    return Answer::None;
-                }
-            }
+        for layer in sealed.layers {
+            // Found before it went up. The node mends it; another one gives the next base.
+            let report = |error: Option<StoreError>| error.map(|error| store.report(&error));
+            let bytes = read_checked(&layer).map_err(report).ok()?;
+            let mark = layer.mark().ok()?;
+            layers.push((layer.name, mark, Arc::new(bytes)));
         }
-        let Moment { manifest, vdl } = *moment;
-        let taken = Taken {
-            facts: BaseFacts {
-                id: 0,
-                lsn: vdl,
+        self.note(format_args!("{} gives a base at {vdl} to {id}", node.0));
+        Some(Seal {
+            manifest,
+            vdl,
+            time_us: commit.map_or(0, |commit| commit.time_us),
+            nodes: vec![SealedNode {
+                node,
+                layers,
+                blobs: sealed.blobs,
                 floor: sealed.floor,
-                histories: decide::known_histories(&manifest, &[(node, incarnation)]),
-                taken_us: clock_us,
-                bytes: 0,
-            },
-            floor_commit: sealed.floor_commit,
-            layers,
-            blobs: sealed.blobs.clone(),
-        };
-        self.note(format_args!("{node} gives a base at {vdl} to {id}"));
-        Answer::Taken(Box::new(taken))
+                floor_commit: sealed.floor_commit,
+            }],
+        })
     }
 
     /// A blob as it lies at a sound node: those are equal everywhere.
-    pub(super) fn blob_for(&self, blob: BlobId) -> Answer {
+    pub(super) fn blob_for(&self, blob: BlobId) -> Option<Vec<u8>> {
         let machines = self.machines.iter().filter(|machine| machine.up);
         let nodes = machines.flat_map(|machine| machine.nodes.values());
         let stores = nodes.filter(|node| node.alive());
@@ -181,10 +148,10 @@ impl World {
             let file = store.sealed_blob(blob).ok()?;
             let mut bytes = vec![0; file.bytes as usize];
             file.file.read_exact_at(&mut bytes, 0).ok()?;
-            Some(Answer::File(Arc::new(bytes)))
+            Some(bytes)
         };
         let mut stores = stores.filter_map(|node| node.store.as_deref());
-        stores.find_map(read).unwrap_or(Answer::None)
+        stores.find_map(read)
     }
 
     /// Nodes whose copies have everything of a writer's History up to its VDL, each with its incarnation: what a backtrack leaves is
@@ -219,9 +186,4 @@ fn read_checked(layer: &SealedFile) -> Result<Vec<u8>, Option<StoreError>> {
     check.pass(&bytes).map_err(Some)?;
     check.finish().map_err(Some)?;
     Ok(bytes)
-}
-
-fn layer_number(name: &str) -> u64 {
-    let digits = name.strip_prefix("layer-");
-    digits.and_then(|digits| digits.parse().ok()).unwrap_or(0)
 }

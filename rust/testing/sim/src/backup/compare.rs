@@ -12,7 +12,7 @@ use aurora_store::{
     Disk, ForkTarget, MemDisk, NodeConfig, NodeIdentity, NodeStore, OpenMode, blob_path, layer_path,
 };
 
-use super::desk::Restored;
+use super::restore::Restored;
 use crate::check::model::read;
 use crate::storage::machine::CLUSTER;
 use crate::world::World;

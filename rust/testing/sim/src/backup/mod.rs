@@ -12,16 +12,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::task::{Context, Waker};
 
 use aurora_control::backup as decide;
+use aurora_control::backup::manifest::{
+    BackupManifest, ObjectEntry, manifest_name, manifest_number,
+};
+use aurora_control::backup::uploader::Rules;
 use aurora_page::Lsn;
 use aurora_redo::History;
-use desk::{Answer, Ask, Desk};
-use manifest::{BackupManifest, manifest_number};
+use desk::{Ask, Desk};
 use objects::{Content, ObjectStore, PATIENCE_US, Reply, Request};
-use owner::Rules;
 use restore::Target;
 
 use crate::config::Kind;
@@ -34,10 +35,8 @@ mod cluster;
 mod compare;
 mod desk;
 mod faults;
-mod manifest;
 pub(crate) mod objects;
 mod owner;
-mod ranges;
 mod restore;
 
 /// A day of the clock of commits and retention, in virtual microseconds.
@@ -62,7 +61,7 @@ pub enum BackupEvent {
     /// A request arrives at the store.
     Arrive(u64, u64, Request),
     /// A process gets an answer.
-    Answer(u64, u64, Answer),
+    Answer(u64, u64, Reply),
 }
 
 /// A moment that a manifest was able to give: it stays so until the retention is over, or its name is given up.
@@ -82,7 +81,7 @@ struct Task {
 
 impl std::fmt::Debug for Task {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "task of {:?}: {:?}", self.owner, self.desk)
+        write!(f, "task of {:?}", self.owner)
     }
 }
 
@@ -198,20 +197,23 @@ impl World {
     }
 
     fn begin_owner(&mut self, id: InstanceId) {
-        let bug = self.config.bug;
         self.note(format_args!("the backup of {id} begins"));
         let Some(backup) = &mut self.backup else {
             return;
         };
         let rules = Rules {
-            id,
             retention_days: backup.retention_days,
-            delete_after_us: backup.delete_after_us,
             range_bytes: backup.range_bytes,
-            bug,
+            changes_max: 7,
+            // An owner must learn of its successor before it deletes what that one has uploaded.
+            heartbeat_us: backup.delete_after_us / 4,
+            gc_every_us: 12_000,
+            delete_after_us: backup.delete_after_us,
+            delete_pause_us: 1_000,
+            delete_pause_us_max: 8_000,
         };
         let desk = Rc::new(Desk::default());
-        let future = Box::pin(owner::own(Rc::clone(&desk), rules, backup.rng.fork()));
+        let future = Box::pin(owner::own(Rc::clone(&desk), id, rules, backup.rng.fork()));
         self.begin_task(desk, future, Some(id));
     }
 
@@ -257,18 +259,18 @@ impl World {
             task.desk.now_us.set(now_us);
             task.desk.clock_us.set(clock_us);
             let mut context = Context::from_waker(Waker::noop());
-            if task.future.as_mut().poll(&mut context).is_ready() {
-                if let Some(id) = task.owner {
-                    backup.refused.insert(id);
-                }
+            let has_ended = task.future.as_mut().poll(&mut context).is_ready();
+            let asked = task.desk.take_asked();
+            if has_ended {
+                backup.refused.extend(task.owner);
                 backup.tasks.remove(&number);
-                return;
             }
-            let desk = Rc::clone(&task.desk);
-            let mut goes_on = false;
-            for (ticket, ask) in desk.take_asked() {
-                if let Some(answer) = self.serve_ask(number, ticket, ask) {
-                    goes_on |= desk.answer(ticket, answer);
+            let goes_on = asked.iter().any(|ask| matches!(ask, Ask::Call(_)));
+            for ask in asked {
+                match ask {
+                    Ask::Sleep(ticket, us) => self.answer_after(us, number, ticket, Reply::Done),
+                    Ask::Object(ticket, request) => self.send_request(number, ticket, request),
+                    Ask::Call(call) => call(self),
                 }
             }
             if !goes_on {
@@ -277,42 +279,7 @@ impl World {
         }
     }
 
-    /// Answers at once, or sees to it that an answer comes.
-    fn serve_ask(&mut self, task: u64, ticket: u64, ask: Ask) -> Option<Answer> {
-        match ask {
-            Ask::Sleep(us) => {
-                self.answer_after(us, task, ticket, Answer::Done);
-                return None;
-            }
-            Ask::Object(request) => {
-                self.send_request(task, ticket, request);
-                return None;
-            }
-            Ask::Violation(what) => {
-                self.fail(what);
-                return None;
-            }
-            Ask::Moment(id) => return Some(self.moment_of(id)),
-            Ask::Records(id, moment, from, upto, bytes) => {
-                return Some(self.records_for(id, &moment, (from, upto), bytes));
-            }
-            Ask::Seal(id) => return Some(self.seal_for(id)),
-            Ask::Blob(id, blob) => {
-                return Some(match self.moment_of(id) {
-                    Answer::Moment(_) => self.blob_for(blob),
-                    _ => Answer::None,
-                });
-            }
-            Ask::Compare(restored) => self.compare_restored(&restored),
-            Ask::GivenUp(from, to) => self.backup.as_mut()?.given_up.push((from, to)),
-            Ask::Lacks(what, lacks) => self.on_lacking(what, lacks),
-            Ask::Names(name, what) => self.on_named(&name, what),
-            Ask::Note(what) => self.note(format_args!("{what}")),
-        }
-        Some(Answer::Done)
-    }
-
-    fn answer_after(&mut self, delay_us: u64, task: u64, ticket: u64, answer: Answer) {
+    fn answer_after(&mut self, delay_us: u64, task: u64, ticket: u64, answer: Reply) {
         let event = BackupEvent::Answer(task, ticket, answer);
         self.queue.after(delay_us, Event::Backup(event));
     }
@@ -327,8 +294,14 @@ impl World {
             let event = BackupEvent::Arrive(task, ticket, request.clone());
             self.queue.after(delay, Event::Backup(event));
         }
-        let late = Answer::Object(Reply::Late);
-        self.answer_after(PATIENCE_US, task, ticket, late);
+        self.answer_after(PATIENCE_US, task, ticket, Reply::Late);
+    }
+
+    /// The store has lost the records of a stretch, and so has the cluster.
+    fn on_given_up(&mut self, from: Lsn, to: Lsn) {
+        if let Some(backup) = &mut self.backup {
+            backup.given_up.push((from, to));
+        }
     }
 
     /// A restore finds no way to its moment: only where the store has lost what it takes, and the owner has said so.
@@ -345,9 +318,9 @@ impl World {
     }
 
     /// A restore names an object. It must be one that the store has spoiled, or has given torn again and again.
-    fn on_named(&mut self, name: &str, what: String) {
+    fn on_named(&mut self, name: &str, entry: &ObjectEntry, since_us: u64, what: String) {
         let Some(backup) = &self.backup else { return };
-        let is_spoiled = backup.store.spoiled().contains_key(name);
+        let is_spoiled = backup.store.was_spoiled(name, entry, since_us);
         // It may have come torn each time.
         let may_be_torn = !backup.store.behaves() && !what.ends_with("is not there");
         match is_spoiled || may_be_torn {
@@ -365,56 +338,56 @@ impl World {
             return;
         };
         let published = match &request {
-            Request::Put {
-                content: Content::Manifest(manifest),
-                ..
-            } => Some(Arc::clone(manifest)),
+            Request::Put { name, .. } => manifest_number(name),
             _ => None,
         };
         let what = format!("{request:?}").chars().take(90).collect::<String>();
-        let mut reply = backup.store.carry_out(request);
+        let mut reply = backup.store.carry_out(request, self.queue.now_us());
         let done = matches!(reply, Reply::Done);
         let delay = backup.store.answers(&mut reply);
         if let Some(delay) = delay {
-            self.answer_after(delay, task, ticket, Answer::Object(reply));
+            self.answer_after(delay, task, ticket, reply);
         }
         if !what.starts_with("Get") {
             self.note(format_args!("store: {what}"));
         }
-        if let Some(manifest) = published.filter(|_| done) {
+        if let Some(manifest) = published
+            .filter(|_| done)
+            .and_then(|it| self.stored_manifest(it))
+        {
             self.on_published(&manifest);
         }
     }
 
-    /// The newest manifest, as it lies in the store.
-    fn newest_manifest(&self) -> Option<Arc<BackupManifest>> {
+    /// A manifest in full, as it lies in the store.
+    fn stored_manifest(&self, number: u64) -> Option<BackupManifest> {
         let objects = self.backup.as_ref()?.store.objects();
-        let named = objects.iter().filter_map(|(name, content)| {
-            let number = manifest_number(name)?;
-            match content {
-                Content::Manifest(manifest) => Some((number, manifest)),
-                _ => None,
-            }
-        });
-        named
-            .max_by_key(|(number, _)| *number)
-            .map(|(_, m)| Arc::clone(m))
+        let Content::Manifest(found) = objects.get(&manifest_name(number))? else {
+            return None;
+        };
+        let found = (**found).clone();
+        match found.on {
+            Some(on) => Some(found.upon(&self.stored_manifest(on)?)),
+            None => Some(found),
+        }
     }
 
     /// A manifest counts from now on: some of what it can give is noted, to be asked for later.
     fn on_published(&mut self, manifest: &BackupManifest) {
-        let (bases, ranges) = (manifest.base_facts(), manifest.range_facts());
-        let covered = decide::covered(&bases, &ranges);
+        let (Ok(bases), Ok(eras)) = (manifest.base_facts(), manifest.eras()) else {
+            return self.fail("[backup] a manifest has an invalid timeline".into());
+        };
+        let (ranges, covered) = (manifest.range_facts(), manifest.covered());
         let Some(backup) = &mut self.backup else {
             return;
         };
         for _ in 0..2 {
-            let present = manifest.eras.len().saturating_sub(1);
+            let present = eras.len().saturating_sub(1);
             let era = match backup.rng.chance(500) {
                 true => present,
-                false => backup.rng.index(manifest.eras.len()),
+                false => backup.rng.index(eras.len()),
             };
-            let Some(era) = manifest.eras.get(era) else {
+            let Some(era) = eras.get(era) else {
                 return;
             };
             let counts = |lsn: Lsn| lsn <= covered && era.history.origin_of(lsn).is_some();
@@ -439,12 +412,14 @@ impl World {
         }
         for snapshot in &manifest.snapshots {
             let known = |promise: &Promise| promise.snapshot.as_ref() == Some(&snapshot.name);
+            let lsn = Lsn(snapshot.lsn);
             if !backup.promises.iter().any(known)
-                && decide::parts(&bases, &ranges, &snapshot.history, snapshot.lsn).is_ok()
+                && let Ok(history) = snapshot.history.history()
+                && decide::parts(&bases, &ranges, &history, lsn).is_ok()
             {
                 backup.promises.push(Promise {
-                    history: snapshot.history.clone(),
-                    lsn: snapshot.lsn,
+                    history,
+                    lsn,
                     time_us: i64::MAX,
                     snapshot: Some(snapshot.name.clone()),
                 });
@@ -502,10 +477,7 @@ impl World {
     fn target_of(&self, promise: Promise, by_time: bool) -> Target {
         match promise.snapshot {
             Some(name) => Target::Snapshot(name),
-            None if by_time => {
-                let commits = self.model.mtrs().map(|mtr| (mtr.last, mtr.time_us));
-                Target::Time(promise.time_us, promise.lsn, commits.collect())
-            }
+            None if by_time => Target::Time(promise.time_us, promise.lsn),
             None => Target::Promised(promise.history, promise.lsn),
         }
     }
@@ -536,8 +508,7 @@ impl World {
                 false
             }
             Ending::Base => {
-                let settled =
-                    !desk.base_wanted.get() && !desk.busy.get() && desk.doomed.borrow().is_empty();
+                let settled = !desk.base_wanted.get() && !desk.busy.get();
                 // Requests that were late have come by then, and the base that takes them away is after them.
                 if now - backup.end_since_us < 2 * backup.delete_after_us + 40_000 {
                     return false;
@@ -581,8 +552,9 @@ impl World {
 
     /// Objects that the store has and the newest manifest does not name, and the other way round; nothing without a manifest.
     fn leftovers(&self) -> Option<Vec<String>> {
-        let manifest = self.newest_manifest()?;
         let objects = self.backup.as_ref()?.store.objects().keys();
+        let numbers = objects.clone().filter_map(|name| manifest_number(name));
+        let manifest = self.stored_manifest(numbers.max()?)?;
         let there: BTreeSet<&String> = objects
             .filter(|name| manifest_number(name).is_none())
             .collect();

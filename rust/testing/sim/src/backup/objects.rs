@@ -6,7 +6,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::manifest::{BackupManifest, ObjectEntry};
+use aurora_control::backup::driver::{Failure, Fault, ObjectReader};
+use aurora_control::backup::manifest::{BackupManifest, ObjectEntry, manifest_name};
+use aurora_page::crc32c;
+use aurora_redo::RedoError;
+
+use super::desk::Desk;
 use crate::env::rng::Rng;
 
 /// A client gives a request up after this.
@@ -14,11 +19,24 @@ pub const PATIENCE_US: u64 = 8_000;
 /// A request is on its way for so long at the most.
 const LATE_US: u64 = 30_000;
 
+/// The bytes of a layer, range or blob.
+pub type File = Arc<Vec<u8>>;
+
+/// What a manifest says of these bytes. A CRC stands for the SHA-256.
+pub(super) fn entry_of(file: &[u8]) -> ObjectEntry {
+    let (bytes, sha256) = (file.len() as u64, format!("{:08x}", crc32c(file)));
+    ObjectEntry {
+        bytes,
+        raw: bytes,
+        sha256,
+    }
+}
+
 /// What lies under a name.
 #[derive(Clone, Debug)]
 pub enum Content {
     /// A layer or a range.
-    File(Arc<Vec<u8>>),
+    File(File),
     /// A manifest.
     Manifest(Arc<BackupManifest>),
     /// Not all of one: it cannot be read.
@@ -41,7 +59,7 @@ pub enum Request {
     Get(String),
     /// Its end, which says what the whole is, if it is there.
     Tail(String),
-    /// All names that begin so.
+    /// All names that begin with this and a slash.
     List(&'static str),
     /// Takes a name away.
     Delete(String),
@@ -74,6 +92,8 @@ pub struct ObjectStore {
     tails: BTreeMap<String, ObjectEntry>,
     /// Objects that it has lost or changed; whether one is still there.
     spoiled: BTreeMap<String, bool>,
+    /// Each version that it has lost or changed, and when that version was uploaded again.
+    losses: Vec<(String, ObjectEntry, Option<u64>)>,
     /// Does it do that?
     spoils: bool,
     rng: Rng,
@@ -143,7 +163,7 @@ impl ObjectStore {
     }
 
     /// Carries a request out.
-    pub fn carry_out(&mut self, request: Request) -> Reply {
+    pub fn carry_out(&mut self, request: Request, now_us: u64) -> Reply {
         match request {
             Request::Put {
                 name,
@@ -154,9 +174,16 @@ impl ObjectStore {
                     return Reply::Exists;
                 }
                 self.spoiled.remove(&name);
-                if let Content::File(bytes) = &content {
-                    self.tails.insert(name.clone(), ObjectEntry::of(bytes));
+                let entry = match &content {
+                    Content::File(bytes) => entry_of(bytes),
+                    _ => ObjectEntry::default(),
+                };
+                for (lost, version, mended_us) in &mut self.losses {
+                    if *lost == name && *version == entry {
+                        mended_us.get_or_insert(now_us);
+                    }
                 }
+                self.tails.insert(name.clone(), entry);
                 self.objects.insert(name, content);
                 Reply::Done
             }
@@ -164,9 +191,10 @@ impl ObjectStore {
                 Some(content) => Reply::Content(content.clone()),
                 None => Reply::NotFound,
             },
-            Request::Tail(name) => Reply::Tail(self.tails.get(&name).copied()),
+            Request::Tail(name) => Reply::Tail(self.tails.get(&name).cloned()),
             Request::List(prefix) => {
-                let names = self.objects.keys().filter(|name| name.starts_with(prefix));
+                let prefix = format!("{prefix}/");
+                let names = self.objects.keys().filter(|name| name.starts_with(&prefix));
                 Reply::Names(names.cloned().collect())
             }
             Request::Delete(name) => {
@@ -187,6 +215,7 @@ impl ObjectStore {
             return None;
         }
         let name = self.rng.pick(&names).clone();
+        let version = self.tails.get(&name)?.clone();
         let is_changed = self.rng.chance(500);
         match self.objects.get_mut(&name) {
             Some(Content::File(bytes)) if is_changed => {
@@ -203,12 +232,20 @@ impl ObjectStore {
             }
         }
         self.spoiled.insert(name.clone(), is_changed);
+        self.losses.push((name.clone(), version, None));
         Some(name)
     }
 
     /// Objects that are not as they were uploaded; whether each is still there.
     pub fn spoiled(&self) -> &BTreeMap<String, bool> {
         &self.spoiled
+    }
+
+    /// Whether this version of an object was lost or changed at any moment since a time.
+    pub fn was_spoiled(&self, name: &str, entry: &ObjectEntry, since_us: u64) -> bool {
+        self.losses.iter().any(|(lost, version, mended_us)| {
+            lost == name && version == entry && mended_us.is_none_or(|us| us >= since_us)
+        })
     }
 
     /// Do all requests and answers arrive?
@@ -219,5 +256,99 @@ impl ObjectStore {
     /// Everything there is, as nobody in the world sees it: for the checkers.
     pub fn objects(&self) -> &BTreeMap<String, Content> {
         &self.objects
+    }
+}
+
+/// Why a step of a backup or restore failed.
+#[derive(Debug)]
+pub(super) enum Failed {
+    /// A request for an object.
+    Object(String, Fault),
+    /// The backup is somebody else's.
+    Refused(String),
+    Other(String),
+}
+
+pub(super) type Step<T> = Result<T, Failed>;
+
+impl Failed {
+    pub(super) fn other(error: impl ToString) -> Failed {
+        Failed::Other(error.to_string())
+    }
+
+    pub(super) fn late(name: &str) -> Failed {
+        Failed::Other(format!("no answer about {name}"))
+    }
+}
+
+impl std::fmt::Display for Failed {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Failed::Object(name, fault) => write!(f, "{name}: {fault:?}"),
+            Failed::Refused(detail) | Failed::Other(detail) => f.write_str(detail),
+        }
+    }
+}
+
+impl From<RedoError> for Failed {
+    fn from(error: RedoError) -> Failed {
+        Failed::Refused(error.to_string())
+    }
+}
+
+impl Failure for Failed {
+    fn fault(&self) -> Fault {
+        match self {
+            Failed::Object(_, fault) => *fault,
+            _ => Fault::Other,
+        }
+    }
+
+    fn refused(detail: String) -> Failed {
+        Failed::Refused(detail)
+    }
+}
+
+impl Desk {
+    /// What the end of an object says. Asks three times, as the product's client does.
+    pub(super) async fn tail(&self, name: &str) -> Step<Option<ObjectEntry>> {
+        for _ in 0..3 {
+            if let Reply::Tail(tail) = self.object(Request::Tail(name.into())).await {
+                return Ok(tail);
+            }
+        }
+        Err(Failed::late(name))
+    }
+}
+
+impl ObjectReader for &Desk {
+    type Error = Failed;
+
+    async fn list(&self, prefix: &'static str) -> Step<Vec<String>> {
+        match self.object(Request::List(prefix)).await {
+            Reply::Names(names) => Ok(names),
+            _ => Err(Failed::late(prefix)),
+        }
+    }
+
+    async fn read(&self, name: &str, entry: Option<&ObjectEntry>) -> Step<Vec<u8>> {
+        match self.object(Request::Get(name.into())).await {
+            Reply::Content(Content::File(bytes))
+                if entry.is_none_or(|it| *it == entry_of(&bytes)) =>
+            {
+                Ok(bytes.to_vec())
+            }
+            Reply::Content(_) => Err(Failed::Object(name.into(), Fault::Corrupt)),
+            Reply::NotFound => Err(Failed::Object(name.into(), Fault::Missing)),
+            _ => Err(Failed::late(name)),
+        }
+    }
+
+    async fn read_manifest(&self, number: u64) -> Step<BackupManifest> {
+        let name = manifest_name(number);
+        match self.object(Request::Get(name.clone())).await {
+            Reply::Content(Content::Manifest(manifest)) => Ok((*manifest).clone()),
+            _ => Err(Failed::late(&name)),
+        }
     }
 }

@@ -1,566 +1,319 @@
-//! The owner of a backup: what `runtime/backup/uploader.rs` does in a round, step by step, over a store that answers late or not at all.
+//! The owner of a backup: the product's uploader, over a store that answers late or not at all.
 //!
-//! Decisions are the production code of `control::backup`; layers, records and ranges are those of the node stores. It may be dropped
-//! between any two steps, which is what a crash of its process is.
+//! It may be dropped wherever it waits, which is what a crash of its process is.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cell::{Cell, RefCell};
+use std::future::{Future, poll_fn};
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use aurora_control::backup::{self as decide, Era, PendingDeletions};
-use aurora_page::Lsn;
-use aurora_redo::{BlobId, History};
-use aurora_store::LogRange;
-
-use super::desk::{Answer, Ask, Desk, Moment, Taken};
-use super::manifest::{
-    BackupManifest, BaseEntry, MANIFESTS, MANIFESTS_KEPT, ObjectEntry, SnapshotEntry, blob_name,
-    manifest_name, manifest_number,
+use aurora_control::backup::KnownAs;
+use aurora_control::backup::driver::{
+    ClusterState, Driver, Event, Fault, LogRange, ObjectReader, PutMode, Seal, Status, Uploaded,
 };
-use super::objects::{Content, Reply, Request};
+use aurora_control::backup::manifest::{BackupManifest, ObjectEntry};
+use aurora_control::backup::uploader::{BaseFile, Rules, Uploader, upload_base};
+use aurora_page::Lsn;
+use aurora_proto::Snapshot;
+use aurora_redo::{BlobId, CommitPoint, History, Record};
+
+use super::desk::{Desk, until};
+use super::objects::{Content, Failed, File, Reply, Request, Step, entry_of};
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
-use crate::injected_bug::InjectedBug;
+use crate::world::World;
 
 /// A look while all goes well.
 const EVERY_US: u64 = 4_000;
 /// After a failure.
 const BACK_OFF_US: u64 = 3_000;
-/// Objects of a base that go up in one round, between its log and its manifest.
-const BASE_STEP: usize = 2;
-/// Manifests at least in the time for which an object that is needed no more stays.
-const HEARTBEATS: u64 = 4;
-/// What nobody needs any more is looked for in one of so many rounds.
-const RETIRE_EVERY: u64 = 4;
+/// Bytes before a blob in its object: no two packings of one content are equal, as where they are encrypted.
+pub(super) const SALT_BYTES: usize = 8;
 
-/// What is fixed of an owner.
-#[derive(Clone, Debug, Default)]
-pub struct Rules {
-    /// The instance that it belongs to.
-    pub id: InstanceId,
-    /// Days that the backup reaches back.
-    pub retention_days: u32,
-    /// An object that is needed no more stays for so long.
-    pub delete_after_us: u64,
-    /// Bytes of records in one range.
-    pub range_bytes: u64,
-    /// What is built in.
-    pub bug: Option<InjectedBug>,
-}
-
-/// Why a round did not end.
-#[derive(Debug)]
-pub enum Failed {
-    /// The store did not answer, or not all of it came.
-    Store(String),
-    /// An object is not there, or not as the manifest says.
-    Lost(String),
-    /// There is another owner, of a later epoch.
-    Refused,
-    /// Its instance is gone, or no node can give what is wanted.
-    Cluster,
-}
-
-/// A base on its way.
-pub(super) struct BaseJob {
-    entry: BaseEntry,
-    items: Vec<(String, Item)>,
-    uploaded: BTreeMap<String, ObjectEntry>,
-}
-
-/// What becomes an object of a base.
-enum Item {
-    Layer(Arc<Vec<u8>>),
-    /// Read when its turn comes.
-    Blob(BlobId),
-}
-
-impl BaseJob {
-    /// Names of what it needs.
-    fn objects(&self) -> impl Iterator<Item = &String> {
-        self.entry.objects.values().chain(&self.entry.blobs)
-    }
-}
-
-/// The backup of a volume, as its owner sees it.
+/// The uploader's driver in a world.
 #[derive(Default)]
-pub(super) struct Owner {
-    pub(super) desk: Rc<Desk>,
-    pub(super) rules: Rules,
-    pub(super) rng: Rng,
-    known: BackupManifest,
-    base: Option<BaseJob>,
-    pub(super) base_wanted: bool,
-    doomed: PendingDeletions,
-    swept: bool,
-    rounds: u64,
-    /// When the last manifest was written.
-    written_us: u64,
+struct Owner {
+    desk: Rc<Desk>,
+    id: InstanceId,
+    rng: RefCell<Rng>,
+    /// The files of a base that is to begin, and the result of one that has ended.
+    base_files: Cell<Option<Vec<BaseFile<KnownAs, File>>>>,
+    base_result: Cell<Option<Step<Uploaded>>>,
     /// More has come than one range could take.
-    has_more: bool,
+    has_more: Cell<bool>,
 }
 
 /// The life of an owner: until its instance is gone, or another one has taken over.
-pub async fn own(desk: Rc<Desk>, rules: Rules, rng: Rng) {
-    let mut owner = Owner {
+pub(super) async fn own(desk: Rc<Desk>, id: InstanceId, rules: Rules, rng: Rng) {
+    let owner = &Owner {
         desk,
-        rules,
-        rng,
+        id,
+        rng: rng.into(),
         ..Owner::default()
     };
-    let mut connected = false;
-    loop {
-        let done = match connected {
-            true => owner.step().await,
-            false => owner.connect().await,
-        };
-        let wait = match done {
-            Ok(()) => {
-                connected = true;
-                match owner.has_more {
-                    true => 1,
-                    false => owner.rng.between(EVERY_US / 2, EVERY_US),
-                }
-            }
-            Err(Failed::Refused) => {
-                owner.say("another one owns the backup".into()).await;
-                return;
-            }
-            Err(Failed::Cluster) => owner.rng.between(BACK_OFF_US / 2, BACK_OFF_US),
-            Err(Failed::Store(what) | Failed::Lost(what)) => {
-                owner.say(format!("no sound answer about {what}")).await;
-                owner.rng.between(BACK_OFF_US / 2, BACK_OFF_US)
-            }
-        };
-        owner.desk.ask(Ask::Sleep(wait)).await;
-    }
-}
-
-/// Reads the newest manifest.
-pub async fn newest(desk: &Desk) -> Result<Option<Arc<BackupManifest>>, Failed> {
-    let late = || Failed::Store("the list of manifests".into());
-    let Reply::Names(names) = desk.object(Request::List(MANIFESTS)).await else {
-        return Err(late());
-    };
-    let Some(number) = names.iter().filter_map(|name| manifest_number(name)).max() else {
-        return Ok(None);
-    };
-    read_manifest(desk, number).await.map(Some)
-}
-
-async fn read_manifest(desk: &Desk, number: u64) -> Result<Arc<BackupManifest>, Failed> {
-    let name = manifest_name(number);
-    match desk.object(Request::Get(name.clone())).await {
-        Reply::Content(Content::Manifest(manifest)) => Ok(manifest),
-        _ => Err(Failed::Store(name)),
-    }
+    let mut rounds = pin!(owner.rounds(rules));
+    // Bases go up beside the rounds, as on their thread in the product.
+    let mut bases = pin!(async {
+        loop {
+            let files = until(|| owner.base_files.take()).await;
+            let uploaded = upload_base(&owner, files).await;
+            owner.base_result.set(Some(uploaded));
+        }
+    });
+    poll_fn(|context| {
+        let ended = rounds.as_mut().poll(context);
+        let _: std::task::Poll<()> = bases.as_mut().poll(context);
+        ended
+    })
+    .await;
 }
 
 impl Owner {
-    pub(super) fn has(&self, bug: InjectedBug) -> bool {
-        self.rules.bug == Some(bug)
-    }
-
-    pub(super) async fn say(&self, what: String) {
-        let what = format!("backup of {}: {what}", self.rules.id);
-        self.desk.ask(Ask::Note(what)).await;
-    }
-
-    async fn moment(&self) -> Result<Moment, Failed> {
-        match self.desk.ask(Ask::Moment(self.rules.id)).await {
-            Answer::Moment(moment) => Ok(*moment),
-            _ => Err(Failed::Cluster),
-        }
-    }
-
-    async fn connect(&mut self) -> Result<(), Failed> {
-        let moment = self.moment().await?;
-        self.reload(&moment).await
-    }
-
-    async fn reload(&mut self, moment: &Moment) -> Result<(), Failed> {
-        let known = newest(&self.desk).await?;
-        let known = known.map(|known| (*known).clone()).unwrap_or_default();
-        if known.epoch > moment.manifest.epoch {
-            return Err(Failed::Refused);
-        }
-        self.known = known;
-        self.show(None);
-        Ok(())
-    }
-
-    async fn step(&mut self) -> Result<(), Failed> {
-        let had_base = self.base.is_some();
-        let done = self.round().await;
-        if done.is_err() && had_base && self.base.is_none() {
-            // It was there, and no manifest says so.
-            self.base_wanted = true;
-        }
-        done
-    }
-
-    async fn round(&mut self) -> Result<(), Failed> {
-        let moment = self.moment().await?;
-        self.rounds += 1;
-        self.has_more = false;
-        let mut next = self.known.clone();
-        let mut late = Vec::new();
-        self.describe(&moment, &mut next);
-        self.take_base(&moment, &mut next).await?;
-        self.take_log(&moment, &mut next, &mut late).await?;
-        // What goes up now and is merged at once, or is older than the retention, goes too.
-        let mut before: BTreeSet<String> = self.known.objects.keys().cloned().collect();
-        before.extend(next.objects.keys().cloned());
-        self.merge(&moment, &mut next, &mut late).await?;
-        before.extend(next.objects.keys().cloned());
-        // What a base on its way needs is known to it alone.
-        if self.rounds.is_multiple_of(RETIRE_EVERY) && self.base.is_none() {
-            self.retire(&mut next);
-        }
-        self.settle(&moment, &mut next);
-        let gone = |names: &BTreeMap<String, ObjectEntry>| -> Vec<String> {
-            let gone = before.iter().filter(|name| !names.contains_key(*name));
-            gone.cloned().collect()
-        };
-        if self.has(InjectedBug::DeletedBeforeManifest) {
-            for name in gone(&next.objects) {
-                self.desk.object(Request::Delete(name)).await;
-            }
-        }
-        // An owner with nothing to say would not learn that there is another one, and would delete what that one has uploaded.
-        let silent_us = self.desk.now_us.get() - self.written_us;
-        if next != self.known || silent_us >= self.rules.delete_after_us / HEARTBEATS {
-            self.write(next, &moment).await?;
-        }
-        for (name, bytes) in late {
-            self.put(&name, bytes).await?;
-        }
-        self.doomed
-            .left(self.desk.now_us.get(), gone(&self.known.objects));
-        self.show(Some(&moment));
-        // Last: a store from which nothing may be deleted takes backups all the same.
-        self.forget_manifests().await?;
-        self.delete_doomed().await?;
-        self.sweep().await?;
-        self.show(Some(&moment));
-        Ok(())
-    }
-
-    /// What a manifest says of the cluster besides what it holds.
-    fn describe(&self, moment: &Moment, next: &mut BackupManifest) {
-        let manifest = &moment.manifest;
-        next.epoch = manifest.epoch;
-        next.segments = manifest.pgs.len() as u32;
-        let era = |history: &History, since_us, until_us| Era {
-            history: history.clone(),
-            since_us,
-            until_us,
-        };
-        let abandoned = manifest.abandoned.iter();
-        let abandoned: Vec<Era> = abandoned
-            .map(|past| era(&past.history, past.since_us, Some(past.until_us)))
-            .collect();
-        let present = era(&manifest.history, manifest.history_since_us, None);
-        next.eras = decide::eras(&self.known.eras, &abandoned, &present);
-        let snapshots = manifest.snapshots.iter().map(|snapshot| SnapshotEntry {
-            name: snapshot.name.clone(),
-            history: snapshot.history.clone(),
-            lsn: snapshot.lsn,
-        });
-        next.snapshots = snapshots.collect();
-    }
-
-    /// Begins a base when one is due, brings it on, and takes it into the manifest when it is there.
-    async fn take_base(
-        &mut self,
-        moment: &Moment,
-        next: &mut BackupManifest,
-    ) -> Result<(), Failed> {
-        if let Some(mut job) = self.base.take() {
-            let done = self.bring_base(&mut job).await;
-            match done {
-                Ok(true) => {
-                    next.objects.append(&mut job.uploaded);
-                    next.bases.push(job.entry);
-                    next.bases.sort_by_key(|base| base.facts.id);
-                    self.swept = false;
-                    self.say("a base is there".into()).await;
-                }
-                Ok(false) => self.base = Some(job),
+    async fn rounds(&self, rules: Rules) {
+        let mut uploader = None;
+        loop {
+            let longest_us = match self.step(&mut uploader, rules).await {
+                Ok(()) if self.has_more.take() => 2,
+                Ok(()) => EVERY_US,
                 Err(failed) => {
-                    self.base_wanted = true;
-                    return Err(failed);
-                }
-            }
-        }
-        let (bases, ranges) = (next.base_facts(), next.range_facts());
-        let now_us = self.desk.clock_us.get();
-        let wanted = decide::base_is_wanted(&bases, &ranges, &moment.manifest, moment.vdl, now_us);
-        let asked = self.desk.base_wanted.get() || self.base_wanted;
-        if self.base.is_none() && (wanted || asked) {
-            self.begin_base().await?;
-            self.desk.base_wanted.set(false);
-            self.base_wanted = false;
-        }
-        Ok(())
-    }
-
-    async fn begin_base(&mut self) -> Result<(), Failed> {
-        let Answer::Taken(taken) = self.desk.ask(Ask::Seal(self.rules.id)).await else {
-            return Err(Failed::Cluster);
-        };
-        let Taken {
-            mut facts,
-            floor_commit,
-            layers,
-            blobs,
-        } = *taken;
-        facts.id = 1 + self
-            .known
-            .bases
-            .iter()
-            .map(|base| base.facts.id)
-            .max()
-            .unwrap_or(0);
-        facts.bytes = layers.iter().map(|(_, _, bytes)| bytes.len() as u64).sum();
-        let objects = layers
-            .iter()
-            .map(|(number, name, _)| (*number, name.clone()));
-        let objects = objects.collect();
-        let layers = layers
-            .into_iter()
-            .map(|(_, name, bytes)| (name, Item::Layer(bytes)));
-        let of_blobs = blobs
-            .iter()
-            .map(|blob| (blob_name(*blob), Item::Blob(*blob)));
-        let mut items: Vec<_> = layers.chain(of_blobs).collect();
-        // What an earlier base has uploaded is known by then.
-        items.retain(|(name, _)| !self.known.objects.contains_key(name));
-        self.base = Some(BaseJob {
-            entry: BaseEntry {
-                facts,
-                floor_commit,
-                objects,
-                blobs: blobs.into_iter().map(blob_name).collect(),
-            },
-            items,
-            uploaded: BTreeMap::new(),
-        });
-        Ok(())
-    }
-
-    /// Uploads some of it. True when all of it is there.
-    async fn bring_base(&mut self, job: &mut BaseJob) -> Result<bool, Failed> {
-        for _ in 0..BASE_STEP {
-            let Some((name, item)) = job.items.pop() else {
-                return Ok(true);
-            };
-            let bytes = match item {
-                Item::Layer(bytes) => bytes,
-                Item::Blob(blob) => {
-                    let entry = self.put_blob(&name, blob).await?;
-                    job.uploaded.insert(name, entry);
-                    continue;
+                    self.say(failed.to_string());
+                    if let Failed::Refused(_) = failed {
+                        return;
+                    }
+                    BACK_OFF_US
                 }
             };
-            let entry = ObjectEntry::of(&bytes);
-            // What an upload that was interrupted has left is taken.
-            if self.there(&name, entry.bytes).await?.is_none() {
-                self.put(&name, bytes).await?;
-            }
-            job.uploaded.insert(name, entry);
+            let wait_us = self.rng.borrow_mut().between(longest_us / 2, longest_us);
+            self.desk.sleep(wait_us).await;
         }
-        Ok(job.items.is_empty())
     }
 
-    /// Uploads what has come since the last range.
-    async fn take_log(
-        &mut self,
-        moment: &Moment,
-        next: &mut BackupManifest,
-        late: &mut Vec<(String, Arc<Vec<u8>>)>,
-    ) -> Result<(), Failed> {
-        let bases = next.bases.iter().map(|base| base.facts.lsn);
-        let bases = bases.chain(self.base.iter().map(|job| job.entry.facts.lsn));
-        let floor = moment.manifest.collection_floor;
-        let Some(from) = decide::log_from(&next.range_facts(), bases, floor) else {
-            return Ok(());
+    async fn step<'a>(
+        &'a self,
+        uploader: &mut Option<Uploader<&'a Owner>>,
+        rules: Rules,
+    ) -> Step<()> {
+        let uploader = match uploader {
+            Some(uploader) => uploader,
+            none => none.insert(Uploader::connect(self, rules, &self.cluster().await?).await?),
         };
-        let upto = decide::upto(&moment.manifest, moment.vdl);
-        if upto <= from {
-            return Ok(());
-        }
-        let of = Box::new(moment.clone());
-        let bytes = self.rules.range_bytes;
-        let ask = Ask::Records(self.rules.id, of, from, upto, bytes);
-        let Answer::Records(records, (from, to)) = self.desk.ask(ask).await else {
-            return Err(Failed::Cluster);
-        };
-        if records.is_empty() {
-            return Ok(());
-        }
-        self.has_more = to < upto;
-        let range = LogRange::of(records).map_err(|e| Failed::Store(e.to_string()))?;
-        self.put_range(next, (from, to), range, 0, late).await
-    }
-
-    /// Takes out of a manifest what nothing needs any more.
-    fn retire(&self, next: &mut BackupManifest) {
-        let (bases, ranges) = (next.base_facts(), next.range_facts());
-        let snapshots = next.snapshots.iter();
-        let snapshots: Vec<_> = snapshots.map(|s| (s.history.clone(), s.lsn)).collect();
-        let (now_us, days) = (self.desk.clock_us.get(), self.rules.retention_days);
-        let points = decide::points(&next.eras, &ranges, &snapshots, now_us, days);
-        let keep = decide::keep(&bases, &ranges, &points, snapshots.len());
-        next.bases
-            .retain(|base| keep.bases.contains(&base.facts.id));
-        let mut place = 0..;
-        next.log
-            .retain(|_| place.next().is_some_and(|i| keep.ranges.contains(&i)));
-        // Eras that nothing reaches into any more. A base has versions from before it was taken, down to its floor.
-        let reaches_us = |base: &BaseEntry| base.floor_commit.map_or(i64::MIN, |c| c.time_us);
-        let oldest_us = next.bases.iter().map(reaches_us).min().unwrap_or(i64::MIN);
-        next.eras.retain(|era| decide::is_reached(era, oldest_us));
-    }
-
-    /// What can be restored with what there is.
-    fn settle(&self, moment: &Moment, next: &mut BackupManifest) {
-        let mut needed = next.needed();
-        let job = self.base.iter();
-        needed.extend(job.flat_map(BaseJob::objects).cloned());
-        next.objects.retain(|name, _| needed.contains(name));
-        let (bases, ranges) = (next.base_facts(), next.range_facts());
-        let history = &moment.manifest.history;
-        if !next.bases.is_empty() && !decide::is_whole(&bases, &ranges, history, moment.vdl) {
-            return;
-        }
-        let covered = decide::covered(&bases, &ranges).min(moment.vdl);
-        let first = decide::first_base(&bases, &ranges, history, covered);
-        next.window = first.map(|i| {
-            let from = next.bases[i]
-                .floor_commit
-                .map_or(Lsn(1), |commit| commit.lsn);
-            (from, history.floor(covered))
-        });
-    }
-
-    /// Writes the next manifest. Where another's is found under its number, what is there is read again.
-    async fn write(&mut self, mut next: BackupManifest, moment: &Moment) -> Result<(), Failed> {
-        next.number = self.known.number + 1;
-        next.nonce = self.rng.bits();
-        self.desk.busy.set(true);
-        // Whoever has lost the cluster must not say what its backup is.
-        self.moment().await?;
-        let put = Request::Put {
-            name: manifest_name(next.number),
-            content: Content::Manifest(Arc::new(next.clone())),
-            create: !self.has(InjectedBug::ManifestOverwritten),
-        };
-        match self.desk.object(put).await {
-            Reply::Done => {}
-            // Without a clear answer it may be there: ours if it has our nonce.
-            _ => match read_manifest(&self.desk, next.number).await {
-                Ok(found) if found.nonce == next.nonce => {}
-                Ok(_) => {
-                    self.reload(moment).await?;
-                    return Err(Failed::Store("another's manifest".into()));
-                }
-                Err(failed) => return Err(failed),
-            },
-        }
-        self.known = next;
-        self.written_us = self.desk.now_us.get();
-        Ok(())
-    }
-
-    async fn forget_manifests(&self) -> Result<(), Failed> {
-        if !self.known.number.is_multiple_of(MANIFESTS_KEPT) {
-            return Ok(());
-        }
-        let Reply::Names(names) = self.desk.object(Request::List(MANIFESTS)).await else {
-            return Err(Failed::Store("the list of manifests".into()));
-        };
-        for name in names {
-            let number = manifest_number(&name).unwrap_or(u64::MAX);
-            if number + MANIFESTS_KEPT < self.known.number {
-                self.delete(name).await?;
-            }
-        }
-        Ok(())
-    }
-
-    async fn delete(&self, name: String) -> Result<(), Failed> {
-        match self.desk.object(Request::Delete(name.clone())).await {
-            Reply::Done => Ok(()),
-            _ => Err(Failed::Store(name)),
-        }
-    }
-
-    async fn delete_doomed(&mut self) -> Result<(), Failed> {
-        while let Some(name) = self
-            .doomed
-            .due(self.desk.now_us.get(), self.rules.delete_after_us)
-        {
-            // One that has come to be needed again meanwhile stays.
-            let of_base = |job: &BaseJob| job.objects().any(|needed| needed == name);
-            let wanted = self.base.as_ref().is_some_and(of_base);
-            if !wanted && !self.known.objects.contains_key(name) {
-                self.delete(name.to_owned()).await?;
-            }
-            self.doomed.done();
-        }
-        Ok(())
-    }
-
-    /// Has what uploads that did not end have left removed, once after each base.
-    async fn sweep(&mut self) -> Result<(), Failed> {
-        if self.swept || self.base.is_some() || self.known.bases.is_empty() {
-            return Ok(());
-        }
-        for prefix in ["base/", "log/", "blob/"] {
-            let Reply::Names(mut found) = self.desk.object(Request::List(prefix)).await else {
-                return Err(Failed::Store(prefix.into()));
-            };
-            found.retain(|name| !self.known.objects.contains_key(name));
-            self.doomed.found(self.desk.now_us.get(), found);
-        }
-        self.swept = true;
-        Ok(())
-    }
-
-    /// What others see of it.
-    fn show(&self, moment: Option<&Moment>) {
-        let in_progress = self.base.as_ref().map(|job| job.entry.facts.lsn);
-        let pinned = decide::pinned(&self.known.range_facts(), in_progress);
-        self.desk.pinned.set(pinned.unwrap_or(Lsn::NONE));
-        let (bases, ranges) = (self.known.base_facts(), self.known.range_facts());
-        let history = self.known.eras.last().map(|era| era.history.clone());
-        let whole = moment.is_some_and(|moment| {
-            !bases.is_empty()
-                && decide::is_whole(&bases, &ranges, &moment.manifest.history, moment.vdl)
-        });
-        let covered = decide::covered(&bases, &ranges);
-        *self.desk.reached.borrow_mut() = history.filter(|_| whole).map(|h| (covered, h));
-        *self.desk.doomed.borrow_mut() = self.doomed.names().map(str::to_owned).collect();
+        uploader.round().await?;
         self.desk
             .busy
-            .set(self.base.is_some() || self.base_wanted || !self.swept || self.has_more);
+            .set(!uploader.is_idle() || self.has_more.get());
+        Ok(())
+    }
+
+    fn say(&self, what: String) {
+        let what = format!("backup of {}: {what}", self.id);
+        self.desk
+            .tell(move |world| world.note(format_args!("{what}")));
+    }
+
+    /// Asks the cluster for something. It has none if the instance is gone, or no node is complete and sound.
+    async fn ask<T: 'static>(
+        &self,
+        what: &'static str,
+        get: impl FnOnce(&mut World, InstanceId) -> Option<T> + 'static,
+    ) -> Step<T> {
+        let id = self.id;
+        let got = self.desk.call(move |world| get(world, id)).await;
+        got.ok_or_else(|| Failed::Other(format!("the cluster gives no {what}")))
     }
 }
 
-/// The content of an object, as the manifest says that it must be.
-pub async fn read(
-    desk: &Desk,
-    name: &str,
-    entry: Option<ObjectEntry>,
-) -> Result<Arc<Vec<u8>>, Failed> {
-    match desk.object(Request::Get(name.to_owned())).await {
-        Reply::Content(Content::File(bytes))
-            if entry.is_none_or(|e| e == ObjectEntry::of(&bytes)) =>
-        {
-            Ok(bytes)
+impl Driver for &Owner {
+    type Error = Failed;
+    type Node = KnownAs;
+    type File = File;
+    type Object = Content;
+
+    fn now_us(&self) -> i64 {
+        self.desk.clock_us.get()
+    }
+
+    fn retention_now_us(&self) -> i64 {
+        self.now_us()
+    }
+
+    fn elapsed_us(&self) -> u64 {
+        self.desk.now_us.get()
+    }
+
+    fn random_id(&self) -> Step<u64> {
+        Ok(self.rng.borrow_mut().bits())
+    }
+
+    fn report(&self, event: Event<'_>) {
+        self.say(format!("{event:?}"));
+        match event {
+            Event::Behind => self.has_more.set(true),
+            Event::BaseLost(true) => self.desk.base_wanted.set(true),
+            Event::Gap(from, to) => {
+                self.desk.base_wanted.set(true);
+                self.desk.tell(move |world| world.on_given_up(from, to));
+            }
+            _ => {}
         }
-        Reply::Content(_) | Reply::NotFound => Err(Failed::Lost(name.to_owned())),
-        _ => Err(Failed::Store(name.to_owned())),
+    }
+
+    fn show(&self, status: &Status<'_>) {
+        self.desk.pinned.set(status.pinned.unwrap_or(Lsn::NONE));
+        let cluster = status.cluster.filter(|_| status.is_whole);
+        let reached = cluster.map(|it| (status.known.covered(), it.manifest.history.clone()));
+        self.desk.reached.replace(reached);
+    }
+
+    async fn check_writable(&self) -> Step<()> {
+        self.assigned_lsn().await.map(drop)
+    }
+
+    async fn cluster(&self) -> Step<ClusterState> {
+        self.ask("state", World::cluster_of).await
+    }
+
+    async fn assigned_lsn(&self) -> Step<Lsn> {
+        self.ask("writer", World::assigned_by).await
+    }
+
+    async fn gc_horizon(&self) -> Step<Lsn> {
+        Ok(self.cluster().await?.manifest.collection_floor)
+    }
+
+    async fn commit_at(&self, lsn: Lsn, history: &History) -> Step<Option<CommitPoint>> {
+        let history = history.clone();
+        self.ask("commit", move |world, id| {
+            world.commit_for(id, lsn, &history)
+        })
+        .await
+    }
+
+    async fn snapshot_time_us(&self, snapshot: &Snapshot) -> Step<i64> {
+        let commit = self.commit_at(snapshot.lsn, &snapshot.history).await?;
+        Ok(commit.map_or(snapshot.created_us, |commit| commit.time_us))
+    }
+
+    async fn covering_nodes(&self, cluster: &ClusterState, from: Lsn) -> Step<Vec<KnownAs>> {
+        let cluster = cluster.clone();
+        let node = self.ask("node", move |world, id| {
+            world.backup_source(id, &cluster, from)
+        });
+        Ok(vec![node.await?])
+    }
+
+    fn known_as(node: &KnownAs) -> KnownAs {
+        *node
+    }
+
+    async fn records(
+        &self,
+        &node: &KnownAs,
+        (from, to): (Lsn, Lsn),
+        histories: &[History],
+        max_bytes: u64,
+    ) -> Step<(Vec<Record>, Lsn)> {
+        let histories = histories.to_vec();
+        self.say(format!("{} is asked for {from}..{to}", node.0));
+        let read = move |world: &mut World, _| {
+            let store = world.source_store(node)?;
+            store.records_in(from, to, &histories, max_bytes).ok()
+        };
+        self.ask("records", read).await
+    }
+
+    async fn blob(&self, _: &KnownAs, blob: BlobId) -> Step<File> {
+        let file = self
+            .ask("blob", move |world, _| world.blob_for(blob))
+            .await?;
+        let salt: [u8; SALT_BYTES] = self.random_id()?.to_le_bytes();
+        Ok(Arc::new([&salt[..], &file].concat()))
+    }
+
+    fn file_bytes(file: &File) -> u64 {
+        file.len() as u64
+    }
+
+    fn encode_range(records: Vec<Record>) -> Step<LogRange> {
+        aurora_store::encode_range(records).map_err(Failed::other)
+    }
+
+    fn merge_ranges(files: &[Vec<u8>]) -> Step<LogRange> {
+        aurora_store::merge_ranges(files).map_err(Failed::other)
+    }
+
+    fn is_base_wanted(&self) -> bool {
+        self.desk.base_wanted.get()
+    }
+
+    fn begin_base(&self) -> bool {
+        self.desk.busy.set(true);
+        self.desk.base_wanted.take()
+    }
+
+    async fn seal(&self) -> Step<Seal<KnownAs, File>> {
+        self.ask("base", World::seal_for).await
+    }
+
+    fn start_base(&mut self, files: Vec<BaseFile<KnownAs, File>>) -> Step<()> {
+        self.base_files.set(Some(files));
+        Ok(())
+    }
+
+    fn finished_base(&mut self) -> Option<Step<Uploaded>> {
+        self.base_result.take()
+    }
+
+    fn objects(&self) -> impl ObjectReader<Error = Failed> {
+        &*self.desk
+    }
+
+    async fn exists(&self, name: &str) -> Step<bool> {
+        Ok(self.desk.tail(name).await?.is_some())
+    }
+
+    async fn there(&self, name: &str, raw_bytes: u64) -> Step<Option<ObjectEntry>> {
+        let tail = self.desk.tail(name).await?;
+        Ok(tail.filter(|tail| tail.raw == raw_bytes))
+    }
+
+    fn pack_range(&self, _: &str, raw: &[u8]) -> Step<(Content, ObjectEntry)> {
+        Ok((Content::File(Arc::new(raw.to_vec())), entry_of(raw)))
+    }
+
+    fn pack_blob(&self, _: &str, _: &KnownAs, file: &File) -> Step<(Content, ObjectEntry)> {
+        Ok((Content::File(Arc::clone(file)), entry_of(file)))
+    }
+
+    fn pack_manifest(&self, _: &str, manifest: BackupManifest) -> Step<Content> {
+        Ok(Content::Manifest(Arc::new(manifest)))
+    }
+
+    async fn put(&self, name: &str, content: Content, mode: PutMode) -> Step<()> {
+        self.desk.busy.set(true);
+        let put = Request::Put {
+            name: name.into(),
+            content,
+            create: mode == PutMode::CreateOnly,
+        };
+        match self.desk.object(put).await {
+            Reply::Done => Ok(()),
+            Reply::Exists => Err(Failed::Object(name.into(), Fault::Exists)),
+            _ => Err(Failed::late(name)),
+        }
+    }
+
+    async fn put_layer(&self, name: &str, _: &KnownAs, file: &File) -> Step<ObjectEntry> {
+        self.check_writable().await?;
+        self.put(name, Content::File(Arc::clone(file)), PutMode::Large)
+            .await?;
+        Ok(entry_of(file))
+    }
+
+    async fn delete(&self, name: &str) -> Step<()> {
+        match self.desk.object(Request::Delete(name.into())).await {
+            Reply::Done => Ok(()),
+            _ => Err(Failed::late(name)),
+        }
     }
 }

@@ -1,18 +1,16 @@
 //! A restore: to a moment that the newest manifest gives, from objects that come in parts and late. It asks again until it has them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::sync::Arc;
 
-use aurora_control::backup::{self as decide};
+use aurora_control::backup::driver::{Failure, Fault, ObjectReader, newest};
+use aurora_control::backup::manifest::{BackupManifest, ObjectEntry};
+use aurora_control::backup::{self as decide, BaseFacts, CommitSearch, Lacks, Wanted};
 use aurora_page::Lsn;
-use aurora_redo::History;
+use aurora_redo::{BlobId, CommitPoint, History};
 
-use super::desk::{Ask, Desk, Restored};
-use super::manifest::{BackupManifest, ObjectEntry, blob_of};
-use super::objects::{Content, Reply, Request};
-use super::owner::newest;
-use super::ranges::SALT_BYTES;
+use super::desk::Desk;
+use super::owner::SALT_BYTES;
 use crate::injected_bug::InjectedBug;
 
 /// How often one object is asked for.
@@ -25,14 +23,42 @@ pub enum Target {
     Latest,
     /// A commit of a History that could be restored, and must be able to be for as long as the retention lasts.
     Promised(History, Lsn),
-    /// The same commit by its time, with those of the world's commits that come into question: LSN, time.
-    Time(i64, Lsn, Vec<(Lsn, i64)>),
+    /// The same commit by its time, and the LSN that this time must lead to.
+    Time(i64, Lsn),
     /// A moment that is kept by name.
     Snapshot(String),
 }
 
+/// What a restore has read.
+pub(super) struct Restored {
+    /// How it came to this moment.
+    pub why: String,
+    /// What had happened.
+    pub history: History,
+    /// The commit.
+    pub lsn: Lsn,
+    /// Layer files by number.
+    pub layers: BTreeMap<u64, Vec<u8>>,
+    /// Blob files.
+    pub blobs: BTreeMap<BlobId, Vec<u8>>,
+    /// Of the base.
+    pub floor: Lsn,
+    /// Of the base.
+    pub floor_commit: Option<CommitPoint>,
+}
+
+/// A restore that has read its manifest.
+struct Restore<'a> {
+    desk: &'a Desk,
+    manifest: BackupManifest,
+    why: String,
+    begun_us: u64,
+    delete_after_us: u64,
+    bug: Option<InjectedBug>,
+}
+
 /// Restores to a moment, and has the result compared.
-pub async fn restore(
+pub(super) async fn restore(
     desk: Rc<Desk>,
     target: Target,
     delete_after_us: u64,
@@ -42,144 +68,143 @@ pub async fn restore(
     let Some(manifest) = read_newest(&desk).await else {
         return;
     };
-    let why = format!("restore of manifest {} to {target:?}", manifest.number);
-    let (history, lsn) = match find(&manifest, &target) {
-        Ok(Some(found)) => found,
-        Ok(None) => return,
-        Err(what) => {
-            desk.ask(Ask::Violation(format!("[backup] {why}: {what}")))
-                .await;
-            return;
-        }
+    let restore = Restore {
+        desk: &desk,
+        why: format!("restore of manifest {} to {target:?}", manifest.number),
+        manifest,
+        begun_us,
+        delete_after_us,
+        bug,
     };
-    let (bases, ranges) = (manifest.base_facts(), manifest.range_facts());
-    let parts = match decide::parts(&bases, &ranges, &history, lsn) {
-        Ok(parts) => parts,
-        Err(lacks) => {
-            let what = format!("[backup] {why}: {lsn} of {history} cannot be restored: {lacks:?}");
-            desk.ask(Ask::Lacks(what, lacks)).await;
-            return;
-        }
-    };
-    let base = &manifest.bases[parts.base];
-    let mut named = base.objects.clone();
-    let first = named.last_key_value().map_or(1, |(last, _)| last + 1);
-    let log = parts.ranges.iter().map(|i| manifest.log[*i].object.clone());
-    named.extend((first..).zip(log));
-    let of_log = parts.ranges.iter().flat_map(|i| &manifest.log[*i].blobs);
-    let of_blobs: BTreeSet<&String> = base.blobs.iter().chain(of_log).collect();
-    let all = named.values().chain(of_blobs);
-    let mut files = BTreeMap::new();
-    for name in all {
-        let accept = bug == Some(InjectedBug::TornObjectAccepted);
-        let entry = manifest.objects.get(name).copied();
-        match fetch(&desk, name, entry, accept).await {
-            Ok(bytes) => files.insert(name.clone(), bytes),
-            Err(NotRead::Late) => return,
-            Err(how) => {
-                // Whoever takes longer than objects are kept may find them gone.
-                let waited_us = desk.now_us.get() - begun_us;
-                if how == NotRead::Changed || waited_us < delete_after_us {
-                    let how = match how {
-                        NotRead::Changed => "not as the manifest says",
-                        _ => "not there",
-                    };
-                    let what = format!("[backup] {why}: {name} is {how}");
-                    desk.ask(Ask::Names(name.clone(), what)).await;
-                }
-                return;
-            }
-        };
+    if let Some(restored) = restore.read(&target).await {
+        desk.tell(move |world| world.compare_restored(&restored));
     }
-    let file = |name: &String| files.get(name).cloned().unwrap_or_default();
-    let layers = named.iter().map(|(number, name)| (*number, file(name)));
-    let blob = |(name, bytes): (&String, &Arc<Vec<u8>>)| {
-        let content = bytes.get(SALT_BYTES..).unwrap_or_default();
-        Some((blob_of(name)?, Arc::new(content.to_vec())))
-    };
-    let restored = Restored {
-        why,
-        history,
-        lsn,
-        layers: layers.collect(),
-        blobs: files.iter().filter_map(blob).collect(),
-        floor: base.facts.floor,
-        floor_commit: base.floor_commit,
-    };
-    desk.ask(Ask::Compare(Box::new(restored))).await;
 }
 
-async fn read_newest(desk: &Desk) -> Option<Arc<BackupManifest>> {
+async fn read_newest(desk: &Desk) -> Option<BackupManifest> {
     for _ in 0..TRIES {
         if let Ok(found) = newest(desk).await {
-            return found;
+            return found.map(|(manifest, _)| manifest);
         }
     }
     None
 }
 
-/// Why an object was not read.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum NotRead {
-    /// No answer came.
-    Late,
-    /// Nothing lies there.
-    Missing,
-    /// Something else does.
-    Changed,
-}
+impl Restore<'_> {
+    async fn read(&self, target: &Target) -> Option<Restored> {
+        let manifest = &self.manifest;
+        let (bases, ranges) = (self.must(manifest.base_facts())?, manifest.range_facts());
+        let (history, lsn) = self.find(&bases, target).await?;
+        let parts = decide::parts(&bases, &ranges, &history, lsn);
+        let parts = parts.map_err(|lacks| self.lacks(&history, lsn, lacks));
+        let wanted = Wanted::of(manifest, &parts.ok()?);
+        let (mut layers, mut blobs) = (BTreeMap::new(), BTreeMap::new());
+        for (number, name) in self.must(wanted.layers())? {
+            layers.insert(number, self.fetch(&name).await?);
+        }
+        for name in wanted.blobs() {
+            let id = self.must(u128::from_str_radix(name.trim_start_matches("blob/"), 16))?;
+            let salted = self.fetch(&name).await?;
+            blobs.insert(BlobId(id), salted.into_iter().skip(SALT_BYTES).collect());
+        }
+        Some(Restored {
+            why: self.why.clone(),
+            history,
+            lsn,
+            layers,
+            blobs,
+            floor: Lsn(wanted.base.floor),
+            floor_commit: wanted.base.floor_commit(),
+        })
+    }
 
-async fn fetch(
-    desk: &Desk,
-    name: &str,
-    entry: Option<ObjectEntry>,
-    accept: bool,
-) -> Result<Arc<Vec<u8>>, NotRead> {
-    let mut how = NotRead::Late;
-    for _ in 0..TRIES {
-        match desk.object(Request::Get(name.to_owned())).await {
-            Reply::Content(Content::File(bytes))
-                if accept || entry == Some(ObjectEntry::of(&bytes)) =>
-            {
-                return Ok(bytes);
+    /// The commit that a target means; none where the backup does not offer it.
+    async fn find(&self, bases: &[BaseFacts], target: &Target) -> Option<(History, Lsn)> {
+        let (manifest, eras) = (&self.manifest, self.must(self.manifest.eras())?);
+        match *target {
+            Target::Latest if bases.is_empty() => None,
+            Target::Latest => Some((eras.last()?.history.clone(), Lsn(manifest.restorable.lsn))),
+            Target::Promised(ref history, lsn) => Some((history.clone(), lsn)),
+            Target::Snapshot(ref name) => {
+                let snapshot = manifest.snapshots.iter().find(|s| s.name == *name)?;
+                let (history, lsn) = (self.must(snapshot.history.history())?, Lsn(snapshot.lsn));
+                // Copying until its LSN is covered.
+                (lsn <= manifest.covered()).then_some((history, lsn))
             }
-            Reply::Content(_) => how = NotRead::Changed,
-            Reply::NotFound => return Err(NotRead::Missing),
-            _ => how = NotRead::Late,
+            Target::Time(time_us, lsn) => {
+                let era = decide::era_at(&eras, time_us).ok_or("no History is of that time");
+                let history = &self.must(era)?.history;
+                let wanted = &|commit: &CommitPoint| commit.time_us <= time_us;
+                let search = CommitSearch {
+                    manifest,
+                    bases,
+                    history,
+                    wanted,
+                };
+                let commits_of = async |name: &str| {
+                    let file = self.fetch(name).await.ok_or(())?;
+                    self.must(aurora_store::commits_in(&file)).ok_or(())
+                };
+                let found = search.newest(commits_of).await.ok()?;
+                let found = found
+                    .map_err(|end| self.lacks(history, lsn, Lacks::Log(end, lsn)))
+                    .ok()?;
+                let wrong = format!("expected commit {lsn}, found {} of {history}", found.lsn);
+                self.must(
+                    (found.lsn == lsn)
+                        .then(|| (history.clone(), lsn))
+                        .ok_or(wrong),
+                )
+            }
         }
     }
-    Err(how)
-}
 
-/// The commit that a target means; none where the backup does not offer it.
-fn find(manifest: &BackupManifest, target: &Target) -> Result<Option<(History, Lsn)>, String> {
-    let present = manifest.eras.last().map(|era| era.history.clone());
-    match target {
-        Target::Latest => Ok(present.zip(manifest.window.map(|(_, to)| to))),
-        Target::Promised(history, lsn) => Ok(Some((history.clone(), *lsn))),
-        Target::Snapshot(name) => {
-            let snapshot = manifest.snapshots.iter().find(|s| s.name == *name);
-            let (bases, ranges) = (manifest.base_facts(), manifest.range_facts());
-            // Copying until its LSN is covered.
-            let there = |lsn: Lsn| lsn <= decide::covered(&bases, &ranges);
-            let snapshot = snapshot.filter(|s| there(s.lsn));
-            Ok(snapshot.map(|s| (s.history.clone(), s.lsn)))
-        }
-        Target::Time(time_us, expected, commits) => {
-            let Some(era) = decide::era_at(&manifest.eras, *time_us) else {
-                return Err("no History is of that time".into());
-            };
-            let counts = |(lsn, time): &&(Lsn, i64)| {
-                time <= time_us && era.history.origin_of(*lsn).is_some()
-            };
-            let newest = commits.iter().filter(counts).map(|(lsn, _)| *lsn).max();
-            match newest {
-                Some(lsn) if lsn == *expected => Ok(Some((era.history.clone(), lsn))),
-                other => Err(format!(
-                    "expected commit {expected}, found {other:?} of {}",
-                    era.history
-                )),
+    /// Has the world judge why there is no way to a commit.
+    fn lacks(&self, history: &History, lsn: Lsn, lacks: Lacks) {
+        let why = &self.why;
+        let what = format!("[backup] {why}: {lsn} of {history} cannot be restored: {lacks:?}");
+        self.desk.tell(move |world| world.on_lacking(what, lacks));
+    }
+
+    /// Fails the run on an error.
+    fn must<T>(&self, result: Result<T, impl std::fmt::Display>) -> Option<T> {
+        let fail = |error| {
+            let what = format!("[backup] {}: {error}", self.why);
+            self.desk.tell(move |world| world.fail(what));
+        };
+        result.map_err(fail).ok()
+    }
+
+    /// Reads an object, or has the world judge why it cannot be read.
+    async fn fetch(&self, name: &str) -> Option<Vec<u8>> {
+        let entry = self.manifest.objects.get(name);
+        let entry: ObjectEntry = self
+            .must(entry.ok_or(format!("{name} has no entry")))?
+            .clone();
+        let checked = (self.bug != Some(InjectedBug::TornObjectAccepted)).then_some(&entry);
+        let (since_us, mut fault) = (self.desk.now_us.get(), Fault::Other);
+        for _ in 0..TRIES {
+            match self.desk.read(name, checked).await {
+                Ok(bytes) => return Some(bytes),
+                Err(failed) => fault = failed.fault(),
+            }
+            if fault == Fault::Missing {
+                break;
             }
         }
+        let waited_us = self.desk.now_us.get() - self.begun_us;
+        let how = match fault {
+            Fault::Corrupt => "not as the manifest says",
+            // Whoever takes longer than objects are kept may find them gone.
+            Fault::Missing if waited_us < self.delete_after_us => "not there",
+            _ => return None,
+        };
+        let (what, name) = (
+            format!("[backup] {}: {name} is {how}", self.why),
+            name.to_owned(),
+        );
+        self.desk
+            .tell(move |world| world.on_named(&name, &entry, since_us, what));
+        None
     }
 }

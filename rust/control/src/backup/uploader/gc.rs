@@ -1,10 +1,10 @@
 //! Garbage collection: drops the bases and log ranges that neither the retention period nor a snapshot needs.
 
-use aurora_control::backup as decide;
 use aurora_page::Lsn;
 use aurora_redo::RedoError;
 
-use crate::format::manifest::{BackupManifest, BaseEntry};
+use crate::backup as decide;
+use crate::backup::manifest::{BackupManifest, BaseEntry};
 
 /// Takes out of a manifest what nothing needs any more. The objects go once it is written.
 pub(super) fn collect(next: &mut BackupManifest, now_us: i64) -> Result<(), RedoError> {
@@ -34,30 +34,18 @@ pub(super) fn collect(next: &mut BackupManifest, now_us: i64) -> Result<(), Redo
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use aurora_page::VolumeId;
     use aurora_redo::History;
 
     use super::*;
-    use crate::format::manifest::{EraEntry, LogEntry, ObjectEntry, SnapshotEntry, VolumeFacts};
+    use crate::backup::manifest::{EraEntry, LogEntry, ObjectEntry, SnapshotEntry, VolumeFacts};
 
     const DAY_US: i64 = 24 * 3600 * 1_000_000;
 
     /// A base a day, each with the log of the day after it, for so many days.
     fn manifest(days: u64) -> BackupManifest {
-        let volume = VolumeFacts {
-            origin: 1,
-            region: "local".into(),
-            page_bytes: 32768,
-            segment_pages: 64,
-            window: 100,
-            segments: 1,
-            created_us: 0,
-            config: BTreeMap::new(),
-        };
         let history = History::new(VolumeId(1));
-        let mut manifest = BackupManifest::begin("ab".into(), volume);
+        let mut manifest = BackupManifest::begin("ab".into(), VolumeFacts::default());
         manifest.retention_days = 7;
         manifest.eras.push(EraEntry {
             history: (&history).into(),

@@ -1,0 +1,372 @@
+//! The uploader's I/O in the product: a running cluster, an object store and the real clocks.
+
+use std::cell::Cell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use aurora_control::backup::KnownAs;
+use aurora_control::backup::driver::{
+    ClusterState, Driver, Event, LogRange, ObjectReader, PutMode, Seal, SealedNode, Status,
+    Uploaded,
+};
+use aurora_control::backup::uploader::BaseFile;
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, Snapshot};
+use aurora_redo::{BlobId, History, Record};
+use aurora_store::{CommitPoint, SealedFile};
+
+use super::base::{BaseJob, FilePieces};
+use super::lineage;
+use super::progress::MetadataVersion;
+use super::source::{BackupSource, SourceNode};
+use crate::error::Error;
+use crate::format::manifest::{BackupManifest, ObjectEntry, TableProof};
+use crate::format::pack::{CHUNK_BYTES, Packer, pack, random_id};
+use crate::object_store::ObjectPlace;
+use crate::objects::{Objects, StepError, at, check_arrived, check_present, there};
+use crate::options::BackupOptions;
+
+pub(super) type Node = Arc<dyn SourceNode>;
+type Step<T> = Result<T, StepError>;
+
+/// The driver of the backup thread, or of the thread of a base.
+pub(super) struct ClusterDriver {
+    pub(super) source: Arc<dyn BackupSource>,
+    pub(super) options: BackupOptions,
+    pub(super) place: Arc<dyn ObjectPlace>,
+    /// Ends the thread of a base. `None` on the backup thread.
+    pub(super) stop: Option<Arc<AtomicBool>>,
+    base: Option<BaseJob>,
+    begun: Instant,
+    /// An event has said that the store lacks conditional puts.
+    told_unfenced: Cell<bool>,
+}
+
+impl ClusterDriver {
+    pub(super) fn new(
+        source: &Arc<dyn BackupSource>,
+        options: &BackupOptions,
+        place: &Arc<dyn ObjectPlace>,
+    ) -> ClusterDriver {
+        ClusterDriver {
+            source: source.clone(),
+            options: options.clone(),
+            place: place.clone(),
+            stop: None,
+            base: None,
+            begun: Instant::now(),
+            told_unfenced: Cell::new(false),
+        }
+    }
+
+    pub(super) fn count(&self, bytes: u64) {
+        let uploaded = &self.source.state().uploaded;
+        uploaded.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    fn tell_unfenced(&self) {
+        if self.place.lacks_conditional_puts() && !self.told_unfenced.replace(true) {
+            let detail = "the store has no conditional puts, so two clusters that write here at the same moment may not notice each other";
+            self.source
+                .event("backup not fenced", &self.options.url, Some(detail.into()));
+        }
+    }
+}
+
+impl Driver for ClusterDriver {
+    type Error = StepError;
+    type Node = Node;
+    type File = SealedFile;
+    type Object = Vec<u8>;
+
+    fn now_us(&self) -> i64 {
+        self.source.now_us()
+    }
+
+    fn retention_now_us(&self) -> i64 {
+        self.source.retention_now_us()
+    }
+
+    fn elapsed_us(&self) -> u64 {
+        micros(self.begun.elapsed())
+    }
+
+    fn random_id(&self) -> Step<u64> {
+        Ok(random_id()?)
+    }
+
+    fn report(&self, event: Event<'_>) {
+        let (source, state, url) = (&self.source, self.source.state(), &self.options.url);
+        match event {
+            Event::Behind => state.wake(),
+            Event::Gap(..) => state.progress.want_base(),
+            Event::BaseLost(is_wanted) => state.progress.lose_base(is_wanted),
+            Event::CorruptSource(cause) => {
+                source.event("backup found damage", url, Some(cause));
+                source.wake_repair();
+                state.wake();
+            }
+            Event::Damaged(name, cause) => source.event("backup damaged", name, Some(cause)),
+            Event::Mended(name, cause) => source.event("backup mended", name, Some(cause)),
+            Event::CannotDelete(cause) => {
+                let detail =
+                    format!("expired objects stay in the store until it allows deletes: {cause}");
+                source.event("backup cannot delete", url, Some(detail));
+            }
+        }
+    }
+
+    fn show(&self, status: &Status<'_>) {
+        if status.cluster.is_some() {
+            self.tell_unfenced();
+        }
+        let known = status.known;
+        let usable = !known.bases.is_empty();
+        let (restorable, covered) = (&known.restorable, known.covered());
+        let era = known.eras().unwrap_or_default().pop();
+        let snapshots = known.snapshots.iter();
+        let available = snapshots.filter(|it| usable && Lsn(it.lsn) <= covered);
+        self.source.state().progress.update(|reached| {
+            reached.covered = covered;
+            reached.whole = status.is_whole;
+            reached.history = era.map(|era| era.history);
+            reached.metadata = status.cluster.map(metadata_of).unwrap_or_default();
+            reached.pinned = status.pinned;
+            if status.is_caught_up || reached.caught_up.is_none() {
+                reached.caught_up = Some(self.begun + Duration::from_micros(status.begun_us));
+            }
+            reached.restorable = usable.then_some((Lsn(restorable.lsn), restorable.time_us));
+            reached.earliest = usable.then_some((Lsn(restorable.from_lsn), restorable.from_us));
+            reached.stored_bytes = known.objects.values().map(|object| object.bytes).sum();
+            reached.manifest = known.number;
+            reached.base_in_progress = status.base_in_progress;
+            reached.snapshots = available.map(|it| it.name.clone()).collect();
+        });
+    }
+
+    async fn check_writable(&self) -> Step<()> {
+        Ok(self.source.check_writable()?)
+    }
+
+    async fn cluster(&self) -> Step<ClusterState> {
+        Ok(cluster_state(&*self.source))
+    }
+
+    async fn assigned_lsn(&self) -> Step<Lsn> {
+        Ok(self.source.assigned_lsn())
+    }
+
+    async fn gc_horizon(&self) -> Step<Lsn> {
+        Ok(self.source.gc_horizon())
+    }
+
+    async fn commit_at(&self, lsn: Lsn, history: &History) -> Step<Option<CommitPoint>> {
+        Ok(self.source.commit_at(lsn, history)?)
+    }
+
+    async fn snapshot_time_us(&self, snapshot: &Snapshot) -> Step<i64> {
+        Ok(self.source.snapshot_time_us(snapshot)?)
+    }
+
+    fn snapshot_tables(&self, snapshot: &Snapshot) -> Option<Vec<TableProof>> {
+        let proofs = self.source.state().proofs.lock();
+        proofs.get(&(snapshot.name.clone(), snapshot.lsn)).cloned()
+    }
+
+    fn check_lineage(&self, manifest: &Manifest, backup: &BackupManifest) -> Step<()> {
+        lineage::check(manifest, backup)
+    }
+
+    fn register(&self, backup: &BackupManifest) -> Step<()> {
+        let id = random_id()?;
+        let edit = |manifest: &Manifest| lineage::with_writer(manifest, backup, id);
+        Ok(self.source.edit_manifest(&edit)?)
+    }
+
+    async fn covering_nodes(&self, of: &ClusterState, from: Lsn) -> Step<Vec<Node>> {
+        Ok(self.source.covering_nodes(&of.manifest, of.vdl, from)?)
+    }
+
+    fn known_as(node: &Node) -> KnownAs {
+        (node.info().id, node.info().incarnation)
+    }
+
+    async fn records(
+        &self,
+        node: &Node,
+        stretch: (Lsn, Lsn),
+        histories: &[History],
+        max_bytes: u64,
+    ) -> Step<(Vec<Record>, Lsn)> {
+        Ok(node.records_in(stretch, histories, max_bytes)?)
+    }
+
+    fn may_have_blob(node: &Node, blob: BlobId) -> bool {
+        node.may_have_blob(blob)
+    }
+
+    async fn blob(&self, node: &Node, blob: BlobId) -> Step<SealedFile> {
+        Ok(node.verified_blob(blob)?)
+    }
+
+    fn file_bytes(file: &SealedFile) -> u64 {
+        file.bytes
+    }
+
+    fn encode_range(records: Vec<Record>) -> Step<LogRange> {
+        Ok(aurora_store::encode_range(records)?)
+    }
+
+    fn merge_ranges(files: &[Vec<u8>]) -> Step<LogRange> {
+        Ok(aurora_store::merge_ranges(files)?)
+    }
+
+    fn is_base_wanted(&self) -> bool {
+        self.source.state().progress.is_base_wanted()
+    }
+
+    fn begin_base(&self) -> bool {
+        self.source.state().progress.begin_base()
+    }
+
+    async fn seal(&self) -> Step<Seal<Node, SealedFile>> {
+        let base = self.source.seal()?;
+        let mut nodes = Vec::new();
+        for (sealed, node) in base.files {
+            let marked = |layer: SealedFile| {
+                let mark = layer.mark().map_err(|error| Error::io(node.dir(), error))?;
+                Ok((layer.name.clone(), mark, layer))
+            };
+            nodes.push(SealedNode {
+                layers: sealed.layers.into_iter().map(marked).collect::<Step<_>>()?,
+                node,
+                blobs: sealed.blobs,
+                floor: sealed.floor,
+                floor_commit: sealed.floor_commit,
+            });
+        }
+        Ok(Seal {
+            manifest: base.manifest,
+            vdl: base.vdl,
+            time_us: base.time_us,
+            nodes,
+        })
+    }
+
+    fn start_base(&mut self, files: Vec<BaseFile<Node, SealedFile>>) -> Step<()> {
+        self.base = Some(BaseJob::start(self, files)?);
+        Ok(())
+    }
+
+    fn finished_base(&mut self) -> Option<Step<Uploaded>> {
+        self.base.as_mut()?.finished()
+    }
+
+    fn objects(&self) -> impl ObjectReader<Error = StepError> {
+        Objects(&*self.place, &self.options)
+    }
+
+    async fn exists(&self, name: &str) -> Step<bool> {
+        Ok(self.place.size(name).map_err(at(name))?.is_some())
+    }
+
+    async fn there(&self, name: &str, raw_bytes: u64) -> Step<Option<ObjectEntry>> {
+        there(&*self.place, name, raw_bytes)
+    }
+
+    fn pack_range(&self, name: &str, raw: &[u8]) -> Step<(Vec<u8>, ObjectEntry)> {
+        let (object, packed) = pack(name, self.options.key(), raw)?;
+        self.count(object.len() as u64);
+        Ok((object, packed.into()))
+    }
+
+    /// Packs piece by piece, so that the content is not in memory beside the object. Only a base keeps a pace.
+    fn pack_blob(
+        &self,
+        name: &str,
+        node: &Node,
+        file: &SealedFile,
+    ) -> Step<(Vec<u8>, ObjectEntry)> {
+        if self.stop.is_some() {
+            let (mut pieces, mut object) = (FilePieces::new(self, name, file), Vec::new());
+            let gathered = pieces.gather(&mut object);
+            return Ok((object, pieces.finish(name, node, gathered)?));
+        }
+        let (mut packer, mut object) = Packer::new(name, self.options.key());
+        let (mut at, mut piece) = (0, vec![0; CHUNK_BYTES]);
+        while at < file.bytes {
+            let raw = &mut piece[..(file.bytes - at).min(CHUNK_BYTES as u64) as usize];
+            let read = file.file.read_exact_at(raw, at);
+            read.map_err(|source| Error::io(node.dir(), source))?;
+            object.extend_from_slice(&packer.chunk(raw)?);
+            at += raw.len() as u64;
+        }
+        let (end, packed) = packer.finish();
+        object.extend_from_slice(&end);
+        self.count(object.len() as u64);
+        Ok((object, packed.into()))
+    }
+
+    fn pack_manifest(&self, name: &str, manifest: BackupManifest) -> Step<Vec<u8>> {
+        let json = serde_json::to_vec(&manifest).map_err(std::io::Error::other)?;
+        Ok(self.pack_range(name, &json)?.0)
+    }
+
+    async fn put(&self, name: &str, object: Vec<u8>, mode: PutMode) -> Step<()> {
+        let put = match mode {
+            PutMode::Large => {
+                let mut object = Some(object);
+                self.place.put_pieces(name, &mut || Ok(object.take()))
+            }
+            _ => self.place.put(name, object, mode == PutMode::CreateOnly),
+        };
+        put.map_err(at(name))
+    }
+
+    async fn put_layer(&self, name: &str, node: &Node, file: &SealedFile) -> Step<ObjectEntry> {
+        let mut pieces = FilePieces::new(self, name, file);
+        let put = self.place.put_pieces(name, &mut || pieces.next());
+        pieces.finish(name, node, put)
+    }
+
+    async fn delete(&self, name: &str) -> Step<()> {
+        self.place.delete(name).map_err(at(name))
+    }
+
+    fn check_present(&self) -> Step<()> {
+        check_present(&*self.place)
+    }
+
+    fn check_arrived<'a>(
+        &self,
+        uploaded: impl Iterator<Item = (&'a String, &'a ObjectEntry)>,
+    ) -> Step<()> {
+        check_arrived(&*self.place, &self.options.url, uploaded)
+    }
+
+    fn clear_unfinished(&self) -> Step<()> {
+        let cleared = self.place.clear_unfinished("");
+        cleared.map_err(at("unfinished uploads"))
+    }
+}
+
+pub(super) fn cluster_state(source: &dyn BackupSource) -> ClusterState {
+    // Proofs first, so that the manifest has the snapshot of each.
+    let proofs = source.state().proofs.lock().len();
+    let (manifest, vdl) = source.manifest_and_vdl();
+    ClusterState {
+        manifest,
+        vdl,
+        proofs,
+    }
+}
+
+pub(super) fn metadata_of(cluster: &ClusterState) -> MetadataVersion {
+    let (version, proofs) = (cluster.manifest.version, cluster.proofs);
+    MetadataVersion { version, proofs }
+}
+
+pub(super) fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}

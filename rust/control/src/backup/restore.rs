@@ -1,0 +1,168 @@
+//! The commit that a restore goes to, and the objects that it reads.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use aurora_page::{Lsn, VolumeId};
+use aurora_redo::{CommitPoint, History};
+
+use super::manifest::{BackupManifest, BaseEntry, LAYER, LogEntry, PART};
+use super::{BaseFacts, Parts, base_end, touches};
+
+/// The objects that a moment is made from.
+pub struct Wanted<'c> {
+    /// The base.
+    pub base: &'c BaseEntry,
+    /// The ranges on top of it, ascending.
+    pub log: Vec<&'c LogEntry>,
+}
+
+impl<'c> Wanted<'c> {
+    /// The entries of a manifest that these parts stand for.
+    pub fn of(manifest: &'c BackupManifest, parts: &Parts) -> Wanted<'c> {
+        Wanted {
+            base: &manifest.bases[parts.base],
+            log: parts.ranges.iter().map(|i| &manifest.log[*i]).collect(),
+        }
+    }
+
+    /// Layers and ranges by the number that each gets, in the directory of a node.
+    pub fn layers(&self) -> Result<BTreeMap<u64, String>, String> {
+        let (mut layers, mut parts, mut last) = (BTreeMap::new(), Vec::new(), 0);
+        for name in &self.base.objects {
+            let (number, is_part) = layer_number(name)
+                .ok_or_else(|| format!("invalid layer name {name:?} in the manifest"))?;
+            last = number.max(last);
+            match is_part {
+                true => parts.push(name),
+                false => drop(layers.insert(number, name.clone())),
+            }
+        }
+        // A layer replaces lower numbers only, so none that is given here is ever one that was replaced, at whichever node.
+        let ranges = self.log.iter().map(|log| &log.object);
+        layers.extend((last + 1..).zip(parts.into_iter().chain(ranges).cloned()));
+        Ok(layers)
+    }
+
+    /// Names of the blobs.
+    pub fn blobs(&self) -> BTreeSet<String> {
+        let log = self.log.iter().flat_map(|log| &log.blobs);
+        self.base.blobs.iter().chain(log).cloned().collect()
+    }
+}
+
+/// The number that a layer had at its node, and whether layers of other nodes may have had the same.
+fn layer_number(name: &str) -> Option<(u64, bool)> {
+    let mut file = name.rsplit('/').next()?.split('-');
+    let is_part = match file.next()? {
+        LAYER => false,
+        PART => true,
+        _ => return None,
+    };
+    Some((file.next()?.parse().ok()?, is_part))
+}
+
+/// Finds the commit that a time or an LSN means.
+pub struct CommitSearch<'a> {
+    /// The backup.
+    pub manifest: &'a BackupManifest,
+    /// The facts of its bases.
+    pub bases: &'a [BaseFacts],
+    /// The timeline of the commit.
+    pub history: &'a History,
+    /// Whatever it refuses is newer than all that it accepts.
+    pub wanted: &'a dyn Fn(&CommitPoint) -> bool,
+}
+
+impl CommitSearch<'_> {
+    /// The newest wanted commit, or the LSN after which the backup has no commits. `commits_of` reads an object's.
+    pub async fn newest<E>(
+        &self,
+        commits_of: impl AsyncFn(&str) -> Result<Vec<CommitPoint>, E>,
+    ) -> Result<Result<CommitPoint, Lsn>, E> {
+        let (history, wanted) = (self.history, self.wanted);
+        let counts =
+            |commit: &CommitPoint| history.contains(commit.origin, commit.lsn) && wanted(commit);
+        let (mut logged, ranges) = (None, self.manifest.range_facts());
+        for (log, range) in self.manifest.log.iter().zip(&ranges).rev() {
+            let may_have = log.commits > 0 && touches(history, range) && wanted(&first_commit(log));
+            if may_have && logged.is_none() {
+                logged = commits_of(&log.object).await?.into_iter().rfind(counts);
+            }
+        }
+        let of_bases = self.manifest.bases.iter().map(base_commit);
+        let of_bases = of_bases.filter(|it| history.origin_of(it.lsn).is_some() && wanted(it));
+        let known = logged.into_iter().chain(of_bases).max_by_key(|it| it.lsn);
+        if let Some(known) = known.filter(|known| self.is_last(*known)) {
+            return Ok(Ok(known));
+        }
+        // Where the log has a hole, and before the first base, it is in the first base that was taken later.
+        let end = known.map_or(Lsn::NONE, |commit| commit.lsn);
+        let bases = self.bases.iter().zip(&self.manifest.bases);
+        let bases = bases.filter(|(facts, _)| has_more(facts, history, end));
+        let Some((_, base)) = bases.min_by_key(|(base, _)| base.lsn) else {
+            return Ok(Err(end));
+        };
+        let mut newest = base.floor_commit().filter(counts);
+        for name in &base.objects {
+            let kept = commits_of(name).await?.into_iter();
+            let kept = kept.filter(|commit| commit.lsn.0 >= base.floor && counts(commit));
+            newest = newest.into_iter().chain(kept).max_by_key(|it| it.lsn);
+        }
+        Ok(newest.ok_or(end))
+    }
+
+    /// Whether the log says that the next commit of a History after this one is not wanted.
+    fn is_last(&self, mut known: CommitPoint) -> bool {
+        let (history, wanted) = (self.history, self.wanted);
+        for log in &self.manifest.log {
+            if Lsn(log.to) <= known.lsn {
+                continue;
+            }
+            // Between two intervals of a History there is nothing to be logged.
+            let next = history.next_after(known.lsn).map_or(known.lsn, Lsn::prev);
+            if Lsn(log.from) > known.lsn.max(next) {
+                return !wanted(&after(known));
+            }
+            if log.commits > 0 && Lsn(log.from) >= known.lsn && !wanted(&first_commit(log)) {
+                return true;
+            }
+            known.lsn = known.lsn.max(Lsn(log.to));
+            known.time_us = known.time_us.max(log.last_us);
+        }
+        // A base that was taken after the last range knows more than that.
+        let has_more = |base: &BaseFacts| has_more(base, history, known.lsn);
+        !self.bases.iter().any(has_more) || !wanted(&after(known))
+    }
+}
+
+/// The place of the first commit of a range, or before it.
+fn first_commit(log: &LogEntry) -> CommitPoint {
+    CommitPoint {
+        lsn: Lsn(log.from).next(),
+        origin: VolumeId(0),
+        time_us: log.first_us,
+    }
+}
+
+/// What a gap in the log begins with, at the earliest.
+fn after(known: CommitPoint) -> CommitPoint {
+    CommitPoint {
+        lsn: known.lsn.next(),
+        time_us: known.time_us + 1,
+        ..known
+    }
+}
+
+/// Whether a base was taken after an LSN, or when what followed it in a History had been left.
+fn has_more(base: &BaseFacts, history: &History, known: Lsn) -> bool {
+    let next = history.next_after(known).unwrap_or(known);
+    base_end(base, history, next) > known
+}
+
+fn base_commit(base: &BaseEntry) -> CommitPoint {
+    CommitPoint {
+        lsn: Lsn(base.lsn),
+        origin: VolumeId(0),
+        time_us: base.time_us,
+    }
+}

@@ -1,0 +1,219 @@
+//! Bases: the layers and blobs of a covering set of nodes, uploaded beside the rounds.
+
+use std::collections::BTreeSet;
+
+use aurora_page::{Lsn, inject_bug};
+use aurora_redo::BlobId;
+
+use super::Uploader;
+use crate::backup::driver::{
+    ClusterState, Driver, Event, Failure, Fault, PutMode, SealedNode, Uploaded,
+};
+use crate::backup::manifest::{BackupManifest, BaseEntry, LAYER, ObjectEntry, PART, blob_name};
+use crate::backup::{self as decide, KnownAs};
+
+/// A file and the object that it becomes.
+pub struct BaseFile<Node, File> {
+    name: String,
+    content: Content<File>,
+    node: Node,
+    /// What the manifest has of it, if an earlier base or the log has brought it.
+    known: Option<ObjectEntry>,
+}
+
+enum Content<File> {
+    Layer(File),
+    Blob(BlobId),
+}
+
+impl<D: Driver> Uploader<D> {
+    /// Begins a base when one is due, and takes it into the manifest when it is there.
+    pub(super) async fn take_base(
+        &mut self,
+        cluster: &ClusterState,
+        next: &mut BackupManifest,
+    ) -> Result<(), D::Error> {
+        if let Some(uploaded) = self.driver.finished_base() {
+            self.end_base(uploaded, next)?;
+        }
+        if self.base.is_some() {
+            return Ok(());
+        }
+        let (bases, ranges) = (next.base_facts()?, next.range_facts());
+        let now_us = self.driver.now_us();
+        let is_due =
+            decide::base_is_wanted(&bases, &ranges, &cluster.manifest, cluster.vdl, now_us);
+        if is_due || self.driver.is_base_wanted() {
+            let wanted = self.driver.begin_base();
+            let id = next.bases.iter().map(|base| base.id).max().unwrap_or(0) + 1;
+            let begun = self.begin_base(id).await;
+            begun.inspect_err(|_| self.driver.report(Event::BaseLost(wanted)))?;
+        }
+        Ok(())
+    }
+
+    fn end_base(
+        &mut self,
+        uploaded: Result<Uploaded, D::Error>,
+        next: &mut BackupManifest,
+    ) -> Result<(), D::Error> {
+        let entry = self.base.take();
+        match uploaded.inspect_err(|_| self.driver.report(Event::BaseLost(true))) {
+            Ok(objects) => {
+                next.objects.extend(objects);
+                next.bases.extend(entry);
+                next.bases.sort_by_key(|base| base.id);
+                (self.swept, self.unnamed) = (false, true);
+            }
+            // Found before it went up. The node mends it; another one gives the next base.
+            Err(failed) if failed.fault() == Fault::CorruptSource => {
+                self.driver.report(Event::CorruptSource(failed.to_string()));
+            }
+            Err(failed) => return Err(failed),
+        }
+        Ok(())
+    }
+
+    /// Seals the files of a covering set of nodes and starts their upload.
+    async fn begin_base(&mut self, id: u64) -> Result<(), D::Error> {
+        let seal = self.driver.seal().await?;
+        let nodes = || seal.nodes.iter();
+        let known_as: Vec<KnownAs> = nodes().map(|it| D::known_as(&it.node)).collect();
+        let commits = nodes().filter_map(|it| it.floor_commit);
+        let floor_commit = commits.max_by_key(|commit| commit.lsn);
+        // Those of what was left that these nodes have all of.
+        let histories = decide::known_histories(&seal.manifest, &known_as);
+        let (node, incarnation) = known_as[0];
+        let mut entry = BaseEntry {
+            id,
+            node: node.0,
+            incarnation,
+            lsn: seal.vdl.0,
+            time_us: seal.time_us,
+            taken_us: self.driver.now_us(),
+            floor: nodes().map(|it| it.floor).max().unwrap_or(Lsn::NONE).0,
+            floor_commit: floor_commit.map(|c| (c.lsn.0, c.origin.0, c.time_us)),
+            histories: histories.iter().map(Into::into).collect(),
+            segments: seal.manifest.pgs.len() as u32,
+            objects: Vec::new(),
+            blobs: Vec::new(),
+            tables: None,
+        };
+        let files = self.files(seal.nodes, &mut entry);
+        self.driver.start_base(files)?;
+        self.base = Some(entry);
+        Ok(())
+    }
+
+    /// Names the files of these nodes, and lists them in the entry of their base.
+    fn files(
+        &self,
+        nodes: Vec<SealedNode<D::Node, D::File>>,
+        entry: &mut BaseEntry,
+    ) -> Vec<BaseFile<D::Node, D::File>> {
+        let (mut files, mut blobs) = (Vec::new(), BTreeSet::new());
+        let kind = if nodes.len() == 1 { LAYER } else { PART };
+        for sealed in nodes {
+            let (id, incarnation) = D::known_as(&sealed.node);
+            let file_of = |name: String, content| BaseFile {
+                known: self.known.objects.get(&name).cloned(),
+                name,
+                content,
+                node: sealed.node.clone(),
+            };
+            for (name, mark, layer) in sealed.layers {
+                let name = name.replacen(LAYER, kind, 1);
+                let name = format!("base/n{}-{incarnation}/{name}-{mark:08x}", id.0);
+                entry.objects.push(name.clone());
+                files.push(file_of(name, Content::Layer(layer)));
+            }
+            for blob in sealed.blobs {
+                // Several may have it.
+                if blobs.insert(blob_name(blob)) {
+                    files.push(file_of(blob_name(blob), Content::Blob(blob)));
+                }
+            }
+        }
+        entry.blobs = blobs.into_iter().collect();
+        files
+    }
+}
+
+/// Uploads the files that the store lacks. Returns the entries that the manifest lacks, or has otherwise.
+pub async fn upload_base<D: Driver>(
+    driver: &D,
+    files: Vec<BaseFile<D::Node, D::File>>,
+) -> Result<Uploaded, D::Error> {
+    let mut objects = Uploaded::new();
+    for BaseFile {
+        name,
+        content,
+        node,
+        known,
+    } in files
+    {
+        if let Some(known) = known
+            && is_kept(driver, &name, &known).await?
+        {
+            continue;
+        }
+        let (file, is_layer) = match content {
+            Content::Layer(file) => (file, true),
+            // One that is gone by now was needed by nothing that is kept; the base was not, and is taken again.
+            Content::Blob(blob) => (driver.blob(&node, blob).await?, false),
+        };
+        let entry = match driver.there(&name, D::file_bytes(&file)).await? {
+            Some(entry) => entry,
+            None if is_layer => driver.put_layer(&name, &node, &file).await?,
+            None => put_blob(driver, &name, &node, &file).await?,
+        };
+        objects.insert(name, entry);
+    }
+    driver.check_arrived(objects.iter())?;
+    Ok(objects)
+}
+
+/// Whether the store still has an object that the manifest knows. One that somebody has removed would be missing in this base and in
+/// every later one, and nobody would know before a restore. Its length alone does not tell: an upload after which no manifest was
+/// written has left another SHA-256 where it is encrypted.
+async fn is_kept<D: Driver>(driver: &D, name: &str, known: &ObjectEntry) -> Result<bool, D::Error> {
+    let mut found = None;
+    // What was torn on its way here is whole the next time.
+    for _ in 0..2 {
+        found = driver.there(name, known.raw).await?;
+        if found.as_ref() == Some(known) {
+            return Ok(true);
+        }
+    }
+    let said = |object: &ObjectEntry| format!("sha-256 {}", object.sha256);
+    let got = found.as_ref().map(said);
+    let got = got.unwrap_or("a missing or truncated object".into());
+    let cause = format!("expected {}, got {got}", said(known));
+    driver.report(Event::Mended(name, cause));
+    Ok(false)
+}
+
+/// Uploads a blob, which a base and the log may both be doing, and says which of the two is there.
+///
+/// Never over a whole one: no two packings of one content are equal when they are encrypted, and a manifest has the SHA-256 of one.
+pub(super) async fn put_blob<D: Driver>(
+    driver: &D,
+    name: &str,
+    node: &D::Node,
+    file: &D::File,
+) -> Result<ObjectEntry, D::Error> {
+    let (object, ours) = driver.pack_blob(name, node, file)?;
+    let mode = PutMode::CreateOnly;
+    inject_bug!(BlobOverwritten => let mode = PutMode::Replace);
+    match driver.put(name, object, mode).await {
+        Err(error) if error.fault() == Fault::Exists => {}
+        put => return put.map(|()| ours),
+    }
+    if let Some(entry) = driver.there(name, ours.raw).await? {
+        return Ok(entry);
+    }
+    // Cut off by the store: nobody has named it in a manifest.
+    let (object, ours) = driver.pack_blob(name, node, file)?;
+    driver.put(name, object, PutMode::Replace).await?;
+    Ok(ours)
+}

@@ -1,0 +1,232 @@
+//! Log ranges: uploads new records, merges small ranges, and uploads lost ranges again.
+
+use aurora_page::{Lsn, inject_bug};
+use aurora_redo::{CommitPoint, History, Record};
+
+use super::base::put_blob;
+use super::{Newest, Uploader};
+use crate::backup::driver::{
+    ClusterState, Driver, Event, Failure, Fault, LogRange, ObjectReader, PutMode,
+};
+use crate::backup::manifest::{BackupManifest, LogEntry, blob_name};
+use crate::backup::{self as decide, KnownAs};
+
+impl<D: Driver> Uploader<D> {
+    /// Uploads what has come since the last range; false when there is more.
+    pub(super) async fn take_log(
+        &mut self,
+        cluster: &ClusterState,
+        next: &mut BackupManifest,
+    ) -> Result<bool, D::Error> {
+        let Some(from) = self.log_from(cluster, next) else {
+            return Ok(true);
+        };
+        let upto = decide::upto(&cluster.manifest, cluster.vdl);
+        if upto <= from {
+            return Ok(true);
+        }
+        let nodes = self.driver.covering_nodes(cluster, from).await?;
+        let (from, end) = Self::next_stretch(cluster, &nodes, from, upto);
+        let read = self.records(cluster, &nodes, (from, end), self.rules.range_bytes);
+        let Some((records, to)) = read.await? else {
+            return Ok(false);
+        };
+        if records.is_empty() {
+            return Ok(true);
+        }
+        let range = D::encode_range(records)?;
+        self.put_range(cluster, next, &nodes, (from, to), &range, 0)
+            .await?;
+        self.remember(cluster, to, &range);
+        Ok(to >= upto)
+    }
+
+    fn next_stretch(cluster: &ClusterState, nodes: &[D::Node], from: Lsn, to: Lsn) -> (Lsn, Lsn) {
+        let nodes: Vec<KnownAs> = nodes.iter().map(D::known_as).collect();
+        decide::next_stretch(&cluster.manifest, &nodes, from, to)
+    }
+
+    /// Records of a stretch, and up to where they are all of them. None if there was no more room for them since the round began: some may be
+    /// collected, and only a base goes on from here.
+    async fn records(
+        &self,
+        cluster: &ClusterState,
+        nodes: &[D::Node],
+        (from, mut end): (Lsn, Lsn),
+        max_bytes: u64,
+    ) -> Result<Option<(Vec<Record>, Lsn)>, D::Error> {
+        let histories: Vec<History> = cluster.manifest.histories().cloned().collect();
+        let (mut all, each) = (Vec::new(), max_bytes / nodes.len().max(1) as u64);
+        for node in nodes {
+            let read = self.driver.records(node, (from, end), &histories, each);
+            let (records, to) = read.await?;
+            (all, end) = (together(all, records, to), to);
+        }
+        // The floor is on record before anything is collected, so it is looked at after the records.
+        let floor = self.driver.gc_horizon().await?;
+        inject_bug!(LogGoesOnOverCollected => let floor = Lsn::NONE);
+        Ok((floor <= from).then_some((all, end)))
+    }
+
+    /// The newest commit is the last one of the newest range, if that has one of the present History.
+    fn remember(&mut self, cluster: &ClusterState, to: Lsn, range: &LogRange) {
+        let (upto, history) = (to.min(cluster.vdl), &cluster.manifest.history);
+        let counts = |commit: &&CommitPoint| {
+            commit.lsn <= upto && history.contains(commit.origin, commit.lsn)
+        };
+        self.newest = range.commits.iter().rev().find(counts).map(|last| Newest {
+            upto,
+            history: history.clone(),
+            commit: Some(*last),
+        });
+    }
+
+    /// Where the next range begins. None as long as no base is there, or on its way, that it could go on from.
+    pub(super) fn log_from(&self, cluster: &ClusterState, next: &BackupManifest) -> Option<Lsn> {
+        let bases = next
+            .bases
+            .iter()
+            .chain(&self.base)
+            .map(|base| Lsn(base.lsn));
+        let floor = cluster.manifest.collection_floor;
+        decide::log_from(&next.range_facts(), bases, floor)
+    }
+
+    /// Uploads a range and the blobs that it refers to.
+    async fn put_range(
+        &mut self,
+        cluster: &ClusterState,
+        next: &mut BackupManifest,
+        nodes: &[D::Node],
+        (from, to): (Lsn, Lsn),
+        range: &LogRange,
+        level: u8,
+    ) -> Result<(), D::Error> {
+        let mut blobs = Vec::with_capacity(range.blobs.len());
+        for &blob in &range.blobs {
+            let name = blob_name(blob);
+            let has_it = |node: &&D::Node| D::may_have_blob(node, blob);
+            if !next.objects.contains_key(&name)
+                && let Some(node) = nodes.iter().find(has_it).or(nodes.first())
+            {
+                let file = self.driver.blob(node, blob).await?;
+                let entry = put_blob(&self.driver, &name, node, &file).await?;
+                next.objects.insert(name.clone(), entry);
+            }
+            blobs.push(name);
+        }
+        let id = self.driver.random_id()?;
+        let name = format!("log/{:020}-{:020}-{id:016x}", from.0, to.0);
+        let (object, entry) = self.driver.pack_range(&name, &range.bytes)?;
+        next.objects.insert(name.clone(), entry);
+        next.log.push(LogEntry {
+            object: name.clone(),
+            from: from.0,
+            to: to.0,
+            first_us: range.commits.first().map_or(0, |commit| commit.time_us),
+            last_us: range.commits.last().map_or(0, |commit| commit.time_us),
+            records: range.records,
+            commits: range.commits.len() as u64,
+            level,
+            blobs,
+        });
+        next.log.sort_by_key(|log| (log.from, log.to));
+        inject_bug!(ManifestBeforeObjects => self.write(next.clone(), 0, cluster).await?);
+        self.driver.put(&name, object, PutMode::Large).await
+    }
+
+    /// Makes one range of many small ones. They are read back for it, so that a store that has lost or changed one is found out.
+    pub(super) async fn merge(
+        &mut self,
+        cluster: &ClusterState,
+        next: &mut BackupManifest,
+    ) -> Result<(), D::Error> {
+        let Some(ranges) = decide::mergeable(&next.range_facts()) else {
+            return Ok(());
+        };
+        let merged: Vec<LogEntry> = next.log[ranges].to_vec();
+        let mut files = Vec::with_capacity(merged.len());
+        for log in &merged {
+            match self.read_back(next, &log.object).await {
+                Ok(file) => files.push(file),
+                Err(failed) if matches!(failed.fault(), Fault::Corrupt | Fault::Missing) => {
+                    inject_bug!(LostRangeLeftOut => continue);
+                    return self.repair(cluster, next, log, failed).await;
+                }
+                Err(failed) => return Err(failed),
+            }
+        }
+        let range = D::merge_ranges(&files)?;
+        let (Some(first), Some(last)) = (merged.first(), merged.last()) else {
+            return Ok(());
+        };
+        let stretch = (Lsn(first.from), Lsn(last.to));
+        let nodes = self.driver.covering_nodes(cluster, stretch.0).await?;
+        merged.iter().for_each(|log| remove(next, log));
+        self.put_range(cluster, next, &nodes, stretch, &range, first.level + 1)
+            .await
+    }
+
+    async fn read_back(&self, next: &BackupManifest, name: &str) -> Result<Vec<u8>, D::Error> {
+        let (objects, entry) = (self.driver.objects(), next.objects.get(name));
+        match objects.read(name, entry).await {
+            // What was torn on its way here is whole the next time.
+            Err(failed) if failed.fault() == Fault::Corrupt => objects.read(name, entry).await,
+            read => read,
+        }
+    }
+
+    /// A range that the store has lost or changed is uploaded once more, as far as the nodes still have its records.
+    async fn repair(
+        &mut self,
+        cluster: &ClusterState,
+        next: &mut BackupManifest,
+        log: &LogEntry,
+        failed: D::Error,
+    ) -> Result<(), D::Error> {
+        let (mut from, to, cause) = (Lsn(log.from), Lsn(log.to), failed.to_string());
+        remove(next, log);
+        if cluster.manifest.collection_floor > from {
+            // Its records are collected in part: what it was needed for cannot be restored. Only a base goes on from here.
+            self.driver.report(Event::Damaged(&log.object, cause));
+            self.driver.report(Event::Gap(from, to));
+            return Ok(());
+        }
+        let Ok(nodes) = self.driver.covering_nodes(cluster, from).await else {
+            return Err(failed);
+        };
+        self.driver.report(Event::Mended(&log.object, cause));
+        while from < to {
+            let (begin, end) = Self::next_stretch(cluster, &nodes, from, to);
+            if begin < end.min(to) {
+                let read = self.records(cluster, &nodes, (begin, end), u64::MAX);
+                let Some((records, _)) = read.await? else {
+                    self.driver.report(Event::Gap(begin, to));
+                    return Ok(());
+                };
+                let range = D::encode_range(records)?;
+                self.put_range(cluster, next, &nodes, (begin, end), &range, log.level)
+                    .await?;
+            }
+            from = end.max(begin);
+        }
+        Ok(())
+    }
+}
+
+fn remove(next: &mut BackupManifest, log: &LogEntry) {
+    next.log.retain(|other| other.object != log.object);
+    next.objects.remove(&log.object);
+}
+
+/// The records of several nodes up to an LSN, each once: what two of them have is the same.
+fn together(mut all: Vec<Record>, more: Vec<Record>, upto: Lsn) -> Vec<Record> {
+    if all.is_empty() {
+        return more;
+    }
+    all.retain(|record| record.lsn <= upto);
+    all.extend(more);
+    all.sort_by_key(|record| (record.lsn, record.origin));
+    all.dedup_by_key(|record| (record.lsn, record.origin));
+    all
+}
