@@ -164,6 +164,13 @@ const CORPUS: &[Past] = &[
         end_us: None,
         story: "a base was deleted that alone could give back the end of a History that a backtrack had left",
     },
+    Past {
+        kind: Kind::Backup,
+        seed: 467,
+        faults: None,
+        end_us: None,
+        story: "a late manifest dropped a layer that a running base reused, and the next one listed that base without it",
+    },
     database(
         Workload::Large,
         2789,

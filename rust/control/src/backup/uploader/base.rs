@@ -139,12 +139,13 @@ impl<D: Driver> Uploader<D> {
     }
 }
 
-/// Uploads the files that the store lacks. Returns the entries that the manifest lacks, or has otherwise.
+/// Uploads the files that the store lacks. Returns the entries of all files, because a manifest that arrives
+/// late may drop those that were known when the base began.
 pub async fn upload_base<D: Driver>(
     driver: &D,
     files: Vec<BaseFile<D::Node, D::File>>,
 ) -> Result<Uploaded, D::Error> {
-    let mut objects = Uploaded::new();
+    let (mut objects, mut kept) = (Uploaded::new(), Uploaded::new());
     for BaseFile {
         name,
         content,
@@ -155,6 +156,7 @@ pub async fn upload_base<D: Driver>(
         if let Some(known) = known
             && is_kept(driver, &name, &known).await?
         {
+            kept.insert(name, known);
             continue;
         }
         let (file, is_layer) = match content {
@@ -170,6 +172,7 @@ pub async fn upload_base<D: Driver>(
         objects.insert(name, entry);
     }
     driver.check_arrived(objects.iter())?;
+    objects.append(&mut kept);
     Ok(objects)
 }
 
