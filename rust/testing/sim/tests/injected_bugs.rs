@@ -676,8 +676,8 @@ const KNOWN: [Known; 119] = [
     known(
         InjectedBug::In(Bug::LogGoesOnOverCollected),
         Kind::Backup,
-        16,
-        "[backup] restore of manifest # to Latest:",
+        7,
+        "[backup] restore of manifest # to Latest: page #",
     ),
     known(
         InjectedBug::In(Bug::BranchBelowFloor),
