@@ -166,6 +166,20 @@ const CORPUS: &[Past] = &[
     },
     Past {
         kind: Kind::Backup,
+        seed: 546,
+        faults: None,
+        end_us: None,
+        story: "a late manifest brought a base with the number of a running one, and readers saw only one of the two",
+    },
+    Past {
+        kind: Kind::Backup,
+        seed: 265,
+        faults: None,
+        end_us: None,
+        story: "a replaced owner went on deleting, and removed a layer that its successor's base had taken over",
+    },
+    Past {
+        kind: Kind::Backup,
         seed: 467,
         faults: None,
         end_us: None,

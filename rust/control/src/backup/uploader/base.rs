@@ -45,8 +45,7 @@ impl<D: Driver> Uploader<D> {
             decide::base_is_wanted(&bases, &ranges, &cluster.manifest, cluster.vdl, now_us);
         if is_due || self.driver.is_base_wanted() {
             let wanted = self.driver.begin_base();
-            let id = next.bases.iter().map(|base| base.id).max().unwrap_or(0) + 1;
-            let begun = self.begin_base(id).await;
+            let begun = self.begin_base().await;
             begun.inspect_err(|_| self.driver.report(Event::BaseLost(wanted)))?;
         }
         Ok(())
@@ -61,8 +60,10 @@ impl<D: Driver> Uploader<D> {
         match uploaded.inspect_err(|_| self.driver.report(Event::BaseLost(true))) {
             Ok(objects) => {
                 next.objects.extend(objects);
-                next.bases.extend(entry);
-                next.bases.sort_by_key(|base| base.id);
+                // Only now, because a manifest that arrived late may have brought another base meanwhile.
+                let id = next.bases.iter().map(|base| base.id).max().unwrap_or(0) + 1;
+                next.bases
+                    .extend(entry.map(|entry| BaseEntry { id, ..entry }));
                 (self.swept, self.unnamed) = (false, true);
             }
             // Found before it went up. The node mends it; another one gives the next base.
@@ -75,7 +76,7 @@ impl<D: Driver> Uploader<D> {
     }
 
     /// Seals the files of a covering set of nodes and starts their upload.
-    async fn begin_base(&mut self, id: u64) -> Result<(), D::Error> {
+    async fn begin_base(&mut self) -> Result<(), D::Error> {
         let seal = self.driver.seal().await?;
         let nodes = || seal.nodes.iter();
         let known_as: Vec<KnownAs> = nodes().map(|it| D::known_as(&it.node)).collect();
@@ -85,7 +86,7 @@ impl<D: Driver> Uploader<D> {
         let histories = decide::known_histories(&seal.manifest, &known_as);
         let (node, incarnation) = known_as[0];
         let mut entry = BaseEntry {
-            id,
+            id: 0,
             node: node.0,
             incarnation,
             lsn: seal.vdl.0,

@@ -72,6 +72,8 @@ impl Expiry {
         let (mut refusals, mut outcome) = (0, Ok(()));
         while let Some(name) = self.pending.due(driver.elapsed_us(), rules.delete_after_us) {
             if refusals < REFUSALS_MAX && !is_needed(name) {
+                // A successor's base may take over an object that no manifest names.
+                driver.check_writable().await?;
                 match driver.delete(name).await {
                     Err(error) if error.fault() == Fault::Denied => {
                         (refusals, outcome) = (refusals + 1, Err(error));

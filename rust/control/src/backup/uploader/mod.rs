@@ -262,12 +262,15 @@ impl<D: Driver> Uploader<D> {
             return Ok(false);
         }
         // Not those that are kept for a snapshot alone: the log does not go on from them.
-        let first = decide::first_base(&next.base_facts()?, &next.range_facts(), history, covered);
+        let (bases, ranges) = (next.base_facts()?, next.range_facts());
+        let first = decide::first_base(&bases, &ranges, history, covered);
         let Some(first) = first.map(|i| &next.bases[i]) else {
             next.restorable = Restorable::default();
             return Ok(whole);
         };
         let newest = self.newest_at(covered, history).await?;
+        // The log may end within a commit, and the commit before it may lie below the floor of the base.
+        let newest = newest.filter(|it| decide::parts(&bases, &ranges, history, it.lsn).is_ok());
         // The first base has versions from before it was taken too.
         let (from_lsn, from_us) = first
             .floor_commit

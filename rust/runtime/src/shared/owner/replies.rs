@@ -11,15 +11,12 @@ use std::thread::{self, Scope};
 
 use aurora_engine::Commit;
 use aurora_page::Lsn;
+use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::shared::message::{ToMember, sendable};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
-
-/// The second thread answers about so many batches at once, and so many more may wait. Beyond that the link's thread waits
-/// for the disks too and stops reading, so the member's requests stay in the member's process.
-const BATCHES_MAX: usize = 1024;
 
 /// The replies that wait for durability.
 #[derive(Default)]
@@ -38,16 +35,35 @@ impl Batch {
     }
 }
 
+/// What the second thread has to answer. Batches are merged, so it has no more than the member's commits in flight.
+#[derive(Default)]
+struct Waiting {
+    /// The merged batches that it has not taken, and their number.
+    merged: Mutex<(Batch, usize)>,
+    /// The batches that it has not answered.
+    pending: AtomicUsize,
+}
+
+impl Waiting {
+    fn add(&self, later: Batch) {
+        self.pending.fetch_add(1, Ordering::AcqRel);
+        let (batch, count) = &mut *self.merged.lock();
+        batch.commits.extend(later.commits);
+        later.sync.into_iter().for_each(|sync| batch.add_sync(sync));
+        batch.confirms |= later.confirms;
+        *count += 1;
+    }
+}
+
 /// The replies of one link. Dropping it lets the second thread end, after the batches that it has.
 pub(super) struct Replies<'scope, 'env> {
     server: &'env Server,
     peer: &'env Peer,
     scope: &'scope Scope<'scope, 'env>,
-    /// Leads to the second thread, once that has started.
-    queue: Option<SyncSender<Batch>>,
-    /// The batches that the second thread has not answered.
-    pending: Arc<AtomicUsize>,
-    /// Whether one of them needs a check of the epoch. The answer to a later ticket counts for it too [18].
+    /// Wakes the second thread, once that has started.
+    wake: Option<SyncSender<()>>,
+    waiting: Arc<Waiting>,
+    /// Whether a waiting batch needs a check of the epoch. The answer to a later ticket counts for it too [18].
     is_confirming: bool,
 }
 
@@ -57,8 +73,8 @@ impl<'scope, 'env> Replies<'scope, 'env> {
             server,
             peer,
             scope,
-            queue: None,
-            pending: Arc::default(),
+            wake: None,
+            waiting: Arc::default(),
             is_confirming: false,
         }
     }
@@ -67,7 +83,7 @@ impl<'scope, 'env> Replies<'scope, 'env> {
     pub fn send(&mut self, mut batch: Batch) {
         let (server, peer) = (self.server, self.peer);
         let is_durable = |(_, lsn): &mut (u64, Lsn)| server.cluster.is_there(*lsn);
-        let is_pending = self.pending.load(Ordering::Acquire) > 0;
+        let is_pending = self.waiting.pending.load(Ordering::Acquire) > 0;
         let is_shared = is_pending || peer.guest.has_locks();
         self.is_confirming &= is_pending;
         batch.confirms |= self.is_confirming && batch.sync.is_some();
@@ -85,26 +101,26 @@ impl<'scope, 'env> Replies<'scope, 'env> {
         if batch.commits.is_empty() && batch.sync.is_none() {
             return;
         }
-        if is_shared && self.queue.is_none() {
-            self.queue = self.start_thread();
+        if is_shared && self.wake.is_none() {
+            self.wake = self.start_thread();
         }
-        match self.queue.as_ref().filter(|_| is_shared) {
-            Some(queue) => {
-                self.pending.fetch_add(1, Ordering::AcqRel);
+        match self.wake.as_ref().filter(|_| is_shared) {
+            Some(wake) => {
                 self.is_confirming |= batch.confirms;
-                // The thread has ended only if it has closed the link.
-                let _ = queue.send(batch);
+                self.waiting.add(batch);
+                // It fails if the thread is to wake anyway, or has closed the link.
+                let _ = wake.try_send(());
             }
             None => server.reply(peer, batch),
         }
     }
 
-    fn start_thread(&self) -> Option<SyncSender<Batch>> {
-        let (server, peer, pending) = (self.server, self.peer, self.pending.clone());
-        let (queue, batches) = sync_channel(BATCHES_MAX);
+    fn start_thread(&self) -> Option<SyncSender<()>> {
+        let (server, peer, waiting) = (self.server, self.peer, self.waiting.clone());
+        let (wake, woken) = sync_channel(1);
         let answer = move || {
             if catch_unwind(AssertUnwindSafe(|| {
-                server.reply_to_all(peer, &batches, &pending)
+                server.reply_to_all(peer, &woken, &waiting)
             }))
             .is_err()
             {
@@ -112,22 +128,18 @@ impl<'scope, 'env> Replies<'scope, 'env> {
             }
         };
         let thread = thread::Builder::new().name("aurora-reply".into());
-        thread.spawn_scoped(self.scope, answer).ok().map(|_| queue)
+        thread.spawn_scoped(self.scope, answer).ok().map(|_| wake)
     }
 }
 
 impl Server {
-    fn reply_to_all(&self, peer: &Peer, batches: &Receiver<Batch>, pending: &AtomicUsize) {
-        for mut batch in batches {
-            let mut count = 1;
-            for later in batches.try_iter().take(BATCHES_MAX) {
-                batch.commits.extend(later.commits);
-                later.sync.into_iter().for_each(|sync| batch.add_sync(sync));
-                batch.confirms |= later.confirms;
-                count += 1;
+    fn reply_to_all(&self, peer: &Peer, woken: &Receiver<()>, waiting: &Waiting) {
+        for () in woken {
+            let (batch, count) = std::mem::take(&mut *waiting.merged.lock());
+            if count > 0 {
+                self.reply(peer, batch);
+                waiting.pending.fetch_sub(count, Ordering::AcqRel);
             }
-            self.reply(peer, batch);
-            pending.fetch_sub(count, Ordering::AcqRel);
         }
     }
 

@@ -210,9 +210,14 @@ impl ObjectStore {
     pub fn spoil(&mut self) -> Option<String> {
         let files = self.objects.iter();
         let files = files.filter(|(_, content)| matches!(content, Content::File(_)));
-        let names: Vec<String> = files.map(|(name, _)| name.clone()).collect();
+        let mut names: Vec<String> = files.map(|(name, _)| name.clone()).collect();
         if !self.spoils || names.is_empty() {
             return None;
+        }
+        // The newest ranges are read back when they are merged. By chance alone, one of them would hardly be hit.
+        if self.rng.chance(600) && names.iter().any(|name| name.starts_with("log/")) {
+            names.retain(|name| name.starts_with("log/"));
+            names.drain(..names.len().saturating_sub(8));
         }
         let name = self.rng.pick(&names).clone();
         let version = self.tails.get(&name)?.clone();

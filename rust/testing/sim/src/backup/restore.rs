@@ -162,7 +162,11 @@ impl Restore<'_> {
     /// Has the world judge why there is no way to a commit.
     fn lacks(&self, history: &History, lsn: Lsn, lacks: Lacks) {
         let why = &self.why;
-        let what = format!("[backup] {why}: {lsn} of {history} cannot be restored: {lacks:?}");
+        let bases = Vec::from_iter(self.manifest.bases.iter().map(|it| it.floor..it.lsn));
+        let log = Vec::from_iter(self.manifest.log.iter().map(|it| it.from..it.to));
+        let what = format!(
+            "[backup] {why}: {lsn} of {history} cannot be restored: {lacks:?}; bases {bases:?}, log {log:?}"
+        );
         self.desk.tell(move |world| world.on_lacking(what, lacks));
     }
 
