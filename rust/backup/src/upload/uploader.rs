@@ -108,6 +108,7 @@ fn connect(
     let cluster = cluster_state(&**source);
     let place = claim(root, &cluster.manifest, options, source.now_us())?;
     let rules = Rules {
+        fan_in: aurora_control::backup::FAN_IN,
         retention_days: options.retention_days(),
         range_bytes: 64 << 20,
         changes_max: 63,

@@ -217,7 +217,7 @@ pub fn base_is_due(last: Option<&BaseFacts>, log_bytes: u64, now_us: i64) -> boo
 }
 
 /// Adjacent ranges of one level that are to become one of the next; none where there are too few. `ranges` ascend by `from`.
-pub fn mergeable(ranges: &[RangeFacts]) -> Option<std::ops::Range<usize>> {
+pub fn mergeable(ranges: &[RangeFacts], fan_in: usize) -> Option<std::ops::Range<usize>> {
     let mut start = 0;
     let mut bytes = 0;
     for (i, range) in ranges.iter().enumerate() {
@@ -230,7 +230,7 @@ pub fn mergeable(ranges: &[RangeFacts]) -> Option<std::ops::Range<usize>> {
             bytes = 0;
         }
         bytes += range.bytes;
-        if ranges[start].level < LEVEL_MAX && i + 1 - start >= FAN_IN {
+        if ranges[start].level < LEVEL_MAX && i + 1 - start >= fan_in {
             return Some(start..i + 1);
         }
     }
@@ -568,17 +568,17 @@ mod tests {
     fn ranges_of_one_level_become_one() {
         let n = FAN_IN as u64;
         let ranges: Vec<_> = (0..n).map(|i| range(i * 10, i * 10 + 10)).collect();
-        assert_eq!(mergeable(&ranges), Some(0..FAN_IN));
-        assert_eq!(mergeable(&ranges[1..]), None);
+        assert_eq!(mergeable(&ranges, FAN_IN), Some(0..FAN_IN));
+        assert_eq!(mergeable(&ranges[1..], FAN_IN), None);
         let mut gap = ranges.clone();
         gap[5].from = Lsn(51);
-        assert_eq!(mergeable(&gap), None);
+        assert_eq!(mergeable(&gap, FAN_IN), None);
         let mut high = ranges.clone();
         high.iter_mut().for_each(|range| range.level = LEVEL_MAX);
-        assert_eq!(mergeable(&high), None);
+        assert_eq!(mergeable(&high, FAN_IN), None);
         let mut large = ranges;
         large[0].bytes = RANGE_BYTES_MAX;
-        assert_eq!(mergeable(&large), None);
+        assert_eq!(mergeable(&large, FAN_IN), None);
     }
 
     #[test]

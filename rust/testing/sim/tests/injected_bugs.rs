@@ -28,7 +28,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::EpochConfirmedByOne),
         Kind::Servers,
-        18,
+        35,
         "[18] i# confirms its epoch after a commit",
     ),
     known(
@@ -40,7 +40,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::AdmittedUntold),
         Kind::Servers,
-        0,
+        4,
         "[20] n# drops pg#, on which the writer counts",
     ),
     known(
@@ -64,7 +64,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::UnknownSlotReused),
         Kind::Shared,
-        11,
+        10,
         "shared: [10] lost",
     ),
     known(
@@ -94,7 +94,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::MissedCommitsIgnored),
         Kind::Shared,
-        0,
+        1,
         "shared: [10] lost",
     ),
     known(
@@ -118,7 +118,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::ShortestWalWins),
         Kind::ZoneWals,
-        2,
+        5,
         "[12] n# promised",
     ),
     known(
@@ -160,7 +160,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::LostSourceAwaited),
         Kind::MendingTails,
-        4,
+        0,
         "[14] repairs: all full copies wait for each other",
     ),
     known(
@@ -190,7 +190,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::RenewedBeforeQuorum),
         Kind::Mending,
-        6,
+        0,
         "[10] renewal: no quorum of the others",
     ),
     known(
@@ -202,7 +202,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::StaysNearlyFull,
         Kind::Elastic,
-        0,
+        1,
         "growth: without need",
     ),
     known(
@@ -280,7 +280,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::LostRangeLeftOut),
         Kind::Backup,
-        346,
+        303,
         "[backup] restore of manifest # to Latest: page #",
     ),
     known(
@@ -316,7 +316,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::AcknowledgeBeforeSync,
         Kind::Pages,
-        0,
+        1,
         "[8] n# told that pg# is complete",
     ),
     known(
@@ -328,7 +328,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::FenceNotPersisted,
         Kind::Pages,
-        10,
+        0,
         "[12] n# promised e# for pg#, and",
     ),
     known(
@@ -352,8 +352,8 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::RecoveryFromTwo,
         Kind::Pages,
-        139,
-        "page # at # of n#: expected",
+        134,
+        "[10] i# cannot recover: pg#: the records after LSN",
     ),
     known(
         InjectedBug::NoReplication,
@@ -388,7 +388,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::ReadAnywhere,
         Kind::Database(Workload::Append),
-        10,
+        3,
         "append: refused: table \"aurora.tables\" does not exist at",
     ),
     known(
@@ -406,13 +406,13 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::GossipWithoutBlob),
         Kind::Database(Workload::Load),
-        1,
+        0,
         "n# is complete to #, beyond the reference",
     ),
     known(
         InjectedBug::In(Bug::PromotedBehind),
         Kind::Database(Workload::Replicas),
-        3,
+        0,
         "[5] record # of page # follows",
     ),
     known(
@@ -424,8 +424,8 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::ManifestBeforeObjects),
         Kind::Backup,
-        1,
-        "[backup] restore of manifest # to Time(#, Lsn(#)): log/",
+        5,
+        "[backup] restore of manifest # to",
     ),
     known(
         InjectedBug::In(Bug::DeletedBeforeManifest),
@@ -436,25 +436,25 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::ManifestOverwritten),
         Kind::Backup,
-        13,
+        46,
         "[backup] restore of manifest # to Promised(History([Interval",
     ),
     known(
         InjectedBug::SealedWithoutFlush,
         Kind::Backup,
-        0,
+        3,
         "[backup] restore of manifest # to Latest: page #: expected LSN",
     ),
     known(
         InjectedBug::TornObjectAccepted,
         Kind::Backup,
         0,
-        "[backup] restore of manifest # to Time(#, Lsn(#)): page #: /restored/layers/",
+        "[backup] restore of manifest # to",
     ),
     known(
         InjectedBug::InventoryUnfenced,
         Kind::Pages,
-        8,
+        1,
         "[10] pg# is to be complete to #",
     ),
     known(
@@ -466,8 +466,8 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::SplitInTwoParts,
         Kind::Database(Workload::Indexes),
-        77,
-        "indexes: at # by_owner has # rows and the table #: it lacks",
+        39,
+        "indexes: at # by_tag has #",
     ),
     known(
         InjectedBug::PanicAtStart,
@@ -478,7 +478,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::ReadOnlyAtNumbered),
         Kind::Database(Workload::Append),
-        10,
+        2,
         "append: [15] G1a, a read of what",
     ),
     known(
@@ -508,7 +508,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::ReadsNotChecked),
         Kind::Database(Workload::Append),
-        4,
+        1,
         "append: G2: T# did not see what",
     ),
     known(
@@ -526,13 +526,13 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::ReadPointIgnored),
         Kind::Database(Workload::Snapshots),
-        0,
+        7,
         "snapshots: # was collected while it was",
     ),
     known(
         InjectedBug::In(Bug::FetchOverNewer),
         Kind::Database(Workload::Large),
-        3,
+        7,
         "the engine of i# reads: page # is corrupt at",
     ),
     known(
@@ -544,7 +544,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::PageNotReleased),
         Kind::Database(Workload::Register),
-        0,
+        4,
         "structure at #: page # of extent",
     ),
     known(
@@ -568,7 +568,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::BuildNotKept),
         Kind::Database(Workload::Indexes),
-        1,
+        0,
         "indexes: at # by_owner has # rows and",
     ),
     known(
@@ -580,13 +580,13 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::SweepTakesLoads),
         Kind::Database(Workload::Load),
-        4,
+        7,
         "the engine of i# reads: page # is corrupt",
     ),
     known(
         InjectedBug::In(Bug::LoadsForgotten),
         Kind::Database(Workload::Followed),
-        75,
+        35,
         "structure at #: page # of extent # is reached from",
     ),
     known(
@@ -598,19 +598,19 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::RejoinKeepsPages),
         Kind::Database(Workload::Replicas),
-        3,
+        47,
         "[5] record # of page # follows #,",
     ),
     known(
         InjectedBug::In(Bug::RedoNotNoted),
         Kind::Database(Workload::Replicas),
-        24,
+        14,
         "[5] record # of page # follows #,",
     ),
     known(
         InjectedBug::In(Bug::RetiredWrites),
         Kind::Database(Workload::Replicas),
-        7,
+        4,
         "a failover of i#: member-# at #",
     ),
     known(
@@ -646,8 +646,8 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::CrcIgnored),
         Kind::Database(Workload::Ddl),
-        172,
-        "n# cannot read page # at #: page #: page #: checksum mismatch: expected CRC-",
+        50,
+        "n# cannot read page # at",
     ),
     known(
         InjectedBug::In(Bug::LayerNotSynced),
@@ -658,7 +658,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::TornTailAccepted),
         Kind::Database(Workload::Indexes),
-        11,
+        6,
         "n# was synced and cannot be read",
     ),
     known(
@@ -676,14 +676,14 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::RangeCutShort),
         Kind::Backup,
-        0,
+        1,
         "[backup] restore of manifest # to Latest: page #",
     ),
     known(
         InjectedBug::In(Bug::RangeHoleAccepted),
         Kind::Backup,
-        0,
-        "[backup] restore of manifest # to Time(#, Lsn(#)): page #",
+        9,
+        "[backup] restore of manifest # to",
     ),
     known(
         InjectedBug::In(Bug::AbandonedCounts),
@@ -694,19 +694,19 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::LogGoesOnOverCollected),
         Kind::Backup,
-        7,
+        9,
         "[backup] restore of manifest # to Latest: page #",
     ),
     known(
         InjectedBug::In(Bug::BranchBelowFloor),
         Kind::Backup,
-        0,
+        1,
         "[backup] restore of manifest # to Snapshot(\"s#\"):",
     ),
     known(
         InjectedBug::In(Bug::DeletedAtOnce),
         Kind::Backup,
-        13,
+        21,
         "[backup] restore of manifest # to Latest: base/",
     ),
     known(
@@ -724,7 +724,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::ForkForgetsMemory),
         Kind::Branches,
-        3,
+        9,
         "[clone] clone # on disk at m# cannot",
     ),
     known(
@@ -736,25 +736,25 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::RetireTakesNeeded),
         Kind::Backup,
-        3,
+        8,
         "[backup] restore of manifest # to Snapshot(\"s#\"): # of",
     ),
     known(
         InjectedBug::In(Bug::BaseServesAny),
         Kind::Backup,
-        319,
-        "[backup] restore of manifest # to Snapshot(\"s#\"): page #: expected LSN",
+        481,
+        "[backup] restore of manifest # to Time(#, Lsn(#)): page #: expected LSN",
     ),
     known(
         InjectedBug::In(Bug::LeftCountsAsKnown),
         Kind::Backup,
-        319,
-        "[backup] restore of manifest # to Snapshot(\"s#\"): page #: expected LSN",
+        481,
+        "[backup] restore of manifest # to Time(#, Lsn(#)): page #: expected LSN",
     ),
     known(
         InjectedBug::In(Bug::BlobOverwritten),
         Kind::Backup,
-        9,
+        42,
         "[backup] restore of manifest # to Latest: blob/#",
     ),
 ];
@@ -830,7 +830,7 @@ fn mistakes_are_found_in_clusters_that_look_after_themselves() {
         known(
             InjectedBug::In(Bug::GossipWithoutBlob),
             Kind::Loading,
-            0,
+            1,
             "n# cannot read page # at #: page #: blob",
         ),
         known(

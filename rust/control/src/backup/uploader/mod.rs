@@ -34,6 +34,8 @@ pub struct Rules {
     pub retention_days: u32,
     /// Bytes of records in one new range, at most.
     pub range_bytes: u64,
+    /// Adjacent ranges of one level that are merged into one.
+    pub fan_in: usize,
     /// Manifests that are changes of one whole manifest, at most.
     pub changes_max: u64,
     /// A manifest is written after this time in any case. An idle owner learns of its successor that way, and a time

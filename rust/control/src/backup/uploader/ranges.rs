@@ -141,7 +141,7 @@ impl<D: Driver> Uploader<D> {
         cluster: &ClusterState,
         next: &mut BackupManifest,
     ) -> Result<(), D::Error> {
-        let Some(ranges) = decide::mergeable(&next.range_facts()) else {
+        let Some(ranges) = decide::mergeable(&next.range_facts(), self.rules.fan_in) else {
             return Ok(());
         };
         let merged: Vec<LogEntry> = next.log[ranges].to_vec();

@@ -198,12 +198,18 @@ impl World {
 
     fn begin_owner(&mut self, id: InstanceId) {
         self.note(format_args!("the backup of {id} begins"));
+        // Few worlds write enough ranges for a merge at the product's fan-in, so every eighth world merges early.
+        let fan_in = match self.config.seed % 8 {
+            7 => 3,
+            _ => decide::FAN_IN,
+        };
         let Some(backup) = &mut self.backup else {
             return;
         };
         let rules = Rules {
             retention_days: backup.retention_days,
             range_bytes: backup.range_bytes,
+            fan_in,
             changes_max: 7,
             // An owner must learn of its successor before it deletes what that one has uploaded.
             heartbeat_us: backup.delete_after_us / 4,
