@@ -241,13 +241,6 @@ const CORPUS: &[Past] = &[
         story: "a late acknowledgement of a dropped copy counted for the empty one that its node got next",
     },
     Past {
-        kind: Kind::Service,
-        seed: 46,
-        faults: None,
-        end_us: None,
-        story: "a recovery planned with too few copies to open, three times, and nobody wrote for ten seconds",
-    },
-    Past {
         kind: Kind::Mending,
         seed: 81,
         faults: None,

@@ -429,11 +429,14 @@ fn sessions_never_go_back() {
 /// never counted again.
 #[test]
 fn an_empty_group_keeps_no_zone_out() {
-    let report = run(Config::of(39, Kind::Elastic));
-    assert!(
-        report
-            .occurred
-            .contains_key(&Occurrence::GrownAheadWithoutNode)
+    let grown = |report: &Report| {
+        let what = Occurrence::GrownAheadWithoutNode;
+        report.occurred.get(&what).copied().unwrap_or(0)
+    };
+    cover_with_spares(
+        worlds(Kind::Elastic, 0..1),
+        worlds(Kind::Elastic, 1..100),
+        &[("growth while a node is silent", &grown, 0)],
     );
 }
 
@@ -479,8 +482,9 @@ fn beyond_the_promise_nothing_is_told_that_is_not_so() {
         );
         1
     };
-    cover(
+    cover_with_spares(
         (0..40).flat_map(of_seed).map(beyond),
+        (40..120).flat_map(of_seed).map(beyond),
         &[("stops", &clear_stops, 5)],
     );
 }
