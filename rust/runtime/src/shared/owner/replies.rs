@@ -186,3 +186,26 @@ impl Server {
         peer.outbox.flush();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A member may ask for any number of syncs while the disks hang.
+    #[test]
+    fn waiting_syncs_become_one() {
+        let waiting = Waiting::default();
+        for ticket in 1..=1000_u32 {
+            waiting.add(Batch {
+                commits: Vec::from_iter((ticket % 500 == 0).then_some((ticket, Ok(None)))),
+                sync: Some((ticket.into(), Lsn(u64::from(ticket % 700)))),
+                confirms: ticket == 2,
+            });
+        }
+        let (batch, count) = waiting.merged.into_inner();
+        assert_eq!((count, waiting.pending.into_inner()), (1000, 1000));
+        assert_eq!((batch.sync, batch.confirms), (Some((1000, Lsn(699))), true));
+        let slots: Vec<u32> = batch.commits.iter().map(|(slot, _)| *slot).collect();
+        assert_eq!(slots, [500, 1000]);
+    }
+}
