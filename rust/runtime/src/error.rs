@@ -393,7 +393,7 @@ impl Error {
     }
 
     /// Wraps an error that only corrupt data or metadata can cause.
-    pub(crate) fn corrupt(error: impl ToString) -> Error {
+    pub fn corrupt(error: impl ToString) -> Error {
         let detail = error.to_string();
         Error::Corrupt { detail }
     }
