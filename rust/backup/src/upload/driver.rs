@@ -108,7 +108,7 @@ impl Driver for ClusterDriver {
                 state.wake();
             }
             Event::Damaged(name, cause) => source.event("backup damaged", name, Some(cause)),
-            Event::Mended(name, cause) => source.event("backup mended", name, Some(cause)),
+            Event::Repaired(name, cause) => source.event("backup mended", name, Some(cause)),
             Event::CannotDelete(cause) => {
                 let detail =
                     format!("expired objects stay in the store until it allows deletes: {cause}");

@@ -149,7 +149,7 @@ pub enum Event<'a> {
     /// The store has lost or changed this object, and it cannot be uploaded again.
     Damaged(&'a str, String),
     /// The store has lost or changed this object, and it is uploaded again.
-    Mended(&'a str, String),
+    Repaired(&'a str, String),
     /// The first of a series of failed deletes.
     CannotDelete(String),
 }

@@ -239,7 +239,7 @@ impl Supervisor {
 
     fn start_following(&self, replica: &Arc<Instance>) {
         if self.instances.start_following(replica).is_err() {
-            // It is made anew when there are threads again.
+            // It is restarted once a thread can be created.
             replica.crash();
         }
     }

@@ -235,15 +235,15 @@ impl Repair {
         let known_as = |node: &Node| (node.id(), node.info.incarnation);
         let manifest = self.storage.manifest();
         let had_as_much = |peer: &Node| manifest.had_as_much(known_as(peer), known_as(node));
-        let mended = self.fetch_from_peers(node, damage, &had_as_much, is_late);
+        let fetched = self.fetch_from_peers(node, damage, &had_as_much, is_late);
         let others = self
             .storage
             .peers(node)
             .iter()
             .any(|peer| !had_as_much(peer));
-        let is_unserved = matches!(&mended, Err(RepairFailure::Peers(error)) if !matches!(error, Error::DiskFull { .. }));
+        let is_unserved = matches!(&fetched, Err(RepairFailure::Peers(error)) if !matches!(error, Error::DiskFull { .. }));
         if !others || !is_unserved || node.unserved() < LOOKS {
-            return mended;
+            return fetched;
         }
         self.storage
             .edit(|manifest| Ok(manifest.lost_by(known_as(node))))

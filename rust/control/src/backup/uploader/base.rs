@@ -66,7 +66,7 @@ impl<D: Driver> Uploader<D> {
                     .extend(entry.map(|entry| BaseEntry { id, ..entry }));
                 (self.swept, self.unnamed) = (false, true);
             }
-            // Found before it went up. The node mends it; another one gives the next base.
+            // Nothing corrupt was uploaded. The node repairs the file, and another node gives the next base.
             Err(failed) if failed.fault() == Fault::CorruptSource => {
                 self.driver.report(Event::CorruptSource(failed.to_string()));
             }
@@ -193,7 +193,7 @@ async fn is_kept<D: Driver>(driver: &D, name: &str, known: &ObjectEntry) -> Resu
     let got = found.as_ref().map(said);
     let got = got.unwrap_or("a missing or truncated object".into());
     let cause = format!("expected {}, got {got}", said(known));
-    driver.report(Event::Mended(name, cause));
+    driver.report(Event::Repaired(name, cause));
     Ok(false)
 }
 

@@ -195,7 +195,7 @@ impl<D: Driver> Uploader<D> {
         let Ok(nodes) = self.driver.covering_nodes(cluster, from).await else {
             return Err(failed);
         };
-        self.driver.report(Event::Mended(&log.object, cause));
+        self.driver.report(Event::Repaired(&log.object, cause));
         while from < to {
             let (begin, end) = Self::next_stretch(cluster, &nodes, from, to);
             if begin < end.min(to) {

@@ -117,7 +117,7 @@ impl World {
         let sealed = store.sealed().ok()?;
         let mut layers = Vec::with_capacity(sealed.layers.len());
         for layer in sealed.layers {
-            // Found before it went up. The node mends it; another one gives the next base.
+            // Nothing corrupt was uploaded. The node repairs the file, and another node gives the next base.
             let report = |error: Option<StoreError>| error.map(|error| store.report(&error));
             let bytes = read_checked(&layer).map_err(report).ok()?;
             let mark = layer.mark().ok()?;
