@@ -14,6 +14,8 @@ export CARGO_TARGET_DIR := $(CURDIR)/target
 export VIRTUAL_ENV := $(CURDIR)/$(VENV)
 # One interpreter for every build of pyo3, so that cargo and maturin do not undo each other's work.
 export PYO3_PYTHON := $(CURDIR)/$(PY)
+# The crate etcd-client needs protoc to build.
+export PROTOC := $(CURDIR)/$(VENV)/bin/python-grpc-tools-protoc
 # The extension module takes libpython's symbols from the interpreter that loads it.
 export PYO3_BUILD_EXTENSION_MODULE := 1
 
@@ -92,11 +94,11 @@ demo-cluster: $(VENV)/.package postgres ## pgbench on six storage processes and 
 # Each kind of test leaves cores idle while it waits for disks, timers or its last case, so they run side by side.
 # The steps that compile share a side, because cargo locks the build directory.
 .PHONY: test
-test: clients | $(PY) ## Lints and every test, the random ones with small, seeded counts (what CI runs)
+test: clients | $(PROTOC) ## Lints and every test, the random ones with small, seeded counts (what CI runs)
 	@CLIPPY_PASS=build tools/run_steps.sh build+dev-tools test-rust,sim,lint+test-python
 
 .PHONY: test-full
-test-full: clients ## The same tests with the full counts of random cases, and generated SQL against PostgreSQL
+test-full: clients | $(PROTOC) ## The same tests with the full counts of random cases, and generated SQL against PostgreSQL
 	@AURORA_TEST_TIER=full tools/run_steps.sh build+dev-tools test-rust,sim+test-python
 
 .PHONY: test-long
@@ -107,7 +109,7 @@ test-long: ## Hours: 10,000 simulator seeds, a 30-minute soak, fuzzing, thread i
 # One build serves the Rust tests, the simulator and the Python tests. The simulator's injected bugs are compiled into
 # it, switched off. `make setup` and the wheel build the binding alone, so they have none.
 .PHONY: build
-build: | $(PY) ## Debug build of the workspace and its tests
+build: | $(PROTOC) ## Debug build of the workspace and its tests
 	$(DEBUG_CARGO) build $(ALL_TARGETS)
 
 # Rust's test harness has no time limit. It names a test that runs for over a minute, and this ends its program.
@@ -141,7 +143,7 @@ sim: $(VENV)/.dev ## SEEDS=n simulator runs from seed 0, or a trace of SEED=n; K
 	$(if $(SEED),,$(SIM) --beyond --seeds 0..$(SEEDS_BEYOND))
 
 .PHONY: sim-scale
-sim-scale: ## What volumes of 13,107 groups on 6, 60 and 1,000 nodes cost, as tables
+sim-scale: | $(PROTOC) ## What volumes of 13,107 groups on 6, 60 and 1,000 nodes cost, as tables
 	cargo run --locked --release -p aurora-sim -- --scale
 	cargo test --locked --release -p aurora-runtime --lib the_status_of_the_largest_volume -- --nocapture
 
@@ -155,7 +157,7 @@ shuttle: build ## ORDERS=n thread interleavings for each scenario of latches and
 		$$program --iterations $(ORDERS) $(if $(SEED),--seed $(SEED)); $$program --mistakes; done
 
 .PHONY: fuzz
-fuzz: ## INPUTS=n wrong inputs for every decoder that reads disk or network; SEED=n for others
+fuzz: | $(PROTOC) ## INPUTS=n wrong inputs for every decoder that reads disk or network; SEED=n for others
 	cargo run --locked --release -p aurora-fuzz -- --inputs $(INPUTS) $(if $(SEED),--seed $(SEED))
 
 .PHONY: soak
@@ -166,7 +168,7 @@ soak: setup ## MINUTES=n of workloads with checkers on a real disk, under db.fau
 CLIPPY_PASS ?= check
 
 .PHONY: clippy
-clippy: | $(PY)
+clippy: | $(PROTOC)
 	warnings=$$($(DEBUG_CARGO) $(CLIPPY_PASS) --quiet $(ALL_TARGETS) 2>&1) && test -z "$$warnings" || \
 		{ echo "$$warnings" >&2; exit 1; }
 
@@ -182,7 +184,7 @@ lint: $(VENV)/.dev clippy ## Formatting, clippy, ruff, mypy, and the direction o
 	$(PY) -m mypy --config-file= --strict tools
 
 .PHONY: asan
-asan: ## The Rust tests under AddressSanitizer (needs a nightly toolchain)
+asan: | $(PROTOC) ## The Rust tests under AddressSanitizer (needs a nightly toolchain)
 	RUSTFLAGS=-Zsanitizer=address cargo +nightly test --locked --target x86_64-unknown-linux-gnu --lib --tests \
 		$(addprefix -p aurora-,$(ASAN_CRATES))
 
@@ -288,7 +290,11 @@ $(PY):
 	@command -v cargo >/dev/null || { echo "Rust 1.89 or newer is needed: no cargo on PATH (see https://rustup.rs)" >&2; exit 1; }
 	"$(PYTHON)" -m venv $(VENV)
 
-$(VENV)/.dev: requirements/dev.txt | $(PY)
+$(PROTOC): requirements/dev.txt | $(PY)
+	$(PIP_INSTALL) -c requirements/dev.txt grpcio-tools
+	@touch $@
+
+$(VENV)/.dev: requirements/dev.txt | $(PROTOC)
 	grep -v '^mysqlclient==' requirements/dev.txt > $(VENV)/dev.txt
 	$(PIP_INSTALL) -r $(VENV)/dev.txt
 	@touch $@
@@ -301,7 +307,7 @@ $(VENV)/.mysqlclient: requirements/dev.txt | $(PY)
 	@touch $@
 
 # The package is installed in place: a .pth file names python/, and the extension module is copied there.
-$(VENV)/.package: requirements/dev.txt pyproject.toml | $(PY)
+$(VENV)/.package: requirements/dev.txt pyproject.toml | $(PROTOC)
 	$(PIP_INSTALL) -c requirements/dev.txt maturin tqdm
 	site=$$($(PY) -c 'import site; print(site.getsitepackages()[0])'); \
 		$(VENV)/bin/maturin pep517 write-dist-info --metadata-directory "$$site" -i $(PY) >/dev/null; \

@@ -51,6 +51,7 @@ __all__ = [
     "Listener",
     "LogReader",
     "LoggedLoad",
+    "MetadataServer",
     "MySqlApplier",
     "Ready",
     "Retry",
@@ -1895,6 +1896,17 @@ class StorageNode:
         """Waits a moment for new lines for the log. Each says whether it is a warning."""
     def close(self) -> None:
         """Stops the node."""
+
+@final
+class MetadataServer:
+    """Serves the manifest and the leases of a cluster from a directory, in place of etcd."""
+
+    def __new__(cls, directory: str, tls: str) -> Self: ...
+    @property
+    def port(self) -> int:
+        """Its port on 127.0.0.1."""
+    def close(self) -> None:
+        """Stops the server."""
 
 def drop_distributed(url: str, tls: str) -> list[str]:
     """Deletes a distributed cluster. Returns the addresses of the nodes that did not answer."""

@@ -6,8 +6,7 @@ import contextlib
 import itertools
 from pathlib import Path
 
-from aurora_engine._engine import StorageNode, make_certificates
-from aurora_engine._local.metadata import Store, serving
+from aurora_engine._engine import MetadataServer, StorageNode, make_certificates
 
 
 class Storage(contextlib.ExitStack):
@@ -21,7 +20,7 @@ class Storage(contextlib.ExitStack):
         """The URL that stands for a directory."""
         if self.port is None:
             make_certificates(str(self.tls), [])
-            self.port = self.enter_context(serving(Store(self.directory / "metadata.json"), self.tls))
+            self.port = self.enter_context(contextlib.closing(MetadataServer(str(self.directory), str(self.tls)))).port
         if str(path) not in self.urls:
             name = f"cluster-{len(self.urls)}"
             url = self.urls[str(path)] = f"aurora://127.0.0.1:{self.port}/{name}"

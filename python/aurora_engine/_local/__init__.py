@@ -1,1 +1,1 @@
-"""A whole distributed cluster on this machine, for ``aurora-engine up``: its metadata store and its processes."""
+"""A whole distributed cluster on this machine, for ``aurora-engine up``."""

@@ -10,8 +10,7 @@ from pathlib import Path
 from typing import Any, Self
 from urllib.parse import urlsplit
 
-from aurora_engine._engine import make_certificates
-from aurora_engine._local.metadata import Store, serving
+from aurora_engine._engine import MetadataServer, make_certificates
 from aurora_engine._local.processes import Member
 from aurora_engine.exceptions import AlreadyOpen, NotACluster
 
@@ -42,8 +41,8 @@ class LocalCluster:
         """What the server announced at its first start."""
         with ExitStack() as stack:
             self._own_directory(stack)
-            store = Store(self.directory / "metadata.json")
-            self.url = f"aurora://127.0.0.1:{stack.enter_context(serving(store, self.tls))}/{_NAME}"
+            metadata = stack.enter_context(closing(MetadataServer(str(self.directory), str(self.tls))))
+            self.url = f"aurora://127.0.0.1:{metadata.port}/{_NAME}"
             stack.callback(self._stop_members)
             self._start_nodes()
             if serve is not None:

@@ -1,22 +1,18 @@
 //! Keys and leases in etcd, below `/aurora/NAME/`.
-//!
-//! It uses etcd's JSON API through the HTTP client that backups need anyway. The gRPC client would need `protoc` on
-//! every machine that builds the package.
 
 use std::error::Error;
-use std::net::ToSocketAddrs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD as BASE64;
+use etcd_client::{
+    Channel, Client, Compare, CompareOp, GetOptions, KeyValue, PutOptions, Txn, TxnOp,
+};
 use parking_lot::Mutex;
-use reqwest::Client;
-use serde_json::{Value, json};
 use tokio::runtime::{Builder, Runtime};
+use tonic::transport::Endpoint;
 
 use crate::error::NetError;
-use crate::tls::{MEMBER_NAME, Tls};
+use crate::tls::Tls;
 use crate::url::ClusterUrl;
 
 /// The key of the manifest.
@@ -28,7 +24,9 @@ pub const NODES_KEY: &str = "nodes/";
 /// Each member of a shared cluster that could become its writer holds a key that starts with this.
 pub const MEMBERS_KEY: &str = "members/";
 /// The deadline of one request to one member.
-const REQUEST_LIMIT: Duration = Duration::from_secs(5);
+pub(crate) const REQUEST_LIMIT: Duration = Duration::from_secs(5);
+/// The most that a request or an answer may have.
+pub(crate) const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
 type Fault = Box<dyn Error>;
 
@@ -78,8 +76,8 @@ pub struct Etcd {
     url: ClusterUrl,
     tls: Tls,
     runtime: Runtime,
-    /// The member that answered last, with its client and base URL.
-    current: Mutex<(usize, Option<(Client, String)>)>,
+    /// The member that answered last, with its client.
+    current: Mutex<(usize, Option<Client>)>,
 }
 
 impl Etcd {
@@ -101,7 +99,7 @@ impl Etcd {
 
     /// The entry of a key.
     pub fn get(&self, key: &str) -> Result<Option<Entry>, NetError> {
-        Ok(self.range(&json!({ "key": self.key(key) }))?.pop())
+        Ok(self.range(key, GetOptions::new())?.pop())
     }
 
     /// The holder of the writer's lease.
@@ -109,11 +107,9 @@ impl Etcd {
         Ok(self.get(WRITER_KEY)?.as_ref().map(WriterEntry::of))
     }
 
-    /// The entries whose keys begin with `prefix`, which ends with a slash.
+    /// The entries whose keys begin with `prefix`.
     pub fn list(&self, prefix: &str) -> Result<Vec<Entry>, NetError> {
-        // The character after the slash.
-        let end = format!("{}0", prefix.trim_end_matches('/'));
-        self.range(&json!({ "key": self.key(prefix), "range_end": self.key(&end) }))
+        self.range(prefix, GetOptions::new().with_prefix())
     }
 
     /// Sets a key if its last change has this revision, or 0 if it does not exist. Returns the new revision.
@@ -127,51 +123,71 @@ impl Etcd {
         value: &[u8],
         lease: i64,
     ) -> Result<Option<i64>, NetError> {
-        let put = json!({ "key": self.key(key), "value": BASE64.encode(value), "lease": lease.to_string() });
-        self.change_if(key, revision, json!({ "request_put": put }))
+        let options = PutOptions::new().with_lease(lease);
+        self.change_if(
+            key,
+            revision,
+            TxnOp::put(self.key(key), value, Some(options)),
+        )
     }
 
     /// Removes a key if its last change has this revision. Returns false if it differs, as [`Etcd::swap`] does.
     pub fn remove(&self, key: &str, revision: i64) -> Result<bool, NetError> {
-        let remove = json!({ "request_delete_range": { "key": self.key(key) } });
+        let remove = TxnOp::delete(self.key(key), None);
         Ok(self.change_if(key, revision, remove)?.is_some())
     }
 
-    fn change_if(&self, key: &str, revision: i64, change: Value) -> Result<Option<i64>, NetError> {
-        let is_unchanged = json!({ "key": self.key(key), "target": "MOD", "result": "EQUAL", "mod_revision": revision.to_string() });
-        let answer = self.call(
-            "kv/txn",
-            &json!({ "compare": [is_unchanged], "success": [change] }),
-        )?;
-        Ok((answer["succeeded"] == true).then(|| number(&answer["header"]["revision"])))
-    }
-
-    fn prefix(&self) -> String {
-        format!("/aurora/{}/", self.url.name)
+    fn change_if(&self, key: &str, revision: i64, change: TxnOp) -> Result<Option<i64>, NetError> {
+        let is_unchanged = Compare::mod_revision(self.key(key), CompareOp::Equal, revision);
+        let txn = Txn::new().when([is_unchanged]).and_then([change]);
+        let answer = self.call(async |client| client.txn(txn.clone()).await)?;
+        let header = answer.header().filter(|_| answer.succeeded());
+        Ok(header.map(|header| header.revision()))
     }
 
     fn key(&self, key: &str) -> String {
-        BASE64.encode(self.prefix() + key)
+        format!("/aurora/{}/{key}", self.url.name)
     }
 
-    fn range(&self, request: &Value) -> Result<Vec<Entry>, NetError> {
-        let answer = self.call("kv/range", request)?;
-        let bytes = |value: &Value| BASE64.decode(value.as_str().unwrap_or_default());
-        let entry = |found: &Value| -> Result<Entry, Fault> {
-            let key = String::from_utf8(bytes(&found["key"])?)?;
-            let outside = "it returned a key outside this cluster's prefix";
+    fn range(&self, key: &str, options: GetOptions) -> Result<Vec<Entry>, NetError> {
+        let answer = self.call(async |client| {
+            let mut keys = client
+                .kv_client()
+                .max_decoding_message_size(MESSAGE_BYTES_MAX);
+            keys.get(self.key(key), Some(options.clone())).await
+        })?;
+        let entry = |found: &KeyValue| -> Result<Entry, Fault> {
+            let key = found.key_str()?.strip_prefix(&self.key(""));
             Ok(Entry {
-                key: (key.strip_prefix(&self.prefix()).ok_or(outside)?).to_owned(),
-                value: bytes(&found["value"])?,
-                revision: number(&found["mod_revision"]),
+                key: key
+                    .ok_or("it returned a key outside this cluster's prefix")?
+                    .into(),
+                value: found.value().into(),
+                revision: found.mod_revision(),
             })
         };
-        let entries = answer["kvs"].as_array().into_iter().flatten().map(entry);
-        let entries: Result<_, _> = entries.collect();
+        let entries: Result<_, _> = answer.kvs().iter().map(entry).collect();
         entries.map_err(|fault| failure(&self.url, &*fault))
     }
 
-    fn call(&self, method: &str, request: &Value) -> Result<Value, NetError> {
+    /// Renews a lease. Returns false if it has ended.
+    fn renew(&self, lease: i64) -> Result<bool, NetError> {
+        self.call(async |client| match client.lease_keep_alive(lease).await {
+            // Opening the stream renews the lease. It is closed in order, because a server counts resets against a client.
+            Ok((keeper, mut answers)) => {
+                drop(keeper);
+                answers.message().await.map(|_| true)
+            }
+            Err(etcd_client::Error::LeaseKeepAliveError(_)) => Ok(false),
+            Err(error) => Err(error),
+        })
+    }
+
+    /// Tries the members in turn. The client's own balancing would keep sending requests to one that hangs.
+    fn call<T>(
+        &self,
+        request: impl AsyncFn(&mut Client) -> Result<T, etcd_client::Error>,
+    ) -> Result<T, NetError> {
         let (first, mut known) = self.current.lock().clone();
         let (members, mut fault) = (self.url.etcd.len(), Fault::from("it has no members"));
         // A kept connection may have been closed, so its member gets a second attempt.
@@ -180,62 +196,47 @@ impl Etcd {
             .into_iter()
             .chain((0..members).map(|n| (first + n) % members))
         {
-            let client = known.take().map_or_else(|| self.client(member), Ok);
-            match client.and_then(|client| Ok((self.post(&client, method, request)?, client))) {
-                Ok((answer, client)) => {
+            let attempt = async {
+                let mut client = match known.take() {
+                    Some(client) => client,
+                    None => self.connect(member).await?,
+                };
+                let answer = request(&mut client).await.map_err(with_cause)?;
+                Ok::<_, Fault>((answer, client))
+            };
+            let in_time = async { tokio::time::timeout(REQUEST_LIMIT, attempt).await };
+            match self.runtime.block_on(in_time) {
+                Ok(Ok((answer, client))) => {
                     *self.current.lock() = (member, Some(client));
                     return Ok(answer);
                 }
-                Err(error) => fault = error,
+                Ok(Err(error)) => fault = error,
+                Err(_) => fault = "the request timed out".into(),
             }
         }
         *self.current.lock() = (first, None);
         Err(failure(&self.url, &*fault))
     }
 
-    fn client(&self, member: usize) -> Result<(Client, String), Fault> {
+    async fn connect(&self, member: usize) -> Result<Client, Fault> {
         let address = &self.url.etcd[member];
-        let resolved: Vec<_> = address.to_socket_addrs()?.collect();
-        let port = resolved.first().ok_or("the host has no address")?.port();
-        let builder = Client::builder()
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
-            .http1_only()
-            .timeout(REQUEST_LIMIT)
-            .tls_backend_preconfigured(rustls::ClientConfig::clone(&self.tls.client))
-            // etcd shows the certificate of a member, whatever its host is called.
-            .resolve_to_addrs(MEMBER_NAME, &resolved);
-        let base = match self.url.etcd_tls {
-            true => format!("https://{MEMBER_NAME}:{port}/v3/"),
-            false => format!("http://{address}/v3/"),
+        let endpoint = match self.url.etcd_tls {
+            true => Endpoint::from_shared(format!("https://{address}"))?
+                .tls_config(self.tls.grpc_client())?,
+            false => Endpoint::from_shared(format!("http://{address}"))?,
         };
-        Ok((builder.build()?, base))
-    }
-
-    fn post(
-        &self,
-        (client, base): &(Client, String),
-        method: &str,
-        request: &Value,
-    ) -> Result<Value, Fault> {
-        self.runtime.block_on(async {
-            let post = client.post(format!("{base}{method}"));
-            let response = post.body(request.to_string()).send().await?;
-            let (status, body) = (response.status(), response.bytes().await?);
-            match serde_json::from_slice::<Value>(&body) {
-                Ok(answer) if status.is_success() && answer.get("error").is_none() => Ok(answer),
-                _ => {
-                    let text = String::from_utf8_lossy(&body[..body.len().min(200)]);
-                    Err(format!("HTTP {status}: {}", text.trim()).into())
-                }
-            }
-        })
+        let channel = Channel::Tonic(endpoint.connect().await?);
+        Ok(Client::from_channel(channel, None).await?)
     }
 }
 
-/// etcd writes 64-bit numbers as strings, and leaves out a zero.
-fn number(value: &Value) -> i64 {
-    value.as_str().and_then(|it| it.parse().ok()).unwrap_or(0)
+/// The client's own error hides its cause, such as a refused certificate.
+fn with_cause(error: etcd_client::Error) -> Fault {
+    match error {
+        etcd_client::Error::GRpcStatus(status) if status.source().is_some() => status.into(),
+        etcd_client::Error::GRpcStatus(status) => status.message().into(),
+        error => error.into(),
+    }
 }
 
 fn failure(url: &ClusterUrl, error: &dyn Error) -> NetError {
@@ -254,7 +255,7 @@ pub struct Claim {
     etcd: Arc<Etcd>,
     key: String,
     value: Vec<u8>,
-    seconds: u64,
+    seconds: i64,
     /// The lease's id, or 0.
     lease: i64,
 }
@@ -266,7 +267,7 @@ impl Claim {
             etcd,
             key,
             value,
-            seconds: lease.as_secs_f64().ceil() as u64,
+            seconds: lease.as_secs_f64().ceil() as i64,
             lease: 0,
         }
     }
@@ -276,10 +277,7 @@ impl Claim {
         &mut self,
         may_replace: impl Fn(&Entry) -> bool,
     ) -> Result<Option<Entry>, NetError> {
-        let renew = json!({ "ID": self.lease.to_string() });
-        if self.lease != 0
-            && number(&self.etcd.call("lease/keepalive", &renew)?["result"]["TTL"]) <= 0
-        {
+        if self.lease != 0 && !self.etcd.renew(self.lease)? {
             self.lease = 0;
         }
         loop {
@@ -291,8 +289,9 @@ impl Claim {
                 found => found.map_or(0, |entry| entry.revision),
             };
             if self.lease == 0 {
-                let grant = json!({ "TTL": self.seconds.to_string() });
-                self.lease = number(&self.etcd.call("lease/grant", &grant)?["ID"]);
+                let grant =
+                    async |client: &mut Client| client.lease_grant(self.seconds, None).await;
+                self.lease = self.etcd.call(grant)?.id();
             }
             if (self
                 .etcd
@@ -308,7 +307,7 @@ impl Claim {
     pub fn release(&mut self) {
         let lease = std::mem::take(&mut self.lease);
         if lease != 0 {
-            let _ = (self.etcd).call("lease/revoke", &json!({ "ID": lease.to_string() }));
+            let _ = (self.etcd).call(async |client| client.lease_revoke(lease).await);
         }
     }
 }

@@ -18,6 +18,7 @@
 //! | `listener` | accepts connections, and admits only members |
 //! | `tunnel` | byte streams between instances |
 //! | `etcd` | keys and leases in etcd |
+//! | `metadata` | a server that stands in for etcd on one machine |
 //! | `server` | the storage server |
 //! | `survey` | a look at a cluster from outside |
 
@@ -27,6 +28,7 @@ mod etcd;
 mod fault;
 mod link;
 mod listener;
+mod metadata;
 mod server;
 mod survey;
 mod tls;
@@ -38,6 +40,7 @@ pub use error::NetError;
 pub use etcd::{Claim, Entry, Etcd, MANIFEST_KEY, MEMBERS_KEY, NODES_KEY, WRITER_KEY, WriterEntry};
 pub use fault::LinkFault;
 pub use link::{Dialer, Link, LinkState};
+pub use metadata::{METADATA_FILE, MetadataServer};
 pub use server::{LocalNode, NodeView, Server, ServerOptions, Worker};
 pub use survey::{Survey, survey};
 pub use tls::{Tls, make_certificates};

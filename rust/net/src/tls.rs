@@ -2,6 +2,7 @@
 //!
 //! Members therefore prove that they belong to the cluster, and not which host they are. Addresses may change freely.
 
+use std::fmt;
 use std::fs::{DirBuilder, OpenOptions};
 use std::io::Write;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
@@ -16,6 +17,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use tonic::transport::{Certificate, ClientTlsConfig, Identity, ServerTlsConfig};
 
 use crate::error::NetError;
 
@@ -28,10 +30,20 @@ const KEY: &str = "member.key";
 type Fault = Box<dyn std::error::Error>;
 
 /// The TLS settings of a member, for both directions.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Tls {
     pub(crate) client: Arc<ClientConfig>,
     pub(crate) server: Arc<ServerConfig>,
+    /// The same files for gRPC, which builds its own settings.
+    authority: Certificate,
+    identity: Identity,
+}
+
+/// It leaves out the key.
+impl fmt::Debug for Tls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Tls").finish_non_exhaustive()
+    }
 }
 
 impl Tls {
@@ -44,17 +56,19 @@ impl Tls {
     }
 
     fn read(dir: &Path) -> Result<Tls, Fault> {
-        let certificates = |name: &str| {
-            let all = CertificateDer::pem_file_iter(dir.join(name));
-            let all = all.and_then(Iterator::collect::<Result<Vec<_>, _>>);
+        let read = |name| std::fs::read(dir.join(name)).map_err(|error| format!("{name}: {error}"));
+        let (authority, member, key) = (read(AUTHORITY)?, read(CERTIFICATE)?, read(KEY)?);
+        let identity = Identity::from_pem(&member, &key);
+        let certificates = |name: &str, pem| {
+            let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
             all.map_err(|error| format!("{name}: {error}"))
         };
         let mut roots = RootCertStore::empty();
-        for root in certificates(AUTHORITY)? {
+        for root in certificates(AUTHORITY, &authority)? {
             roots.add(root)?;
         }
-        let chain = certificates(CERTIFICATE)?;
-        let key = PrivateKeyDer::from_pem_file(dir.join(KEY));
+        let chain = certificates(CERTIFICATE, &member)?;
+        let key = PrivateKeyDer::from_pem_slice(&key);
         let key = key.map_err(|error| format!("{KEY}: {error}"))?;
         let (roots, provider) = (
             Arc::new(roots),
@@ -73,7 +87,24 @@ impl Tls {
         Ok(Tls {
             client: client.into(),
             server: server.into(),
+            authority: Certificate::from_pem(&authority),
+            identity,
         })
+    }
+
+    /// For a client of etcd, which shows the certificate of a member whatever its host is called.
+    pub(crate) fn grpc_client(&self) -> ClientTlsConfig {
+        ClientTlsConfig::new()
+            .domain_name(MEMBER_NAME)
+            .ca_certificate(self.authority.clone())
+            .identity(self.identity.clone())
+    }
+
+    /// For a server that stands in for etcd. It requires a client certificate.
+    pub(crate) fn grpc_server(&self) -> ServerTlsConfig {
+        ServerTlsConfig::new()
+            .client_ca_root(self.authority.clone())
+            .identity(self.identity.clone())
     }
 }
 

@@ -118,7 +118,7 @@ mod _engine {
     #[pymodule_export]
     use super::interpreter::signals::Cancellable;
     #[pymodule_export]
-    use super::node::{StorageNode, drop_distributed, make_certificates, survey};
+    use super::node::{MetadataServer, StorageNode, drop_distributed, make_certificates, survey};
     #[pymodule_export]
     use super::query::scan::{GroupBy, Scan};
     #[pymodule_export]

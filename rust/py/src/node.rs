@@ -69,6 +69,32 @@ impl StorageNode {
     }
 }
 
+/// A running stand-in for etcd. Its thread never needs the GIL.
+#[pyclass(module = "aurora_engine._engine", frozen)]
+pub struct MetadataServer(aurora_runtime::MetadataServer);
+
+#[pymethods]
+impl MetadataServer {
+    #[new]
+    fn new(py: Python<'_>, directory: PathBuf, tls: PathBuf) -> PyResult<MetadataServer> {
+        let started = py.detach(|| aurora_runtime::serve_metadata(&directory, &tls));
+        started
+            .map(MetadataServer)
+            .map_err(|error| raise(py, error))
+    }
+
+    /// Its port on 127.0.0.1.
+    #[getter]
+    fn port(&self) -> u16 {
+        self.0.port()
+    }
+
+    /// Stops the server.
+    fn close(&self, py: Python<'_>) {
+        py.detach(|| self.0.stop());
+    }
+}
+
 /// Makes the certificates of a new distributed cluster.
 #[pyfunction]
 pub fn make_certificates(py: Python<'_>, directory: PathBuf, hosts: Vec<String>) -> PyResult<()> {

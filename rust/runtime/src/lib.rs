@@ -25,7 +25,7 @@
 //! | `meta` | the directory layout and the replicated manifest | |
 //! | `options` | the options of an open, and their validation | |
 //! | `telemetry` | metrics and the event log | |
-//! | `node` | one storage node, its copies and its fault gate | |
+//! | `node` | one storage node, its copies and the state of its link | |
 //! | `volume` | the commit path: group commit, WAL devices, the redo stream [8][9] | [`EmbeddedVolume`] |
 //! | `remote` | the nodes of a distributed cluster, reached over the network | `Remote` |
 //! | `link` | the one way from an instance to the nodes, here or remote | `NodeLink` |
@@ -131,7 +131,8 @@ pub use shared::owner::Owner;
 pub use shared::owner::call::{Served, Service};
 pub use storage::nodes::NodeName;
 pub use storage_node::{
-    ClusterState, NodeOptions, ServerState, StorageNode, make_certificates, survey,
+    ClusterState, MetadataServer, NodeOptions, ServerState, StorageNode, make_certificates,
+    serve_metadata, survey,
 };
 pub use telemetry::events::Event;
 pub use telemetry::metrics::Activity;

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::faults::corrupt::{Corruption, corrupt_one, layers_of};
-use crate::node::gate::DiskFault;
+use crate::node::condition::DiskFault;
 use crate::remote::faults::DISK_FAULT_LASTS;
 use crate::storage::fault_disk::{DiskFaults, DiskRule};
 

@@ -1,15 +1,18 @@
-//! The commands of a distributed cluster that need no writer: a storage server, its certificates, and a survey.
+//! The commands of a distributed cluster that need no writer: a storage server, its certificates, a stand-in for etcd,
+//! and a survey.
 
 mod faults;
 mod fold;
 mod rows;
 mod worker;
 
+use std::io::ErrorKind;
 use std::ops::Deref;
 use std::path::Path;
 use std::sync::Arc;
 
-use aurora_net::{ClusterUrl, Server, ServerOptions, Survey, Tls};
+pub use aurora_net::MetadataServer;
+use aurora_net::{ClusterUrl, METADATA_FILE, Server, ServerOptions, Survey, Tls};
 use aurora_node::Directory;
 use aurora_node::wire::{Identity, Report};
 use aurora_proto::NodeId;
@@ -110,6 +113,25 @@ impl Deref for StorageNode {
     fn deref(&self) -> &Server {
         &self.server
     }
+}
+
+/// Serves the manifest and the leases of a cluster from a directory, in place of etcd.
+///
+/// # Errors
+/// [`Error::InvalidOption`] for the certificates, [`Error::Corrupt`] for the file, or what the system says.
+pub fn serve_metadata(dir: &Path, tls: &Path) -> Result<MetadataServer, Error> {
+    let (disk, file) = (
+        Arc::new(ModeDisk::new(FileMode::PRIVATE)),
+        dir.join(METADATA_FILE),
+    );
+    let started = MetadataServer::start(disk, dir.into(), &Tls::load(tls)?);
+    started.map_err(|error| match error.kind() {
+        ErrorKind::InvalidData | ErrorKind::UnexpectedEof => Error::corrupt(format!(
+            "{} is corrupt ({error}); restore a backup into a new directory",
+            file.display()
+        )),
+        _ => Error::io(&file, error),
+    })
 }
 
 /// Makes the certificates of a new distributed cluster. See [`aurora_net::make_certificates`].
