@@ -38,8 +38,11 @@ EXCLUSIVE_ONLY = {
     "test_an_error_that_nobody_awaits_keeps_the_transaction_from_committing",
 }
 
-QUICK_DISTRIBUTED = ("transactions/test_transaction.py",)
-FULL_DISTRIBUTED = (*FULL_MODULES, "query/test_scan_query.py", "query/test_scan_computed.py", "query/test_scan_join.py")
+QUICK_DISTRIBUTED = ("transactions/test_transaction.py", "api/test_exact_values.py")
+FULL_DISTRIBUTED = (
+    *(*FULL_MODULES, "api/"),
+    *("query/test_scan_query.py", "query/test_scan_computed.py", "query/test_scan_join.py"),
+)
 EMBEDDED_ONLY = {
     # They use the cluster's directory.
     "test_large_and_small_commits_in_one_table_lose_nothing",
@@ -49,10 +52,34 @@ EMBEDDED_ONLY = {
     "test_kill_in_the_middle",
     "test_changes_of_a_definition_survive_kills",
     "test_a_dropped_cluster_leaves_a_final_snapshot",
+    "test_options_that_cannot_be",
+    "test_nodes_are_fixed_when_the_cluster_is_made",
+    "test_what_a_failed_creation_has_marked_may_be_another_cluster_by_now",
+    "test_directories_that_are_no_cluster",
+    "test_a_cluster_whose_directory_was_moved_away_harms_nobody_in_its_place",
+    "test_dropping_a_cluster_leaves_what_others_have_beside_its_nodes",
+    "test_a_copy_of_the_home_directory_is_refused_once_the_cluster_went_on",
+    "test_read_only_reads_and_refuses_writes",
+    # They compare a text with the cluster's path.
+    "test_what_was_committed_is_there_after_reopening",
+    "test_everything_on_a_closed_cluster_says_so",
+    "test_what_a_prompt_shows",
+    "test_status_is_readable",
+    "test_the_status_shows_instances_and_nodes",
+    # They need an exclusive open.
+    "test_one_owner",
+    "test_a_takeover_ends_the_owner",
+    "test_a_fork_is_refused_and_the_parent_goes_on",
+    "test_a_fork_may_open_a_cluster_of_its_own",
+    "test_a_fork_is_refused_clearly_and_leaves_the_parent_alone",
+    "test_reads",
+    # It opens no cluster, and is slow.
+    "test_stub_and_binary_are_equal",
     # They clone into a directory or into memory, which only the owner can.
     "test_a_clone_goes_its_own_way",
     "test_a_clone_of_the_past_reuses_no_value",
     "test_a_moment_that_a_backtrack_has_left",
+    "test_a_clone_has_tables_of_its_own",
     "test_on_disk",
     "test_changes_and_preview",
     "test_for_asyncio",
