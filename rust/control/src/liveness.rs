@@ -40,6 +40,19 @@ impl Calls {
     }
 }
 
+/// The nodes that count as hung from now on: those with an overdue call, unless too few would be left for a write quorum.
+/// Then there is nothing better to do than to wait.
+pub fn newly_hung(
+    overdue: NodeSet,
+    mute: NodeSet,
+    is_blocked_without: impl FnOnce(NodeSet) -> bool,
+) -> NodeSet {
+    match overdue.is_empty() || is_blocked_without(mute.union(overdue)) {
+        true => NodeSet::EMPTY,
+        false => overdue,
+    }
+}
+
 /// For how long nodes have been away without a break.
 #[derive(Debug, Default)]
 pub struct Absences(BTreeMap<NodeId, Duration>);

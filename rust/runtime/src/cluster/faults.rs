@@ -65,7 +65,7 @@ impl Cluster {
     /// Has all dice of the faults fall from a seed on.
     pub fn seed_faults(&self, seed: u64) {
         self.parts().storage.disk_faults.rng.seed(seed);
-        self.parts().volume.delayed.rng().seed(seed);
+        self.parts().volume.fault_link.rng().seed(seed);
     }
 
     /// Spoils a sector of a layer on a node's disk, drawn by the faults' dice. What is in memory is put into layers first, so that

@@ -275,7 +275,7 @@ impl Handle {
         // A change of instances that is under way ends; after it none begins.
         drop(instances.changing.lock());
         instances.join_threads();
-        volume.delayed.join();
+        volume.fault_link.join();
         instances.prefetcher.close();
         storage.link.close();
         for thread in self.threads.lock().drain(..) {

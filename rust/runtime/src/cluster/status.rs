@@ -506,7 +506,7 @@ fn node_status(parts: &Parts, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeS
         return status(NodeState::Lost, info.device, 0, 0, Lsn::NONE);
     };
     let complete_to = lowest_behind(node.scls(), uptos).unwrap_or(vdl);
-    if node.gate.is_hung() {
+    if node.reach.is_hung() {
         // For the bytes of its blobs the disk would have to be asked.
         let layers = node.store.layers();
         let bytes = layers.iter().map(|layer| layer.bytes).sum();
@@ -523,7 +523,7 @@ fn node_status(parts: &Parts, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeS
         || !node.counts()
         || vdl.0 - complete_to.0 > LAG_MAX
         || !node.store.damage().is_empty();
-    let state = if node.gate.is_cut() {
+    let state = if node.reach.is_cut() {
         NodeState::Unreachable
     } else if repairing {
         NodeState::Repairing

@@ -50,7 +50,7 @@ impl Faults {
         corrupt_one(
             &*self.storage.disk,
             files.collect(),
-            self.volume.delayed.rng(),
+            self.volume.fault_link.rng(),
         )
     }
 }

@@ -6,7 +6,7 @@ use aurora_net::LinkFault;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
-use crate::node::gate::Condition;
+use crate::node::condition::Condition;
 use crate::util::rng::Delay;
 
 /// A slow disk is no slower than this: longer, and it is a paused one.

@@ -2,7 +2,7 @@
 //!
 //! | | what it is made of |
 //! |---|---|
-//! | a node that is down, partitioned or paused | its `node::gate`: no batch, gossip or read passes |
+//! | a node that is down, partitioned or paused | its link (`volume::fault_link`) is down: no batch, gossip or read passes |
 //! | a slow or failing disk | a share of the node's batches is late or does not arrive; so are I/Os in its directory (`storage::fault_disk`) |
 //! | a full disk | the node takes nothing; of all nodes: the log device has no room |
 //! | a crash of the writer | `failover::crash`: what is in its memory is gone, and the volume goes on at the VDL in a new epoch |
@@ -29,7 +29,7 @@ pub use kinds::Fault;
 use crate::error::Error;
 use crate::instance::set::Instances;
 use crate::node::Node;
-use crate::node::gate::Condition;
+use crate::node::condition::Condition;
 use crate::storage::Storage;
 use crate::storage::fault_disk::DiskRule;
 use crate::storage::nodes::NodeName;
@@ -120,7 +120,7 @@ impl Faults {
             let written = self.storage.write_states(&node);
             match written {
                 Ok(()) => {}
-                Err(error) if node.gate.is_on() || matches!(error, Error::DiskFull { .. }) => {
+                Err(error) if node.may_retry(&error) || is_full_or_slow(&error) => {
                     self.storage.background.note(error);
                     self.write_states_later(&node);
                 }
@@ -146,41 +146,13 @@ impl Faults {
             .into_iter()
             .filter(|node| node.acknowledges())
         {
-            let late = &self.volume.delayed;
-            match node.gate.rough() {
-                Some(rough) if late.rng().percent(rough.percent) => {}
-                Some(Condition {
-                    delay: Some(delay), ..
-                }) => {
-                    // What is on its way is not sent again, and what is sent again is late again.
-                    if !late.has(node.id()) {
-                        for batch in self.volume.missed(&node) {
-                            missed = true;
-                            late.put(
-                                node.id(),
-                                batch,
-                                late.rng().delay(delay).unwrap_or_default(),
-                            );
-                        }
-                    }
-                }
-                _ => missed |= self.send_missed(&node),
-            }
+            missed |= self.volume.send_missed(&node);
         }
         self.volume.wake_waiters();
         let inner = self.inner.lock();
         if missed || !inner.active.is_empty() || !self.unwritten.lock().is_empty() {
             self.request_resend();
         }
-    }
-
-    /// True when the node had missed something.
-    fn send_missed(&self, node: &Node) -> bool {
-        let missed = self.volume.missed(node);
-        if !missed.is_empty() {
-            self.volume.deliver(node, &missed);
-        }
-        !missed.is_empty()
     }
 
     /// The nodes that a name stands for.
@@ -362,7 +334,7 @@ impl Faults {
             if device.is_some_and(|device| self.is_full(inner, device)) {
                 condition.full = false;
             }
-            node.gate.set(condition);
+            self.volume.fault_link.set(node, condition);
         }
         for device in devices.iter() {
             device.set_full(self.is_full(inner, device));
@@ -397,9 +369,9 @@ impl Faults {
 
     /// What was kept away is sent once more, and who waits looks again.
     fn after_change(&self) {
-        let is_reached = |node: &&Arc<Node>| node.acknowledges() && !node.gate.is_on();
+        let is_reached = |node: &&Arc<Node>| node.acknowledges() && node.reach.is_steady();
         for node in self.storage.living().iter().filter(is_reached) {
-            self.send_missed(node);
+            self.volume.send_missed(node);
         }
         if !self.storage.is_closed() {
             // What a full disk held back goes first. If it is full still, whoever writes next hears of it.
@@ -407,6 +379,14 @@ impl Faults {
         }
         self.volume.wake_waiters();
         self.storage.background.wake();
+    }
+}
+
+/// A slow WAL only delays the write of a node's states.
+fn is_full_or_slow(error: &Error) -> bool {
+    match error {
+        Error::Io { source, .. } => source.kind() == std::io::ErrorKind::TimedOut,
+        error => matches!(error, Error::DiskFull { .. }),
     }
 }
 

@@ -296,7 +296,7 @@ impl Maintenance {
     pub(crate) fn rewrite(&self, budget: u64) -> bool {
         let roots = self.storage.roots();
         let mut full = self.storage.full();
-        full.retain(|node| !node.gate.is_hung());
+        full.retain(|node| !node.reach.is_hung());
         let share = budget / full.len().max(1) as u64;
         let images = SharedImages::new(&roots);
         let mut has_more = false;
@@ -318,7 +318,7 @@ impl Maintenance {
 
     fn scrub(&self, budget: u64, turn: &mut Turn) {
         let mut nodes = self.storage.living();
-        nodes.retain(|node| !node.gate.is_hung());
+        nodes.retain(|node| !node.reach.is_hung());
         let Some(node) = nodes.get(turn.scrub_next % nodes.len().max(1)) else {
             return;
         };
@@ -339,9 +339,13 @@ impl Maintenance {
 
     /// Whether this process may write, and every node answers.
     fn is_sound(&self) -> bool {
-        let has_faults = self.storage.living().iter().any(|node| node.gate.is_on());
+        let is_steady = self
+            .storage
+            .living()
+            .iter()
+            .all(|node| node.reach.is_steady());
         let may_write = self.storage.read_only.is_none() && self.volume.check_owner().is_ok();
-        may_write && !has_faults && self.volume.check().is_ok() && self.volume.mute().is_empty()
+        may_write && is_steady && self.volume.check().is_ok() && self.volume.mute().is_empty()
     }
 
     /// Whether a commit of the background should give up. Waiting here for the next writer would keep it from coming, because a crash is

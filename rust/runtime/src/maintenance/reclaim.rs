@@ -65,9 +65,9 @@ impl Maintenance {
     /// Estimates the share of history at one node, unless its layers are the `measured` ones.
     pub(super) fn measure_history(&self, measured: &mut Option<Vec<u64>>) {
         let mut full = self.storage.full().into_iter();
-        let Some(node) = full
-            .find(|node| node.acknowledges() && !node.gate.is_on() && !node.groups().is_empty())
-        else {
+        let Some(node) = full.find(|node| {
+            node.acknowledges() && node.reach.is_steady() && !node.groups().is_empty()
+        }) else {
             return;
         };
         let layers = Some(

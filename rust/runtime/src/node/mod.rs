@@ -1,9 +1,11 @@
 //! A storage node inside this process: its place, its health, and the way to its state in the host of its device.
 
+pub(crate) mod condition;
 pub(crate) mod copy_replay;
-pub(crate) mod gate;
+pub(crate) mod reach;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
@@ -14,7 +16,7 @@ use aurora_redo::{BlobId, PgId};
 use aurora_store::{NodeStore, StoreError};
 
 use crate::error::Error;
-use crate::node::gate::Gate;
+use crate::node::reach::Reach;
 use crate::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use crate::sync::{Instant, Mutex};
 
@@ -62,8 +64,7 @@ pub(crate) struct Node {
     failing_repairs: Mutex<BTreeSet<PgId>>,
     /// Blobs to which it was offered references, and that it has not. Their batches did not reach it.
     lacking: Mutex<BTreeSet<BlobId>>,
-    /// What of its traffic comes through, while faults are injected.
-    pub(crate) gate: Arc<Gate>,
+    pub(crate) reach: Arc<Reach>,
 }
 
 impl Node {
@@ -86,7 +87,7 @@ impl Node {
             wal_faulty: AtomicBool::new(false),
             failing_repairs: Mutex::default(),
             lacking: Mutex::default(),
-            gate: Arc::default(),
+            reach: Arc::default(),
         }
     }
 
@@ -99,9 +100,9 @@ impl Node {
         self.lost.load(Ordering::Acquire)
     }
 
-    /// True while the node takes part in commits: it is there, so is its log, and neither a hung disk nor an injected fault keeps it away.
+    /// True while the node takes part in commits: it is there, so is its log, its link is up, and its disk does not hang.
     pub(crate) fn acknowledges(&self) -> bool {
-        self.counts() && !self.gate.is_closed()
+        self.counts() && !self.reach.is_closed()
     }
 
     /// True while what the node acknowledges counts for a quorum.
@@ -134,7 +135,14 @@ impl Node {
 
     /// True while the node can be read.
     pub(crate) fn answers(&self) -> bool {
-        !self.is_lost() && !self.gate.is_cut()
+        !self.is_lost() && !self.reach.is_cut()
+    }
+
+    /// Whether a write that failed may succeed later, because the node's disk hangs or is busy.
+    pub(crate) fn may_retry(&self, error: &dyn std::error::Error) -> bool {
+        let is_busy = |it: &io::Error| it.kind() == ErrorKind::ResourceBusy;
+        let source = error.source().and_then(|it| it.downcast_ref());
+        self.reach.is_hung() || source.is_some_and(is_busy)
     }
 
     /// The log of its device has failed: what the node has can be read, and it gets nothing more.

@@ -153,8 +153,7 @@ impl Repair {
         let Some(error) = refused else {
             return node.mended();
         };
-        // A fault that was injected ends.
-        if node.gate.is_on() {
+        if !node.reach.is_steady() || node.may_retry(&error) {
             return;
         }
         let mute = self.volume.mute();

@@ -46,7 +46,7 @@ impl Repair {
         let groups = (0..self.volume.segments() as u32).map(PgId);
         let upto = |pg| (pg, self.volume.pgcl(pg).min(vdl), Vec::new());
         let mut groups: Vec<(PgId, Lsn, Vec<Arc<Node>>)> = groups.map(upto).collect();
-        let takes_part = |node: &Arc<Node>| node.acknowledges() && !node.gate.is_stalled();
+        let takes_part = |node: &Arc<Node>| node.acknowledges() && node.answers();
         for node in self.storage.living().into_iter().filter(takes_part) {
             for (pg, scl) in node.scls() {
                 let group = groups.get_mut(pg.0 as usize);

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_control::liveness::Absences;
+use aurora_control::liveness::{Absences, newly_hung};
 use aurora_proto::NodeSet;
 use parking_lot::Mutex;
 
@@ -19,7 +19,7 @@ use crate::node::Node;
 use crate::repair::Repair;
 use crate::volume::log_device::device_of;
 
-/// For how long nodes have been silent, or cut off by an injected fault. A leaf among the locks.
+/// For how long nodes have been silent, or cut off. A leaf among the locks.
 #[derive(Default)]
 pub(crate) struct HungNodes(Mutex<Absences>);
 
@@ -31,7 +31,7 @@ impl Repair {
         }
         let mut overdue = Vec::new();
         for (node, watchdog) in self.watched_nodes() {
-            if node.gate.is_hung() {
+            if node.reach.is_hung() {
                 if watchdog.try_resume() {
                     self.mark_responsive(&node);
                 }
@@ -40,15 +40,11 @@ impl Repair {
             }
         }
         let ids: NodeSet = overdue.iter().map(|(node, _)| node.id()).collect();
-        // Where the others are no quorum there is nothing better to do than to wait.
-        if !ids.is_empty()
-            && !self
-                .volume
-                .is_blocked_without(self.volume.mute().union(ids))
-        {
-            for (node, watchdog) in overdue {
-                self.mark_hung(&node, &watchdog);
-            }
+        let hung = newly_hung(ids, self.volume.mute(), |it| {
+            self.volume.is_blocked_without(it)
+        });
+        for (node, watchdog) in overdue.iter().filter(|(node, _)| hung.contains(node.id())) {
+            self.mark_hung(node, watchdog);
         }
         self.note_hung_nodes(listened);
     }
@@ -70,8 +66,8 @@ impl Repair {
             self.storage.options.silent_after
         );
         self.storage.note_event("node silent", &node.info.path, why);
-        // The gate first: whoever is refused by the disk asks it whether the node is lost for that.
-        node.gate.set_hung(true);
+        // This comes first, because a caller that the disk refuses asks `Node::may_retry`.
+        node.reach.set_hung(true);
         self.volume.update_lost();
         watchdog.give_up();
     }
@@ -80,7 +76,7 @@ impl Repair {
         let took = self.hung_nodes.0.lock().of(node.id());
         let events = &self.storage.events;
         events.note("node back", &node.info.path, None, took);
-        node.gate.set_hung(false);
+        node.reach.set_hung(false);
         self.volume.update_lost();
         self.faults.request_resend();
         self.storage.background.wake();
@@ -88,7 +84,7 @@ impl Repair {
 
     fn note_hung_nodes(&self, listened: Duration) {
         let nodes = self.volume.nodes();
-        let away = nodes.iter().filter(|node| node.gate.is_away());
+        let away = nodes.iter().filter(|node| node.reach.is_away());
         let away: NodeSet = away.map(|node| node.id()).collect();
         self.hung_nodes.0.lock().tick(listened, away);
     }
@@ -97,7 +93,7 @@ impl Repair {
     pub(crate) fn stop_watchdogs(&self) {
         self.storage.disk_faults.watchdogs.end();
         for node in self.volume.nodes().iter() {
-            node.gate.set_hung(false);
+            node.reach.set_hung(false);
         }
     }
 

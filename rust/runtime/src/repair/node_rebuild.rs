@@ -291,9 +291,9 @@ impl Repair {
             let _ = old.store.name_blobs_of_clones();
         }
         let mut node = create_empty_node(site, manifest, info)?;
-        // A fault that is injected is one of the place.
+        // The link and the disk belong to the place.
         if let Some(old) = old {
-            node.gate = old.gate.clone();
+            node.reach = old.reach.clone();
         }
         self.begin_log(info, &dir, device)?;
         Ok(Arc::new(node))

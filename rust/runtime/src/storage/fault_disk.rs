@@ -1,7 +1,7 @@
 //! A disk wrapper that makes node directories slow, failing or full. Without a fault it costs one atomic load.
 //!
-//! The WALs of an embedded cluster are left alone: nodes share them, and a node's share fails at its
-//! [`Gate`](crate::node::gate::Gate). A storage server's WAL is its own, and has the faults of its other files.
+//! The WALs of an embedded cluster are left alone: nodes share them, and a node's share fails in the
+//! [`FaultLink`](crate::volume::fault_link::FaultLink). A storage server's WAL is its own, and has the faults of its other files.
 
 use std::io;
 use std::ops::Range;
@@ -16,7 +16,7 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::io::watchdog_disk::{Watchdogs, WatchedDisk};
 use crate::meta::layout::LOG_DIR;
-use crate::node::gate::DiskFault;
+use crate::node::condition::DiskFault;
 use crate::util::rng::Rng;
 
 /// What the files below a directory meet.
@@ -83,10 +83,8 @@ impl DiskFaults {
             return Err(io::ErrorKind::StorageFull.into());
         }
         if self.rng.percent(rule.fault.percent) {
-            // A server that reopens its node must not take the files for lost, or they would be erased for a rebuild.
-            let kind = rule
-                .until
-                .map_or(io::ErrorKind::Other, |_| io::ErrorKind::ResourceBusy);
+            // The fault ends, so nobody may take the files for lost.
+            let kind = io::ErrorKind::ResourceBusy;
             return Err(io::Error::new(kind, "injected disk failure"));
         }
         Ok(())

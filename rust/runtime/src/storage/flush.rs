@@ -62,7 +62,7 @@ impl Storage {
             }
         }
         // Again after a write of a node's states has failed.
-        for node in self.living().iter().filter(|it| !it.gate.is_hung()) {
+        for node in self.living().iter().filter(|it| !it.reach.is_hung()) {
             self.note_failure(self.volume.acknowledge_waiting(node));
         }
     }

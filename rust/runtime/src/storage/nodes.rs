@@ -57,7 +57,7 @@ impl Storage {
 
     /// Who can give a node what it lacks: the other nodes that can be read.
     pub(crate) fn peers(&self, node: &Node) -> Vec<Arc<Node>> {
-        let reaches = !node.gate.is_cut();
+        let reaches = !node.reach.is_cut();
         let mut peers = self.living();
         peers.retain(|peer| reaches && peer.answers() && peer.id() != node.id());
         peers
@@ -65,7 +65,9 @@ impl Storage {
 
     /// Whether the disk of a node hangs.
     pub(crate) fn is_hung(&self, id: NodeId) -> bool {
-        self.volume.node(id).is_some_and(|node| node.gate.is_hung())
+        self.volume
+            .node(id)
+            .is_some_and(|node| node.reach.is_hung())
     }
 
     /// Writes down what a node's copies have, unless its disk stands still.

@@ -334,7 +334,7 @@ impl Branching<'_> {
             for (node, write) in writes {
                 match write.join() {
                     Ok(Ok(())) => {}
-                    // A fault that was injected ends, and the log says it until then.
+                    // The WAL has the new state until the disk takes it.
                     Ok(Err(error)) if in_log && may_pass(node, &error) => {
                         timeline.storage.background.note(error);
                         timeline.faults.write_states_later(node);
@@ -353,9 +353,9 @@ impl Branching<'_> {
     }
 }
 
-/// Whether what keeps a node from writing goes by: an injected fault, or a lack of room.
+/// Whether what keeps a node from writing may end: a busy disk, or a lack of room.
 fn may_pass(node: &Node, error: &StoreError) -> bool {
-    node.gate.is_on() || matches!(error, StoreError::Full { .. })
+    node.may_retry(error) || matches!(error, StoreError::Full { .. })
 }
 
 /// What is known of a copy in the History that it goes over to.

@@ -68,8 +68,10 @@ impl EmbeddedVolume {
                     written.insert(node.id());
                     tell(Ok(bytes));
                 }
-                // There will be room, and a fault that was injected ends: the log keeps everything until then.
-                Err(error) if matches!(error, StoreError::Full { .. }) || node.gate.is_on() => {
+                // The WAL keeps everything until the disk has room, or is no longer busy.
+                Err(error)
+                    if matches!(error, StoreError::Full { .. }) || node.may_retry(&error) =>
+                {
                     blocked = blocked.or(Some(error));
                 }
                 Err(error) => failed.push((node, error)),

@@ -181,9 +181,9 @@ impl EmbeddedVolume {
     fn way_back(&self) -> &'static str {
         if self.remote.is_some() {
             "start these nodes, or check the network; they rejoin when they answer"
-        } else if self.nodes().iter().any(|node| node.gate.is_hung()) {
+        } else if self.nodes().iter().any(|node| node.reach.is_hung()) {
             "the disks of some nodes are unresponsive, and the nodes rejoin when they respond"
-        } else if self.nodes().iter().any(|node| node.gate.is_on()) {
+        } else if self.nodes().iter().any(|node| !node.reach.is_steady()) {
             "injected faults make nodes unreachable, and the nodes rejoin when the faults end"
         } else {
             "bring the directories back, or reopen the cluster to rebuild them from the remaining copies"

@@ -69,7 +69,7 @@ impl Device {
     fn io_for(&self, node: &Node) -> Result<MutexGuard<'_, ()>, Error> {
         let io = self.io_unless_stalled()?;
         // The disk may have been given up during the wait. It would refuse the write, and that would fail the WAL.
-        if node.gate.is_hung() {
+        if node.reach.is_hung() {
             return Err(Error::io(&node.dir, std::io::ErrorKind::TimedOut.into()));
         }
         if self.has_held() {

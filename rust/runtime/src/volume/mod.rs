@@ -16,14 +16,15 @@
 //! | `write` | one device's part of it |
 //! | `messages` | everything else that the nodes of a device are told |
 //! | `remote` | a round when the nodes are in other processes |
+//! | `fault_link` | injected loss and delay on the way to the nodes |
 //! | `failure` | why no more commits become durable |
 
 pub(crate) mod change_clock;
 pub(crate) mod commit_delay;
 pub(crate) mod commit_outcomes;
 pub(crate) mod completions;
-pub(crate) mod delayed;
 mod failure;
+pub(crate) mod fault_link;
 pub(crate) mod flush;
 mod leader;
 pub(crate) mod log_device;
@@ -56,7 +57,7 @@ use crate::volume::change_clock::ChangeClock;
 use crate::volume::commit_delay::CommitDelay;
 use crate::volume::commit_outcomes::CommitOutcomes;
 use crate::volume::completions::CompletionQueue;
-use crate::volume::delayed::DelayedBatches;
+use crate::volume::fault_link::FaultLink;
 use crate::volume::log_device::{Device, join_hosts};
 use crate::volume::members::first_acks;
 use crate::volume::redo_stream::Stream;
@@ -106,7 +107,7 @@ pub struct EmbeddedVolume {
     /// Who is told of a commit, where a crash came between.
     pub(crate) outcomes: CommitOutcomes,
     /// Batches on their way to nodes whose disks are slow.
-    pub(crate) delayed: DelayedBatches,
+    pub(crate) fault_link: FaultLink,
     history: RwLock<Arc<History>>,
     /// The nodes that are here. One that was lost stays until another making of it takes its place.
     pub(crate) nodes: RwLock<Arc<[Arc<Node>]>>,
@@ -176,7 +177,7 @@ impl EmbeddedVolume {
             writer: Mutex::new(writer),
             counting: AtomicU8::new(COUNTS),
             outcomes: CommitOutcomes::default(),
-            delayed: DelayedBatches::default(),
+            fault_link: FaultLink::default(),
             history: RwLock::new(history),
             nodes: RwLock::new(nodes.into()),
             members: RwLock::new(members.into()),

@@ -188,9 +188,9 @@ impl EmbeddedVolume {
         batch: &'a Arc<PgBatch>,
     ) -> impl Iterator<Item = &'a Arc<Node>> {
         logged(nodes, device).filter(move |node| match only {
-            None => self.comes_through(node, batch),
+            None => self.fault_link.passes(node, batch),
             // What comes late, or once more, has been through that.
-            Some(id) => node.id() == id && !node.gate.is_closed() && !node.gate.is_stalled(),
+            Some(id) => node.id() == id && node.reach.takes_batches(),
         })
     }
 

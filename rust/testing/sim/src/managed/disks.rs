@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use aurora_control::liveness::{Absences, Calls};
+use aurora_control::liveness::{Absences, Calls, newly_hung};
 use aurora_control::moves::Presence;
 use aurora_proto::{NodeId, NodeInfo, NodeSet};
 
@@ -60,20 +60,12 @@ impl World {
             }
         }
         let overdue = self.overdue(hanging).difference(self.managed.disks.silent);
-        let without = self.presence().mute.union(overdue);
-        // Where the others are no quorum there is nothing better to do than to wait.
-        if !self
-            .meta
-            .latest()
-            .pgs
-            .iter()
-            .any(|pg| pg.write_quorum().blocked(without))
-        {
-            for id in overdue {
-                self.note(format_args!("{id} is silent"));
-                self.managed.disks.silent.insert(id);
-                self.count(Occurrence::DiskSilent);
-            }
+        let groups = self.meta.latest().pgs;
+        let is_blocked = |without| groups.iter().any(|pg| pg.write_quorum().blocked(without));
+        for id in newly_hung(overdue, self.presence().mute, is_blocked) {
+            self.note(format_args!("{id} is silent"));
+            self.managed.disks.silent.insert(id);
+            self.count(Occurrence::DiskSilent);
         }
         let (passed, mute) = (self.looks(1), self.presence().mute);
         self.managed.disks.absences.tick(passed, mute);

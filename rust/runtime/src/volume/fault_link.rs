@@ -1,4 +1,6 @@
-//! Applies a node's fault gate to its batches. Those delayed by a slow disk wait here for a delivery thread.
+//! The fault wrapper of the links to the nodes in this process. It drops and delays batches, and reports each link's state.
+//!
+//! Delayed batches wait here for a delivery thread. Without a fault a batch costs one atomic load.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,6 +14,7 @@ use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::node::Node;
+use crate::node::condition::Condition;
 use crate::util::rng::Rng;
 use crate::util::waiters::Parker;
 use crate::volume::EmbeddedVolume;
@@ -24,9 +27,10 @@ const DELAYED_MAX: usize = 4096;
 
 type Due = BTreeMap<(Instant, u64), (NodeId, Arc<PgBatch>)>;
 
-/// What is to be delivered, and who does it.
+/// See the module.
 #[derive(Default)]
-pub(crate) struct DelayedBatches {
+pub(crate) struct FaultLink {
+    conditions: Mutex<BTreeMap<NodeId, Condition>>,
     rng: Rng,
     due: Mutex<(u64, Due)>,
     has_thread: AtomicBool,
@@ -34,14 +38,39 @@ pub(crate) struct DelayedBatches {
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
-impl DelayedBatches {
+impl FaultLink {
+    /// Puts the link to a node in a condition.
+    pub(crate) fn set(&self, node: &Node, condition: Condition) {
+        self.conditions.lock().insert(node.id(), condition);
+        node.reach.set_link(condition.of_link());
+    }
+
+    /// Whether a batch reaches a node now. One that is late is queued.
+    pub(super) fn passes(&self, node: &Node, batch: &Arc<PgBatch>) -> bool {
+        if node.reach.is_steady() {
+            return true;
+        }
+        let condition = self.condition(node);
+        if !node.reach.takes_batches() || self.rng.percent(condition.percent) {
+            return false;
+        }
+        let late = condition.delay.and_then(|delay| self.rng.delay(delay));
+        late.map(|after| self.put(node.id(), batch.clone(), after))
+            .is_none()
+    }
+
+    fn condition(&self, node: &Node) -> Condition {
+        let conditions = self.conditions.lock();
+        conditions.get(&node.id()).copied().unwrap_or_default()
+    }
+
     /// The dice that say what arrives, and when.
     pub(crate) fn rng(&self) -> &Rng {
         &self.rng
     }
 
     /// Has a batch reach a node after a while.
-    pub(crate) fn put(&self, node: NodeId, batch: Arc<PgBatch>, after: Duration) {
+    fn put(&self, node: NodeId, batch: Arc<PgBatch>, after: Duration) {
         {
             let (number, due) = &mut *self.due.lock();
             *number += 1;
@@ -56,7 +85,7 @@ impl DelayedBatches {
     }
 
     /// Whether something is on its way to a node.
-    pub(crate) fn has(&self, node: NodeId) -> bool {
+    fn has(&self, node: NodeId) -> bool {
         let due = &self.due.lock().1;
         due.values().any(|(to, _)| *to == node)
     }
@@ -93,32 +122,29 @@ impl DelayedBatches {
 }
 
 impl EmbeddedVolume {
-    /// Whether a batch reaches a node now. What is late is on its way.
-    pub(crate) fn comes_through(&self, node: &Node, batch: &Arc<PgBatch>) -> bool {
-        if !node.gate.is_on() {
-            return true;
-        }
-        if node.gate.is_closed() || node.gate.is_stalled() {
+    /// Sends a node what it has missed. Returns whether anything was sent.
+    pub(crate) fn send_missed(&self, node: &Node) -> bool {
+        let link = &self.fault_link;
+        let Condition { percent, delay, .. } = link.condition(node);
+        // What is queued is not sent again.
+        if percent > 0 && link.rng.percent(percent) || delay.is_some() && link.has(node.id()) {
             return false;
         }
-        let Some(rough) = node.gate.rough() else {
-            return true;
-        };
-        if self.delayed.rng().percent(rough.percent) {
-            return false;
-        }
-        if let Some(after) = rough
-            .delay
-            .and_then(|delay| self.delayed.rng().delay(delay))
-        {
-            self.delayed.put(node.id(), batch.clone(), after);
-            return false;
+        let missed = self.missed(node);
+        match delay {
+            _ if missed.is_empty() => return false,
+            None => self.deliver(node, &missed),
+            Some(delay) => {
+                for batch in missed {
+                    link.put(node.id(), batch, link.rng.delay(delay).unwrap_or_default());
+                }
+            }
         }
         true
     }
 
     /// Has batches reach one node. A device without room holds them; a log that fails is on record.
-    pub(crate) fn deliver(&self, node: &Node, batches: &[Arc<PgBatch>]) {
+    fn deliver(&self, node: &Node, batches: &[Arc<PgBatch>]) {
         if let Some(device) = device_of(&self.devices(), node.id()) {
             let _ = self.write_to(device, batches, Some(node.id()));
         }
@@ -129,7 +155,7 @@ impl EmbeddedVolume {
         self: &Arc<Self>,
         is_closed: impl Fn() -> bool + Send + 'static,
     ) -> Result<(), Error> {
-        let late = &self.delayed;
+        let late = &self.fault_link;
         if late.has_thread.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
@@ -150,7 +176,7 @@ impl EmbeddedVolume {
     }
 
     fn deliver_delayed(&self, is_closed: impl Fn() -> bool) {
-        let (parker, late) = (Parker::current(), &self.delayed);
+        let (parker, late) = (Parker::current(), &self.fault_link);
         *late.parker.lock() = Some(parker.clone());
         while !is_closed() {
             match late.take() {

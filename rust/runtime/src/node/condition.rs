@@ -1,0 +1,45 @@
+//! The injected faults of a node. Only the fault wrappers of links and disks act on them.
+
+use crate::node::reach::LinkReport;
+use crate::util::rng::Delay;
+
+/// The sum of the faults that are injected at one node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Condition {
+    pub(crate) away: bool,
+    pub(crate) stalled: bool,
+    pub(crate) full: bool,
+    pub(crate) percent: u8,
+    pub(crate) delay: Option<Delay>,
+}
+
+/// What is wrong with the disk of a node. The default is nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub(crate) struct DiskFault {
+    pub(crate) delay: Option<Delay>,
+    /// So many of a hundred I/Os fail.
+    pub(crate) percent: u8,
+    pub(crate) full: bool,
+}
+
+impl Condition {
+    /// The part of it that concerns the disk, if there is any.
+    pub(crate) fn of_disk(&self) -> Option<DiskFault> {
+        let fault = DiskFault {
+            delay: self.delay,
+            percent: self.percent,
+            full: self.full,
+        };
+        (fault != DiskFault::default()).then_some(fault)
+    }
+
+    /// What a link in this condition reports.
+    pub(crate) fn of_link(&self) -> LinkReport {
+        LinkReport {
+            is_down: self.away,
+            is_paused: self.stalled,
+            is_refusing: self.full || self.percent >= 100,
+            is_lossy: self.percent > 0 || self.delay.is_some(),
+        }
+    }
+}

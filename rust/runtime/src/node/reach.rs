@@ -1,0 +1,102 @@
+//! What an instance knows about the way to a node in its process. Each question costs one atomic load.
+
+use crate::sync::atomic::{AtomicU8, Ordering};
+
+const DOWN: u8 = 1;
+const PAUSED: u8 = 2;
+const REFUSING: u8 = 4;
+const LOSSY: u8 = 8;
+const HUNG: u8 = 16;
+
+/// What the link to a node reports. The default is a steady link.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LinkReport {
+    /// Nothing passes, and the node counts as missing.
+    pub(crate) is_down: bool,
+    /// Nothing passes for a moment, and the node does not count as missing.
+    pub(crate) is_paused: bool,
+    /// The node answers, and takes no batch.
+    pub(crate) is_refusing: bool,
+    /// Some batches are late or lost.
+    pub(crate) is_lossy: bool,
+}
+
+/// The state of a node's link, and whether its disk hangs. A successor in the same place shares it.
+#[derive(Default)]
+pub(crate) struct Reach(AtomicU8);
+
+impl Reach {
+    pub(crate) fn set_link(&self, link: LinkReport) {
+        let flag = |on: bool, flag: u8| if on { flag } else { 0 };
+        let flags = flag(link.is_down, DOWN)
+            | flag(link.is_paused, PAUSED)
+            | flag(link.is_refusing, REFUSING)
+            | flag(link.is_lossy, LOSSY);
+        self.replace(!HUNG, flags);
+    }
+
+    pub(crate) fn set_hung(&self, is_hung: bool) {
+        self.replace(HUNG, if is_hung { HUNG } else { 0 });
+    }
+
+    fn replace(&self, mask: u8, flags: u8) {
+        let replaced = |old| Some(old & !mask | flags);
+        let _ = (self.0).fetch_update(Ordering::AcqRel, Ordering::Acquire, replaced);
+    }
+
+    fn has(&self, flags: u8) -> bool {
+        self.0.load(Ordering::Acquire) & flags != 0
+    }
+
+    /// Whether the node's disk neither answers nor fails.
+    pub(crate) fn is_hung(&self) -> bool {
+        self.has(HUNG)
+    }
+
+    /// Whether the node answers nobody, and counts as missing.
+    pub(crate) fn is_away(&self) -> bool {
+        self.has(DOWN | HUNG)
+    }
+
+    /// Whether the node answers nobody.
+    pub(crate) fn is_cut(&self) -> bool {
+        self.has(DOWN | HUNG | PAUSED)
+    }
+
+    /// Whether a quorum must be counted without the node.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.has(DOWN | HUNG | REFUSING)
+    }
+
+    /// Whether a batch can reach the node now.
+    pub(crate) fn takes_batches(&self) -> bool {
+        !self.has(DOWN | HUNG | REFUSING | PAUSED)
+    }
+
+    /// Whether every batch reaches the node at once.
+    pub(crate) fn is_steady(&self) -> bool {
+        !self.has(u8::MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_link_and_the_disk_change_independently() {
+        let reach = Reach::default();
+        assert!(reach.is_steady());
+        reach.set_hung(true);
+        reach.set_link(LinkReport {
+            is_paused: true,
+            ..LinkReport::default()
+        });
+        assert!(reach.is_hung() && reach.is_away() && reach.is_closed());
+        reach.set_hung(false);
+        assert!(reach.is_cut() && !reach.takes_batches());
+        assert!(!reach.is_away() && !reach.is_closed());
+        reach.set_link(LinkReport::default());
+        assert!(reach.is_steady());
+    }
+}
