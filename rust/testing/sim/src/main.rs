@@ -232,7 +232,7 @@ fn run(
 )]
 fn worlds(arguments: &Arguments, jobs: usize) -> bool {
     let began = Instant::now();
-    let (mut done, mut virtual_us, mut stopped) = (0u64, 0u64, 0u64);
+    let (mut done, mut virtual_us, mut stopped, mut late) = (0u64, 0u64, 0u64, 0u64);
     let mut failed: Vec<(Config, Report)> = Vec::new();
     let all = arguments.seeds.end.saturating_sub(arguments.seeds.start);
     let config = |seed| arguments.config(seed, arguments.bug);
@@ -240,6 +240,7 @@ fn worlds(arguments: &Arguments, jobs: usize) -> bool {
         done += 1;
         virtual_us += report.now_us;
         stopped += u64::from(report.stopped.is_some());
+        late += u64::from(report.lossless_since_us.is_some());
         if arguments.verbose {
             let failed = if report.failure.is_some() {
                 "FAILED "
@@ -259,10 +260,17 @@ fn worlds(arguments: &Arguments, jobs: usize) -> bool {
     let of_time = virtual_us as f64 / 1e6;
     let speed = of_time / seconds / jobs as f64;
     println!(
-        "{done} worlds, {of_time:.0} virtual seconds in {seconds:.1} s on {jobs} threads: {speed:.0} virtual seconds per second and thread; {stopped} stopped, {} failed",
+        "{done} worlds, {of_time:.0} virtual seconds in {seconds:.1} s on {jobs} threads: {speed:.0} virtual seconds per second and thread; {stopped} stopped, {late} late, {} failed",
         failed.len()
     );
-    let clean = failed.is_empty();
+    // Lost retries explain only a rare delay.
+    let late_max = 1 + done / 1000;
+    if late > late_max {
+        println!(
+            "{late} worlds needed a second deadline, and at most {late_max} may; find what delays their retries"
+        );
+    }
+    let clean = failed.is_empty() && late <= late_max;
     failed.sort_by_key(|(config, _)| config.seed);
     for (config, report) in failed {
         tell(&config, report);

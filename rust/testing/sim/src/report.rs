@@ -60,6 +60,8 @@ pub struct Report {
     pub failure: Option<String>,
     /// Why it has stopped for good, which it may where more was lost than it promises to bear.
     pub stopped: Option<String>,
+    /// When its network stopped losing messages, because it had missed the first deadline for coming to rest.
+    pub lossless_since_us: Option<u64>,
     /// What happened, line by line, if it was kept.
     pub trace: String,
 }

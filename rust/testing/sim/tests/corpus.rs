@@ -102,6 +102,11 @@ const CORPUS: &[Past] = &[
         4562,
         "the same: without its History nothing that it had counted after a crash",
     ),
+    database(
+        Workload::Scans,
+        3148,
+        "one message in 25 was lost, and every try of one transfer to a rebuilt node broke off until the first deadline",
+    ),
     branches(
         0,
         "after a way forward that had crashed, a copy that lacked what was left counted as complete",

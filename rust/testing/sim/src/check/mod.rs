@@ -59,9 +59,14 @@ impl World {
                     self.queue.clear();
                     return;
                 }
-                let clients = self.base.as_ref().map(Base::describe).unwrap_or_default();
-                let why = self.why_not_at_rest() + &clients;
-                return self.fail(format!("[14] the volume does not come to rest: {why}"));
+                // By rare chance, all retries of a transfer are lost.
+                if !self.net.end_heavy_loss() {
+                    let clients = self.base.as_ref().map(Base::describe).unwrap_or_default();
+                    let why = self.why_not_at_rest() + &clients;
+                    return self.fail(format!("[14] the volume does not come to rest: {why}"));
+                }
+                self.report.lossless_since_us = Some(self.queue.now_us());
+                self.note(format_args!("the network stops losing messages"));
             }
         }
         self.queue.after(5_000 * self.config.pace, Event::Check);

@@ -7,6 +7,9 @@ use aurora_proto::{NodeId, NodeSet};
 
 use crate::env::rng::Rng;
 
+/// Of a thousand. From here on, a transfer of five messages breaks off about one time in five.
+const HEAVY_LOSS: u32 = 40;
+
 /// How bad it is.
 #[derive(Clone, Copy, Debug)]
 pub struct NetConfig {
@@ -92,6 +95,20 @@ impl Net {
         (self.cut_in, self.cut_out) = (NodeSet::EMPTY, NodeSet::EMPTY);
         self.isolated.clear();
         self.slow.clear();
+    }
+
+    /// Lost messages in a thousand.
+    pub fn loss(&self) -> u32 {
+        self.config.loss
+    }
+
+    /// Ends the random loss of messages if it is heavy. Returns whether it was.
+    pub fn end_heavy_loss(&mut self) -> bool {
+        let is_heavy = self.config.loss >= HEAVY_LOSS;
+        if is_heavy {
+            self.config.loss = 0;
+        }
+        is_heavy
     }
 
     /// Does nothing that the node sends arrive?

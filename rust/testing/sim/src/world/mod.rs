@@ -440,7 +440,8 @@ impl World {
     }
 
     pub(crate) fn rest_deadline(&self) -> u64 {
-        self.config.end_us + REST_US_MAX * self.config.pace.min(15)
+        let since = self.report.lossless_since_us.unwrap_or(self.config.end_us);
+        since + REST_US_MAX * self.config.pace.min(15)
     }
 
     /// Pages of a group.
