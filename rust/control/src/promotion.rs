@@ -83,13 +83,20 @@ impl Detector {
         self.heard.entry(name.to_owned()).or_insert(now_us);
     }
 
-    /// An instance is not watched any more.
-    pub fn forget(&mut self, name: &str) {
+    /// Checks an instance, which is watched from now on. Returns how long it was silent, once that is too long.
+    ///
+    /// The next check then starts a new wait, so a failover that has failed is tried again after another detection time.
+    pub fn check(&mut self, name: &str, is_heard: bool, now_us: i64) -> Option<i64> {
+        match is_heard {
+            true => self.heard(name, now_us),
+            false => self.watch(name, now_us),
+        }
+        let silence_us = self.silent(name, now_us)?;
         self.heard.remove(name);
+        Some(silence_us)
     }
 
-    /// For how long an instance was silent, once that is too long.
-    pub fn silent(&self, name: &str, now_us: i64) -> Option<i64> {
+    fn silent(&self, name: &str, now_us: i64) -> Option<i64> {
         let silence = now_us - self.heard.get(name)?;
         (silence >= self.silence_us_max).then_some(silence)
     }
@@ -142,7 +149,7 @@ mod tests {
         detector.excuse(2000);
         assert_eq!(detector.silent("w", 3000), None);
         assert_eq!(detector.silent("unknown", 9999), None);
-        detector.forget("w");
+        assert!(detector.check("w", false, 50_000).is_some());
         assert_eq!(detector.silent("w", 99_999), None);
     }
 }

@@ -38,7 +38,7 @@ pub use opener::{Opener, Patience, Progress};
 pub use questions::{CommitSearch, EpochCheck};
 pub use reads::{Next, Read, read_point};
 pub use rebuild::{Rebuilder, rebuild};
-pub use repairs::{RepairQueue, RepairTask, Stepped, Verdict};
+pub use repairs::{Chunk, RepairQueue, RepairTask, Stepped, Verdict};
 pub use roster::Roster;
 pub use tails::{TailFacts, TailTrim, release_point};
 pub use upload::Upload;

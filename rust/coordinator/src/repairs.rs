@@ -2,7 +2,7 @@
 //! that has failed waits and then asks another source.
 //!
 //! The driver takes [`RepairQueue::next`], lets each task [`RepairTask::revise`] itself, moves one chunk, and reports the
-//! result with [`RepairQueue::put_back`]. Times are counted from any one moment.
+//! result with [`RepairTask::end_step`] and [`RepairQueue::put_back`]. Times are counted from any one moment.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -34,6 +34,19 @@ pub enum Verdict {
     Over,
     /// It has failed for this reason.
     Failed(&'static str),
+}
+
+/// What became of the chunk of a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Chunk {
+    /// It has arrived, and others follow.
+    More,
+    /// It has completed the copy.
+    Last,
+    /// It has not arrived.
+    Failed,
+    /// The receiver's disk is full.
+    NoRoom,
 }
 
 /// What a step has left of a task.
@@ -68,7 +81,7 @@ impl<P> RepairTask<P> {
         };
         if !target.acknowledges {
             self.on_failure(&[], now);
-            return Verdict::Failed("an injected fault makes it unreachable");
+            return Verdict::Failed("it is unreachable");
         }
         if !by_pages(&job, tails) && job.after < floor && !tails.contains(job.from) {
             // The records may have been collected. Gossip finds out who has kept them for a log-only copy.
@@ -96,15 +109,25 @@ impl<P> RepairTask<P> {
         Verdict::Go
     }
 
-    /// A chunk has arrived. The sources take turns, unless one of them has failed.
-    pub fn on_chunk(&mut self, sources: &[NodeId]) {
-        if self.failures() == 0 {
-            self.job.from = next_source(self.job.from, sources);
+    /// Ends a step that [`RepairTask::revise`] has allowed. The sources take turns, unless one of them has failed.
+    pub fn end_step(mut self, chunk: Chunk, sources: &[NodeId], now: Duration) -> Stepped<P> {
+        match chunk {
+            Chunk::Last => return Stepped::Over,
+            Chunk::More => {
+                if self.failures() == 0 {
+                    self.job.from = next_source(self.job.from, sources);
+                }
+                return Stepped::GoesOn(self);
+            }
+            Chunk::Failed => self.on_failure(sources, now),
+            // Another source would not help.
+            Chunk::NoRoom => self.on_failure(&[], now),
         }
+        Stepped::Failed(self)
     }
 
     /// A step has failed. The task waits, and then asks the next of `sources`, if there is another one.
-    pub fn on_failure(&mut self, sources: &[NodeId], now: Duration) {
+    fn on_failure(&mut self, sources: &[NodeId], now: Duration) {
         let next = self.back_off.failed(self.job.from, sources, now);
         inject_bug!(FailedSourceKept => return);
         if std::mem::replace(&mut self.job.from, next) != next {

@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, PageId, inject_bug, skip_if_bug};
-use aurora_proto::{Redo, Volume};
+use aurora_proto::{Next, Redo, Volume};
 use aurora_redo::{History, Op, Record};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
@@ -262,6 +262,35 @@ impl<V: Volume> Engine<V> {
         }
         self.advance(redo.numbered.last);
         changed
+    }
+
+    /// Takes a replica's next step in the redo stream, and returns whether anything has changed.
+    ///
+    /// `taken` gets each LSN that it reaches. With it come the MTR and the number of changed pages, except after a rejoin.
+    pub fn follow_redo(
+        &self,
+        next: Next,
+        vdl: Lsn,
+        mut taken: impl FnMut(Lsn, Option<(&Redo, usize)>),
+    ) -> bool {
+        match next {
+            Next::Nothing => {
+                // It has taken all there is up to the VDL.
+                let is_news = self.readable() < vdl;
+                self.advance(vdl);
+                return is_news;
+            }
+            Next::Rejoin(tip) => {
+                self.rejoin(tip);
+                taken(tip, None);
+            }
+            Next::Apply(mtrs) => {
+                for redo in &mtrs {
+                    taken(redo.numbered.last, Some((redo, self.apply(redo))));
+                }
+            }
+        }
+        true
     }
 
     /// Readers may read up to here: everything at or below it has been applied.

@@ -54,14 +54,9 @@ impl Supervisor {
         if self.storage.read_only.is_some() {
             return;
         }
-        for instance in self.instances.all() {
-            match instance.beats() {
-                true => detector.heard(instance.name(), now_us),
-                false => detector.watch(instance.name(), now_us),
-            }
-        }
+        let mut check = |it: &Instance| detector.check(it.name(), it.beats(), now_us);
         let writer = self.instances.writer();
-        if let Some(silence_us) = detector.silent(writer.name(), now_us) {
+        if let Some(silence_us) = check(&writer) {
             let cause = Cause {
                 text: &format!(
                     "{} was unresponsive for {} ms",
@@ -72,17 +67,14 @@ impl Supervisor {
                 silence: Duration::from_micros(silence_us.unsigned_abs()),
                 silent: Some(writer.id),
             };
-            // Success or not, the next try comes after another detection time.
-            detector.forget(writer.name());
             let _ = self.failover(None, cause, &|| self.storage.is_closed());
         }
         for replica in self.instances.replicas() {
-            if detector.silent(replica.name(), now_us).is_some() {
-                detector.forget(replica.name());
-                if let Err(error) = self.restart_replica(&replica) {
-                    self.storage
-                        .note_event("restart failed", replica.name(), error);
-                }
+            if check(&replica).is_some()
+                && let Err(error) = self.restart_replica(&replica)
+            {
+                self.storage
+                    .note_event("restart failed", replica.name(), error);
             }
         }
     }

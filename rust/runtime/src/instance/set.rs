@@ -17,7 +17,7 @@ use aurora_control::load_balancing::{self, Reader};
 use aurora_control::{CLASSES, Candidate, TIER_MAX, class_rank};
 use aurora_engine::{EngineConfig, EngineError, Role};
 use aurora_page::Lsn;
-use aurora_proto::{Next, Volume};
+use aurora_proto::Volume;
 use parking_lot::{Mutex, RwLock};
 
 use crate::error::Error;
@@ -427,28 +427,14 @@ impl Instances {
             return false;
         }
         let vdl = self.volume.vdl();
-        let worked = match self.volume.stream.next(instance.taken(), vdl, count_max) {
-            Next::Nothing => {
-                // What was taken so far is all there is up to the VDL.
-                let news = instance.readable() < vdl;
-                instance.advance(vdl);
-                news
+        let next = self.volume.stream.next(instance.taken(), vdl, count_max);
+        let worked = instance.follow_redo(next, vdl, |lsn, applied| {
+            instance.take(lsn);
+            match applied {
+                Some((redo, pages)) => instance.applied(pages, wall_us() - redo.time_us()),
+                None => instance.rejoined(),
             }
-            Next::Rejoin(tip) => {
-                instance.rejoin(tip);
-                instance.take(tip);
-                instance.rejoined();
-                true
-            }
-            Next::Apply(mtrs) => {
-                for redo in &mtrs {
-                    let pages = instance.apply(redo);
-                    instance.take(redo.numbered.last);
-                    instance.applied(pages, wall_us() - redo.time_us());
-                }
-                true
-            }
-        };
+        });
         if worked {
             self.volume.stream.took(instance.id, instance.taken());
             instance.wake_readers();

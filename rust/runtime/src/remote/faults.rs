@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use aurora_net::LinkFault;
 use aurora_proto::{NodeId, NodeSet};
 
-use crate::node::gate::DiskFault;
+use crate::node::condition::DiskFault;
 use crate::remote::work::Work;
 use crate::remote::{Remote, TICK};
 use crate::volume::remote::RemoteNodes;

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
-use crate::node::gate::DiskFault;
+use crate::node::condition::DiskFault;
 use crate::remote::client::Route;
 pub(crate) use crate::remote::endpoint::Lane;
 use crate::remote::{Remote, TICK};

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use aurora_coordinator::{CopyStatus, Group, RepairTask, Stepped, Verdict, by_pages};
+use aurora_coordinator::{Chunk, CopyStatus, Group, RepairTask, Stepped, Verdict, by_pages};
 use aurora_page::Lsn;
 use aurora_proto::{Job, Volume};
 use aurora_redo::PgId;
@@ -119,28 +119,23 @@ impl Repair {
         let Some(to) = self.volume.node(task.job.to) else {
             return (Stepped::Over, Ok(0));
         };
-        let sources = |job: &Job| self.group(pg).sources(job, floor);
         let stepped = match task.revise(&self.group(pg), floor, self.began.elapsed()) {
             Verdict::Over => (Stepped::Over, Ok(0)),
             Verdict::Failed(why) => (Stepped::Failed(task), Err(failure(&to.dir, why))),
-            Verdict::Go => match self.copy_part(&task.job, &mut task.progress) {
-                Ok(bytes) => {
-                    self.rebuilds.moved(to.id(), bytes);
-                    if task.progress.is_some() {
-                        task.on_chunk(&sources(&task.job));
-                        (Stepped::GoesOn(task), Ok(bytes))
-                    } else {
-                        (Stepped::Over, Ok(bytes))
-                    }
-                }
-                Err(error) => {
-                    // Another source does not help a receiver that has no room.
-                    let others =
-                        (!matches!(error, Error::DiskFull { .. })).then(|| sources(&task.job));
-                    task.on_failure(&others.unwrap_or_default(), self.began.elapsed());
-                    (Stepped::Failed(task), Err(error))
-                }
-            },
+            Verdict::Go => {
+                let moved = self.copy_part(&task.job, &mut task.progress);
+                let chunk = match moved
+                    .as_ref()
+                    .inspect(|bytes| self.rebuilds.moved(to.id(), **bytes))
+                {
+                    Ok(_) if task.progress.is_some() => Chunk::More,
+                    Ok(_) => Chunk::Last,
+                    Err(Error::DiskFull { .. }) => Chunk::NoRoom,
+                    Err(_) => Chunk::Failed,
+                };
+                let sources = self.group(pg).sources(&task.job, floor);
+                (task.end_step(chunk, &sources, self.began.elapsed()), moved)
+            }
         };
         to.note_repair(pg, stepped.1.is_err());
         stepped

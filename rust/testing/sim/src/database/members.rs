@@ -150,33 +150,14 @@ impl Members {
         let (mut worked, mut wrong) = (false, None);
         if matches!(member.role(), Role::Replica { .. }) {
             let vdl = member.volume().vdl();
-            match member
-                .volume()
-                .next_redo(member.taken.get(), vdl, count_max)
-            {
-                Next::Nothing => {
-                    worked = member.readable() < vdl;
-                    member.advance(vdl);
+            let next = (member.volume()).next_redo(member.taken.get(), vdl, count_max);
+            worked = member.follow_redo(next, vdl, |lsn, applied| {
+                if applied.is_some() && lsn > vdl {
+                    let name = &member.name;
+                    wrong = Some(format!("[15] {name} is given {lsn}, above the VDL {vdl}"));
                 }
-                Next::Rejoin(tip) => {
-                    member.rejoin(tip);
-                    member.taken.set(tip);
-                    worked = true;
-                }
-                Next::Apply(mtrs) => {
-                    for redo in &mtrs {
-                        let last = redo.numbered.last;
-                        if last > vdl {
-                            let name = &member.name;
-                            wrong =
-                                Some(format!("[15] {name} is given {last}, above the VDL {vdl}"));
-                        }
-                        member.apply(redo);
-                        member.taken.set(redo.numbered.last);
-                    }
-                    worked = true;
-                }
-            }
+                member.taken.set(lsn);
+            });
             self.trim();
         }
         Followed {

@@ -52,7 +52,7 @@ impl World {
             suspected.retain(|other| *other != id);
             self.count(Occurrence::WriterFenced);
         }
-        if self.is_reachable(id) && !self.work.chance(self.config.net.loss) {
+        if self.is_reachable(id) && !self.work.chance(self.net.loss()) {
             let now_us = self.queue.now_us();
             self.managed
                 .heartbeats
@@ -67,14 +67,10 @@ impl World {
         let id = self.newest_instance();
         let (name, now_us) = (id.to_string(), self.queue.now_us() as i64);
         let detector = &mut self.managed.heartbeats.detector;
-        match self.config.has(InjectedBug::SilenceUnnoticed) {
-            true => detector.heard(&name, now_us),
-            false => detector.watch(&name, now_us),
-        }
-        let Some(silence_us) = detector.silent(&name, now_us) else {
+        let is_heard = self.config.has(InjectedBug::SilenceUnnoticed);
+        let Some(silence_us) = detector.check(&name, is_heard, now_us) else {
             return;
         };
-        detector.forget(&name);
         self.check_suspicion(id);
         if self.writer() == Some(id) {
             self.managed.heartbeats.suspected.push(id);

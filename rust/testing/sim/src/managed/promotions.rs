@@ -101,19 +101,15 @@ impl Watch {
         let mut dead = Vec::new();
         for seat in 0..members.count() {
             let name = &members.at(seat).name;
-            match self.missed.get_mut(&seat) {
-                Some(looks) => *looks += 1,
-                None => self.detector.heard(name, now_us),
-            }
-            let is_dead = self.detector.silent(name, now_us).is_some();
+            self.missed.entry(seat).and_modify(|looks| *looks += 1);
             let looks = self.missed.get(&seat).copied().unwrap_or(0);
+            let is_dead = self.detector.check(name, looks == 0, now_us).is_some();
             if is_dead != (looks >= DETECTION_LOOKS) {
                 return Err(format!(
                     "{name} was missed at {looks} looks; taken for dead: {is_dead}"
                 ));
             }
             if is_dead {
-                self.detector.forget(name);
                 dead.push(seat);
             }
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use aurora_control::repair::Budget;
 use aurora_coordinator::{
-    CopyStatus, Group, RepairQueue, RepairTask, Stepped, Verdict, first_request,
+    Chunk, CopyStatus, Group, RepairQueue, RepairTask, Stepped, Verdict, first_request,
 };
 use aurora_node::Out;
 use aurora_node::ToNode;
@@ -188,15 +188,12 @@ impl World {
         let has_failed = scl <= before && next.is_none();
         task.progress = next;
         self.check_step(&job, (Some(job.from), all), has_failed);
-        if has_failed {
-            task.on_failure(&sources, now);
-            return Stepped::Failed(task);
-        }
-        task.on_chunk(&sources);
-        match scl < Some(job.upto) {
-            true => Stepped::GoesOn(task),
-            false => Stepped::Over,
-        }
+        let chunk = match scl < Some(job.upto) {
+            _ if has_failed => Chunk::Failed,
+            true => Chunk::More,
+            false => Chunk::Last,
+        };
+        task.end_step(chunk, &sources, now)
     }
 
     /// The volume grows in the middle of repairs, and then its writer dies. They are over too soon for both to meet them by chance.
