@@ -58,7 +58,7 @@ fn a_repair_goes_on_after_a_fault_that_kept_its_node_away() {
     let cut = cluster.start_fault(Fault::Partition { node }).unwrap();
     eventually("the repair has met the fault", || {
         let error = cluster.status().background.last_error;
-        error.is_some_and(|error| error.contains("injected fault"))
+        error.is_some_and(|error| error.contains("it is unreachable"))
     });
     assert_ne!(states(&cluster)[2], NodeState::Healthy);
     cluster.end_fault(cut.id);
