@@ -14,7 +14,8 @@ READS_THE_CLOCK = "pub fn planted() { let _ = std::time::Instant::now(); }\n"
 
 def make(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     environment = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
-    command = ["make", f"PY={sys.executable}", *arguments]
+    # The small crate needs nothing installed.
+    command = ["make", f"PY={sys.executable}", "PROTOC=", *arguments]
     return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
 
 
