@@ -56,7 +56,7 @@ def test_the_stand_in_answers_only_members(tmp_path: Path, tls: Path) -> None:
         url = f"aurora://127.0.0.1:{server.port}/shop"
         with pytest.raises(ex.ClusterUnreachable, match="does not answer"):
             survey(f"{url}?etcd_tls=off", str(tls))
-        assert survey(url, str(tls))["nodes"] == []
+        assert "no node runs under this name" in survey(url, str(tls))["text"]
 
 
 @pytest.mark.parametrize("text", ["", '{"AA==": ["AA==", 1', "[]", '{"not Base64": ["", 1]}'])

@@ -17,6 +17,8 @@ def survey(url: str, tls: str) -> dict[str, Any]:
     nodes.sort(key=lambda node: (node["node"] is None, node["node"], node["address"]))
     made = "not created yet" if epoch is None else f"epoch {epoch}"
     lines = [f"{url}: {made}, {f'the writer is {writer}' if writer else 'no writer'}"]
+    if epoch is None and not nodes:
+        lines.append("  no node runs under this name; check the name at the end of the URL, or start the nodes")
     for node in nodes:
         name = "-" if node["node"] is None else f"node {node['node']}"
         size = f"{node['bytes'] / _MIB:,.1f} MiB" if node["state"] == "up" else ""
