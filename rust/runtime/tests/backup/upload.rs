@@ -467,11 +467,19 @@ fn a_base_and_the_log_that_upload_the_same_blob_leave_one_that_the_manifest_know
     }
     let has_blob = |node| {
         let blobs = std::fs::read_dir(node_dir(&dir, node).join("blobs"));
-        blobs.is_ok_and(|mut files| files.next().is_some())
+        let is_complete =
+            |file: std::fs::DirEntry| !file.file_name().to_string_lossy().starts_with("new-");
+        blobs.is_ok_and(|files| files.flatten().any(is_complete))
     };
     eventually("all nodes have the blob", || (0..6).all(has_blob));
     std::thread::scope(|scope| {
-        scope.spawn(|| cluster.backup_base(WITHIN, &never).unwrap());
+        // A node lists a blob only a moment after the file has its name, so the first base may miss it.
+        scope.spawn(|| {
+            eventually("a base uploads the blob", || {
+                cluster.backup_base(WITHIN, &never).unwrap();
+                place.blobs.lock().base_waits
+            });
+        });
         place.wait_for_base();
         ids.for_each(|id| load.push(&row(id), &never).unwrap());
         load.finish(&never).unwrap();
