@@ -84,3 +84,11 @@ fn the_records_of_a_hot_page_are_merged_in_parts() {
     }
     assert!(node.layers().len() < 8 && versions() == before);
 }
+
+#[test]
+fn a_scrub_finishes_with_a_budget_below_the_size_of_an_index() {
+    let (node, mut writer) = (new_node(&MemDisk::new(), config()), Writer::new());
+    node.ingest(batch(vec![writer.format(1, 8), writer.insert(1, 0)]));
+    node.flush(&[state(1, 2)]).expect("flushed");
+    assert!((0..10).any(|_| node.scrub(1).expect("scrubbed").finished));
+}

@@ -40,13 +40,15 @@ impl NodeStore {
                 };
                 cursor.block = 0;
             }
-            self.scrub_layer(&layer, &mut cursor.block, budget, &mut report);
+            let scrubbed = self.scrub_layer(&layer, &mut cursor.block, budget, &mut report);
+            // A layer whose index is corrupt has no blocks to check.
+            if scrubbed.inspect_err(|e| self.note(e)).unwrap_or(true) {
+                (cursor.layer, cursor.block) = (layer.layer + 1, 0);
+            }
             if report.bytes >= budget {
                 report.found = self.damaged.lock().iter().skip(known).cloned().collect();
                 return Ok(report);
             }
-            cursor.layer = layer.layer + 1;
-            cursor.block = 0;
         }
         report.found = self.damaged.lock().iter().skip(known).cloned().collect();
         self.scrub_blobs(&mut cursor, budget, &mut report)?;
@@ -57,21 +59,22 @@ impl NodeStore {
         Ok(report)
     }
 
-    fn scrub_layer(&self, layer: &Layer, block: &mut usize, budget: u64, report: &mut ScrubReport) {
-        let meta = match layer.meta() {
-            Ok(meta) => meta,
-            Err(error) => return self.note(&error),
-        };
-        report.bytes += u64::from(layer.footer.meta_len);
+    /// Checks at least one block, however small the budget is. Returns whether the layer is finished.
+    fn scrub_layer(
+        &self,
+        layer: &Layer,
+        block: &mut usize,
+        budget: u64,
+        report: &mut ScrubReport,
+    ) -> Result<bool, StoreError> {
+        let meta = layer.meta()?;
         // What is in memory says nothing about the disk.
-        if *block == 0
-            && let Err(error) = layer
-                .check_footers()
-                .and_then(|()| layer.block(layer.footer.meta_offset, layer.footer.meta_len))
-        {
-            return self.note(&error);
+        if *block == 0 {
+            report.bytes += u64::from(layer.footer.meta_len);
+            layer.check_footers()?;
+            layer.block(layer.footer.meta_offset, layer.footer.meta_len)?;
         }
-        while report.bytes < budget {
+        loop {
             if let Some(entry) = meta.blocks.get(*block) {
                 report.bytes += u64::from(entry.len);
                 self.scrub_block(layer, entry, report);
@@ -79,9 +82,12 @@ impl NodeStore {
                 report.bytes += u64::from(commits.len);
                 let _ = layer.commits(commits).inspect_err(|e| self.note(e));
             } else {
-                return;
+                return Ok(true);
             }
             *block += 1;
+            if report.bytes >= budget {
+                return Ok(false);
+            }
         }
     }
 
