@@ -97,8 +97,10 @@ def test_an_embedded_cluster_moves_by_backup_and_restore(cluster: Deployment, tm
     cluster.kill(*NAMES)
     cluster.start(*NAMES)
     db = cluster.open()
-    with pytest.raises(ex.NotACluster, match="a cluster that is open; pass the URL of a new cluster"):
+    with pytest.raises(ex.NotACluster, match="a cluster that exists; pass the URL of a new cluster"):
         au.restore(backup, cluster.url, tls=cluster.tls)
+    with au.open(memory=True) as other, pytest.raises(ex.NotACluster, match="a cluster that exists"):
+        other.clone(cluster.url, tls=cluster.tls)
     insert(db, range(10, 15))
     for number, name in enumerate(("az1-a", "az2-a", "az3-a"), 1):
         cluster.wipe(name)

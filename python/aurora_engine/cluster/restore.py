@@ -26,7 +26,7 @@ from aurora_engine.backup import (
 from aurora_engine.backup.alerts import warn_of_doubts
 from aurora_engine.backup.digest import digests
 from aurora_engine.cluster import Cluster
-from aurora_engine.exceptions import AlreadyOpen, InvalidOption, NotACluster, OutsideWindow
+from aurora_engine.exceptions import InvalidOption, OutsideWindow
 from aurora_engine.history import Moment, plain
 
 _Source = tuple[str, bytes | None, str | None]
@@ -178,26 +178,18 @@ def restore_watched(
     remote: Remote | None = None,
 ) -> RestoredCluster:
     """Restores a cluster and calls ``report`` with the progress. An exception from ``report`` cancels the restore."""
-    try:
-        cluster = RestoredCluster(
-            path,
-            cache_bytes=cache_bytes,
-            restore_from=(url, key, source_cluster),
-            restore_at=None if at is None else plain(at),
-            restore_report=report,
-            restore_at_once=at_once,
-            restore_bytes_per_s=bytes_per_s,
-            backup=backup,
-            private=private,
-            remote=remote,
-        )
-    except AlreadyOpen as error:
-        if remote is None:
-            raise
-        # The advice of an open, to share the cluster or to stop its writer, would mislead here.
-        got, expected = "the URL of a cluster that is open", "the URL of a new cluster, whose nodes are empty"
-        message = f"cannot restore to {error.path}: it is {got}; pass {expected}"
-        raise NotACluster(message, path=error.path, expected=expected, got=got) from None
+    cluster = RestoredCluster(
+        path,
+        cache_bytes=cache_bytes,
+        restore_from=(url, key, source_cluster),
+        restore_at=None if at is None else plain(at),
+        restore_report=report,
+        restore_at_once=at_once,
+        restore_bytes_per_s=bytes_per_s,
+        backup=backup,
+        private=private,
+        remote=remote,
+    )
     raw = cluster._restored()  # noqa: SLF001 - made for this
     if raw is None:
         raise AssertionError("a restored cluster knows what it was restored from")

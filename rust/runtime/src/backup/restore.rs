@@ -13,10 +13,11 @@ use crate::backup::image::Image;
 use crate::error::Error;
 use crate::io::dir_lock::LOCK_FILE;
 use crate::meta::create_cleanup;
+use crate::meta::etcd_store::EtcdMetaStore;
 use crate::node::Node;
-use crate::options::OpenOptions;
-use crate::remote::Remote;
+use crate::options::{OpenOptions, RemoteOptions};
 use crate::remote::create::{Files, is_finished};
+use crate::remote::{Remote, reach};
 use crate::startup;
 use crate::startup::create::announce;
 use crate::startup::open::{Opened, prepare_site, site_on};
@@ -84,14 +85,7 @@ pub(crate) fn upload(
     image: &dyn Image,
 ) -> Result<Opened, Error> {
     let store = remote.manifest_store();
-    let found = store.read_latest()?;
-    if found.as_ref().is_some_and(is_finished) {
-        return Err(Error::NotACluster {
-            path: remote.url().into(),
-            expected: "the URL of a new cluster".into(),
-            got: "the URL of a cluster that exists".into(),
-        });
-    }
+    let found = unfinished_manifest(&store, remote.url())?;
     let (parent, seed) = parent_of(image)?;
     let new = |nodes| {
         let mut manifest = branch_manifest(options, &parent, &seed, nodes)?;
@@ -104,6 +98,25 @@ pub(crate) fn upload(
     };
     let manifest = remote.create((&store, found), new, Some(files))?;
     startup::remote::recover(remote, store, manifest, false)
+}
+
+/// Refuses the URL of a cluster that exists. It needs no lease, which that cluster's writer may hold.
+pub(crate) fn check_url_is_new(at: &RemoteOptions) -> Result<(), Error> {
+    let (etcd, _) = reach(at)?;
+    let url = etcd.url().to_string();
+    unfinished_manifest(&EtcdMetaStore::new(etcd, 0), url).map(drop)
+}
+
+/// The manifest that a failed attempt has left, if any.
+fn unfinished_manifest(store: &EtcdMetaStore, url: String) -> Result<Option<Manifest>, Error> {
+    match store.read_latest()? {
+        Some(found) if is_finished(&found) => Err(Error::NotACluster {
+            path: url.into(),
+            expected: "the URL of a new cluster".into(),
+            got: "the URL of a cluster that exists".into(),
+        }),
+        found => Ok(found),
+    }
 }
 
 fn parent_of(image: &dyn Image) -> Result<(Manifest, Seed), Error> {

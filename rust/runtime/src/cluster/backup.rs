@@ -11,7 +11,7 @@ use aurora_page::Lsn;
 use aurora_store::Disk;
 
 use crate::backup::copy_snapshot;
-use crate::backup::restore::{Mode, download, upload};
+use crate::backup::restore::{Mode, check_url_is_new, download, upload};
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::options::OpenOptions;
@@ -277,6 +277,7 @@ fn restore(
 ) -> Result<(Cluster, RestorePlan), Error> {
     options.check()?;
     if let Some(at) = options.remote.clone() {
+        check_url_is_new(&at)?;
         let mut plan = None;
         let open = |remote: &Remote, options: &OpenOptions| {
             let create = |restore: &Restore<'_>| Ok(upload(remote, options, restore)?);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use aurora_page::Lsn;
 use aurora_store::Disk;
 
-use crate::backup::restore::{copy, upload};
+use crate::backup::restore::{check_url_is_new, copy, upload};
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::io::memory::available_bytes;
@@ -129,6 +129,7 @@ impl Cluster {
             let image = parts.backups.image(at, interrupt)?;
             match options.remote.clone() {
                 Some(to) => {
+                    check_url_is_new(&to)?;
                     let open =
                         |remote: &Remote, options: &OpenOptions| upload(remote, options, &image);
                     Cluster::start_remote((to, options), open, |_, _| ())
