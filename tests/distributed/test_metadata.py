@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import signal
 import socket
 import ssl
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
@@ -14,6 +18,7 @@ from aurora_engine import exceptions as ex
 from aurora_engine._engine import MetadataServer
 from aurora_engine.cli import main
 from aurora_engine.status.survey import survey
+from tests.deadlines import deadline, growing
 from tests.distributed.deployment import Deployment, Etcd, insert, keys
 from tests.support import PATIENCE_S
 
@@ -26,6 +31,52 @@ def test_members_of_etcd_that_refuse_or_hang_are_passed_over(cluster: Deployment
         with au.open(url, tls=cluster.tls, lease=PATIENCE_S) as db:
             insert(db, range(3))
             assert keys(db) == [0, 1, 2]
+
+
+RELAY = """
+import contextlib, socket, sys, threading
+
+def copy(source, target):
+    with contextlib.suppress(OSError):
+        while data := source.recv(65536):
+            target.sendall(data)
+
+server = socket.create_server(("127.0.0.1", 0))
+print(server.getsockname()[1], flush=True)
+while True:
+    pair = server.accept()[0], socket.create_connection(("127.0.0.1", int(sys.argv[1])))
+    for ends in (pair, pair[::-1]):
+        threading.Thread(target=copy, args=ends).start()
+"""
+
+
+def test_a_member_of_etcd_that_falls_silent_does_not_end_the_writers_lease(cluster: Deployment, etcd: Etcd) -> None:
+    relay, lease = cluster.run("relay", sys.executable, "-c", RELAY, str(etcd.port)), growing(3)
+    url = f"aurora://127.0.0.1:{int(relay.stdout.readline())},127.0.0.1:{etcd.port}/{cluster.name}"
+    with au.open(url, tls=cluster.tls, lease=lease):
+        relay.send_signal(signal.SIGSTOP)
+        end = time.monotonic() + lease + 2
+        while time.monotonic() < end:
+            with deadline(lease / 3):
+                time.sleep(0.2)
+                assert cluster.survey()["writer"]
+
+
+def test_the_status_does_not_wait_for_a_change_that_hangs_in_etcd(cluster: Deployment, own_etcd: Etcd) -> None:
+    db = cluster.open()
+    insert(db, range(3))
+    own_etcd.process.send_signal(signal.SIGSTOP)
+    with ThreadPoolExecutor(1) as pool:
+        snapshot = pool.submit(db.snapshot, "late")
+        # By then the snapshot has locked the manifest.
+        time.sleep(0.5)
+        try:
+            assert db.status().state == "open"
+            assert db.backtrack_window.abandoned == 0
+        finally:
+            own_etcd.process.send_signal(signal.SIGCONT)
+    # It would have timed out if the status had waited for it.
+    assert snapshot.result().name == "late"
 
 
 def is_answered(port: int, tls: Path, certificates: Path | None) -> bool:

@@ -17,7 +17,7 @@ pub enum NetError {
     },
     /// No member of etcd answers.
     #[error(
-        "etcd at {address} does not answer ({fault}); check the URL, that etcd runs, and that it has this cluster's certificates"
+        "etcd at {address} does not answer ({fault}); check the URL, that etcd runs, and that it has this cluster's certificates; for an etcd without TLS, add ?etcd_tls=off to the URL"
     )]
     Etcd {
         /// The members that were tried.

@@ -7,8 +7,10 @@ use std::time::Duration;
 use etcd_client::{
     Channel, Client, Compare, CompareOp, GetOptions, KeyValue, PutOptions, Txn, TxnOp,
 };
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Runtime};
+use tokio::time::timeout;
 use tonic::transport::Endpoint;
 
 use crate::error::NetError;
@@ -25,6 +27,8 @@ pub const NODES_KEY: &str = "nodes/";
 pub const MEMBERS_KEY: &str = "members/";
 /// The deadline of one request to one member.
 pub(crate) const REQUEST_LIMIT: Duration = Duration::from_secs(5);
+/// A request also goes to the next member after this long. A member in a lost zone must not cost anyone a lease.
+const HEDGE_AFTER: Duration = Duration::from_millis(250);
 /// The most that a request or an answer may have.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
@@ -183,39 +187,58 @@ impl Etcd {
         })
     }
 
-    /// Tries the members in turn. The client's own balancing would keep sending requests to one that hangs.
+    /// Takes the first answer of any member. The next one is asked when one fails or is slow. The client's own balancing
+    /// would keep sending requests to a member that hangs.
     fn call<T>(
         &self,
         request: impl AsyncFn(&mut Client) -> Result<T, etcd_client::Error>,
     ) -> Result<T, NetError> {
-        let (first, mut known) = self.current.lock().clone();
-        let (members, mut fault) = (self.url.etcd.len(), Fault::from("it has no members"));
-        // A kept connection may have been closed, so its member gets a second attempt.
-        let again = known.as_ref().map(|_| first);
-        for member in again
-            .into_iter()
-            .chain((0..members).map(|n| (first + n) % members))
-        {
+        let ((first, mut kept), count) = (self.current.lock().clone(), self.url.etcd.len());
+        let mut unasked = (0..count).map(|n| (first + n) % count);
+        let ask = async |member, kept| (member, self.ask(member, kept, &request).await);
+        self.runtime.block_on(async {
+            let (mut asked, mut fault) =
+                (FuturesUnordered::new(), Fault::from("it has no members"));
+            loop {
+                asked.extend(unasked.next().map(|member| ask(member, kept.take())));
+                match timeout(HEDGE_AFTER, asked.next()).await {
+                    Ok(Some((member, Ok((answer, client))))) => {
+                        *self.current.lock() = (member, Some(client));
+                        return Ok(answer);
+                    }
+                    Ok(Some((_, Err(error)))) => fault = error,
+                    Ok(None) => break,
+                    Err(_) => {}
+                }
+            }
+            *self.current.lock() = (first, None);
+            Err(failure(&self.url, &*fault))
+        })
+    }
+
+    /// Asks one member. A `kept` connection may have been closed, so a new one gets a second attempt.
+    async fn ask<T>(
+        &self,
+        member: usize,
+        mut kept: Option<Client>,
+        request: &impl AsyncFn(&mut Client) -> Result<T, etcd_client::Error>,
+    ) -> Result<(T, Client), Fault> {
+        loop {
+            let is_last = kept.is_none();
             let attempt = async {
-                let mut client = match known.take() {
+                let mut client = match kept.take() {
                     Some(client) => client,
                     None => self.connect(member).await?,
                 };
                 let answer = request(&mut client).await.map_err(with_cause)?;
-                Ok::<_, Fault>((answer, client))
+                Ok((answer, client))
             };
-            let in_time = async { tokio::time::timeout(REQUEST_LIMIT, attempt).await };
-            match self.runtime.block_on(in_time) {
-                Ok(Ok((answer, client))) => {
-                    *self.current.lock() = (member, Some(client));
-                    return Ok(answer);
-                }
-                Ok(Err(error)) => fault = error,
-                Err(_) => fault = "the request timed out".into(),
+            let answered = timeout(REQUEST_LIMIT, attempt).await;
+            let answered = answered.unwrap_or_else(|_| Err("the request timed out".into()));
+            if answered.is_ok() || is_last {
+                return answered;
             }
         }
-        *self.current.lock() = (first, None);
-        Err(failure(&self.url, &*fault))
     }
 
     async fn connect(&self, member: usize) -> Result<Client, Fault> {

@@ -167,11 +167,13 @@ impl Cluster {
 
     /// The cluster's id and the time of its last backtrack. `None` unless [`Cluster::allow_format_8`] was ever called.
     pub fn replication_identity(&self) -> Option<String> {
-        let manifest = &self.parts().storage.meta.lock().manifest;
-        let may_replicate = manifest
-            .config
-            .contains_key(aurora_proto::Manifest::CHANGE_LOG_KEY);
-        may_replicate.then(|| format!("{:032x} {}", manifest.cluster.0, manifest.history_since_us))
+        self.parts().storage.with_recent_manifest(|manifest| {
+            let may_replicate = manifest
+                .config
+                .contains_key(aurora_proto::Manifest::CHANGE_LOG_KEY);
+            may_replicate
+                .then(|| format!("{:032x} {}", manifest.cluster.0, manifest.history_since_us))
+        })
     }
 
     /// Refuses a write to a cluster that cannot take it, before it buffers anything.

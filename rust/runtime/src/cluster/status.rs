@@ -276,12 +276,15 @@ impl Cluster {
 
     /// What the cluster is like now.
     pub fn status(&self) -> Status {
+        let storage = &self.parts().storage;
+        storage.find_lost();
+        let vdl = self.parts().volume.vdl();
+        storage.with_recent_manifest(|manifest| self.status_at(manifest, vdl))
+    }
+
+    fn status_at(&self, manifest: &Manifest, vdl: Lsn) -> Status {
         let parts = self.parts();
         let volume = &parts.volume;
-        parts.storage.find_lost();
-        let vdl = volume.vdl();
-        let meta = parts.storage.meta.lock();
-        let manifest = &meta.manifest;
         let uptos = volume.durable_by_group(vdl);
         let away = parts.repair.away_for(parts.storage.options.replace_after);
         let segment_bytes = parts.storage.segment_bytes();

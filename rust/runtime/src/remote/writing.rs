@@ -266,6 +266,11 @@ impl Remote {
         }
     }
 
+    /// The manifest that the nodes have been sent. `None` during a recovery.
+    pub(crate) fn manifest(&self) -> Option<Manifest> {
+        self.with_roster(|roster| roster.manifest.clone())
+    }
+
     pub(super) fn floor(&self) -> Lsn {
         let floor = self.with_roster(|roster| roster.manifest.collection_floor);
         floor.unwrap_or_default()

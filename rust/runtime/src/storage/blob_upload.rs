@@ -74,8 +74,10 @@ impl Storage {
 
     /// Stores the setting that raises the volume's feature level, unless the manifest has it.
     pub(crate) fn record_feature(&self, key: &str) -> Result<(), Error> {
-        if !self.meta.lock().manifest.config.contains_key(key) {
-            self.edit(|manifest| Ok(manifest.with_config(key, "1")))?;
+        if !self.with_recent_manifest(|manifest| manifest.config.contains_key(key)) {
+            let next = self.edit(|manifest| Ok(manifest.with_config(key, "1")))?;
+            // From here on, a recent manifest must have the feature too.
+            self.remote.iter().for_each(|remote| remote.adopt(&next));
         }
         Ok(())
     }

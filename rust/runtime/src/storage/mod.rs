@@ -132,6 +132,19 @@ impl Storage {
         self.meta.lock().manifest.clone()
     }
 
+    /// Reads the manifest without waiting for an etcd that hangs. It may then lack the last round's changes, so it must
+    /// not decide whether a read point is above the GC horizon.
+    pub(crate) fn with_recent_manifest<T>(&self, read: impl FnOnce(&Manifest) -> T) -> T {
+        loop {
+            if let Some(meta) = self.meta.try_lock_for(TICK) {
+                return read(&meta.manifest);
+            }
+            if let Some(sent) = self.remote.as_ref().and_then(|it| it.manifest()) {
+                return read(&sent);
+            }
+        }
+    }
+
     /// Changes the manifest; gives it.
     pub(crate) fn edit(
         &self,

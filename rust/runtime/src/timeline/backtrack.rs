@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use aurora_page::Lsn;
-use aurora_proto::Volume;
+use aurora_proto::{Manifest, Volume};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
@@ -134,10 +134,10 @@ impl Timeline {
 
     fn window_chosen(&self) -> Option<Duration> {
         let set = *self.window_set.lock();
+        let kept = |manifest: &Manifest| manifest.config.get(WINDOW_KEY)?.parse().ok();
         set.or_else(|| {
-            let meta = self.storage.meta.lock();
-            let kept = meta.manifest.config.get(WINDOW_KEY);
-            kept.and_then(|us| us.parse().ok())
+            self.storage
+                .with_recent_manifest(kept)
                 .map(Duration::from_micros)
         })
     }
@@ -166,7 +166,7 @@ impl Timeline {
     }
 
     pub(crate) fn backtrack_window(&self) -> Result<Window, Error> {
-        let manifest = self.storage.manifest();
+        let manifest = self.storage.with_recent_manifest(Manifest::clone);
         let earliest_us = self.earliest(&manifest)?.1;
         let space = self.space(manifest.collection_floor);
         Ok(Window {
