@@ -145,17 +145,20 @@ impl EmbeddedVolume {
     /// The error of a way into a History that was left, where some group has no copy that answers and is known to have all of it. It
     /// names the nodes whose return may help.
     pub(crate) fn unknown_way(&self, past: &Abandoned) -> Error {
-        let may_return = |node: &&Arc<Node>| {
-            let had_it = past.complete.contains(&(node.id(), node.info.incarnation));
-            had_it && !self.is_tail(node.id()) && !node.acknowledges()
+        let had_it = |info: &&NodeInfo| {
+            // A rebuild in this process replaces the node, but not its entry among the members.
+            let rebuilt = self.node(info.id).map(|node| node.info.incarnation);
+            past.complete
+                .contains(&(info.id, rebuilt.unwrap_or(info.incarnation)))
         };
-        let nodes = self.nodes();
-        let away: NodeSet = nodes.iter().filter(may_return).map(|n| n.id()).collect();
+        let members = self.members.read().clone();
+        let had_it: NodeSet = members.iter().filter(had_it).map(|info| info.id).collect();
+        let away = had_it.intersection(self.mute()).difference(self.tails());
         let remedy = match away.is_empty() {
             true => {
                 "those copies have since been rebuilt or replaced, so restore from a backup instead"
             }
-            false => "retry when their directories are back",
+            false => "retry when these nodes and their directories are back",
         };
         Error::QuorumLost {
             have: 0,
