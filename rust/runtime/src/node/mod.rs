@@ -145,6 +145,11 @@ impl Node {
         self.reach.is_hung() || source.is_some_and(is_busy)
     }
 
+    /// The same for a flush, which also waits for a full disk. The WAL keeps the records meanwhile.
+    pub(crate) fn may_flush_later(&self, error: &StoreError) -> bool {
+        self.may_retry(error) || matches!(error, StoreError::Full { .. })
+    }
+
     /// The log of its device has failed: what the node has can be read, and it gets nothing more.
     pub(crate) fn silence(&self, why: &str) {
         self.remember(why);

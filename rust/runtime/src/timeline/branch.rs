@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use aurora_page::Lsn;
 use aurora_proto::{Copy, Link, Manifest, NodeId, NodeSet, Volume, Writer, WriterStart};
 use aurora_redo::{History, PgId};
-use aurora_store::{LogEntry, StoreError};
+use aurora_store::LogEntry;
 use parking_lot::MutexGuard;
 
 use crate::error::Error;
@@ -335,7 +335,7 @@ impl Branching<'_> {
                 match write.join() {
                     Ok(Ok(())) => {}
                     // The WAL has the new state until the disk takes it.
-                    Ok(Err(error)) if in_log && may_pass(node, &error) => {
+                    Ok(Err(error)) if in_log && node.may_flush_later(&error) => {
                         timeline.storage.background.note(error);
                         timeline.faults.write_states_later(node);
                     }
@@ -351,11 +351,6 @@ impl Branching<'_> {
         timeline.storage.background.wake();
         timeline.volume.check()
     }
-}
-
-/// Whether what keeps a node from writing may end: a busy disk, or a lack of room.
-fn may_pass(node: &Node, error: &StoreError) -> bool {
-    node.may_retry(error) || matches!(error, StoreError::Full { .. })
 }
 
 /// What is known of a copy in the History that it goes over to.

@@ -69,9 +69,7 @@ impl EmbeddedVolume {
                     tell(Ok(bytes));
                 }
                 // The WAL keeps everything until the disk has room, or is no longer busy.
-                Err(error)
-                    if matches!(error, StoreError::Full { .. }) || node.may_retry(&error) =>
-                {
+                Err(error) if node.may_flush_later(&error) => {
                     blocked = blocked.or(Some(error));
                 }
                 Err(error) => failed.push((node, error)),
