@@ -12,7 +12,7 @@ import pytest
 from aurora_engine import exceptions as ex
 from aurora_engine.faults import DiskFailure, DiskFull, Spec
 from tests.distributed.deployment import Deployment, insert, keys, wait_for_event, wait_until_whole
-from tests.support import eventually
+from tests.support import eventually, remove
 
 
 def test_a_commit_waits_for_a_slow_disk_only_if_the_quorum_needs_it(cluster: Deployment) -> None:
@@ -89,3 +89,54 @@ def test_a_node_finds_a_corrupt_page_and_repairs_it(cluster: Deployment) -> None
     wait_for_event(db, "damage mended")
     assert db.status().background.mended_parts > 0
     assert keys(db) == list(range(20))
+
+
+def break_disk(cluster: Deployment, name: str) -> None:
+    """The server loses its node, and cannot create another one: a directory is in the way of its last file."""
+    cluster.kill(name)
+    remove(cluster.directory / name / "store")
+    (cluster.directory / name / "volume.tmp").unlink(missing_ok=True)
+    (cluster.directory / name / "volume.tmp").mkdir()
+    cluster.start(name)
+
+
+def test_a_spare_replaces_a_server_that_cannot_create_its_node(cluster: Deployment) -> None:
+    db = cluster.open(replace_after=0.2)
+    insert(db, range(3))
+    break_disk(cluster, "az1-a")
+    assert eventually(lambda: "cannot create the node" in cluster.log("az1-a"))
+    cluster.start("az1-c")
+    wait_for_event(db, "node replaced")
+    wait_until_whole(db)
+    assert cluster.addresses["az1-c"] in {node.path for node in db.status().nodes}
+
+    def state() -> str:
+        return {node["address"]: node["state"] for node in cluster.survey()["nodes"]}[cluster.addresses["az1-a"]]
+
+    assert eventually(lambda: state() == "failed", every_s=0.1)
+    (cluster.directory / "az1-a" / "volume.tmp").rmdir()
+    assert eventually(lambda: state() == "spare", every_s=0.2)
+
+
+def test_a_recovery_passes_over_a_server_that_cannot_create_its_node(cluster: Deployment) -> None:
+    with cluster.open() as db:
+        insert(db, range(3))
+    break_disk(cluster, "az1-a")
+    cluster.start("az1-c")
+    cluster.kill("az2-a", "az2-b")
+    db = cluster.open()
+    insert(db, range(3, 5))
+    assert keys(db) == list(range(5))
+
+
+def test_a_spare_replaces_a_node_whose_disk_stays_full(cluster: Deployment) -> None:
+    # A failed node tries to open again every second, so it does that before the spare is due.
+    db = cluster.open(replace_after=3)
+    insert(db, range(3))
+    cluster.start("az1-c")
+    with db.faults.start(DiskFull("az1-a")):
+        insert(db, range(3, 6))
+        assert eventually(lambda: "created node" in cluster.log("az1-c"))
+        assert "opened node" not in cluster.log("az1-a")
+    wait_until_whole(db)
+    assert keys(db) == list(range(6))

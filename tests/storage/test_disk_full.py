@@ -6,8 +6,6 @@ mounted the test says so and does nothing; the same is tried on memory disks in 
 
 from __future__ import annotations
 
-import subprocess
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -22,21 +20,6 @@ OPTIONS = {"page_bytes": 16 << 10, "segment_bytes": 4 << 20, "cache_bytes": 4 <<
 class Item(au.Row, key="id"):
     id: int
     payload: bytes
-
-
-@pytest.fixture
-def small_disk(tmp_path: Path) -> Iterator[Path]:
-    disk = tmp_path / "disk"
-    disk.mkdir()
-    mount = ["mount", "-t", "tmpfs", "-o", "size=160m", "tmpfs", str(disk)]
-    try:
-        subprocess.run(mount, check=True, capture_output=True)
-    except (OSError, subprocess.CalledProcessError) as error:
-        pytest.skip(f"no small disk can be mounted here: {error}")
-    try:
-        yield disk
-    finally:
-        subprocess.run(["umount", "-l", str(disk)], check=True)
 
 
 def fill(db: au.Database, items: au.Table[Item], first: int) -> tuple[int, DiskFull]:

@@ -165,10 +165,11 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         exclude_zone_after: How long a whole zone may be unreachable before it leaves the quorum. Writes then need three
             of the other four copies, and so survive the loss of one more node. Defaults to 10 minutes. A distributed
             cluster does this only if it has never had more than six nodes.
-        background_bytes_per_s: The I/O rate limit for compaction and scrubbing.
+        background_bytes_per_s: The I/O rate limit for compaction and scrubbing. In a distributed cluster it applies to
+            each node.
         repair_bytes_per_s: The rate limit for filling copies that are lost, behind, or moving to another node. A lower
             limit disturbs commits less, but leaves a copy missing for longer. Commits are least affected at 128 MiB or
-            less.
+            less. It has no effect in a distributed cluster.
         parallel_query: Whether queries run on the storage nodes: never, when it is cheaper, or always.
         instance_class: An instance class such as ``db.r6g.large``. ``cache_bytes`` then defaults to three quarters of
             its memory. The ``db.t2`` and ``db.t3`` families do not support parallel query.

@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use crate::host::{Host, HostConfig};
 use crate::message::HostError;
 use crate::node::Node;
+use crate::space::DiskUsage;
 use crate::wire::Identity;
 
 const VOLUME: &str = "volume";
@@ -33,6 +34,9 @@ const SEED: &str = "seed";
 const VOLUME_BYTES_MAX: u64 = 64 << 20;
 /// The size of one message from node to node. Reading it delays the sender's acknowledgements.
 const PART_BYTES: u64 = 4 << 20;
+
+/// A disk that has failed must take this much before it is used again. It is the size of a WAL file.
+const PROBE_BYTES: usize = 16 << 20;
 
 const MARKS_KEY: &str = "node.marks";
 
@@ -105,6 +109,12 @@ impl Directory {
         self.path.join(STORE)
     }
 
+    /// What its node's store keeps of the log, and the space that is left.
+    pub fn usage(&self, store: &NodeStore) -> DiskUsage {
+        let device = self.disk.device_of(&self.path).unwrap_or_default();
+        DiskUsage::of(store, device, self.disk.free_bytes(&self.path).ok()).condensed()
+    }
+
     /// Whether it holds no node, not even a lost one.
     pub fn is_blank(&self) -> bool {
         !self.disk.exists(&self.path.join(VOLUME))
@@ -169,6 +179,20 @@ impl Directory {
             host(&manifest, wal.set, node).into(),
             marks,
         ))
+    }
+
+    /// Whether the disk takes writes. No other thread may write the marks meanwhile.
+    pub fn is_writable(&self) -> bool {
+        // A probe that cannot fit would take the last bytes from other users of the disk.
+        if (self.disk.free_bytes(&self.path)).is_ok_and(|free| free < PROBE_BYTES as u64) {
+            return false;
+        }
+        let temp = self.path.join(VOLUME_TEMP);
+        let probe = || {
+            self.disk.create_dir_all(&self.path)?;
+            atomic_file::write(&*self.disk, &temp, &vec![0; PROBE_BYTES])?.sync_data()
+        };
+        probe().and(self.disk.remove_file(&temp)).is_ok()
     }
 
     /// Records the marks of the directory's node, and a `newer` manifest. The verifier takes its timelines from that.

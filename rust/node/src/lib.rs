@@ -22,6 +22,7 @@
 //! | `replay` | restoring its copies after a restart |
 //! | `host` | one WAL and the nodes that write to it; handles the messages |
 //! | `corruption` | the scrub, and asking peers for what it finds |
+//! | `space` | measuring disk space and history |
 //! | `wire` | the frames of a connection, with those that manage a storage server |
 //! | `directory` | the files of a storage server |
 
@@ -33,6 +34,7 @@ mod host;
 mod message;
 mod node;
 mod replay;
+mod space;
 mod states;
 #[cfg(test)]
 mod testing;
@@ -51,4 +53,5 @@ pub use message::{
     Reply, Scanned, ToInstance, ToNode, referred_to,
 };
 pub use node::Node;
+pub use space::{DiskUsage, HistoryMeter, Idleness};
 pub use states::{FrozenNode, States, write_layers};

@@ -13,9 +13,10 @@ use thiserror::Error;
 
 use crate::codec;
 use crate::message::{Caller, Reply, ToNode};
+use crate::space::DiskUsage;
 
 /// The version of the frames. Peers must have the same one.
-pub const VERSION: u32 = 6;
+pub const VERSION: u32 = 7;
 
 /// The first frame. Its encoding is the same in every version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,8 +65,8 @@ pub enum Request {
     },
     /// Asks for a [`Report`].
     Heartbeat {
-        /// From a writer: its cluster, its epoch and its VDL.
-        writer: Option<(ClusterId, u64, Lsn)>,
+        /// Set by a writer.
+        writer: Option<WriterState>,
     },
     /// The present manifest. It names the node's peers and what garbage collection must keep.
     Configure(#[serde(with = "codec::shared")] Arc<Manifest>),
@@ -92,6 +93,19 @@ pub enum Request {
     },
 }
 
+/// What a writer tells its nodes with each heartbeat.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct WriterState {
+    /// Its cluster.
+    pub cluster: ClusterId,
+    /// Its epoch.
+    pub epoch: u64,
+    /// Its VDL.
+    pub vdl: Lsn,
+    /// Each node's limit on the I/O of compaction and scrubbing.
+    pub background_bytes_per_s: u64,
+}
+
 /// The answer to a [`Request::Call`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Called {
@@ -102,7 +116,7 @@ pub enum Called {
 }
 
 /// The state of a storage server.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Report {
     /// Its Availability Zone.
     pub zone: String,
@@ -120,10 +134,21 @@ pub struct Report {
     pub is_corrupt: bool,
     /// The corrupt parts that it has repaired since it was opened.
     pub repaired: u64,
+    /// What it stores, as of its last count.
+    pub size: Size,
+}
+
+/// What a storage server stores.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Size {
     /// Bytes of its layers and blobs, and of records that are not yet in layers.
     pub bytes: u64,
     /// The number of its layers.
     pub layers: u64,
+    /// The part of its bytes that only past versions need. `None` before the first estimate.
+    pub history_share: Option<f64>,
+    /// The writer shrinks the backtrack window by this, before the disk fills.
+    pub disk: Option<DiskUsage>,
 }
 
 /// A frame from a storage server.

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use aurora_node::wire::{Request, Response};
 use aurora_node::{Caller, Out, ToNode};
@@ -86,15 +87,17 @@ impl Session<'_> {
             }
             (
                 Request::Heartbeat {
-                    writer: Some((cluster, epoch, vdl)),
+                    writer: Some(writer),
                 },
                 Slot::Served(served),
-            ) if cluster == served.identity.cluster => {
-                let mut host = served.host.lock();
+            ) if writer.cluster == served.identity.cluster => {
+                let (mut host, epoch) = (served.host.lock(), writer.epoch);
                 let node = host.nodes.get_mut(&served.identity.node);
                 if let Some(node) = node.filter(|it| (it.installed, it.promised) == (epoch, epoch))
                 {
-                    node.hear_vdl(vdl);
+                    node.hear_vdl(writer.vdl);
+                    (self.state.background_bytes_per_s)
+                        .store(writer.background_bytes_per_s, Ordering::Relaxed);
                 }
             }
             _ => {}

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use aurora_node::wire::{Identity, Report};
+use aurora_node::wire::{Identity, Report, Size};
 use aurora_node::{
-    Checkpoint, CorruptionRepair, Directory, Found, Host, HostError, Marks, Out, Seed,
+    Checkpoint, CorruptionRepair, Directory, Found, HistoryMeter, Host, HostError, Idleness, Marks,
+    Out, Seed,
 };
 use aurora_proto::{Manifest, VolumeState};
 use parking_lot::{Condvar, Mutex, RwLock};
@@ -24,6 +25,8 @@ use crate::server::work::Queue;
 const EVENTS_MAX: usize = 256;
 /// A connection flushes the node itself if the upkeep thread is this far behind. That slows the writer down.
 const UNFLUSHED_BYTES_MAX: u64 = 128 << 20;
+/// The limit on background I/O until a writer sends its own.
+const BACKGROUND_BYTES_PER_S: u64 = 64 << 20;
 
 /// See the module.
 pub(super) struct State {
@@ -32,6 +35,10 @@ pub(super) struct State {
     pub(super) dialer: Dialer,
     /// Requests and upkeep hold it for reading. It is written to replace the node.
     pub(super) slot: RwLock<Slot>,
+    /// Why it could not create a node. It is no spare until its disk takes writes again.
+    pub(super) unusable: Mutex<Option<String>>,
+    /// The writer's limit on the I/O of compaction and scrubbing.
+    pub(super) background_bytes_per_s: AtomicU64,
     /// The connection of each instance that has named itself.
     pub(super) instances: Mutex<BTreeMap<u64, Arc<Connection>>>,
     pub(super) events: Events,
@@ -68,12 +75,16 @@ pub(super) struct Served {
     pub(super) repaired: AtomicU64,
     /// Whether it has corruption that it cannot repair.
     pub(super) is_corrupt: AtomicBool,
-    /// Its bytes and its layers, as of the last count.
-    pub(super) size: Mutex<(u64, u64)>,
+    pub(super) size: Mutex<Size>,
+    /// Only the upkeep thread locks these.
+    pub(super) idleness: Mutex<Idleness>,
+    pub(super) history: Mutex<HistoryMeter>,
+    /// Whether garbage collection waits for a flush.
+    pub(super) flush_soon: AtomicBool,
     /// The marks that are on disk.
     marks: Mutex<Marks>,
     /// Held while they are written.
-    marking: Mutex<()>,
+    pub(super) marking: Mutex<()>,
 }
 
 impl Served {
@@ -91,6 +102,9 @@ impl Served {
             repaired: AtomicU64::new(0),
             is_corrupt: AtomicBool::new(false),
             size: Mutex::default(),
+            idleness: Mutex::default(),
+            history: Mutex::default(),
+            flush_soon: AtomicBool::new(false),
             marks: Mutex::new(marks),
             marking: Mutex::default(),
         })
@@ -188,6 +202,8 @@ impl State {
             zone,
             dialer,
             slot: RwLock::new(Slot::Blank),
+            unusable: Mutex::default(),
+            background_bytes_per_s: AtomicU64::new(BACKGROUND_BYTES_PER_S),
             instances: Mutex::default(),
             events: Events::default(),
             work: Queue::default(),
@@ -245,7 +261,11 @@ impl State {
                 self.events.info(format!("created {}", name(identity)));
                 *slot = Slot::Served(Served::new(identity, host, Marks::default()));
             }
-            Err(error) => self.events.warn(format!("cannot create the node: {error}")),
+            Err(error) => {
+                let fault = format!("cannot create the node: {error}");
+                self.events.warn(&fault);
+                *self.unusable.lock() = Some(fault);
+            }
         }
     }
 
@@ -283,11 +303,12 @@ impl State {
         let Slot::Served(served) = slot else {
             return Report {
                 zone,
+                failure: self.unusable.lock().clone(),
                 ..Report::default()
             };
         };
         let promised = served.promised(&served.host.lock());
-        let (bytes, layers) = *served.size.lock();
+        let size = served.size.lock().clone();
         let manifest_version = served.peers.lock().version();
         Report {
             zone,
@@ -298,8 +319,7 @@ impl State {
             failure: served.failure.lock().clone(),
             is_corrupt: served.is_corrupt.load(Ordering::Relaxed),
             repaired: served.repaired.load(Ordering::Relaxed),
-            bytes,
-            layers,
+            size,
         }
     }
 

@@ -3,9 +3,9 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use aurora_node::{Caller, HostError, ToNode, compact};
+use aurora_node::{Caller, HostError, Node, ToNode, compact};
 use aurora_proto::Manifest;
-use aurora_store::NodeStore;
+use aurora_store::{LogError, NodeStore, Shortage, StoreError, is_full};
 
 use crate::server::state::{Served, Slot, State};
 
@@ -14,12 +14,14 @@ const TICK: Duration = Duration::from_millis(100);
 const SLOW_EVERY: u64 = 10;
 /// The end of the WAL is recorded, and a node that could not be read is tried again, in one of so many rounds.
 const RARE_EVERY: u64 = 100;
+/// The share of history is estimated in one of so many rounds.
+const ESTIMATE_EVERY: u64 = 50;
 /// Records are flushed when they take this much memory, or this much of the WAL.
 const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
 const FLUSH_AT_WAL_BYTES: u64 = 40 << 20;
-/// What compaction and garbage collection may each write in a round.
-const COMPACT_BYTES: u64 = 2 << 20;
-const SCRUB_BYTES: u64 = 128 << 10;
+/// In a round, compaction and garbage collection may each use one part in so many of a second's background I/O.
+const COMPACT_SHARE: u64 = 32;
+const SCRUB_SHARE: u64 = 512;
 
 /// The body of the thread.
 pub(super) fn run(state: &State) {
@@ -30,17 +32,21 @@ pub(super) fn run(state: &State) {
         let is_rare = round.is_multiple_of(RARE_EVERY);
         if is_rare {
             retry_lost(state);
+            retry_unusable(state);
         }
         let failure = match &*state.slot.read() {
             Slot::Blank => None,
             Slot::Served(served) => {
-                let mark = |()| {
-                    served
-                        .mark(&state.directory, is_rare)
-                        .map_err(|it| it.to_string())
+                let mark = |()| match served.mark(&state.directory, is_rare) {
+                    // The new manifest may be the one that lets garbage collection free space.
+                    Err(error) if is_full(&error) => Ok(()),
+                    marked => marked.map_err(|it| it.to_string()),
                 };
                 if let Err(fault) = tend(state, served, is_slow).and_then(mark) {
                     served.fail(&mut served.host.lock(), fault);
+                }
+                if round.is_multiple_of(ESTIMATE_EVERY) {
+                    estimate_history(served);
                 }
                 served.failure.lock().clone()
             }
@@ -63,17 +69,51 @@ fn retry_lost(state: &State) {
     }
 }
 
-/// Starts again from the disk, as after a crash.
+/// Makes a server that could not create its node a spare again, once its disk takes writes.
+fn retry_unusable(state: &State) {
+    let slot = state.slot.read();
+    let is_due = state.unusable.lock().is_some() && !state.is_stopped();
+    if is_due && (matches!(*slot, Slot::Served(_)) || state.directory.is_writable()) {
+        *state.unusable.lock() = None;
+    }
+}
+
+/// Starts again from the disk, as after a crash. A node that came back only to fail again would never be replaced, so
+/// the disk must take a write first.
 fn reopen(state: &State, fault: &str) {
+    state.events.warn(format!(
+        "the disk has failed ({fault}); the node opens again once the disk takes writes"
+    ));
+    if let Slot::Served(served) = &*state.slot.read()
+        && let _marking = served.marking.lock()
+        && !state.directory.is_writable()
+    {
+        return;
+    }
     let mut slot = state.slot.write();
     let has_failed = matches!(&*slot, Slot::Served(served) if served.failure.lock().is_some());
     if has_failed && !state.is_stopped() {
-        state.events.warn(format!(
-            "the disk has failed ({fault}); opening the node again"
-        ));
         state
             .load(&mut slot)
             .unwrap_or_else(|it| state.events.warn(it));
+    }
+}
+
+/// Lets the node go on when background work finds the disk full. The WAL keeps the records, and garbage collection
+/// may free space.
+fn unless_full<T>(state: &State, done: Result<T, impl Into<HostError>>) -> Result<(), HostError> {
+    match done.map_err(Into::into) {
+        Err(
+            HostError::Store(StoreError::Full { source, .. })
+            | HostError::Wal(LogError::Full { source, .. }),
+        ) => {
+            let remedy = Shortage::of(&source).remedy();
+            state.events.warn(format!(
+                "cannot flush or compact the node ({source}); {remedy}"
+            ));
+            Ok(())
+        }
+        done => done.map(drop),
     }
 }
 
@@ -95,37 +135,71 @@ fn tend(state: &State, served: &Served, is_slow: bool) -> Result<(), String> {
     if !store.is_alive() {
         return Err("the node's directory is gone".into());
     }
+    // Before any write, because the writer must hear of a disk that is full.
+    if is_slow {
+        measure(state, served, &store);
+    }
     let work = || -> Result<(), HostError> {
-        wal.prepare()?;
+        unless_full(state, wal.prepare())?;
         // A log-only node keeps a blob until the references to it are in a layer, and they are few.
         let keeps_blobs = is_tail && is_slow && store.layers().is_empty() && store.has_blobs()?;
         if store.unflushed_bytes() >= FLUSH_AT_MEMORY_BYTES
             || keeps_blobs && store.unflushed_bytes() > 0
             || wal.used_bytes() >= FLUSH_AT_WAL_BYTES
+            || is_slow && flush_frees_space(served, &store)
         {
-            served.flush()?;
+            unless_full(state, served.flush())?;
         }
         let _background = served.background.lock();
         if is_slow && leave_groups(served) {
             served.flush()?;
         }
-        served.repairs.lock().scrub(&store, SCRUB_BYTES)?;
+        let rate = state.background_bytes_per_s.load(Ordering::Relaxed);
+        served
+            .repairs
+            .lock()
+            .scrub(&store, rate.div_ceil(SCRUB_SHARE))?;
         let Some(manifest) = served.peers.lock().manifest.clone() else {
             return Ok(());
         };
         let roots = served.host.lock().roots(id, &manifest);
         if let Some(roots) = roots {
-            compact(&store, [], &roots, COMPACT_BYTES)?;
+            unless_full(
+                state,
+                compact(&store, [], &roots, rate.div_ceil(COMPACT_SHARE)),
+            )?;
         }
         gossip(served, &manifest);
         repair(state, served, &store, &manifest)
     };
-    work().map_err(|error| error.to_string())?;
-    if is_slow {
-        let bytes = store.used_bytes() + store.unflushed_bytes();
-        *served.size.lock() = (bytes, store.layers().len() as u64);
+    work().map_err(|error| error.to_string())
+}
+
+fn measure(state: &State, served: &Served, store: &NodeStore) {
+    let bytes = store.used_bytes() + store.unflushed_bytes();
+    let (layers, disk) = (store.layers().len() as u64, state.directory.usage(store));
+    let mut size = served.size.lock();
+    (size.bytes, size.layers, size.disk) = (bytes, layers, Some(disk));
+}
+
+fn estimate_history(served: &Served) {
+    let (host, id) = (served.host.lock(), served.identity.node);
+    let node = host.nodes.get(&id).filter(|_| !host.tails.contains(id));
+    let present = node.and_then(|it| Some((it.store.clone()?, it.history.clone(), it.vdl_hint())));
+    drop(host);
+    if let Some((store, history, vdl)) = present
+        && let Some(share) = served.history.lock().measure(&store, history, vdl)
+    {
+        served.size.lock().history_share = Some(share);
     }
-    Ok(())
+}
+
+/// Whether garbage collection waits for records that are only in memory. It is asked once in each slow round.
+fn flush_frees_space(served: &Served, store: &NodeStore) -> bool {
+    let vdl = (served.host.lock().nodes.get(&served.identity.node)).map(Node::vdl_hint);
+    let has_paused = |vdl| served.idleness.lock().begins(vdl, TICK * SLOW_EVERY as u32);
+    served.flush_soon.swap(false, Ordering::Relaxed)
+        || vdl.is_some_and(has_paused) && store.has_unflushed_frees()
 }
 
 /// Drops the copies that have moved to other nodes. Returns whether there were any.

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use aurora_node::wire::{Called, Identity, Response};
 use aurora_node::{HostError, Seed};
@@ -129,6 +130,14 @@ impl LocalNode<'_> {
         self.with(|served| {
             let failed = |error| served.fail(&mut served.host.lock(), error);
             served.flush().map_err(failed).ok()
+        })
+    }
+
+    /// Has the upkeep thread flush the node within about a second.
+    pub fn flush_soon(&self) -> Option<()> {
+        self.with(|served| {
+            served.flush_soon.store(true, Ordering::Relaxed);
+            Some(())
         })
     }
 

@@ -499,8 +499,8 @@ fn node_status(parts: &Parts, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeS
             ..status(
                 state,
                 info.device,
-                report.bytes,
-                report.layers as usize,
+                report.size.bytes,
+                report.size.layers as usize,
                 complete_to,
             )
         };

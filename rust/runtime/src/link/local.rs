@@ -1,14 +1,16 @@
 //! Reads from the nodes in this process: from one copy, and from another when that one fails.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
-use aurora_node::CommitQuery;
+use aurora_node::{CommitQuery, DiskUsage};
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::{NodeId, NodeSet, ReadRouter, Volume};
 use aurora_redo::{History, PgId};
-use aurora_store::{CaughtUp, CommitPoint, NodeStore, StoreError};
+use aurora_store::{CaughtUp, CommitPoint, NodeStore, Roots, StoreError};
 use parking_lot::Mutex;
 
 use crate::error::Error;
@@ -38,6 +40,36 @@ impl LocalNodes {
             read_pool: ReadPool::default(),
             damaged: Mutex::default(),
         }
+    }
+
+    pub(super) fn disk_usage(
+        &self,
+        free: impl Fn(&Path) -> Option<u64>,
+    ) -> Vec<(String, DiskUsage)> {
+        let mut by_device = BTreeMap::new();
+        let usage = |node: Arc<Node>| {
+            let free = *by_device
+                .entry(node.device)
+                .or_insert_with(|| free(&node.dir));
+            (String::new(), DiskUsage::of(&node.store, node.device, free))
+        };
+        let nodes = self.volume.living().into_iter();
+        let full = nodes.filter(|node| !self.volume.is_tail(node.id()));
+        full.map(usage).collect()
+    }
+
+    pub(super) fn vacate(
+        &self,
+        (pg, copies): (PgId, NodeSet),
+        roots: &Roots,
+        on_answer: &mut dyn FnMut(Result<bool, Error>) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
+        let mut nodes = copies.iter().filter_map(|id| self.volume.node(id));
+        nodes.try_for_each(|node| match node.store.vacate(pg, roots) {
+            // The store has noted its corruption, and records that are on their way will come.
+            Err(error) if error.other_copy_may_have_it() => ControlFlow::Continue(()),
+            answer => on_answer(answer.map_err(Error::from)),
+        })
     }
 
     pub(super) fn page(

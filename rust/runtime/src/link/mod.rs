@@ -16,13 +16,15 @@ pub(crate) mod pace;
 mod read_pool;
 pub(crate) mod scan;
 
+use std::ops::ControlFlow;
+use std::path::Path;
 use std::sync::Arc;
 
-use aurora_node::CommitQuery;
+use aurora_node::{CommitQuery, DiskUsage};
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::{Manifest, NodeId, NodeSet};
-use aurora_redo::History;
-use aurora_store::CommitPoint;
+use aurora_redo::{History, PgId};
+use aurora_store::{CommitPoint, Roots};
 
 use crate::error::Error;
 use crate::link::local::LocalNodes;
@@ -122,6 +124,31 @@ impl NodeLink {
                 let here = manifest.nodes.iter().filter(|it| !mute.contains(it.id));
                 here.map(|it| (it.id, it.incarnation)).collect()
             }
+        }
+    }
+
+    /// The machine and the disk usage of each node that keeps pages. `free` measures the disk of a node in this process.
+    pub(crate) fn disk_usage(
+        &self,
+        free: impl Fn(&Path) -> Option<u64>,
+    ) -> Vec<(String, DiskUsage)> {
+        match &self.nodes {
+            Nodes::Local(local) => local.disk_usage(free),
+            Nodes::Remote(remote) => remote.disk_usage(&self.volume),
+        }
+    }
+
+    /// Has these copies read a group's extent maps, and drop its pages if no root uses it. Each copy that can tell
+    /// answers whether it is unused, until `on_answer` breaks.
+    pub(crate) fn vacate(
+        &self,
+        copies: (PgId, NodeSet),
+        roots: &Roots,
+        on_answer: &mut dyn FnMut(Result<bool, Error>) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
+        match &self.nodes {
+            Nodes::Local(local) => local.vacate(copies, roots, on_answer),
+            Nodes::Remote(remote) => remote.vacate(&self.volume, copies, roots, on_answer),
         }
     }
 

@@ -18,7 +18,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use aurora_control::repair::Budget;
-use aurora_proto::{NodeId, NodeSet};
+use aurora_node::{HistoryMeter, Idleness};
+use aurora_proto::{NodeId, NodeSet, Volume};
 use aurora_store::SharedImages;
 use parking_lot::Mutex;
 
@@ -28,7 +29,6 @@ use crate::faults::Faults;
 use crate::instance::set::Instances;
 use crate::io::throttle::{Inflow, Pace};
 use crate::maintenance::gc_horizon::SpaceShortage;
-use crate::maintenance::reclaim::Idleness;
 use crate::maintenance::shrink::Survey;
 use crate::remote::rebuild::Absences;
 use crate::repair::Repair;
@@ -82,8 +82,7 @@ struct Turn {
     has_more_to_sweep: bool,
     idleness: Idleness,
     next_repack: Instant,
-    /// The layers whose history was estimated last.
-    measured: Option<Vec<u64>>,
+    history: HistoryMeter,
     inflow: Inflow,
     /// Records wait for a flush, which this thread does too.
     is_pressed: bool,
@@ -140,9 +139,9 @@ impl Maintenance {
             space_checked: now,
             upkept: now,
             has_more_to_sweep: false,
-            idleness: Idleness::new(now),
+            idleness: Idleness::default(),
             next_repack: now,
-            measured: None,
+            history: HistoryMeter::default(),
             inflow: Inflow::new(now),
             is_pressed: false,
             started: now,
@@ -220,24 +219,17 @@ impl Maintenance {
         self.faults.resend();
         self.release_tails();
         self.repair.repair_corruption(Some(LOOK_MAX));
-        let looks = turn.space_checked.elapsed() >= GC_EVERY_TIGHT;
-        if looks {
-            turn.space_checked = Instant::now();
-            self.storage.fit_disk_cache();
-        }
-        if turn.gc_advanced.elapsed() >= self.gc_every() || looks && self.is_tight() {
-            turn.gc_advanced = Instant::now();
-            self.storage
-                .note_failure(self.advance_gc_horizon(&mut turn.short));
-        }
+        self.watch_space(turn, true);
         if turn.upkept.elapsed() >= UPKEEP_EVERY && !turn.is_pressed {
-            self.measure_history(&mut turn.measured);
+            self.measure_history(&mut turn.history);
         }
         if turn.has_more_to_sweep || turn.upkept.elapsed() >= UPKEEP_EVERY {
             turn.upkept = Instant::now();
             turn.has_more_to_sweep = self.engine_upkeep();
         }
-        self.flush_frees_when_idle(&mut turn.idleness);
+        if turn.idleness.begins(self.volume.vdl(), turn.last_look) {
+            self.flush_frees();
+        }
         self.storage
             .note_failure(self.release_groups(&mut turn.survey));
         // Repairs come first, and do not keep layers from being merged.
@@ -253,8 +245,19 @@ impl Maintenance {
         repaired > 0
     }
 
-    fn gc_every(&self) -> Duration {
-        (self.timeline.window() / 4).clamp(GC_EVERY_MIN, GC_EVERY)
+    /// Fits the disk cache to its disk, and moves the GC horizon if that is due and it `may_collect`.
+    fn watch_space(&self, turn: &mut Turn, may_collect: bool) {
+        let looks = turn.space_checked.elapsed() >= GC_EVERY_TIGHT;
+        if looks {
+            turn.space_checked = Instant::now();
+            self.storage.fit_disk_cache();
+        }
+        let every = (self.timeline.window() / 4).clamp(GC_EVERY_MIN, GC_EVERY);
+        if may_collect && (turn.gc_advanced.elapsed() >= every || looks && self.is_tight()) {
+            turn.gc_advanced = Instant::now();
+            self.storage
+                .note_failure(self.advance_gc_horizon(&mut turn.short));
+        }
     }
 
     /// The background takes its time, unless records come so fast that they would pile up meanwhile, or it falls behind its budget.

@@ -18,7 +18,6 @@ impl Maintenance {
         self.storage.events.write();
         self.instances.fit_scan_cache();
         self.instances.warm_some();
-        self.storage.fit_disk_cache();
         if self.volume.failure().is_some() {
             return;
         }
@@ -62,12 +61,15 @@ impl Maintenance {
                 .note_failure(self.repair.rebalance_around(&absent));
             self.repack_some(&mut turn.next_repack);
             self.timeline.check_clock();
-            if turn.gc_advanced.elapsed() >= self.gc_every() && !self.volume.lacks_quorum() {
-                turn.gc_advanced = Instant::now();
-                self.storage
-                    .note_failure(self.advance_gc_horizon(&mut turn.short));
-            }
         }
+        let may_collect = !lacks_etcd && !self.volume.lacks_quorum();
+        self.watch_space(turn, may_collect);
+        // A server that is too busy to answer would cost every round a wait.
+        if may_collect && (turn.survey.unanswered).is_none_or(|at| at.elapsed() >= UPKEEP_EVERY) {
+            self.storage
+                .note_failure(self.release_groups(&mut turn.survey));
+        }
+        *self.history_share.lock() = remote.history_share(&self.volume);
         remote.adopt(&self.storage.meta.lock().manifest);
         if turn.has_more_to_sweep || turn.upkept.elapsed() >= UPKEEP_EVERY {
             turn.upkept = Instant::now();
@@ -109,7 +111,7 @@ impl Maintenance {
                     let mut on_spare = OnSpare {
                         maintenance: self,
                         remote,
-                        spare,
+                        spare: *spare,
                         why,
                         has_joined: false,
                     };

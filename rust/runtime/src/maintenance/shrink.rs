@@ -8,8 +8,10 @@
 //! The writer asks nobody before it takes an extent of a released group: the manifest follows the maps, a round later.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use aurora_page::Lsn;
 use aurora_proto::{NodeSet, Volume};
@@ -18,6 +20,7 @@ use aurora_store::Roots;
 
 use crate::error::Error;
 use crate::maintenance::Maintenance;
+use crate::storage::TICK;
 
 /// Groups whose maps are read in one round.
 const GROUPS_A_ROUND: usize = 16;
@@ -37,6 +40,8 @@ pub(crate) struct Survey {
     seen: BTreeMap<PgId, Standing>,
     /// The next round goes on after this group, so that those which cannot be read keep no others waiting.
     last: u32,
+    /// When a copy last failed to answer.
+    pub(super) unanswered: Option<Instant>,
 }
 
 impl Maintenance {
@@ -49,9 +54,17 @@ impl Maintenance {
         }
         let before = self.storage.released();
         let (mut released, mut seen) = (before.clone(), Vec::new());
-        for (pg, standing) in self.groups_due(survey, &before, roots.floor) {
+        let (due, begun) = (
+            self.groups_due(survey, &before, roots.floor),
+            Instant::now(),
+        );
+        // A slow node must not hold up the rest of the maintenance.
+        for (pg, standing) in due.into_iter().take_while(|_| begun.elapsed() < TICK) {
             survey.last = pg.0;
             let (is_unused, is_final) = self.vacate(pg, standing.complete, &roots);
+            if !is_final {
+                survey.unanswered = Some(Instant::now());
+            }
             match is_unused {
                 Some(true) => released.insert(pg),
                 Some(false) => released.remove(&pg),
@@ -106,16 +119,21 @@ impl Maintenance {
     /// Has these copies read a group's maps. Gives whether it is unused, if any could tell, and whether none has to be asked again.
     fn vacate(&self, pg: PgId, copies: NodeSet, roots: &Roots) -> (Option<bool>, bool) {
         let mut unused = 0;
-        for node in copies.iter().filter_map(|id| self.volume.node(id)) {
-            match node.store.vacate(pg, roots) {
-                Ok(true) => unused += 1,
-                Ok(false) => return (Some(false), true),
-                // The store has noted its damage, and records that are on their way will come.
-                Err(error) if error.other_copy_may_have_it() => {}
-                Err(error) => self.storage.background.note(error),
-            }
+        let in_use = self
+            .storage
+            .link
+            .vacate((pg, copies), roots, &mut |answer| {
+                match answer {
+                    Ok(true) => unused += 1,
+                    Ok(false) => return ControlFlow::Break(()),
+                    Err(error) => self.storage.background.note(error),
+                }
+                ControlFlow::Continue(())
+            });
+        match in_use.is_break() {
+            true => (Some(false), true),
+            false => ((unused > 0).then_some(true), unused == copies.len()),
         }
-        ((unused > 0).then_some(true), unused == copies.len())
     }
 
     fn report_groups(&self, what: &'static str, groups: BTreeSet<PgId>) {

@@ -108,6 +108,12 @@ impl Endpoint {
         report.is_some_and(|it| it.identity == Some(identity) && it.failure.is_none())
     }
 
+    /// Whether it has reported that its disk takes no writes.
+    pub(super) fn has_failed(&self) -> bool {
+        self.report(Duration::MAX)
+            .is_some_and(|it| it.failure.is_some())
+    }
+
     /// Whether it has reported corruption.
     pub(crate) fn is_corrupt(&self) -> bool {
         self.report(Duration::MAX).is_some_and(|it| it.is_corrupt)

@@ -20,6 +20,7 @@
 //! | `rebuild` | replacing lost nodes beside the writer |
 //! | `moves` | adding nodes, and the writer's part in moving a copy |
 //! | `tails` | trimming log-only nodes |
+//! | `space` | the servers' disk space, and freeing empty groups |
 //! | `registry` | the writer's lease and the list of servers, in etcd |
 //!
 //! Lock order: `phase`, then the volume's writer. The other locks are leaves.
@@ -37,6 +38,7 @@ pub(crate) mod reader;
 pub(crate) mod rebuild;
 mod recover;
 pub(crate) mod registry;
+mod space;
 mod tails;
 pub(crate) mod work;
 mod writing;
@@ -82,6 +84,7 @@ pub(crate) struct Remote {
     pub(crate) inlet: Arc<Inlet>,
     lease: Duration,
     silent_after: Duration,
+    background_bytes_per_s: u64,
     /// The local directory for sorts and caches, which goes with the process's handle.
     pub(crate) scratch: PathBuf,
     claim: Mutex<Claim>,
@@ -135,6 +138,7 @@ impl Remote {
             inlet,
             lease,
             silent_after: options.silent_after,
+            background_bytes_per_s: options.background_bytes_per_s,
             scratch: std::env::temp_dir().join(format!("aurora-{instance:016x}")),
             claim: Mutex::new(claim),
             etcd_answers: AtomicBool::new(true),

@@ -105,7 +105,7 @@ impl Remote {
             routes
                 .iter()
                 .filter(is_open)
-                .all(|it| it.endpoint.fault().is_some())
+                .all(|it| it.endpoint.fault().is_some() || it.endpoint.has_failed())
         };
         self.wait_for(ASSIGN_LIMIT, has_ended);
         routes.iter().find(is_open).map_or(Ok(()), |route| {

@@ -20,7 +20,7 @@ pub(crate) enum NodeChange {
     /// A node answers at another address.
     Moved(NodeInfo),
     /// A spare becomes the next incarnation of a node, for this reason.
-    Replaced(Spare, NodeInfo, String),
+    Replaced(Box<Spare>, NodeInfo, String),
 }
 
 impl Absences {
@@ -75,7 +75,7 @@ impl Remote {
                 spare.successor(info),
                 format!("the node at {} {why}", info.path),
             );
-            Some(NodeChange::Replaced(spare, node, why))
+            Some(NodeChange::Replaced(spare.into(), node, why))
         };
         self.client.members().1.iter().filter_map(change).collect()
     }

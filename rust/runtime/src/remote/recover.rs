@@ -76,7 +76,16 @@ impl Remote {
             meta.advance(recovering)?;
             let rebuilt: Vec<NodeInfo> = replace.iter().map(|it| it.with.clone()).collect();
             let opening = meta.manifest.renewed(&rebuilt);
-            self.assign(&opening, &spares)?;
+            match self.assign(&opening, &spares) {
+                // The next survey leaves that server out.
+                Err(_)
+                    if attempt + 1 < ATTEMPTS_MAX
+                        && spares.iter().any(|it| it.endpoint.has_failed()) =>
+                {
+                    continue;
+                }
+                assigned => assigned?,
+            }
             *self.client.routes.write() = Routes {
                 caller: Caller {
                     instance: self.instance,
@@ -118,7 +127,7 @@ impl Remote {
         let reports = members
             .iter()
             .filter_map(|it| it.endpoint.report(Duration::MAX));
-        reports.map(|report| report.bytes).sum()
+        reports.map(|report| report.size.bytes).sum()
     }
 
     /// What the nodes need to reach each other during a recovery: their new incarnations and present addresses.

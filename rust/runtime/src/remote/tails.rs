@@ -15,7 +15,7 @@ impl Remote {
         let has_layers = |it: &&Route| {
             it.endpoint
                 .report(self.silent_after)
-                .is_some_and(|it| it.layers > 0)
+                .is_some_and(|it| it.size.layers > 0)
         };
         let members = self.client.members().1;
         let facts = TailFacts {

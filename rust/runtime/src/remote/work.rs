@@ -68,6 +68,12 @@ pub(crate) enum Work {
     },
     /// Overwrites a sector of one of the node's layers: `Option<Corruption>`.
     Corrupt,
+    /// See `NodeStore::vacate`, for the one group of `state`: `bool`.
+    Vacate {
+        state: Needs,
+        histories: Vec<History>,
+        floor: Lsn,
+    },
 }
 
 /// The epoch that a node must have installed, and how far it must have each of some groups [21].
@@ -263,6 +269,11 @@ mod tests {
                 range: (Lsn(1), at),
                 histories: vec![History::default()],
                 max_bytes: 1 << 20,
+            },
+            Work::Vacate {
+                state: state.clone(),
+                histories: vec![History::default()],
+                floor: at,
             },
             Work::Seal { state, seal: 3 },
             Work::Put {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_coordinator::Roster;
-use aurora_node::wire::{Report, Request};
+use aurora_node::wire::{Report, Request, WriterState};
 use aurora_node::{Reply, ToInstance, ToNode};
 use aurora_page::Lsn;
 use aurora_proto::{Ack, Manifest, NodeId, NodeSet, Volume};
@@ -192,11 +192,7 @@ impl Remote {
     }
 
     /// Looks at the reports, and sends what the nodes lack. Returns what a heartbeat says.
-    fn watch(
-        &self,
-        volume: &EmbeddedVolume,
-        watch: &mut Watch,
-    ) -> Option<(aurora_proto::ClusterId, u64, Lsn)> {
+    fn watch(&self, volume: &EmbeddedVolume, watch: &mut Watch) -> Option<WriterState> {
         let phase = self.phase.lock();
         let (Phase::Writing(roster), None) = (&*phase, volume.failure()) else {
             return None;
@@ -236,7 +232,12 @@ impl Remote {
             };
             volume.acknowledge_remote(&roster.scls.iter().map(ack).collect::<Vec<_>>());
         }
-        let heartbeat = (manifest.cluster, manifest.epoch, points.0);
+        let heartbeat = WriterState {
+            cluster: manifest.cluster,
+            epoch: manifest.epoch,
+            vdl: points.0,
+            background_bytes_per_s: self.background_bytes_per_s,
+        };
         drop(phase);
         sends.retain(|(node, _)| self.responsive().contains(*node));
         self.remind(sends);

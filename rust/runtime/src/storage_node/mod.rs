@@ -218,7 +218,7 @@ pub fn survey(url: &str, tls: &Path) -> Result<ClusterState, Error> {
             address: address.clone(),
             zone: zone.cloned().unwrap_or_default(),
             node: own.map(|it| it.node).or(expected.map(|it| it.id)),
-            bytes: report.as_ref().map_or(0, |it| it.bytes),
+            bytes: report.as_ref().map_or(0, |it| it.size.bytes),
             state,
             detail,
         }

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use aurora_net::{LocalNode, NodeView, Worker};
 use aurora_node::wire;
-use aurora_redo::BlobId;
-use aurora_store::{Sealed, SealedFile};
+use aurora_page::Lsn;
+use aurora_redo::{BlobId, History};
+use aurora_store::{Roots, Sealed, SealedFile};
 use parking_lot::Mutex;
 use serde::Serialize;
 
@@ -92,6 +93,11 @@ impl Worker for NodeWorker {
                 node.flush()?;
                 encode(node.store().map(|it| text(self.faults.corrupt(&it))))
             }
+            Work::Vacate {
+                state,
+                histories,
+                floor,
+            } => encode(self.read(node, &state, |view| vacate(node, view, histories, floor))),
             Work::Erase => {
                 self.seals.lock().clear();
                 encode(node.erase().map(text))
@@ -154,6 +160,24 @@ impl NodeWorker {
             floor: sealed.floor,
             floor_commit: sealed.floor_commit,
         })
+    }
+}
+
+fn vacate(
+    node: &LocalNode<'_>,
+    view: &NodeView,
+    histories: Vec<History>,
+    floor: Lsn,
+) -> Done<bool> {
+    let roots = Roots {
+        histories: histories.into_iter().map(Arc::new).collect(),
+        vdl: floor,
+        floor,
+    };
+    match view.store.vacate(*view.complete.first()?, &roots) {
+        Ok(true) => node.flush_soon().map(|()| Ok(true)),
+        Err(error) if error.other_copy_may_have_it() => None,
+        answer => Some(text(answer)),
     }
 }
 

@@ -14,7 +14,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use aurora_page::Lsn;
-use aurora_store::LayerKind;
 
 use crate::io::memory;
 use crate::timeline::Timeline;
@@ -26,7 +25,7 @@ pub(crate) const FOR_DEFAULT: u64 = 5;
 pub(crate) const FOR_CHOSEN: u64 = 3;
 
 /// The history on one disk, and the room for it.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct DiskSpace {
     free: u64,
     /// LSNs and bytes of each delta layer.
@@ -123,23 +122,18 @@ impl SpaceBudget {
 impl Timeline {
     /// Looks at the disks and at what history takes of them, above this collection floor.
     pub(crate) fn space(&self, floor: Lsn) -> SpaceBudget {
-        let mut space: BTreeMap<u64, DiskSpace> = BTreeMap::new();
-        for node in self.storage.full() {
-            let room = space.entry(node.device).or_insert_with(|| {
-                let free = match self.storage.in_memory {
-                    true => memory::available_bytes(Path::new("/")),
-                    false => self.storage.disk.free_bytes(&node.dir).ok(),
-                };
-                DiskSpace {
-                    // What cannot be asked is not known to be full.
-                    free: free.unwrap_or(u64::MAX),
-                    ..DiskSpace::default()
-                }
+        let free = |dir: &Path| match self.storage.in_memory {
+            true => memory::available_bytes(Path::new("/")),
+            false => self.storage.disk.free_bytes(dir).ok(),
+        };
+        let mut space = BTreeMap::new();
+        for (machine, usage) in self.storage.link.disk_usage(free) {
+            let disk = space.entry((machine, usage.device)).or_insert(DiskSpace {
+                // What cannot be asked is not known to be full.
+                free: usage.free.unwrap_or(u64::MAX),
+                deltas: Vec::new(),
             });
-            let layers = node.store.layers().into_iter();
-            let deltas = layers.filter(|layer| layer.kind == LayerKind::Delta);
-            room.deltas
-                .extend(deltas.map(|layer| (layer.lsns, layer.bytes)));
+            disk.deltas.extend(usage.deltas);
         }
         SpaceBudget {
             floor,

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use aurora_node::wire::{self, Called, Hello, Identity, Report, Request, Response};
-use aurora_node::{Blob, Caller, PageRequest, Pages, ReadPoint, Reply, ToInstance, ToNode};
+use aurora_node::wire::{self, Called, Hello, Identity, Report, Request, Response, Size};
+use aurora_node::{
+    Blob, Caller, DiskUsage, PageRequest, Pages, ReadPoint, Reply, ToInstance, ToNode,
+};
 use aurora_page::{Lsn, VolumeId};
 use aurora_proto::{ClusterId, Job, NodeId};
 use aurora_redo::{BlobId, History, PgId};
@@ -98,9 +100,22 @@ fn responses() -> Vec<Response> {
         incarnation: 1,
         message: ToInstance::Page { read: 1, page },
     };
+    let size = Size {
+        history_share: Some(0.5),
+        disk: Some(DiskUsage {
+            device: 1,
+            free: Some(1 << 30),
+            deltas: vec![(Lsn(1)..=Lsn(300), 4096)],
+        }),
+        ..Size::default()
+    };
     vec![
         Response::Reply(reply),
         Response::Report(Report::default()),
+        Response::Report(Report {
+            size,
+            ..Report::default()
+        }),
         Response::Called(9, Called::Done(vec![1, 2, 3])),
     ]
 }

@@ -1,0 +1,127 @@
+//! Measures a node's disk space, and decides when an idle node should flush to free some.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_page::Lsn;
+use aurora_redo::History;
+use aurora_store::{LayerKind, NodeStore};
+use serde::{Deserialize, Serialize};
+
+/// After so long without a commit the volume is idle.
+const IDLE: Duration = Duration::from_secs(2);
+/// Every report of a storage server has its usage, so that must stay small.
+const REPORTED_DELTAS_MAX: u64 = 32;
+
+/// The log that a node keeps in delta layers, and the space that is left on its disk.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskUsage {
+    /// Nodes on one machine share a disk if this number is equal.
+    pub device: u64,
+    /// The free bytes, if the file system tells them.
+    pub free: Option<u64>,
+    /// The LSNs and the bytes of each delta layer.
+    pub deltas: Vec<(RangeInclusive<Lsn>, u64)>,
+}
+
+impl DiskUsage {
+    /// Lists the delta layers of a store.
+    pub fn of(store: &NodeStore, device: u64, free: Option<u64>) -> DiskUsage {
+        let layers = store.layers().into_iter();
+        let deltas = layers.filter(|layer| layer.kind == LayerKind::Delta);
+        DiskUsage {
+            device,
+            free,
+            deltas: deltas.map(|layer| (layer.lsns, layer.bytes)).collect(),
+        }
+    }
+
+    /// Merges neighbouring layers until the list fits in a report.
+    pub(crate) fn condensed(mut self) -> DiskUsage {
+        let mut layers = std::mem::take(&mut self.deltas);
+        layers.sort_by_key(|(lsns, _)| *lsns.end());
+        let total: u64 = layers.iter().map(|(_, bytes)| bytes).sum();
+        for (lsns, bytes) in layers {
+            match self.deltas.last_mut() {
+                Some((merged, sum)) if *sum <= total / REPORTED_DELTAS_MAX => {
+                    *merged = *merged.start().min(lsns.start())..=*lsns.end();
+                    *sum += bytes;
+                }
+                _ => self.deltas.push((lsns, bytes)),
+            }
+        }
+        self
+    }
+}
+
+/// Estimates the part of a node's bytes that only past versions need.
+#[derive(Debug, Default)]
+pub struct HistoryMeter {
+    /// The layers of the last estimate.
+    measured: Option<Vec<u64>>,
+}
+
+impl HistoryMeter {
+    /// A new estimate between 0 and 1. `None` if the layers are unchanged, or if it needs another call.
+    pub fn measure(&mut self, store: &NodeStore, history: Arc<History>, vdl: Lsn) -> Option<f64> {
+        let layers = Some(store.layers().iter().map(|layer| layer.layer).collect());
+        if self.measured == layers {
+            return None;
+        }
+        // The scrub reports what cannot be read.
+        let past = store.history_bytes(history, vdl).ok()??;
+        let all = store.used_bytes() + store.unflushed_bytes();
+        self.measured = layers;
+        Some(past.min(all) as f64 / all.max(1) as f64)
+    }
+}
+
+/// Notices when commits pause. Garbage collection sees only layers, and an idle node would never fill the memory that
+/// triggers a flush.
+#[derive(Debug, Default)]
+pub struct Idleness {
+    vdl: Lsn,
+    idle_for: Duration,
+}
+
+impl Idleness {
+    /// True once in each idle period. `elapsed` is the time since the last call.
+    pub fn begins(&mut self, vdl: Lsn, elapsed: Duration) -> bool {
+        let was_idle = self.idle_for >= IDLE;
+        self.idle_for = match std::mem::replace(&mut self.vdl, vdl) == vdl {
+            true => self.idle_for + elapsed,
+            false => Duration::ZERO,
+        };
+        self.idle_for >= IDLE && !was_idle
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_idle_period_begins_once() {
+        let mut idleness = Idleness::default();
+        let seen = [(5, 0), (5, 1), (6, 1), (6, 2), (6, 5), (7, 1), (7, 2)]
+            .map(|(vdl, seconds)| idleness.begins(Lsn(vdl), Duration::from_secs(seconds)));
+        assert_eq!(seen, [false, false, false, true, false, false, true]);
+    }
+
+    #[test]
+    fn a_report_of_many_layers_is_short_and_keeps_their_bytes() {
+        let layer = |n: u64| (Lsn(10 * n + 1)..=Lsn(10 * n + 10), 30);
+        let usage = |count| DiskUsage {
+            deltas: (0..count).rev().map(layer).collect(),
+            ..DiskUsage::default()
+        };
+        assert_eq!(usage(3).condensed().deltas, [0, 1, 2].map(layer));
+        let merged = usage(10_000).condensed().deltas;
+        assert_eq!(merged.len() as u64, REPORTED_DELTAS_MAX);
+        assert_eq!(merged.iter().map(|it| it.1).sum::<u64>(), 300_000);
+        for (lsns, bytes) in merged {
+            assert_eq!(3 * (lsns.end().0 - lsns.start().0 + 1), bytes);
+        }
+    }
+}

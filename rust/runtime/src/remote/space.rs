@@ -1,0 +1,88 @@
+//! What the writer learns about the disk space of the storage servers.
+
+use std::ops::ControlFlow;
+use std::time::{Duration, Instant};
+
+use aurora_node::DiskUsage;
+use aurora_node::wire::Report;
+use aurora_proto::NodeSet;
+use aurora_redo::{History, PgId};
+use aurora_store::Roots;
+
+use crate::error::Error;
+use crate::remote::Remote;
+use crate::remote::client::Route;
+use crate::remote::work::{Needs, Work, result_of};
+use crate::volume::EmbeddedVolume;
+
+/// Maintenance waits so long for the servers to read a group's maps. A later round asks again.
+const VACATE_LIMIT: Duration = Duration::from_millis(500);
+
+impl Remote {
+    /// The last report of each node that answers and keeps pages.
+    fn full_reports(&self, volume: &EmbeddedVolume) -> Vec<(Route, Report)> {
+        let reported = |route: &Route| {
+            // A failed node collects no garbage, so cutting the window would gain it nothing.
+            let report = route.endpoint.report(self.silent_after);
+            let report = report.filter(|it| it.failure.is_none())?;
+            let is_full = !volume.is_tail(route.identity.node);
+            (is_full && report.identity == Some(route.identity)).then(|| (route.clone(), report))
+        };
+        let members = self.client.members().1;
+        members.iter().filter_map(reported).collect()
+    }
+
+    /// See [`crate::link::NodeLink::disk_usage`].
+    pub(crate) fn disk_usage(&self, volume: &EmbeddedVolume) -> Vec<(String, DiskUsage)> {
+        let on_host = |(route, report): (Route, Report)| {
+            let (host, _port) = route.endpoint.address.rsplit_once(':')?;
+            Some((host.to_owned(), report.size.disk?))
+        };
+        let reports = self.full_reports(volume).into_iter();
+        reports.filter_map(on_host).collect()
+    }
+
+    /// The part of the stored bytes that only past versions need, according to the largest node that has an estimate.
+    pub(crate) fn history_share(&self, volume: &EmbeddedVolume) -> Option<f64> {
+        let sizes = self.full_reports(volume).into_iter().map(|it| it.1.size);
+        let estimated = sizes.filter(|size| size.history_share.is_some());
+        estimated.max_by_key(|size| size.bytes)?.history_share
+    }
+
+    /// See [`crate::link::NodeLink::vacate`].
+    pub(crate) fn vacate(
+        &self,
+        volume: &EmbeddedVolume,
+        (pg, copies): (PgId, NodeSet),
+        roots: &Roots,
+        on_answer: &mut dyn FnMut(Result<bool, Error>) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
+        let work = Work::Vacate {
+            state: Needs {
+                epoch: volume.epoch(),
+                groups: vec![(pg, volume.pgcl(pg))],
+            },
+            histories: (roots.histories.iter().map(|it| History::clone(it))).collect(),
+            floor: roots.floor,
+        };
+        let call = match work.encode() {
+            Ok(call) => call,
+            Err(error) => return on_answer(Err(error)),
+        };
+        let (asked, members) = (
+            copies.intersection(self.responsive()),
+            self.client.members().1,
+        );
+        let (mut exchange, begun) = (self.client.exchange(), Instant::now());
+        for route in members.iter().filter(|it| asked.contains(it.identity.node)) {
+            exchange.send(route, call.clone(), &route.endpoint.address);
+        }
+        let next = || exchange.next(VACATE_LIMIT.saturating_sub(begun.elapsed()));
+        let answers = std::iter::from_fn(next).take(asked.len());
+        let mut answers = answers.filter_map(|(address, called)| {
+            let failed = |it| self.unavailable(format!("the node at {address} has failed: {it}"));
+            Some(result_of(&called)?.map_err(failed))
+        });
+        answers.try_for_each(on_answer)
+    }
+}

@@ -1,0 +1,79 @@
+"""Storage servers give disk space back, and the window shrinks before one of their disks fills."""
+
+import datetime as dt
+import os
+
+import pytest
+
+from aurora_engine import exceptions as ex
+from tests.distributed.deployment import NAMES, wait_for_event, wait_until_whole
+from tests.storage.test_space import MB, NO_WINDOW, Doc, delete_large_values, reload_often, stored_bytes
+from tests.support import QUICK, eventually
+
+SEGMENT = 1 << 20
+
+
+@pytest.mark.parametrize("work", [reload_often, delete_large_values])
+def test_idle_nodes_free_what_is_unreachable(cluster, work):
+    db = cluster.open(window=NO_WINDOW)
+    live = work(db)
+    assert eventually(lambda: 6 * live < stored_bytes(cluster.directory) < 6 * 2.2 * live, every_s=0.1)
+    db.close()
+    assert sum(map(len, cluster.open().scan("docs").to_arrow()["body"].to_pylist())) == live
+
+
+def test_status_tells_live_data_from_history(cluster):
+    db = cluster.open()
+    live = delete_large_values(db)
+
+    def is_estimated():
+        status = db.status()
+        return (status.history_bytes or 0) > 9 * MB and live / 4 < status.live_bytes < 4 * live
+
+    assert eventually(is_estimated, every_s=0.1), db.status()
+
+
+def test_empty_groups_are_released_rebuilt_and_used_again(cluster):
+    rows = [Doc(key, 0, os.urandom(30_000)) for key in range(200)]
+    db = cluster.open(segment_bytes=SEGMENT, window=dt.timedelta(milliseconds=100))
+    db.load(db.create_table("gone", Doc), rows)
+    db.drop_table("gone")
+    assert eventually(lambda: db.status().segments_released >= 4, every_s=0.1), db.status()
+    assert eventually(lambda: stored_bytes(cluster.directory) < 6 * MB, every_s=0.1)
+
+    cluster.wipe("az1-a", "az1-b")
+    wait_for_event(db, "node replaced", 2)
+    wait_until_whole(db)
+    db.load(db.create_table("again", Doc), rows[:100])
+    wait_for_event(db, "group in use again")
+    wait_until_whole(db)
+    db.close()
+    cluster.kill("az2-a", "az2-b")
+    assert cluster.open().scan("again").to_arrow()["body"].to_pylist() == [row.body for row in rows[:100]]
+
+
+def test_the_window_shrinks_before_a_nodes_disk_is_full(bare, small_disk):
+    (bare.directory / "az1-a").symlink_to(small_disk)
+    bare.start(*NAMES)
+    db = bare.open()
+    table = db.create_table("docs", Doc)
+    first, began = db.vdl, dt.datetime.now(dt.UTC)
+
+    def has_room():
+        disk = os.statvfs(small_disk)
+        return disk.f_bavail > disk.f_blocks / 3
+
+    # The full tier writes twice what the disk holds.
+    for version in range(50 if QUICK else 320):
+        row = Doc(0, version, os.urandom(MB))
+        with db.transaction() as tx:
+            tx.upsert(table, row)
+        assert eventually(has_room, every_s=0.1)
+
+    wait_for_event(db, "window shrinks")
+    assert eventually(lambda: db.backtrack_window.earliest > began, every_s=0.1)
+    with pytest.raises(ex.OutsideWindow):
+        db.backtrack(first)
+    wait_until_whole(db)
+    assert "the disk has failed" not in bare.log("az1-a")
+    assert db.get(table, 0) == row
