@@ -231,3 +231,27 @@ def test_a_node_repairs_its_corrupt_files_from_its_peers(cluster: Deployment, fi
     report = au.verify(cluster.directory / "az1-a")
     assert report.ok, report.problems
     assert report.table("wide" if "layer" in files else "big").num_rows == (3000 if "layer" in files else 20_000)
+
+
+def test_an_abandoned_timeline_names_the_stopped_nodes_that_have_it(cluster: Deployment) -> None:
+    db = cluster.open()
+    insert(db, range(3))
+    before = db.vdl
+    insert(db, range(3, 6))
+    db.snapshot("later")
+    wait_until_whole(db)
+    db.backtrack(before)
+    for zone in (1, 2):
+        wait_until_whole(db)
+        cluster.wipe(f"az{zone}-a", f"az{zone}-b")
+        wait_for_event(db, "node replaced", 2 * zone)
+    wait_until_whole(db)
+    cluster.kill("az3-a", "az3-b")
+    assert eventually(lambda: sum(node.state == "unreachable" for node in db.status().nodes) == 2)
+    with pytest.raises(ex.QuorumLost, match="retry when these nodes") as refused:
+        db.backtrack("later")
+    assert cluster.addresses["az3-a"] in str(refused.value)
+    cluster.start("az3-a", "az3-b")
+    wait_until_whole(db)
+    db.backtrack("later")
+    assert keys(db) == list(range(6))
