@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import random
+import re
 import socket
 import ssl
 import struct
@@ -19,13 +20,14 @@ from tests.distributed.deployment import Deployment, free_ports, insert, keys
 from tests.support import PATIENCE_S, damaged, eventually
 
 HEARTBEAT = b"\x01\x00"
+GREETING = re.compile(b"AURS.{4}", re.DOTALL)
 
 
 def frame(body: bytes) -> bytes:
     return struct.pack("<I", len(body)) + body
 
 
-def hello(cluster: str, version: int = 6) -> bytes:
+def hello(cluster: str, version: int) -> bytes:
     return frame(bytes([version, len(cluster)]) + cluster.encode() + b"\x00")
 
 
@@ -42,6 +44,12 @@ def connected(bare: Deployment, certificates: Path | None, name: str = "az1-a") 
         yield secure
 
 
+def version_of(bare: Deployment, name: str = "az1-a") -> int:
+    """The protocol version in a member's own greeting."""
+    with connected(bare, bare.tls, name) as peer, peer.makefile("rb") as received:
+        return struct.unpack("<IB", received.read(5))[1]
+
+
 def is_answered(bare: Deployment, certificates: Path | None, data: bytes) -> bool:
     """Whether the node sends a report, which has its zone, before it ends the connection."""
     received = b""
@@ -56,15 +64,17 @@ def test_only_a_member_of_the_cluster_is_answered(bare: Deployment, tmp_path: Pa
     bare.start("az1-a")
     other = tmp_path / "other"
     assert main(["certs", str(other)]) == 0
-    request = hello(bare.name) + frame(HEARTBEAT)
+    version = version_of(bare)
+    own = hello(bare.name, version)
+    request = own + frame(HEARTBEAT)
     refused = [
         (None, request, "no certificates"),
         (other, request, "invalid peer certificate"),
-        (bare.tls, hello("another") + frame(HEARTBEAT), 'belongs to cluster "another"'),
+        (bare.tls, hello("another", version) + frame(HEARTBEAT), 'belongs to cluster "another"'),
         (bare.tls, hello(bare.name, version=1) + frame(HEARTBEAT), "protocol version 1"),
         (bare.tls, struct.pack("<I", 2000), "exceeds the limit of 1024"),
-        (bare.tls, hello(bare.name) + b"\xff" * 4, "a frame of 4294967295 bytes"),
-        (bare.tls, hello(bare.name) + frame(b"\x63") + frame(HEARTBEAT), "invalid frame"),
+        (bare.tls, own + b"\xff" * 4, "a frame of 4294967295 bytes"),
+        (bare.tls, own + frame(b"\x63") + frame(HEARTBEAT), "invalid frame"),
     ]
     for certificates, data, reason in refused:
         assert not is_answered(bare, certificates, data)
@@ -77,10 +87,11 @@ def test_only_a_member_of_the_cluster_is_answered(bare: Deployment, tmp_path: Pa
 def test_damaged_frames_do_not_harm_a_node(bare: Deployment) -> None:
     bare.start("az1-a")
     dice = random.Random(35)
+    request = hello(bare.name, version_of(bare)) + frame(HEARTBEAT)
     for _ in range(60):
         with contextlib.suppress(ssl.SSLError, ConnectionError), connected(bare, bare.tls) as peer:
-            peer.sendall(damaged(hello(bare.name) + frame(HEARTBEAT) + frame(dice.randbytes(40)), dice))
-    assert is_answered(bare, bare.tls, hello(bare.name) + frame(HEARTBEAT))
+            peer.sendall(damaged(request + frame(dice.randbytes(40)), dice))
+    assert is_answered(bare, bare.tls, request)
 
 
 def test_a_writer_answers_only_members_and_survives_damaged_messages(cluster: Deployment, tmp_path: Path) -> None:
@@ -89,18 +100,23 @@ def test_a_writer_answers_only_members_and_survives_damaged_messages(cluster: De
     cluster.addresses["writer"] = f"127.0.0.1:{free_ports(1)[0]}"
     db = cluster.open(shared=True, listen=cluster.addresses["writer"])
 
-    def is_greeted(certificates: Path | None, data: bytes) -> bool:
+    def greeting(certificates: Path | None, data: bytes) -> bytes | None:
+        """What the owner sends to an admitted instance: a magic number, and the version of the instances' protocol."""
         received = b""
         with contextlib.suppress(ssl.SSLError, ConnectionError), connected(cluster, certificates, "writer") as peer:
             peer.sendall(data)
-            while b"AURS" not in received and (more := peer.recv(4096)):
+            while not GREETING.search(received) and (more := peer.recv(4096)):
                 received += more
-        return b"AURS" in received
+        found = GREETING.search(received)
+        return found and found[0]
 
-    own = hello(cluster.name)
-    for certificates, data in ((None, own), (other, own), (cluster.tls, hello("another"))):
-        assert not is_greeted(certificates, data)
+    version = version_of(cluster, "writer")
+    own = hello(cluster.name, version)
+    for certificates, data in ((None, own), (other, own), (cluster.tls, hello("another", version))):
+        assert not greeting(certificates, data)
+    admitted = greeting(cluster.tls, own)
+    assert admitted
     for _ in range(30):
-        assert is_greeted(cluster.tls, own + b"AURS\x07\0\0\0" + frame(dice.randbytes(40)))
+        assert greeting(cluster.tls, own + admitted + frame(dice.randbytes(40)))
     insert(cluster.open(shared=True), range(3))
     assert keys(db) == list(range(3))
