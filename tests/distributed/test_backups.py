@@ -16,7 +16,9 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine.cli import main
+from tests.deadlines import deadline
 from tests.distributed.deployment import (
+    COMMAND,
     NAMES,
     Deployment,
     check_wide,
@@ -28,7 +30,7 @@ from tests.distributed.deployment import (
 )
 from tests.distributed.in_process import Storage
 from tests.s3 import S3
-from tests.support import PATIENCE_S
+from tests.support import PATIENCE_S, eventually
 
 LOADED = 30_000
 
@@ -201,6 +203,19 @@ def test_a_dropped_cluster_leaves_a_snapshot_and_spares(cluster: Deployment, tmp
     insert(db, range(7, 9))
     assert keys(db) == [7, 8]
     assert db.status().cluster != dropped
+
+
+def test_a_restore_names_the_process_that_is_creating_its_target(bare: Deployment, tmp_path: Path) -> None:
+    backup = tmp_path / "backup"
+    with au.open(tmp_path / "shop", backup=backup) as db:
+        insert(db, range(3))
+    # Without nodes, the first restore waits for them while it holds the lease.
+    with deadline(3):
+        first = bare.run("first", *COMMAND, "restore", str(backup), bare.url, "--tls", str(bare.tls))
+        assert eventually(lambda: bare.survey()["writer"] or first.poll() is not None)
+        first.send_signal(signal.SIGSTOP)
+        with pytest.raises(ex.NotACluster, match=f"process {first.pid} on .* is creating; pass another URL"):
+            au.restore(backup, bare.url, tls=bare.tls)
 
 
 def test_a_drop_that_reaches_no_node_can_be_repeated(cluster: Deployment) -> None:

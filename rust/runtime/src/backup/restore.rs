@@ -100,11 +100,18 @@ pub(crate) fn upload(
     startup::remote::recover(remote, store, manifest, false)
 }
 
-/// Refuses the URL of a cluster that exists. It needs no lease, which that cluster's writer may hold.
+/// Refuses the URL of a cluster that exists or is being created. It needs no lease, which that cluster's writer may hold.
 pub(crate) fn check_url_is_new(at: &RemoteOptions) -> Result<(), Error> {
     let (etcd, _) = reach(at)?;
-    let url = etcd.url().to_string();
-    unfinished_manifest(&EtcdMetaStore::new(etcd, 0), url).map(drop)
+    let (url, writer) = (etcd.url().to_string(), etcd.writer()?);
+    unfinished_manifest(&EtcdMetaStore::new(etcd, 0), url.clone())?;
+    writer.map_or(Ok(()), |writer| {
+        Err(Error::NotACluster {
+            path: url.into(),
+            expected: "another URL, or retry once that process and its lease have ended".into(),
+            got: format!("the URL of a cluster that {} is creating", writer.process),
+        })
+    })
 }
 
 /// The manifest that a failed attempt has left, if any.
