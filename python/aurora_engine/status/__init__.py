@@ -188,7 +188,7 @@ class BackgroundStatus:
     mended_parts: int
     """Corrupt parts of layers, pages and blobs that were repaired from a peer."""
     budget_bytes_per_s: int
-    """The I/O rate limit for compaction and scrubbing across all nodes: ``background_bytes_per_s``."""
+    """The I/O rate limit for compaction and scrubbing: ``background_bytes_per_s``."""
     repair_bytes_per_s: int
     """The rate limit for repairing and moving copies."""
     repairs_pending: int

@@ -1,11 +1,12 @@
 //! What a storage server does by itself: flush, compaction, garbage collection, scrub and gossip.
 
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_node::{Caller, HostError, Node, ToNode, compact};
 use aurora_proto::Manifest;
 use aurora_store::{LogError, NodeStore, Shortage, StoreError, is_full};
+use parking_lot::MutexGuard;
 
 use crate::server::state::{Served, Slot, State};
 
@@ -14,18 +15,22 @@ const TICK: Duration = Duration::from_millis(100);
 const SLOW_EVERY: u64 = 10;
 /// The end of the WAL is recorded, and a node that could not be read is tried again, in one of so many rounds.
 const RARE_EVERY: u64 = 100;
-/// The share of history is estimated in one of so many rounds.
-const ESTIMATE_EVERY: u64 = 50;
+/// The pause after an estimate of the share of history. It reads every layer, and flushes wait for it, so the pause is
+/// also at least so many times its duration.
+const ESTIMATE_PAUSE: Duration = Duration::from_secs(5);
+const ESTIMATE_PAUSE_FACTOR: u32 = 50;
 /// Records are flushed when they take this much memory, or this much of the WAL.
 const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
 const FLUSH_AT_WAL_BYTES: u64 = 40 << 20;
 /// In a round, compaction and garbage collection may each use one part in so many of a second's background I/O.
 const COMPACT_SHARE: u64 = 32;
 const SCRUB_SHARE: u64 = 512;
+/// A higher limit on background I/O is spent in slices of this much, because a new epoch waits for the end of a slice.
+const SLICE_BYTES_PER_S: u64 = 64 << 20;
 
 /// The body of the thread.
 pub(super) fn run(state: &State) {
-    let mut round = 0_u64;
+    let (mut round, mut next_estimate) = (0_u64, Instant::now() + ESTIMATE_PAUSE);
     while state.sleep(TICK) {
         let is_slow = round.is_multiple_of(SLOW_EVERY);
         round += 1;
@@ -45,8 +50,10 @@ pub(super) fn run(state: &State) {
                 if let Err(fault) = tend(state, served, is_slow).and_then(mark) {
                     served.fail(&mut served.host.lock(), fault);
                 }
-                if round.is_multiple_of(ESTIMATE_EVERY) {
+                let now = Instant::now();
+                if now >= next_estimate {
                     estimate_history(served);
+                    next_estimate = now + ESTIMATE_PAUSE.max(now.elapsed() * ESTIMATE_PAUSE_FACTOR);
                 }
                 served.failure.lock().clone()
             }
@@ -107,10 +114,10 @@ fn unless_full<T>(state: &State, done: Result<T, impl Into<HostError>>) -> Resul
             HostError::Store(StoreError::Full { source, .. })
             | HostError::Wal(LogError::Full { source, .. }),
         ) => {
-            let remedy = Shortage::of(&source).remedy();
-            state.events.warn(format!(
-                "cannot flush or compact the node ({source}); {remedy}"
-            ));
+            // The same text for every step, because the log drops only repeated lines.
+            let shortage = Shortage::of(&source);
+            let (fault, remedy) = (shortage.fault(), shortage.remedy());
+            (state.events).warn(format!("{fault} the node's new layers; {remedy}"));
             Ok(())
         }
         done => done.map(drop),
@@ -150,29 +157,50 @@ fn tend(state: &State, served: &Served, is_slow: bool) -> Result<(), String> {
         {
             unless_full(state, served.flush())?;
         }
-        let _background = served.background.lock();
+        let mut background = served.background.lock();
         if is_slow && leave_groups(served) {
             served.flush()?;
         }
         let rate = state.background_bytes_per_s.load(Ordering::Relaxed);
-        served
-            .repairs
-            .lock()
-            .scrub(&store, rate.div_ceil(SCRUB_SHARE))?;
+        let begun = Instant::now();
+        for slice in slices(rate) {
+            let has_more = scrub_and_compact(state, served, &store, slice)?;
+            if !has_more || begun.elapsed() >= TICK {
+                break;
+            }
+            MutexGuard::bump(&mut background);
+        }
         let Some(manifest) = served.peers.lock().manifest.clone() else {
             return Ok(());
         };
-        let roots = served.host.lock().roots(id, &manifest);
-        if let Some(roots) = roots {
-            unless_full(
-                state,
-                compact(&store, [], &roots, rate.div_ceil(COMPACT_SHARE)),
-            )?;
-        }
         gossip(served, &manifest);
         repair(state, served, &store, &manifest)
     };
     work().map_err(|error| error.to_string())
+}
+
+/// Divides a limit on background I/O.
+fn slices(rate: u64) -> impl Iterator<Item = u64> {
+    let spent = (0..rate.div_ceil(SLICE_BYTES_PER_S)).map(|index| index * SLICE_BYTES_PER_S);
+    spent.map(move |spent| (rate - spent).min(SLICE_BYTES_PER_S))
+}
+
+/// Spends one slice. Returns whether another would find work. The caller holds `background`.
+fn scrub_and_compact(
+    state: &State,
+    served: &Served,
+    store: &NodeStore,
+    slice: u64,
+) -> Result<bool, HostError> {
+    let has_scrubbed_all = (served.repairs.lock()).scrub(store, slice.div_ceil(SCRUB_SHARE))?;
+    let manifest = served.peers.lock().manifest.clone();
+    let roots = manifest.and_then(|it| served.host.lock().roots(served.identity.node, &it));
+    let (budget, mut used) = (slice.div_ceil(COMPACT_SHARE), 0);
+    if let Some(roots) = roots {
+        let compacted = compact(store, [], &roots, budget);
+        unless_full(state, compacted.map(|bytes| used = bytes))?;
+    }
+    Ok(!has_scrubbed_all || used >= budget / 2)
 }
 
 fn measure(state: &State, served: &Served, store: &NodeStore) {
@@ -249,5 +277,18 @@ fn gossip(served: &Served, manifest: &Manifest) {
         for summary in summaries {
             route.send(Caller::default(), ToNode::Summary(summary));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_high_limit_gives_more_slices_and_no_longer_ones() {
+        let most = SLICE_BYTES_PER_S;
+        assert_eq!(Vec::from_iter(slices(1)), [1]);
+        assert_eq!(Vec::from_iter(slices(2 * most + 5)), [most, most, 5]);
+        assert_eq!(slices(u64::MAX).next(), Some(most));
     }
 }
