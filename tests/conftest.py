@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import os
 import signal
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import hypothesis
@@ -147,16 +148,23 @@ def opened_as(request: pytest.FixtureRequest) -> Iterator[None]:
 
 
 @pytest.fixture
-def small_disk(tmp_path: Path) -> Iterator[Path]:
-    """A tmpfs of 160 MB."""
-    disk = tmp_path / "disk"
-    disk.mkdir()
-    mount = ["mount", "-t", "tmpfs", "-o", "size=160m", "tmpfs", str(disk)]
-    try:
-        subprocess.run(mount, check=True, capture_output=True)
-    except (OSError, subprocess.CalledProcessError) as error:
-        pytest.skip(f"no small disk can be mounted here: {error}")
-    try:
-        yield disk
-    finally:
-        subprocess.run(["umount", "-l", str(disk)], check=True)
+def mount_small_disk() -> Iterator[Callable[[Path], Path]]:
+    """Mounts a tmpfs of 160 MB on a new directory."""
+    with contextlib.ExitStack() as mounts:
+
+        def mount(disk: Path) -> Path:
+            disk.mkdir()
+            command = ["mount", "-t", "tmpfs", "-o", "size=160m", "tmpfs", str(disk)]
+            try:
+                subprocess.run(command, check=True, capture_output=True)
+            except (OSError, subprocess.CalledProcessError) as error:
+                pytest.skip(f"no small disk can be mounted here: {error}")
+            mounts.callback(subprocess.run, ["umount", "-l", str(disk)], check=True)
+            return disk
+
+        yield mount
+
+
+@pytest.fixture
+def small_disk(tmp_path: Path, mount_small_disk: Callable[[Path], Path]) -> Path:
+    return mount_small_disk(tmp_path / "disk")

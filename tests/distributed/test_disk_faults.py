@@ -11,6 +11,7 @@ import pytest
 
 from aurora_engine import exceptions as ex
 from aurora_engine.faults import DiskFailure, DiskFull, Spec
+from tests.deadlines import deadline
 from tests.distributed.deployment import Deployment, insert, keys, wait_for_event, wait_until_whole
 from tests.support import eventually, remove
 
@@ -136,7 +137,9 @@ def test_a_spare_replaces_a_node_whose_disk_stays_full(cluster: Deployment) -> N
     cluster.start("az1-c")
     with db.faults.start(DiskFull("az1-a")):
         insert(db, range(3, 6))
-        assert eventually(lambda: "created node" in cluster.log("az1-c"))
-        assert "opened node" not in cluster.log("az1-a")
+        # The fault lapses 3 s after the node is replaced.
+        with deadline(3 + 3):
+            assert eventually(lambda: "created node" in cluster.log("az1-c"))
+            assert "opened node" not in cluster.log("az1-a")
     wait_until_whole(db)
     assert keys(db) == list(range(6))

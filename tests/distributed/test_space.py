@@ -6,7 +6,7 @@ import os
 import pytest
 
 from aurora_engine import exceptions as ex
-from tests.distributed.deployment import NAMES, wait_for_event, wait_until_whole
+from tests.distributed.deployment import NAMES, insert, keys, wait_for_event, wait_until_whole
 from tests.storage.test_space import MB, NO_WINDOW, Doc, delete_large_values, reload_often, stored_bytes
 from tests.support import QUICK, eventually
 
@@ -77,3 +77,27 @@ def test_the_window_shrinks_before_a_nodes_disk_is_full(bare, small_disk):
     wait_until_whole(db)
     assert "the disk has failed" not in bare.log("az1-a")
     assert db.get(table, 0) == row
+
+
+def test_a_load_that_fits_no_disk_fails_and_leaves_the_cluster_usable(bare, mount_small_disk):
+    for name in NAMES:
+        mount_small_disk(bare.directory / name)
+    bare.start(*NAMES)
+    db = bare.open(window=NO_WINDOW)
+    insert(db, range(3))
+    rows = [Doc(key, 0, os.urandom(MB)) for key in range(170)]
+    with pytest.raises(ex.DiskFull, match=r"no space left for 127\.0\.0\.1:"):
+        db.load(db.create_table("docs", Doc), rows)
+    insert(db, range(3, 5))
+    assert keys(db) == list(range(5))
+    assert eventually(lambda: stored_bytes(bare.directory) < 6 * MB, every_s=0.1)
+    db.load(db.table("docs", Doc), rows[:20])
+    assert db.scan("docs").to_arrow()["body"].to_pylist() == [row.body for row in rows[:20]]
+    assert not [name for name in NAMES if "the disk has failed" in bare.log(name)]
+
+
+def test_nodes_with_a_very_high_io_limit_free_space_and_follow_a_new_writer(cluster):
+    db = cluster.open(window=NO_WINDOW, background_bytes_per_s=1 << 40)
+    live = delete_large_values(db)
+    assert eventually(lambda: stored_bytes(cluster.directory) < 6 * 2.2 * live, every_s=0.1)
+    assert sum(map(len, cluster.open(takeover=True).scan("docs").to_arrow()["body"].to_pylist())) == live

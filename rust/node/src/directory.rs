@@ -112,7 +112,12 @@ impl Directory {
     /// What its node's store keeps of the log, and the space that is left.
     pub fn usage(&self, store: &NodeStore) -> DiskUsage {
         let device = self.disk.device_of(&self.path).unwrap_or_default();
-        DiskUsage::of(store, device, self.disk.free_bytes(&self.path).ok()).condensed()
+        DiskUsage::of(store, device, self.free_bytes()).condensed()
+    }
+
+    /// The space that is left on its disk, if the file system tells it.
+    pub fn free_bytes(&self) -> Option<u64> {
+        self.disk.free_bytes(&self.path).ok()
     }
 
     /// Whether it holds no node, not even a lost one.
@@ -184,7 +189,7 @@ impl Directory {
     /// Whether the disk takes writes. No other thread may write the marks meanwhile.
     pub fn is_writable(&self) -> bool {
         // A probe that cannot fit would take the last bytes from other users of the disk.
-        if (self.disk.free_bytes(&self.path)).is_ok_and(|free| free < PROBE_BYTES as u64) {
+        if (self.free_bytes()).is_some_and(|free| free < PROBE_BYTES as u64) {
             return false;
         }
         let temp = self.path.join(VOLUME_TEMP);

@@ -9,10 +9,22 @@ use aurora_redo::History;
 use aurora_store::{LayerKind, NodeStore};
 use serde::{Deserialize, Serialize};
 
+use crate::message::Blob;
+
 /// After so long without a commit the volume is idle.
 const IDLE: Duration = Duration::from_secs(2);
 /// Every report of a storage server has its usage, so that must stay small.
 const REPORTED_DELTAS_MAX: u64 = 32;
+/// A blob must leave this much free for the WAL and for flushes. A server whose WAL cannot grow stops answering.
+const RESERVED_BYTES: u64 = 32 << 20;
+
+impl Blob {
+    /// Whether a storage server with so many free bytes stores it.
+    pub fn fits_in(&self, free: u64) -> bool {
+        let bytes: u64 = self.pages.iter().map(|page| page.len() as u64).sum();
+        bytes + RESERVED_BYTES <= free
+    }
+}
 
 /// The log that a node keeps in delta layers, and the space that is left on its disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -108,6 +108,13 @@ impl Session<'_> {
     }
 
     fn on_message(&self, served: &Served, from: Caller, message: ToNode) -> bool {
+        if let ToNode::PutBlob { blob, .. } = &message
+            && (self.state.directory.free_bytes()).is_some_and(|free| !blob.fits_in(free))
+        {
+            // The writer learns the reason from the next report.
+            (self.state.events).warn("no space left for the pages of a load; free some space");
+            return false;
+        }
         let is_from_peer = matches!(
             message,
             ToNode::Answer(..)

@@ -138,6 +138,15 @@ impl NodeLink {
         }
     }
 
+    /// About how fast all nodes together collect garbage, under this limit on background I/O.
+    pub(crate) fn collected_bytes_per_s(&self, limit: u64) -> u64 {
+        match &self.nodes {
+            // Every byte is read and written once.
+            Nodes::Local(_) => limit / 2,
+            Nodes::Remote(remote) => remote.collected_bytes_per_s(&self.volume),
+        }
+    }
+
     /// Has these copies read a group's extent maps, and drop its pages if no root uses it. Each copy that can tell
     /// answers whether it is unused, until `on_answer` breaks.
     pub(crate) fn vacate(

@@ -61,8 +61,8 @@ impl Maintenance {
         // Before the manifest's lock: disks and nodes are asked.
         let manifest = self.storage.manifest();
         let mut space = self.timeline.space(manifest.collection_floor);
-        // Every byte is read and written once.
-        let uncollected = short.uncollected(self.storage.options.background_bytes_per_s / 2);
+        let limit = self.storage.options.background_bytes_per_s;
+        let uncollected = short.uncollected(self.storage.link.collected_bytes_per_s(limit));
         space.count_free(uncollected);
         self.report_short_window(&manifest, &space, short)?;
         let start_us = self.window_start_us(&manifest, &space)?;

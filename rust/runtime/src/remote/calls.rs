@@ -210,7 +210,8 @@ impl Remote {
         courier: Option<u64>,
     ) -> Result<(), Error> {
         let (call, pg) = (self.client.calls.begin(Key::Blob(blob.id)), blob.pg);
-        let mut upload = Upload::new(blob.into());
+        let blob = Arc::new(blob);
+        let mut upload = Upload::new(blob.clone());
         let message = upload.request(volume.epoch());
         let first = Parcel {
             from: self.client.members().0,
@@ -229,6 +230,7 @@ impl Remote {
             };
             call.check(volume, !volume.lacks_quorum(), || volume.quorum_lost())?;
             if sent.elapsed() >= BULK_AGAIN {
+                self.check_room(volume, &blob, lacking)?;
                 self.couriers.dismiss(courier);
                 let body = Body::new(&message).map_err(Error::corrupt)?;
                 self.client.ask(lacking, (Lane::Bulk, true), &body);

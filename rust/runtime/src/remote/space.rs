@@ -3,11 +3,11 @@
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
-use aurora_node::DiskUsage;
 use aurora_node::wire::Report;
+use aurora_node::{Blob, DiskUsage};
 use aurora_proto::NodeSet;
 use aurora_redo::{History, PgId};
-use aurora_store::Roots;
+use aurora_store::{Roots, Shortage};
 
 use crate::error::Error;
 use crate::remote::Remote;
@@ -40,6 +40,39 @@ impl Remote {
         };
         let reports = self.full_reports(volume).into_iter();
         reports.filter_map(on_host).collect()
+    }
+
+    /// Fails if so many of the nodes that lack a blob have no room for it that it cannot reach a write quorum.
+    pub(super) fn check_room(
+        &self,
+        volume: &EmbeddedVolume,
+        blob: &Blob,
+        lacking: NodeSet,
+    ) -> Result<(), Error> {
+        let is_full = |route: &&Route| {
+            let report = route.endpoint.report(self.silent_after);
+            let free = report.and_then(|it| it.size.disk?.free);
+            lacking.contains(route.identity.node) && free.is_some_and(|free| !blob.fits_in(free))
+        };
+        let members = self.client.members().1;
+        let mut able = volume.members_of(blob.pg).difference(volume.mute());
+        for route in members.iter().filter(is_full) {
+            able.remove(route.identity.node);
+            if !volume.is_write_quorum(blob.pg, able) {
+                return Err(Error::DiskFull {
+                    path: route.endpoint.address.clone().into(),
+                    shortage: Shortage::Space,
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// See [`crate::link::NodeLink::collected_bytes_per_s`].
+    pub(crate) fn collected_bytes_per_s(&self, volume: &EmbeddedVolume) -> u64 {
+        // The limit applies to each server, whose garbage collection gets about a quarter of it.
+        let servers = self.full_reports(volume).len() as u64;
+        (self.background_bytes_per_s / 4).saturating_mul(servers)
     }
 
     /// The part of the stored bytes that only past versions need, according to the largest node that has an estimate.
