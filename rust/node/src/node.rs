@@ -98,6 +98,7 @@ pub(crate) struct Sender {
 }
 
 impl Sender {
+    #[inline]
     pub(crate) fn reply(self, to: Caller, message: ToInstance) -> Out {
         Out::Reply(Reply {
             to,
@@ -135,15 +136,18 @@ impl Node {
     }
 
     /// Whether it may answer. A node whose directory is gone is lost, whatever it has in memory.
+    #[inline]
     pub fn alive(&self) -> bool {
         (self.store.as_deref()).is_some_and(|it| !self.checks_directory || it.is_alive())
     }
 
     /// Its incarnation, if it has a store.
+    #[inline]
     pub fn incarnation(&self) -> Option<u64> {
         Some(self.store.as_ref()?.identity().incarnation)
     }
 
+    #[inline]
     pub(crate) fn sender(&self) -> Sender {
         Sender {
             node: self.id,
@@ -300,6 +304,7 @@ impl Node {
     }
 
     /// An answer about a copy, unless it has to wait.
+    #[inline]
     pub(crate) fn answer(&mut self, pg: PgId, to: Caller, message: ToInstance) -> Option<Out> {
         let answer = self.sender().reply(to, message);
         match self.owing.get_mut(&pg) {
@@ -353,6 +358,7 @@ fn blank(
 }
 
 /// The records of a batch that are new here.
+#[inline]
 pub(crate) fn fresh_part(batch: &Arc<PgBatch>, fresh: &Fresh) -> Arc<PgBatch> {
     match fresh {
         Fresh::All => Arc::clone(batch),

@@ -99,39 +99,56 @@ impl Group {
 type Epoch<'h> = (u64, &'h Arc<History>, Lsn);
 
 impl Host {
-    pub(super) fn on_batch(&mut self, (id, from): At, batch: Arc<PgBatch>, outs: &mut Vec<Out>) {
+    pub(super) fn on_batch(&mut self, (id, from): At, batch: &Arc<PgBatch>, outs: &mut Vec<Out>) {
         let is_current = |node: &mut Node| node.copy(batch.pg).state().epoch == batch.epoch;
         let needs_blobs =
             self.config.checks_files && self.nodes.get_mut(&id).is_some_and(is_current);
         inject_bug!(ReferenceWithoutBlob => let needs_blobs = false);
-        if needs_blobs && !self.has_blobs((id, from), None, (batch.pg, &batch.records, &[]), outs) {
-            return;
+        if !needs_blobs || self.has_blobs((id, from), None, (batch.pg, &batch.records, &[]), outs) {
+            // The volume may have grown by a group of which nothing has come here yet.
+            self.nodes
+                .entry(id)
+                .and_modify(|node| _ = node.copy(batch.pg));
+            self.offer(batch, [id], from, |_, out| outs.push(out));
         }
-        let Some(node) = self.nodes.get_mut(&id) else {
-            return;
+    }
+
+    /// Offers a batch to those of these nodes that have a copy of its group, as one entry of the WAL. They must have
+    /// its blobs. `answer` gets what does not wait for the disk.
+    ///
+    /// An embedded commit calls this directly, because a message for each copy would cost it a few percent.
+    pub fn offer(
+        &mut self,
+        batch: &Arc<PgBatch>,
+        nodes: impl IntoIterator<Item = NodeId>,
+        from: Caller,
+        mut answer: impl FnMut(NodeId, Out),
+    ) {
+        let (pg, waits) = (batch.pg, &mut self.pending.waits);
+        waits.reserve(self.nodes.len());
+        let accept = |id| {
+            let node = self
+                .nodes
+                .get_mut(&id)
+                .filter(|node| node.store.is_some())?;
+            let out = match node.copies.get_mut(&pg)?.receive(batch) {
+                Ok(accepted) if accepted.is_duplicate() => node.acknowledge(pg, from)?,
+                Ok(accepted) => {
+                    waits.push(Waiting::Records {
+                        fresh: fresh_part(batch, &accepted.fresh),
+                        reply: Some(from),
+                    });
+                    return Some(ticket(id, pg, accepted.ticket));
+                }
+                Err(refuse) => refusal(node, from, &refuse),
+            };
+            answer(id, out);
+            None
         };
-        let answer = match node.copy(batch.pg).receive(&batch) {
-            Ok(accepted) if accepted.is_duplicate() => {
-                return outs.extend(node.acknowledge(batch.pg, from));
-            }
-            Ok(accepted) => {
-                let waiting = Waiting::Records {
-                    fresh: fresh_part(&batch, &accepted.fresh),
-                    reply: Some(from),
-                };
-                let ticket = ticket(id, batch.pg, accepted.ticket);
-                return self
-                    .pending
-                    .push(LogEntry::batch(batch, [ticket]), [waiting]);
-            }
-            Err(Refuse::StaleEpoch { have, .. }) => ToInstance::Stale { epoch: have },
-            Err(Refuse::NotInstalled { .. }) => ToInstance::NotInstalled,
-            Err(refuse) => {
-                let what = format!("{id} refuses a batch of its own epoch: {refuse}");
-                return outs.push(Out::Violation(what));
-            }
-        };
-        outs.push(node.sender().reply(from, answer));
+        let entry = LogEntry::batch(batch.clone(), nodes.into_iter().filter_map(accept));
+        if !entry.tickets().is_empty() {
+            self.pending.push(entry, []);
+        }
     }
 
     pub(super) fn on_fence(
@@ -223,9 +240,22 @@ impl Host {
     /// Gives the answers that waited for a WAL write. Some may go on waiting, for [`Host::write_owed_states`].
     pub fn finish_sync(&mut self, group: Group, appended: Appended) -> Vec<Out> {
         let mut outs = Vec::with_capacity(group.waits.len());
-        let redeemed = appended.tokens.into_iter().zip(group.waits);
-        outs.extend(redeemed.filter_map(|(token, waiting)| self.redeem(token, waiting)));
+        self.finish_sync_with(group, appended, |out| outs.push(out));
         outs
+    }
+
+    /// The same, but each answer goes to `answer`. The compiler then builds only what a commit reads of it.
+    pub fn finish_sync_with(
+        &mut self,
+        group: Group,
+        appended: Appended,
+        mut answer: impl FnMut(Out),
+    ) {
+        for (token, waiting) in appended.tokens.into_iter().zip(group.waits) {
+            if let Some(out) = self.redeem(token, waiting) {
+                answer(out);
+            }
+        }
     }
 
     /// The WAL had no room for a group. It goes first in the next sync.
@@ -256,6 +286,7 @@ impl Host {
         Ok(answers)
     }
 
+    #[inline]
     fn redeem(&mut self, token: PersistedToken, waiting: Waiting) -> Option<Out> {
         let (id, pg) = (token.node(), token.pg());
         let is_tail = self.is_tail(id);
@@ -288,6 +319,19 @@ impl Host {
         };
         node.answer(pg, to?, answer)
     }
+}
+
+#[cold]
+fn refusal(node: &Node, to: Caller, refuse: &Refuse) -> Out {
+    let answer = match refuse {
+        Refuse::StaleEpoch { have, .. } => ToInstance::Stale { epoch: *have },
+        Refuse::NotInstalled { .. } => ToInstance::NotInstalled,
+        _ => {
+            let id = node.id;
+            return Out::Violation(format!("{id} refuses a batch of its own epoch: {refuse}"));
+        }
+    };
+    node.sender().reply(to, answer)
 }
 
 pub(super) fn ticket(node: NodeId, pg: PgId, number: u64) -> Ticket {

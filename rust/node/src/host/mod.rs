@@ -168,7 +168,7 @@ impl Host {
         let own = self.incarnation(id)?;
         let at = (id, from);
         match message {
-            ToNode::Batch(batch) => self.on_batch(at, batch, outs),
+            ToNode::Batch(batch) => self.on_batch(at, &batch, outs),
             ToNode::Fence {
                 pg,
                 epoch,

@@ -55,13 +55,17 @@ struct Context {
 }
 
 /// Performs the writes at once where the kernel and the file system allow it, and one by one otherwise.
-pub(crate) fn write_together(writes: &[DurableWrite<'_>]) -> Vec<io::Result<()>> {
+pub(crate) fn write_together(writes: &[DurableWrite<'_>]) -> Vec<io::Result<bool>> {
     let is_fit = |w: &DurableWrite<'_>| is_direct(w.bytes, w.offset) && w.file.direct().is_some();
     let is_batch = (2..=BATCH_MAX).contains(&writes.len()) && writes.iter().all(is_fit);
     let Some(mut context) = is_batch.then(Context::take).flatten() else {
         return one_by_one(writes);
     };
-    let results = match LOG_WRITES.run(|| context.write(writes)) {
+    // These system calls cost the commit nothing while the disk works. A file that is removed later is lost just as it
+    // would be after the acknowledgement.
+    let mut links: SmallVec<[io::Result<bool>; BATCH_MAX]> = SmallVec::new();
+    let check_links = || links.extend(writes.iter().map(|write| write.file.is_linked()));
+    let results = match LOG_WRITES.run(|| context.write(writes, check_links)) {
         Ok(results) => results,
         Err(error) => {
             // The kernel may still read the buffer.
@@ -70,13 +74,13 @@ pub(crate) fn write_together(writes: &[DurableWrite<'_>]) -> Vec<io::Result<()>>
         }
     };
     IDLE.lock().push(context);
-    let finish = |(write, result): (&DurableWrite<'_>, i64)| match result {
-        _ if result == write.bytes.len() as i64 => Ok(()),
+    let finish = |((write, result), is_linked): ((&DurableWrite<'_>, i64), _)| match result {
+        _ if result == write.bytes.len() as i64 => is_linked,
         // Not submitted, cut short, or refused by the file system. No sync has failed, so it is safe to write again.
         _ if result >= 0 || [libc::EINVAL, libc::EAGAIN].contains(&(-result as i32)) => write.run(),
         _ => Err(io::Error::from_raw_os_error(-result as i32)),
     };
-    writes.iter().zip(results).map(finish).collect()
+    writes.iter().zip(results).zip(links).map(finish).collect()
 }
 
 impl Context {
@@ -92,8 +96,13 @@ impl Context {
         })
     }
 
-    /// For each write, the bytes written or the negated error number; 0 if it was not submitted.
-    fn write(&mut self, writes: &[DurableWrite<'_>]) -> io::Result<[i64; BATCH_MAX]> {
+    /// For each write, the bytes written or the negated error number; 0 if it was not submitted. `meanwhile` runs while the
+    /// writes are in flight.
+    fn write(
+        &mut self,
+        writes: &[DurableWrite<'_>],
+        meanwhile: impl FnOnce(),
+    ) -> io::Result<[i64; BATCH_MAX]> {
         let total = writes.iter().map(|write| write.bytes.len()).sum();
         let mut room = aligned(&mut self.buffer, total);
         let mut requests: SmallVec<[Request; BATCH_MAX]> = SmallVec::new();
@@ -123,6 +132,7 @@ impl Context {
                 pointers.as_ptr(),
             )
         };
+        meanwhile();
         let (mut pending, mut results) = (submitted.max(0), [0; BATCH_MAX]);
         while pending > 0 {
             for completion in self.wait(pending)? {
@@ -148,8 +158,10 @@ impl Context {
                 no_timeout,
             )
         };
-        let error = io::Error::last_os_error();
-        if got < 0 && error.kind() != io::ErrorKind::Interrupted {
+        if got < 0
+            && let error = io::Error::last_os_error()
+            && error.kind() != io::ErrorKind::Interrupted
+        {
             return Err(error);
         }
         Ok(completions.into_iter().take(got.max(0) as usize))

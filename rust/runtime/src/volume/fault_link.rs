@@ -46,10 +46,13 @@ impl FaultLink {
     }
 
     /// Whether a batch reaches a node now. One that is late is queued.
+    #[inline]
     pub(super) fn passes(&self, node: &Node, batch: &Arc<PgBatch>) -> bool {
-        if node.reach.is_steady() {
-            return true;
-        }
+        node.reach.is_steady() || self.passes_fault(node, batch)
+    }
+
+    #[cold]
+    fn passes_fault(&self, node: &Node, batch: &Arc<PgBatch>) -> bool {
         let condition = self.condition(node);
         if !node.reach.takes_batches() || self.rng.percent(condition.percent) {
             return false;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_node::{Caller, Group, Out, Reply, ToInstance, ToNode, referred_to};
+use aurora_node::{Caller, Group, Out, Reply, ToInstance, referred_to};
 use aurora_page::Lsn;
 use aurora_proto::{Ack, NodeId, Volume};
 use aurora_redo::PgBatch;
@@ -16,7 +16,6 @@ use crate::node::Node;
 use crate::sync::atomic::Ordering;
 use crate::util::clock::wall_us;
 use crate::volume::log_device::Device;
-use crate::volume::messages::answers;
 
 impl EmbeddedVolume {
     /// Writes batches to one device and acknowledges them: offer, persist, ingest, acknowledge, in this order [8].
@@ -48,8 +47,10 @@ impl EmbeddedVolume {
         let Some(group) = self.offer(&nodes, device, batches, only) else {
             return Ok(());
         };
-        let outs = match device.append(&group.entries) {
-            Ok(appended) => device.host.lock().finish_sync(group, appended),
+        let mut acks: SmallVec<[Ack; 12]> = SmallVec::new();
+        match device.append(&group.entries) {
+            Ok(appended) => (device.host.lock())
+                .finish_sync_with(group, appended, |out| acks.extend(ack_in(&out))),
             Err(error) => {
                 if let LogError::Full { source, .. } = &error {
                     device.hold(group, Shortage::of(source));
@@ -59,7 +60,7 @@ impl EmbeddedVolume {
                 }
                 return Err(error);
             }
-        };
+        }
         drop(io);
         if !device.nodes_without_wal().is_empty() {
             self.update_wal_faults(device);
@@ -77,16 +78,14 @@ impl EmbeddedVolume {
                 .map(|node| &**node)
                 .collect(),
         };
-        self.acknowledge_all(&alive, outs);
+        self.acknowledge_all(&alive, acks);
         Ok(())
     }
 
-    /// Counts the acknowledgements of these nodes among what a host has put out.
-    fn acknowledge_all(&self, nodes: &[&Node], outs: Vec<Out>) {
-        let acks = answers(outs).filter_map(|(id, answer)| match answer {
-            ToInstance::Ack(ack) => Some((*nodes.iter().find(|node| node.id() == id)?, ack)),
-            _ => None,
-        });
+    /// Counts those acknowledgements that are from these nodes.
+    fn acknowledge_all(&self, nodes: &[&Node], acks: impl IntoIterator<Item = Ack>) {
+        let with_node = |ack: Ack| Some((*nodes.iter().find(|node| node.id() == ack.node)?, ack));
+        let acks = acks.into_iter().filter_map(with_node);
         self.acknowledge(&acks.collect::<SmallVec<[_; 12]>>());
     }
 
@@ -95,7 +94,7 @@ impl EmbeddedVolume {
         node.write_owed_states()?;
         let outs = node.with_state(|state| state.take_answers());
         if !outs.is_empty() && node.is_alive() {
-            self.acknowledge_all(&[node], outs);
+            self.acknowledge_all(&[node], outs.iter().filter_map(ack_in));
             self.hand_on();
         }
         Ok(())
@@ -133,23 +132,20 @@ impl EmbeddedVolume {
         only: Option<NodeId>,
     ) -> Option<Group> {
         // Before the host is locked, because a look for a blob waits for the disk.
-        let mut offers: SmallVec<[(&Arc<PgBatch>, &Node); 12]> = SmallVec::new();
+        let mut offers: SmallVec<[SmallVec<[NodeId; 6]>; 2]> = SmallVec::new();
         for batch in batches {
             let blobs = referred_to(&batch.records, &[]);
             let takers = self.takers(nodes, device, only, batch);
             let takers = takers.filter(|node| !node.lacks(batch.pg, &blobs));
-            offers.extend(takers.map(|node| (batch, &**node)));
+            offers.push(takers.map(|node| node.id()).collect());
         }
-        let (mut outs, mut at_once) = (Vec::new(), Vec::new());
+        let mut at_once = Vec::new();
         let mut host = device.host.lock();
-        for (batch, node) in offers {
-            // With more than six nodes, the group may be at others.
-            let state = host.nodes.get(&node.id());
-            if state.is_some_and(|it| it.copies.contains_key(&batch.pg)) {
-                let message = ToNode::Batch(batch.clone());
-                host.dispatch(node.id(), Caller::default(), message, &mut outs);
-                at_once.extend(outs.pop().map(|out| (node, batch.pg, out)));
-            }
+        for (batch, takers) in batches.iter().zip(offers) {
+            host.offer(batch, takers, Caller::default(), |id, out| {
+                let node = nodes.iter().find(|node| node.id() == id);
+                at_once.extend(node.map(|node| (node, batch.pg, out)));
+            });
         }
         let group = device.begin_sync(&mut host);
         drop(host);
@@ -286,6 +282,16 @@ impl EmbeddedVolume {
         let writer = self.writer.lock();
         let missed = scls.into_iter().map(|(pg, scl)| writer.resend(pg, scl));
         missed.flatten().collect()
+    }
+}
+
+fn ack_in(out: &Out) -> Option<Ack> {
+    match out {
+        Out::Reply(Reply {
+            message: ToInstance::Ack(ack),
+            ..
+        }) => Some(*ack),
+        _ => None,
     }
 }
 

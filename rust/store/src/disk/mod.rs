@@ -129,17 +129,19 @@ pub struct DurableWrite<'a> {
 }
 
 impl DurableWrite<'_> {
-    /// Writes and syncs.
-    pub fn run(&self) -> io::Result<()> {
-        self.file.write_durable_at(self.bytes, self.offset)
+    /// Writes and syncs. Returns whether the file still has a name.
+    pub fn run(&self) -> io::Result<bool> {
+        self.file.write_durable_at(self.bytes, self.offset)?;
+        self.file.is_linked()
     }
 }
 
-/// Performs writes to different files, in any order or at once, and waits for all. Returns their results in order.
-pub type Submit = fn(&[DurableWrite<'_>]) -> Vec<io::Result<()>>;
+/// Performs writes to different files, in any order or at once, and waits for all. Returns their results in order: whether
+/// each file still had a name after its write was submitted.
+pub type Submit = fn(&[DurableWrite<'_>]) -> Vec<io::Result<bool>>;
 
 /// The [`Submit`] that works on every disk.
-pub fn one_by_one(writes: &[DurableWrite<'_>]) -> Vec<io::Result<()>> {
+pub fn one_by_one(writes: &[DurableWrite<'_>]) -> Vec<io::Result<bool>> {
     writes.iter().map(DurableWrite::run).collect()
 }
 

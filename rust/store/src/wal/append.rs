@@ -44,7 +44,7 @@ pub struct Appended {
 impl Appended {
     /// Redeems the tickets of entries that are on disk.
     pub(super) fn new(entries: &[LogEntry], end: Position) -> Appended {
-        let mut tokens = Vec::with_capacity(entries.iter().map(|e| e.nodes().len()).sum());
+        let mut tokens = Vec::with_capacity(entries.iter().map(|e| e.tickets().len()).sum());
         entries.iter().for_each(|entry| entry.redeem(&mut tokens));
         Appended { tokens, end }
     }
@@ -67,10 +67,10 @@ impl Piece {
     }
 
     /// Whether the write with this result is durable.
-    pub(super) fn check(&self, written: std::io::Result<()>) -> Result<(), LogError> {
-        let LogFile { path, file, .. } = &self.file;
+    pub(super) fn check(&self, is_linked: std::io::Result<bool>) -> Result<(), LogError> {
+        let path = &self.file.path;
         // Bytes in a file without a name are gone with this process: that is not on disk [8].
-        match written.and_then(|()| file.is_linked()) {
+        match is_linked {
             Ok(true) => Ok(()),
             Ok(false) => Err(LogError::Missing { path: path.clone() }),
             Err(source) => Err(LogError::io(path)(source)),

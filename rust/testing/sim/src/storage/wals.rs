@@ -18,13 +18,16 @@ const HOME: &str = "/disk";
 const ZONES: u16 = 3;
 
 /// All writes are under way before the first is durable, so a crash may tear several.
-fn at_once(writes: &[DurableWrite<'_>]) -> Vec<io::Result<()>> {
+fn at_once(writes: &[DurableWrite<'_>]) -> Vec<io::Result<bool>> {
     let write = |w: &DurableWrite<'_>| w.file.write_all_at(w.bytes, w.offset);
     let written: Vec<_> = writes.iter().map(write).collect();
     let sync = |(w, written): (&DurableWrite<'_>, io::Result<()>)| {
         written.and_then(|()| w.file.sync_data())
     };
-    writes.iter().zip(written).map(sync).collect()
+    let synced: Vec<_> = writes.iter().zip(written).map(sync).collect();
+    let is_linked =
+        |(w, synced): (&DurableWrite<'_>, io::Result<()>)| synced.and_then(|()| w.file.is_linked());
+    writes.iter().zip(synced).map(is_linked).collect()
 }
 
 impl Machine {
