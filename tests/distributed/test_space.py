@@ -96,6 +96,19 @@ def test_a_load_that_fits_no_disk_fails_and_leaves_the_cluster_usable(bare, moun
     assert not [name for name in NAMES if "the disk has failed" in bare.log(name)]
 
 
+def test_a_spare_replaces_the_one_node_that_has_no_room_for_a_load(bare, mount_small_disk):
+    mount_small_disk(bare.directory / "az1-a")
+    bare.start(*NAMES)
+    db = bare.open(replace_after=3)
+    bare.start("az1-c")
+    body = os.urandom(MB)
+    db.load(db.create_table("docs", Doc), [Doc(key, 0, body) for key in range(190)])
+    wait_for_event(db, "node replaced")
+    wait_until_whole(db)
+    assert bare.addresses["az1-c"] in {node.path for node in db.status().nodes}
+    assert "opened node" not in bare.log("az1-a")
+
+
 def test_nodes_with_a_very_high_io_limit_free_space_and_follow_a_new_writer(cluster):
     db = cluster.open(window=NO_WINDOW, background_bytes_per_s=1 << 40)
     live = delete_large_values(db)

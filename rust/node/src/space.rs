@@ -15,14 +15,18 @@ use crate::message::Blob;
 const IDLE: Duration = Duration::from_secs(2);
 /// Every report of a storage server has its usage, so that must stay small.
 const REPORTED_DELTAS_MAX: u64 = 32;
-/// A blob must leave this much free for the WAL and for flushes. A server whose WAL cannot grow stops answering.
+/// A load must leave this much free for the WAL and for flushes. A server whose WAL cannot grow stops answering.
 const RESERVED_BYTES: u64 = 32 << 20;
 
 impl Blob {
-    /// Whether a storage server with so many free bytes stores it.
+    /// The bytes of its pages.
+    pub fn bytes(&self) -> u64 {
+        self.pages.iter().map(|page| page.len() as u64).sum()
+    }
+
+    /// Whether a storage server with so many free bytes takes it from a load.
     pub fn fits_in(&self, free: u64) -> bool {
-        let bytes: u64 = self.pages.iter().map(|page| page.len() as u64).sum();
-        bytes + RESERVED_BYTES <= free
+        self.bytes() + RESERVED_BYTES <= free
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use aurora_node::wire::{Request, Response};
-use aurora_node::{Caller, Out, ToNode};
+use aurora_node::{Blob, Caller, Host, Out, ToNode};
 
 use crate::connection::{Connection, Frame, Input};
 use crate::server::state::{Served, Slot, State};
@@ -108,13 +108,6 @@ impl Session<'_> {
     }
 
     fn on_message(&self, served: &Served, from: Caller, message: ToNode) -> bool {
-        if let ToNode::PutBlob { blob, .. } = &message
-            && (self.state.directory.free_bytes()).is_some_and(|free| !blob.fits_in(free))
-        {
-            // The writer learns the reason from the next report.
-            (self.state.events).warn("no space left for the pages of a load; free some space");
-            return false;
-        }
         let is_from_peer = matches!(
             message,
             ToNode::Answer(..)
@@ -131,7 +124,18 @@ impl Session<'_> {
         let writes_states = matches!(message, ToNode::Settle { .. } | ToNode::Release { .. });
         let _background =
             (is_from_peer || is_new_epoch || writes_states).then(|| served.background.lock());
-        let is_blob = matches!(message, ToNode::PutBlob { .. });
+        let blob = match &message {
+            ToNode::PutBlob { blob, .. } => Some((blob.clone(), served.blobs.lock())),
+            _ => None,
+        };
+        if blob
+            .as_ref()
+            .is_some_and(|(blob, _)| !self.takes(served, blob))
+        {
+            // The writer learns the reason from the next report.
+            (self.state.events).warn("no space left for the pages of a load; free some space");
+            return false;
+        }
         let (mut outs, mut next, mut needs_sync) = (Vec::new(), Some(message), false);
         while let Some(message) = next.take() {
             let mut host = served.host.lock();
@@ -140,7 +144,6 @@ impl Session<'_> {
                 break;
             };
             drop(host);
-            let _blobs = is_blob.then(|| served.blobs.lock());
             // Those states count on records that only the WAL has, so a loss of its end must not go unnoticed.
             if writes_states && let Err(error) = served.mark(&self.state.directory, true) {
                 served.fail(&mut served.host.lock(), error);
@@ -148,15 +151,29 @@ impl Session<'_> {
             }
             outs.extend(task());
             if let Some(Out::Failed(error)) = outs.last() {
+                let bytes = blob.as_ref().map_or(0, |(blob, _)| blob.bytes());
+                served.needed_bytes.fetch_max(bytes, Ordering::Relaxed);
                 served.fail(&mut served.host.lock(), error);
             }
             next = Out::take_again(&mut outs);
         }
+        drop(blob);
         if is_from_peer {
             outs.extend(served.sync());
         }
         send(self.state, served, outs, Some(self.connection));
         needs_sync && !is_from_peer
+    }
+
+    /// A load must leave a reserve on the disk. A blob that the log refers to may use it, because the copy cannot
+    /// advance without that blob. If even that fails, so does the node, and a spare replaces it.
+    fn takes(&self, served: &Served, blob: &Blob) -> bool {
+        let store = |host: &Host| host.nodes.get(&served.identity.node)?.store.clone();
+        let store = store(&served.host.lock());
+        let is_wanted = served.wanted_blobs.lock().remove(&blob.id);
+        is_wanted
+            || (self.state.directory.free_bytes()).is_none_or(|free| blob.fits_in(free))
+            || store.is_some_and(|store| store.has_blob(blob.id))
     }
 }
 
@@ -175,6 +192,9 @@ pub(super) fn send(state: &State, served: &Served, outs: Vec<Out>, request: Opti
                 }
             }
             Out::Peer { to, from, message } => {
+                if let ToNode::WantBlob { blob, .. } = &message {
+                    served.wanted_blobs.lock().insert(*blob);
+                }
                 let route = served.peers.lock().route(to);
                 if let Some(route) = route {
                     route.send(from, message);

@@ -2,7 +2,7 @@
 //!
 //! Lock order: [`State::slot`], [`Served::background`], [`Served::repairs`], [`Served::marking`], [`Served::wal`], [`Served::host`]. The other locks are leaves.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -14,6 +14,7 @@ use aurora_node::{
     Out, Seed,
 };
 use aurora_proto::{Manifest, VolumeState};
+use aurora_redo::BlobId;
 use parking_lot::{Condvar, Mutex, RwLock};
 
 use crate::connection::Connection;
@@ -65,6 +66,10 @@ pub(super) struct Served {
     pub(super) host: Mutex<Host>,
     /// Held while a blob is written, because the writer and a peer may send the same one.
     pub(super) blobs: Mutex<()>,
+    /// The blobs that it has asked its peers for, and that have not arrived.
+    pub(super) wanted_blobs: Mutex<BTreeSet<BlobId>>,
+    /// The size of a blob whose write has failed. The node opens again only with room for that.
+    pub(super) needed_bytes: AtomicU64,
     pub(super) peers: Mutex<Peers>,
     /// Why it answers nothing until it has been opened again.
     pub(super) failure: Mutex<Option<String>>,
@@ -95,6 +100,8 @@ impl Served {
             wal: Mutex::default(),
             host: Mutex::new(host),
             blobs: Mutex::default(),
+            wanted_blobs: Mutex::default(),
+            needed_bytes: AtomicU64::new(0),
             peers: Mutex::default(),
             failure: Mutex::default(),
             promised: AtomicU64::new(0),

@@ -93,7 +93,12 @@ fn reopen(state: &State, fault: &str) {
     ));
     if let Slot::Served(served) = &*state.slot.read()
         && let _marking = served.marking.lock()
-        && !state.directory.is_writable()
+        && let needed = served.needed_bytes.load(Ordering::Relaxed)
+        && (state
+            .directory
+            .free_bytes()
+            .is_some_and(|free| free < needed)
+            || !state.directory.is_writable())
     {
         return;
     }

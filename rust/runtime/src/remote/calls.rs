@@ -221,7 +221,7 @@ impl Remote {
         };
         self.client
             .deliver(&self.couriers.give(courier, vec![first]));
-        let mut sent = Instant::now();
+        let (mut sent, mut is_repeated) = (Instant::now(), false);
         loop {
             let lacking = self.with_roster(|it| upload.lacking(it, &volume.writer.lock()));
             // There is no roster during a recovery.
@@ -230,7 +230,10 @@ impl Remote {
             };
             call.check(volume, !volume.lacks_quorum(), || volume.quorum_lost())?;
             if sent.elapsed() >= BULK_AGAIN {
-                self.check_room(volume, &blob, lacking)?;
+                // A node whose first answer was lost has the blob already.
+                if std::mem::replace(&mut is_repeated, true) {
+                    self.check_room(volume, &blob, lacking)?;
+                }
                 self.couriers.dismiss(courier);
                 let body = Body::new(&message).map_err(Error::corrupt)?;
                 self.client.ask(lacking, (Lane::Bulk, true), &body);

@@ -17,6 +17,8 @@ use crate::volume::EmbeddedVolume;
 
 /// Maintenance waits so long for the servers to read a group's maps. A later round asks again.
 const VACATE_LIMIT: Duration = Duration::from_millis(500);
+/// A higher limit on background I/O says nothing about how fast a server's disk is.
+const DISK_BYTES_PER_S: u64 = 256 << 20;
 
 impl Remote {
     /// The last report of each node that answers and keeps pages.
@@ -72,7 +74,7 @@ impl Remote {
     pub(crate) fn collected_bytes_per_s(&self, volume: &EmbeddedVolume) -> u64 {
         // The limit applies to each server, whose garbage collection gets about a quarter of it.
         let servers = self.full_reports(volume).len() as u64;
-        (self.background_bytes_per_s / 4).saturating_mul(servers)
+        self.background_bytes_per_s.min(DISK_BYTES_PER_S) / 4 * servers
     }
 
     /// The part of the stored bytes that only past versions need, according to the largest node that has an estimate.
