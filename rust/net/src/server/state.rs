@@ -1,6 +1,6 @@
 //! What the threads of a storage server share.
 //!
-//! Lock order: [`State::slot`], [`Served::background`], [`Served::repairs`], [`Served::marking`], [`Served::wal`], [`Served::host`]. The other locks are leaves.
+//! Lock order: [`State::slot`], [`Served::background`], [`Served::blobs`], [`Served::repairs`], [`Served::marking`], [`Served::wal`], [`Served::host`]. The other locks are leaves.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
