@@ -33,11 +33,12 @@ class Forked:
         with reader, writer:
             self._process = _CONTEXT.Process(target=_run, args=(arguments, writer, log))
             self._process.start()
+            self.pid = self._process.pid
             self.stdout = os.fdopen(os.dup(reader.fileno()))
 
     def send_signal(self, number: int) -> None:
         if self._process.exitcode is None:
-            os.kill(self._process.pid, number)
+            os.kill(self.pid, number)
 
     def kill(self) -> None:
         self._process.kill()

@@ -2,6 +2,8 @@
 
 import datetime as dt
 import os
+import resource
+import shutil
 
 import pytest
 
@@ -96,17 +98,66 @@ def test_a_load_that_fits_no_disk_fails_and_leaves_the_cluster_usable(bare, moun
     assert not [name for name in NAMES if "the disk has failed" in bare.log(name)]
 
 
-def test_a_spare_replaces_the_one_node_that_has_no_room_for_a_load(bare, mount_small_disk):
-    mount_small_disk(bare.directory / "az1-a")
+def test_a_repeated_load_without_room_leaves_nothing_on_the_nodes_that_have_room(bare, mount_small_disk):
+    disks = [mount_small_disk(bare.directory / name) for name in NAMES[:3]]
+    bare.start(*NAMES)
+    db = bare.open()
+    table, rows = db.create_table("docs", Doc), [Doc(key, 0, os.urandom(MB)) for key in range(20)]
+    for disk in disks:
+        (disk / "ballast").write_bytes(bytes(shutil.disk_usage(disk).free - 40 * MB))
+    stored = []
+    for _ in range(2):
+        with pytest.raises(ex.DiskFull):
+            db.load(table, rows)
+        stored.append(stored_bytes(bare.directory))
+    assert stored[1] < stored[0] + 10 * MB
+
+    for disk in disks:
+        (disk / "ballast").unlink()
+    db.load(table, rows)
+    assert db.scan("docs").to_arrow()["body"].to_pylist() == [row.body for row in rows]
+
+
+@pytest.mark.parametrize("limit", ["disk", "file size"])
+def test_a_spare_replaces_the_one_node_that_has_no_room_for_a_load(bare, mount_small_disk, limit):
+    # Each limit leaves room for a WAL file, but not for a whole blob.
+    room, disk = 28 * MB, mount_small_disk(bare.directory / "az1-a")
     bare.start(*NAMES)
     db = bare.open(replace_after=3)
     bare.start("az1-c")
-    body = os.urandom(MB)
-    db.load(db.create_table("docs", Doc), [Doc(key, 0, body) for key in range(190)])
+    table, body = db.create_table("docs", Doc), os.urandom(MB)
+    if limit == "disk":
+        (disk / "ballast").write_bytes(bytes(shutil.disk_usage(disk).free - room))
+    else:
+        resource.prlimit(bare.nodes["az1-a"].pid, resource.RLIMIT_FSIZE, (room, room))
+    db.load(table, [Doc(key, 0, body) for key in range(70)])
     wait_for_event(db, "node replaced")
     wait_until_whole(db)
     assert bare.addresses["az1-c"] in {node.path for node in db.status().nodes}
+    assert "the disk has failed" in bare.log("az1-a")
     assert "opened node" not in bare.log("az1-a")
+    assert db.scan("docs").to_arrow()["body"].to_pylist() == [body] * 70
+
+
+def test_two_nodes_that_a_load_has_filled_catch_up_once_they_have_room(bare, mount_small_disk):
+    disks = [mount_small_disk(bare.directory / name) for name in NAMES[:2]]
+    bare.start(*NAMES)
+    db = bare.open()
+    table, body = db.create_table("docs", Doc), os.urandom(MB)
+    for disk in disks:
+        (disk / "ballast").write_bytes(bytes(shutil.disk_usage(disk).free - 28 * MB))
+    db.load(table, [Doc(key, 0, body) for key in range(70)])
+    assert eventually(lambda: all("the disk has failed" in bare.log(name) for name in NAMES[:2]), every_s=0.1)
+    insert(db, range(3))
+
+    for disk in disks:
+        (disk / "ballast").unlink()
+    wait_until_whole(db)
+    db.close()
+    bare.kill(*NAMES[2:4])
+    db = bare.open()
+    assert keys(db) == list(range(3))
+    assert db.scan("docs").to_arrow()["body"].to_pylist() == [body] * 70
 
 
 def test_nodes_with_a_very_high_io_limit_free_space_and_follow_a_new_writer(cluster):

@@ -41,7 +41,7 @@ pub use etcd::{Claim, Entry, Etcd, MANIFEST_KEY, MEMBERS_KEY, NODES_KEY, WRITER_
 pub use fault::LinkFault;
 pub use link::{Dialer, Link, LinkState};
 pub use metadata::{METADATA_FILE, MetadataServer};
-pub use server::{LocalNode, NodeView, Server, ServerOptions, Worker};
+pub use server::{LocalNode, NodeView, Server, ServerOptions, Worker, collected_bytes_per_s};
 pub use survey::{Survey, survey};
 pub use tls::{Tls, make_certificates};
 pub use tunnel::{Inlet, Tunnel};

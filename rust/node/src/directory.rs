@@ -36,7 +36,9 @@ const VOLUME_BYTES_MAX: u64 = 64 << 20;
 const PART_BYTES: u64 = 4 << 20;
 
 /// A disk that has failed must take this much before it is used again. It is the size of a WAL file.
-const PROBE_BYTES: usize = 16 << 20;
+const PROBE_BYTES: u64 = 16 << 20;
+/// A file is longer than the pages in it, by its headers and checksums.
+const PROBE_MARGIN_BYTES: u64 = 1 << 20;
 
 const MARKS_KEY: &str = "node.marks";
 
@@ -186,16 +188,18 @@ impl Directory {
         ))
     }
 
-    /// Whether the disk takes writes. No other thread may write the marks meanwhile.
-    pub fn is_writable(&self) -> bool {
+    /// Whether the disk takes writes, one of `needed_bytes` among them. It writes that much, because the free space does
+    /// not show a quota. No other thread may write the marks meanwhile.
+    pub fn is_writable(&self, needed_bytes: u64) -> bool {
+        let bytes = PROBE_BYTES.max(needed_bytes + PROBE_MARGIN_BYTES);
         // A probe that cannot fit would take the last bytes from other users of the disk.
-        if (self.free_bytes()).is_some_and(|free| free < PROBE_BYTES as u64) {
+        if (self.free_bytes()).is_some_and(|free| free < bytes) {
             return false;
         }
         let temp = self.path.join(VOLUME_TEMP);
         let probe = || {
             self.disk.create_dir_all(&self.path)?;
-            atomic_file::write(&*self.disk, &temp, &vec![0; PROBE_BYTES])?.sync_data()
+            atomic_file::write(&*self.disk, &temp, &vec![0; bytes as usize])?.sync_data()
         };
         probe().and(self.disk.remove_file(&temp)).is_ok()
     }

@@ -29,6 +29,7 @@ use crate::etcd::{Claim, Etcd, NODES_KEY};
 use crate::link::Dialer;
 use crate::listener::{Admitted, Listener};
 use crate::server::state::State;
+pub use crate::server::upkeep::collected_bytes_per_s;
 pub use crate::server::work::{LocalNode, NodeView, Worker};
 use crate::tls::Tls;
 use crate::url::ClusterUrl;

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 
 use aurora_node::wire::{Request, Response};
 use aurora_node::{Blob, Caller, Host, Out, ToNode};
+use parking_lot::MutexGuard;
 
 use crate::connection::{Connection, Frame, Input};
 use crate::server::state::{Served, Slot, State};
@@ -125,17 +126,12 @@ impl Session<'_> {
         let _background =
             (is_from_peer || is_new_epoch || writes_states).then(|| served.background.lock());
         let blob = match &message {
-            ToNode::PutBlob { blob, .. } => Some((blob.clone(), served.blobs.lock())),
+            ToNode::PutBlob { blob, .. } => match self.admit(served, blob) {
+                Some(writing) => Some((blob.bytes(), writing)),
+                None => return false,
+            },
             _ => None,
         };
-        if blob
-            .as_ref()
-            .is_some_and(|(blob, _)| !self.takes(served, blob))
-        {
-            // The writer learns the reason from the next report.
-            (self.state.events).warn("no space left for the pages of a load; free some space");
-            return false;
-        }
         let (mut outs, mut next, mut needs_sync) = (Vec::new(), Some(message), false);
         while let Some(message) = next.take() {
             let mut host = served.host.lock();
@@ -151,7 +147,7 @@ impl Session<'_> {
             }
             outs.extend(task());
             if let Some(Out::Failed(error)) = outs.last() {
-                let bytes = blob.as_ref().map_or(0, |(blob, _)| blob.bytes());
+                let bytes = blob.as_ref().map_or(0, |(bytes, _)| *bytes);
                 served.needed_bytes.fetch_max(bytes, Ordering::Relaxed);
                 served.fail(&mut served.host.lock(), error);
             }
@@ -165,15 +161,25 @@ impl Session<'_> {
         needs_sync && !is_from_peer
     }
 
+    /// Returns the lock under which the blob is written, or `None` if the node refuses it.
+    ///
     /// A load must leave a reserve on the disk. A blob that the log refers to may use it, because the copy cannot
     /// advance without that blob. If even that fails, so does the node, and a spare replaces it.
-    fn takes(&self, served: &Served, blob: &Blob) -> bool {
-        let store = |host: &Host| host.nodes.get(&served.identity.node)?.store.clone();
-        let store = store(&served.host.lock());
+    fn admit<'a>(&self, served: &'a Served, blob: &Blob) -> Option<MutexGuard<'a, ()>> {
+        let writing = served.blobs.lock();
         let is_wanted = served.wanted_blobs.lock().remove(&blob.id);
-        is_wanted
-            || (self.state.directory.free_bytes()).is_none_or(|free| blob.fits_in(free))
-            || store.is_some_and(|store| store.has_blob(blob.id))
+        let fits = || (self.state.directory.free_bytes()).is_none_or(|free| blob.fits_in(free));
+        let is_stored = || {
+            let store = |host: &Host| host.nodes.get(&served.identity.node)?.store.clone();
+            let store = store(&served.host.lock());
+            store.is_some_and(|store| store.has_blob(blob.id))
+        };
+        if is_wanted || fits() || is_stored() {
+            return Some(writing);
+        }
+        // The writer learns the reason from the next report.
+        (self.state.events).warn("no space left for the pages of a load; free some space");
+        None
     }
 }
 

@@ -27,6 +27,15 @@ const COMPACT_SHARE: u64 = 32;
 const SCRUB_SHARE: u64 = 512;
 /// A higher limit on background I/O is spent in slices of this much, because a new epoch waits for the end of a slice.
 const SLICE_BYTES_PER_S: u64 = 64 << 20;
+/// A higher limit on background I/O says nothing about how fast a server's disk is.
+const DISK_BYTES_PER_S: u64 = 256 << 20;
+
+/// About how fast one server collects garbage under this limit on background I/O.
+pub fn collected_bytes_per_s(limit: u64) -> u64 {
+    // A round lasts longer than its pause, by the time of its work.
+    let round = TICK + TICK / 4;
+    limit.min(DISK_BYTES_PER_S) / COMPACT_SHARE * 1000 / round.as_millis() as u64
+}
 
 /// The body of the thread.
 pub(super) fn run(state: &State) {
@@ -80,7 +89,7 @@ fn retry_lost(state: &State) {
 fn retry_unusable(state: &State) {
     let slot = state.slot.read();
     let is_due = state.unusable.lock().is_some() && !state.is_stopped();
-    if is_due && (matches!(*slot, Slot::Served(_)) || state.directory.is_writable()) {
+    if is_due && (matches!(*slot, Slot::Served(_)) || state.directory.is_writable(0)) {
         *state.unusable.lock() = None;
     }
 }
@@ -94,11 +103,7 @@ fn reopen(state: &State, fault: &str) {
     if let Slot::Served(served) = &*state.slot.read()
         && let _marking = served.marking.lock()
         && let needed = served.needed_bytes.load(Ordering::Relaxed)
-        && (state
-            .directory
-            .free_bytes()
-            .is_some_and(|free| free < needed)
-            || !state.directory.is_writable())
+        && !state.directory.is_writable(needed)
     {
         return;
     }

@@ -143,7 +143,7 @@ impl NodeLink {
         match &self.nodes {
             // Every byte is read and written once.
             Nodes::Local(_) => limit / 2,
-            Nodes::Remote(remote) => remote.collected_bytes_per_s(&self.volume),
+            Nodes::Remote(remote) => remote.collected_bytes_per_s(&self.volume, limit),
         }
     }
 

@@ -24,6 +24,8 @@ const CALL_LIMIT: Duration = Duration::from_secs(60);
 const OUTAGE_LIMIT: Duration = Duration::from_secs(10);
 /// Large requests are repeated, or sent to another copy, after this long.
 const BULK_AGAIN: Duration = Duration::from_secs(2);
+/// A blob waits this long for room, because a server measures its disk only about once a second.
+const ROOM_LIMIT: Duration = Duration::from_secs(4);
 
 impl Call<'_> {
     /// Fails once the call is past its deadline, or nothing can come of it.
@@ -210,6 +212,15 @@ impl Remote {
         courier: Option<u64>,
     ) -> Result<(), Error> {
         let (call, pg) = (self.client.calls.begin(Key::Blob(blob.id)), blob.pg);
+        // A blob that misses its quorum stays on the nodes that took it until the next epoch. So it is sent only if the
+        // reports show room for it.
+        while let Err(full) = self.check_room(volume, &blob, volume.members_of(pg)) {
+            volume.check()?;
+            if call.begun.elapsed() >= ROOM_LIMIT {
+                return Err(full);
+            }
+            std::thread::sleep(TICK);
+        }
         let blob = Arc::new(blob);
         let mut upload = Upload::new(blob.clone());
         let message = upload.request(volume.epoch());

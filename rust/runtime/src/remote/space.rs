@@ -17,8 +17,6 @@ use crate::volume::EmbeddedVolume;
 
 /// Maintenance waits so long for the servers to read a group's maps. A later round asks again.
 const VACATE_LIMIT: Duration = Duration::from_millis(500);
-/// A higher limit on background I/O says nothing about how fast a server's disk is.
-const DISK_BYTES_PER_S: u64 = 256 << 20;
 
 impl Remote {
     /// The last report of each node that answers and keeps pages.
@@ -58,6 +56,10 @@ impl Remote {
         };
         let members = self.client.members().1;
         let mut able = volume.members_of(blob.pg).difference(volume.mute());
+        if !volume.is_write_quorum(blob.pg, able) {
+            // More space would not help.
+            return Ok(());
+        }
         for route in members.iter().filter(is_full) {
             able.remove(route.identity.node);
             if !volume.is_write_quorum(blob.pg, able) {
@@ -71,10 +73,9 @@ impl Remote {
     }
 
     /// See [`crate::link::NodeLink::collected_bytes_per_s`].
-    pub(crate) fn collected_bytes_per_s(&self, volume: &EmbeddedVolume) -> u64 {
-        // The limit applies to each server, whose garbage collection gets about a quarter of it.
-        let servers = self.full_reports(volume).len() as u64;
-        self.background_bytes_per_s.min(DISK_BYTES_PER_S) / 4 * servers
+    pub(crate) fn collected_bytes_per_s(&self, volume: &EmbeddedVolume, limit: u64) -> u64 {
+        // The limit applies to each server.
+        aurora_net::collected_bytes_per_s(limit) * self.full_reports(volume).len() as u64
     }
 
     /// The part of the stored bytes that only past versions need, according to the largest node that has an estimate.
