@@ -73,6 +73,7 @@ def test_the_status_does_not_wait_for_a_change_that_hangs_in_etcd(cluster: Deplo
         try:
             assert db.status().state == "open"
             assert db.backtrack_window.abandoned == 0
+            assert snapshot.running()
         finally:
             own_etcd.process.send_signal(signal.SIGCONT)
     # It would have timed out if the status had waited for it.
