@@ -98,7 +98,7 @@ def test_a_load_that_fits_no_disk_fails_and_leaves_the_cluster_usable(bare, moun
     assert not [name for name in NAMES if "the disk has failed" in bare.log(name)]
 
 
-def test_a_repeated_load_without_room_leaves_nothing_on_the_nodes_that_have_room(bare, mount_small_disk):
+def test_the_retry_of_a_refused_load_stores_nothing_on_the_nodes_that_have_room(bare, mount_small_disk):
     disks = [mount_small_disk(bare.directory / name) for name in NAMES[:3]]
     bare.start(*NAMES)
     db = bare.open()
@@ -153,6 +153,8 @@ def test_two_nodes_that_a_load_has_filled_catch_up_once_they_have_room(bare, mou
     for disk in disks:
         (disk / "ballast").unlink()
     wait_until_whole(db)
+    blobs = [{path.name for path in (bare.directory / name).glob("*/blobs/*")} for name in NAMES]
+    assert blobs[0] == blobs[1] == blobs[5] != set()
     db.close()
     bare.kill(*NAMES[2:4])
     db = bare.open()

@@ -315,7 +315,11 @@ impl State {
             };
         };
         let promised = served.promised(&served.host.lock());
-        let size = served.size.lock().clone();
+        let mut size = served.size.lock().clone();
+        // The writer refuses a load by this figure, and a busy server measures the others late.
+        if let Some(disk) = &mut size.disk {
+            disk.free = self.directory.free_bytes();
+        }
         let manifest_version = served.peers.lock().version();
         Report {
             zone,

@@ -24,7 +24,7 @@ const CALL_LIMIT: Duration = Duration::from_secs(60);
 const OUTAGE_LIMIT: Duration = Duration::from_secs(10);
 /// Large requests are repeated, or sent to another copy, after this long.
 const BULK_AGAIN: Duration = Duration::from_secs(2);
-/// A blob waits this long for room, because a server measures its disk only about once a second.
+/// A blob waits this long for room, because the last reports may be older than the space that was freed.
 const ROOM_LIMIT: Duration = Duration::from_secs(4);
 
 impl Call<'_> {

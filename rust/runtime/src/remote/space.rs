@@ -56,11 +56,14 @@ impl Remote {
         };
         let members = self.client.members().1;
         let mut able = volume.members_of(blob.pg).difference(volume.mute());
-        if !volume.is_write_quorum(blob.pg, able) {
+        let full: Vec<&Route> = members.iter().filter(is_full).collect();
+        // A full node may be mute for that reason.
+        let with_room = able.union(full.iter().map(|it| it.identity.node).collect());
+        if !volume.is_write_quorum(blob.pg, with_room) {
             // More space would not help.
             return Ok(());
         }
-        for route in members.iter().filter(is_full) {
+        for route in full {
             able.remove(route.identity.node);
             if !volume.is_write_quorum(blob.pg, able) {
                 return Err(Error::DiskFull {
