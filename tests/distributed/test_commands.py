@@ -122,10 +122,22 @@ def test_sql_and_load_take_a_url_and_a_node_keeps_its_zone(cluster: Deployment, 
     assert (done.returncode, "--zone: expected az1" in done.stderr) == (2, True), done.stderr
 
 
-@pytest.mark.parametrize("url", ["https://127.0.0.1:1/shop", "aurora:/127.0.0.1:1/shop", "localhost:2379/shop"])
+@pytest.mark.parametrize(
+    "url",
+    [
+        "https://127.0.0.1:1/shop",
+        "aurora:/127.0.0.1:1/shop",
+        "localhost:2379/shop",
+        "postgresql://admin:secret@127.0.0.1:1/aurora",
+        "mysql:/admin:secret@127.0.0.1:1/aurora",
+        "jdbc:postgresql://127.0.0.1:1/aurora",
+    ],
+)
 def test_a_mistyped_url_creates_no_directory(url: str, tmp_path: Path, monkeypatch, capsys) -> None:
     monkeypatch.chdir(tmp_path)
     assert main(["sql", url, "--create", "-c", "SELECT 1"]) == 2
-    assert "a URL such as aurora://" in capsys.readouterr().err
+    error = capsys.readouterr().err
+    assert "a URL such as aurora://" in error
+    assert "secret" not in error
     assert list(tmp_path.iterdir()) == []
     assert main(["sql", f"./{url}", "--create", "-c", "SELECT 1"]) == 0

@@ -64,8 +64,10 @@ def cluster_path(path: str | os.PathLike[str] | None) -> str | None:
     if is_url(text):
         raise invalid_option("path", "a directory, not the URL of a distributed cluster", repr(text))
     if is_mistyped_url(text):
+        # The rest may hold a password.
+        start = text.partition("/")[0]
         raise invalid_option(
-            "path", "a URL such as aurora://HOST:PORT/NAME, or a directory (write ./ first)", repr(text)
+            "path", "a URL such as aurora://HOST:PORT/NAME, or a directory (write ./ first)", repr(f"{start}/...")
         )
     if text == ":memory:" and not holds_data(Path(text)):
         raise invalid_option("path", "a directory (pass memory=True for a cluster in memory)", repr(text))

@@ -13,7 +13,8 @@ from aurora_engine.exceptions import InvalidOption
 TLS_VARIABLE = "AURORA_TLS"
 """The environment variable that names the directory of the certificates."""
 
-_MISTYPED = re.compile(r"(aurora|https?):/|[\w.-]+:\d{4,5}[/,]")
+# A `Path` keeps only one of a URL's two slashes.
+_MISTYPED = re.compile(r"[A-Za-z][\w+.:-]+://|(aurora|https?|postgres(ql)?|mysql|s3):/|[\w.-]+:\d{4,5}[/,]")
 
 
 def is_mistyped_url(path: str) -> bool:
@@ -30,7 +31,7 @@ def tls_directory(tls: StrPath | None) -> str:
     """The directory of the certificates: the given one, or that of the environment."""
     given = os.environ.get(TLS_VARIABLE) if tls is None else tls
     if not given:
-        expected = "the directory that `aurora-engine certs` has made"
+        expected = "the directory that `aurora-engine certs` has made, or DIR/tls for `aurora-engine up DIR`"
         message = f"a distributed cluster needs its certificates; pass tls= or set {TLS_VARIABLE} to {expected}"
         raise InvalidOption(message, option="tls", expected=expected, got="none")
     return str(file_path(os.fsdecode(given)))

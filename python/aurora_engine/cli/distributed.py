@@ -121,8 +121,8 @@ def _up(options: argparse.Namespace) -> int:
 
 def _announce(options: argparse.Namespace, up: LocalCluster) -> None:
     lines = [f"The cluster in {options.directory} is up. Press Ctrl-C to stop."]
-    if options.no_writer:
-        lines.append(f'  open     au.open("{up.url}", tls="{up.tls}")')
+    shared = "" if options.no_writer else ", shared=True"
+    lines.append(f'  open     au.open("{up.url}", tls="{up.tls}"{shared})')
     lines += [f"  connect  {up.served[key]}" for key in ("url", "mysql_url") if key in up.served]
     lines += [f"  read     {up.served[key]}" for key in ("reader_url", "mysql_reader_url") if key in up.served]
     if password := up.served.get("password"):
