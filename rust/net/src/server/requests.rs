@@ -125,13 +125,14 @@ impl Session<'_> {
         let writes_states = matches!(message, ToNode::Settle { .. } | ToNode::Release { .. });
         let _background =
             (is_from_peer || is_new_epoch || writes_states).then(|| served.background.lock());
-        let blob = match &message {
+        let (blob_bytes, writing) = match &message {
             ToNode::PutBlob { blob, .. } => match self.admit(served, blob) {
-                Some(writing) => Some((blob.bytes(), writing)),
                 None => return false,
+                writing => (blob.bytes(), writing),
             },
-            _ => None,
+            _ => (0, None),
         };
+        (served.arriving_bytes).fetch_add(blob_bytes, Ordering::Relaxed);
         let (mut outs, mut next, mut needs_sync) = (Vec::new(), Some(message), false);
         while let Some(message) = next.take() {
             let mut host = served.host.lock();
@@ -147,17 +148,17 @@ impl Session<'_> {
             }
             outs.extend(task());
             if let Some(Out::Failed(error)) = outs.last() {
-                let bytes = blob.as_ref().map_or(0, |(bytes, _)| *bytes);
-                served.needed_bytes.fetch_max(bytes, Ordering::Relaxed);
+                served.needed_bytes.fetch_max(blob_bytes, Ordering::Relaxed);
                 served.fail(&mut served.host.lock(), error);
             }
             next = Out::take_again(&mut outs);
         }
-        drop(blob);
+        drop(writing);
         if is_from_peer {
             outs.extend(served.sync());
         }
         send(self.state, served, outs, Some(self.connection));
+        (served.arriving_bytes).fetch_sub(blob_bytes, Ordering::Relaxed);
         needs_sync && !is_from_peer
     }
 

@@ -66,6 +66,8 @@ pub(super) struct Served {
     pub(super) host: Mutex<Host>,
     /// Held while a blob is written, because the writer and a peer may send the same one.
     pub(super) blobs: Mutex<()>,
+    /// The bytes of the blobs that it has taken and not yet acknowledged.
+    pub(super) arriving_bytes: AtomicU64,
     /// The blobs that it has asked its peers for, and that have not arrived.
     pub(super) wanted_blobs: Mutex<BTreeSet<BlobId>>,
     /// The size of a blob whose write has failed. The node opens again only with room for that.
@@ -100,6 +102,7 @@ impl Served {
             wal: Mutex::default(),
             host: Mutex::new(host),
             blobs: Mutex::default(),
+            arriving_bytes: AtomicU64::new(0),
             wanted_blobs: Mutex::default(),
             needed_bytes: AtomicU64::new(0),
             peers: Mutex::default(),
@@ -318,7 +321,9 @@ impl State {
         let mut size = served.size.lock().clone();
         // The writer refuses a load by this figure, and a busy server measures the others late.
         if let Some(disk) = &mut size.disk {
-            disk.free = self.directory.free_bytes();
+            // A blob must not seem too large because of the space that it takes itself.
+            let arriving = served.arriving_bytes.load(Ordering::Relaxed);
+            disk.free = self.directory.free_bytes().map(|free| free + arriving);
         }
         let manifest_version = served.peers.lock().version();
         Report {

@@ -382,15 +382,37 @@ impl BulkLoad {
                 Err(TryRecvError::Disconnected) => return Err(Error::Closed),
             },
         };
+        if matches!(stored, Err(Error::DiskFull { .. })) {
+            self.refer_to_remaining(interrupt);
+        }
         let blob = stored?;
         self.waiting -= 1;
         if let Some(blob) = blob {
-            self.step(interrupt, |engine, load| {
-                engine.load_stored(load, blob, wall_us())
-            })?;
-            self.blobs -= 1;
+            self.refer_to(blob, interrupt)?;
         }
         Ok(true)
+    }
+
+    fn refer_to(&mut self, blob: BlobId, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        self.step(interrupt, |engine, load| {
+            engine.load_stored(load, blob, wall_us())
+        })?;
+        self.blobs -= 1;
+        Ok(())
+    }
+
+    /// Ends the storing threads of a load that has filled the disks, and logs the references to what they still store.
+    /// The abort then frees those blobs. Without a reference they would keep their space until the next epoch.
+    fn refer_to_remaining(&mut self, interrupt: &dyn Fn() -> bool) {
+        self.parts = None;
+        self.open.clear();
+        while let Ok(stored) = self.stored.recv() {
+            if let Ok(Some(blob)) = stored
+                && self.refer_to(blob, interrupt).is_err()
+            {
+                return;
+            }
+        }
     }
 }
 

@@ -250,7 +250,9 @@ impl Remote {
                 self.client.ask(lacking, (Lane::Bulk, true), &body);
                 sent = Instant::now();
             }
-            if let Ok(reply) = call.answers.recv_timeout(TICK) {
+            // A node whose answer waits here reports a disk that has the blob already.
+            let first = call.answers.recv_timeout(TICK);
+            for reply in first.into_iter().chain(call.answers.try_iter()) {
                 upload.on_stored(reply.node, reply.incarnation);
             }
         }
