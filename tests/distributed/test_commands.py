@@ -135,9 +135,10 @@ def test_sql_and_load_take_a_url_and_a_node_keeps_its_zone(cluster: Deployment, 
 )
 def test_a_mistyped_url_creates_no_directory(url: str, tmp_path: Path, monkeypatch, capsys) -> None:
     monkeypatch.chdir(tmp_path)
-    assert main(["sql", url, "--create", "-c", "SELECT 1"]) == 2
-    error = capsys.readouterr().err
-    assert "a URL such as aurora://" in error
-    assert "secret" not in error
+    for command, *rest in (["sql", "--create", "-c", "SELECT 1"], ["sql", "-c", "SELECT 1"], ["load", "t", "t.csv"]):
+        assert main([command, url, *rest]) == 2
+        error = capsys.readouterr().err
+        assert "a URL such as aurora://" in error
+        assert "secret" not in error
     assert list(tmp_path.iterdir()) == []
     assert main(["sql", f"./{url}", "--create", "-c", "SELECT 1"]) == 0

@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TypeAlias
 
+from aurora_engine._util.arguments import cluster_path
 from aurora_engine._util.paths import file_path, location
 from aurora_engine._util.progress import time_progress
 from aurora_engine._util.urls import TLS_VARIABLE, is_url
@@ -41,6 +42,12 @@ def add_command(
 def add_directory(command: argparse.ArgumentParser, text: str = "the cluster's directory or URL") -> None:
     """Adds the argument that names the cluster."""
     command.add_argument("directory", type=location, help=text)
+
+
+def is_directory(place: str) -> bool:
+    """Whether a command's cluster is a directory that exists. Raises for a URL, so that no message repeats it."""
+    cluster_path(place)
+    return Path(place).is_dir()
 
 
 def add_tls(command: argparse.ArgumentParser) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-from pathlib import Path
 from typing import Any
 
 from aurora_engine._files.options import FileOptions
@@ -14,6 +13,7 @@ from aurora_engine.cli.common import (
     add_command,
     add_directory,
     add_output,
+    is_directory,
     join_or_open,
     show,
     shows_progress,
@@ -61,7 +61,7 @@ def _load(options: argparse.Namespace) -> int:
     described: Any = {name: given[name] for name in FileOptions.__annotations__ if name in given}
     if "columns" in described:
         described["columns"] = {name: column or None for name, column in described["columns"]}
-    if not (options.key or is_url(options.directory) or Path(options.directory).is_dir()):
+    if not (options.key or is_url(options.directory) or is_directory(options.directory)):
         raise NotADirectoryError(f"{options.directory} is not a directory; pass --key to create a cluster and a table")
     with join_or_open(
         options.directory, create=bool(options.key) or not is_url(options.directory), shared=options.shared

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import argparse
 import sys
-from pathlib import Path
 
 from aurora_engine._util.urls import is_url
-from aurora_engine.cli.common import Commands, add_command, add_directory, join_or_open
+from aurora_engine.cli.common import Commands, add_command, add_directory, is_directory, join_or_open
 from aurora_engine.cli.shell import Shell
 from aurora_engine.cluster.open import open as open_cluster
 
@@ -28,7 +27,7 @@ def add_commands(commands: Commands) -> None:
 
 
 def _sql(options: argparse.Namespace) -> int:
-    if not (options.create or is_url(options.directory) or Path(options.directory).is_dir()):
+    if not (options.create or is_url(options.directory) or is_directory(options.directory)):
         raise NotADirectoryError(f"{options.directory} is not a directory; pass --create to create a cluster")
     if options.read_only:
         cluster = open_cluster(options.directory, create=options.create, shared=options.shared, read_only=True)

@@ -7,12 +7,11 @@ import itertools
 import json
 import os
 import time
-from pathlib import Path
 from typing import Any
 
 from aurora_engine._util.arguments import seconds_of
 from aurora_engine._util.urls import is_url, tls_directory
-from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, add_tls, show
+from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, add_tls, is_directory, show
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import MissingExtra
 from aurora_engine.status import standard_event
@@ -76,7 +75,7 @@ def _watch(options: argparse.Namespace) -> int:
     except ImportError as error:
         expected = "rich: pip install rich"
         raise MissingExtra(f"--watch needs the library {expected}", expected=expected) from error
-    if not Path(options.directory).is_dir():
+    if not is_directory(options.directory):
         raise NotADirectoryError(f"{os.fspath(options.directory)} is not a directory; pass a cluster's directory")
     try:
         watch(options.directory, every_s=options.interval, looks=options.looks, console=Console())
