@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 BUFFERS = "1GB"
 """PostgreSQL's cache. It holds all of pgbench's tables."""
+FOR_SSD = ("random_page_cost=1.1", "work_mem=64MB", "jit=off")
+"""PostgreSQL's usual settings for an application. Its defaults would avoid some indexes, and compile short queries."""
 
 
 @contextlib.contextmanager
@@ -43,23 +45,27 @@ def our_server(folder: Path, *, for_mysql: bool = False) -> Iterator[tuple[str, 
 
 
 class Single(Postgres):
-    """One PostgreSQL server on a loopback port, as ours is."""
+    """One PostgreSQL server on a loopback port, as ours is. It keeps the data that an earlier one left in the folder."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, *settings: str) -> None:
         with socket.create_server(("127.0.0.1", 0)) as free:
-            port = free.getsockname()[1]
-        self._password = secrets.token_hex()
-        self.url = f"postgresql://bench:{self._password}@127.0.0.1:{port}/postgres"
-        self.settings = ("listen_addresses=127.0.0.1", f"port={port}", f"shared_buffers={BUFFERS}")
+            self._port = free.getsockname()[1]
+        self.settings = ("listen_addresses=127.0.0.1", f"port={self._port}", f"shared_buffers={BUFFERS}", *settings)
         super().__init__(folder, 0)
 
     def make(self) -> None:
         password = self._folder / "password"
-        password.write_text(self._password)
-        self._hand_over(password)
-        password.chmod(0o600)
-        options = ("-U", "bench", "--auth=scram-sha-256", f"--pwfile={password}", "-E", "UTF8", "--no-locale")
-        self.run(self._initdb, "-D", self._folder / "data", *options)
+        if not password.exists():
+            password.touch(0o600)
+            password.write_text(secrets.token_hex())
+            self._hand_over(password)
+            options = ("-U", "bench", "--auth=scram-sha-256", f"--pwfile={password}", "-E", "UTF8", "--no-locale")
+            self.run(self._initdb, "-D", self._folder / "data", *options)
+        self.url = f"postgresql://bench:{password.read_text()}@127.0.0.1:{self._port}/postgres"
+
+    def _fill(self) -> None:
+        """Only wait for the server: its users bring their own tables."""
+        self._first().close()
 
     def connect(self) -> Any:
         return self._driver.connect(self.url)

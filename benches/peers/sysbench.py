@@ -128,7 +128,7 @@ class Server(ABC):
     def __init__(self, folder: Path, rows: int) -> None:
         self._rows = rows
         self._folder = folder / self.name.lower()
-        self._folder.mkdir()
+        self._folder.mkdir(exist_ok=True)
         self._server: subprocess.Popen[bytes] | None = None
         self._open: list[Any] = []
         self.find()
