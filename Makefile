@@ -64,6 +64,7 @@ ALL_TARGETS := --workspace --locked --lib --bins --tests
 # The tests start many interpreters. Where PYTHONDONTWRITEBYTECODE is set, each would compile all its imports again.
 BYTECODE := $(CARGO_TARGET_DIR)/pycache
 CACHE_BYTECODE := PYTHONDONTWRITEBYTECODE= PYTHONPYCACHEPREFIX="$(BYTECODE)"
+GO_TPC_VERSION := v1.0.12
 PROBE := benches/peers/probe
 PROBE_SOURCES := $(wildcard $(PROBE)/src/*.rs) $(PROBE)/Cargo.toml $(PROBE)/Cargo.lock $(PROBE)/pyproject.toml
 PYTHON_PATHS := $(wildcard python tests tools examples benches)
@@ -190,7 +191,7 @@ asan: | $(PROTOC) ## The Rust tests under AddressSanitizer (needs a nightly tool
 
 ##@ Measure it
 .PHONY: bench
-bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY)),mariadb) $(findstring baseline,$(ONLY)),mariadb baseline) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
+bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY)),mariadb) $(findstring baseline,$(ONLY)) $(if $(findstring serve,$(ONLY)),postgres go-tpc),mariadb baseline postgres go-tpc) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
 	$(PY) -m benches.run $(if $(ONLY),--only $(ONLY)) $(BENCH_ARGS)
 
 .PHONY: baseline
@@ -200,9 +201,16 @@ baseline: | $(PY) ## Build the commit BASELINE, with which `make bench ONLY=base
 	CARGO_TARGET_DIR=target cargo build --release --locked -p aurora-py; \
 	install target/release/lib_engine.so $(EXTENSION); rm -r target; echo $(BASELINE) > commit
 
+.PHONY: go-tpc
+go-tpc: ## Install go-tpc, which runs TPC-C for the benchmarks, into .go-tpc (needs Go)
+	@test "$$(cat .go-tpc/version 2>/dev/null)" != $(GO_TPC_VERSION) || exit 0; \
+	command -v go >/dev/null || { echo "go-tpc is built with Go, which is not on PATH; see https://go.dev/dl" >&2; exit 1; }; \
+	set -x; GOBIN="$(CURDIR)/.go-tpc" go install github.com/pingcap/go-tpc/cmd/go-tpc@$(GO_TPC_VERSION); \
+	echo $(GO_TPC_VERSION) > .go-tpc/version
+
 .PHONY: bench-quick
-bench-quick: ## The README's figures only, in about five minutes; publishes nothing
-	$(MAKE) bench ONLY=commit1,tpch,shared BENCH_ARGS="--rounds 3 $(BENCH_ARGS)"
+bench-quick: ## The README's figures only, in about ten minutes; publishes nothing
+	$(MAKE) bench ONLY=serve_tpc,serve_shapes,commit1,tpch,shared BENCH_ARGS="--rounds 3 $(BENCH_ARGS)"
 
 .PHONY: bench-suite
 bench-suite: setup ## The pytest-benchmark suites, for comparing releases (--benchmark-compare)
@@ -280,7 +288,7 @@ lock: $(VENV)/.lock ## Resolve requirements/*.in into exact versions
 
 .PHONY: clean
 clean: ## Remove everything that was built or installed here
-	rm -rf target .venv .mysql dist site demo-data .baseline .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
+	rm -rf target .venv .mysql dist site demo-data .baseline .go-tpc .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
 	rm -f bench-report.json python/aurora_engine/*.so
 	find $(PYTHON_PATHS) -name __pycache__ -type d -prune -exec rm -rf {} +
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import duckdb
 
 import aurora_engine as au
+from benches.mode import open_cluster
 from benches.queries import both, check_same, timed, timed_pairs
 from benches.report import Budget, Row
 from benches.tpch import KEYS, Q1, Q6, generate_file
@@ -30,7 +31,7 @@ class Lineitem:
     def load_ours(self) -> float:
         """Load a new cluster, and return the seconds."""
         shutil.rmtree(self.cluster, ignore_errors=True)
-        with au.open(self.cluster) as db:
+        with open_cluster(self.cluster) as db:
             return timed(lambda: db.load("lineitem", self.parquet, key=KEYS["lineitem"], show_progress=False))
 
     def load_duckdb(self) -> float:
@@ -42,7 +43,7 @@ class Lineitem:
     @contextmanager
     def opened(self, **options: Any) -> Iterator[tuple[au.Cluster, Any]]:
         """Open both."""
-        with au.open(self.cluster, **options) as db, duckdb.connect(self.duck_file) as duck:
+        with open_cluster(self.cluster, **options) as db, duckdb.connect(self.duck_file) as duck:
             yield db, duck
 
     def repeated(self, group: str, rounds: int, floor: float, cache_bytes: int | None = None) -> Iterator[Row]:

@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import TYPE_CHECKING, TypeVar
 
+from benches.report import Budget, Row
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
@@ -108,11 +110,11 @@ def run_each(steps: Sequence[Callable[[int], object]], keys: Sequence[int]) -> S
     return Sample.of(latencies, (max(times[-1] for times in by_thread) - begun[0]) / 1e9)
 
 
-def interleave(slots: Mapping[str, Callable[[], T]], rounds: int) -> dict[str, list[T]]:
-    """Run every slot once a round, each round beginning with another one; the first round is a warm-up."""
+def interleave(slots: Mapping[str, Callable[[], T]], rounds: int, *, warm_up: bool = True) -> dict[str, list[T]]:
+    """Run every slot once a round, each round beginning with another one, after a round that warms up."""
     results: dict[str, list[T]] = {name: [] for name in slots}
     names = list(slots)
-    for round_index in range(rounds + 1):
+    for round_index in range(0 if warm_up else 1, rounds + 1):
         shift = round_index % len(names)
         for name in names[shift:] + names[:shift]:
             result = slots[name]()
@@ -129,3 +131,27 @@ def median(values: Sequence[float]) -> float:
 def paired_ratio(ours: Sequence[float], peer: Sequence[float]) -> float:
     """Return the median over the rounds of ours / peer, each taken within one round."""
     return median([a / b for a, b in zip(ours, peer, strict=True) if b])
+
+
+def paired_row(
+    group: str, what: str, unit: str, ours: Sequence[float], peer: tuple[str, Sequence[float], Budget]
+) -> Row:
+    """Return the row for one figure of each side in each round."""
+    name, theirs, budget = peer
+    return Row(group, what, median(ours), unit, name, median(theirs), paired_ratio(ours, theirs), budget)
+
+
+def in_turns(
+    group: str,
+    what: str,
+    unit: str,
+    ours: Callable[[], float],
+    peer: tuple[str, Callable[[], float], Budget],
+    rounds: int,
+    *,
+    warm_up: bool = True,
+) -> Row:
+    """Let us and a peer take turns, each of which gives one figure, and return the row."""
+    name, theirs, budget = peer
+    figures = interleave({"ours": ours, "peer": theirs}, rounds, warm_up=warm_up)
+    return paired_row(group, what, unit, figures["ours"], (name, figures["peer"], budget))

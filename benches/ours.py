@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 import aurora_engine as au
+from benches.mode import open_cluster
 from benches.peers import ROWS, own_row
 
 if TYPE_CHECKING:
@@ -26,7 +27,7 @@ class Ours:
     name = "aurora-engine"
 
     def __init__(self, folder: Path | str | None, rows: int = ROWS, **options: Any) -> None:
-        self.db = au.open(memory=True, **options) if folder is None else au.open(folder, **options)
+        self.db = au.open(memory=True, **options) if folder is None else open_cluster(folder, **options)
         self.accounts = self.db.create_table("accounts", Account, exist_ok=True)
         for first in range(0, rows, 1_000):
             with self.db.transaction() as tx:

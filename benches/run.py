@@ -17,19 +17,16 @@ import time
 import traceback
 from pathlib import Path
 
-from benches import publish, report
-from benches.groups import GROUPS, Context, select
+from benches import mode, publish, report
+from benches.groups import GROUPS, SHAREABLE, Context, select
 from benches.report import ROOT, Row
 
 SIZES = {
     "rounds": (5, "rounds of each comparison"),
-    "seconds": (0.6, "length of one contestant's turn in a round"),
+    "seconds": (0.6, "length of one contestant's turn in a round; five times as long in the serve groups"),
     "updates": (2_000_000, "small updates in bytes; backtrack undoes at most half as many commits"),
     "volume_gb": (5.0, "size of the large volume in reopen, clone and restore, and at most 1 GB of it in reprotect"),
-    "scale": (
-        1.0,
-        "TPC-H scale factor in load, tpch, sql_tpch, server_copy, scan and others; large_tpch multiplies it",
-    ),
+    "scale": (1.0, "TPC-H scale factor, which large_tpch multiplies, and the size of the data in the serve groups"),
 }
 """The options that decide how much a run does, with their defaults."""
 
@@ -50,19 +47,26 @@ def arguments(argv: list[str] | None = None) -> argparse.Namespace:
         "--publish",
         "--readme",
         action=argparse.BooleanOptionalAction,
-        help=f"replace all figures in {publish.PAGE} and {publish.README} (default: only after a run of all groups)",
+        help=f"replace the figures in {publish.PAGE} and {publish.README} (default: only after a run of all groups)",
     )
     parser.add_argument(
         "--resume", action="store_true", help="keep the groups that a saved report of this run completed"
+    )
+    parser.add_argument(
+        "--shared", action="store_true", help=f"open clusters in shared mode; only for {', '.join(SHAREABLE)}"
     )
     parser.add_argument("--strict", action="store_true", help="exit with 1 if a target is missed")
     args = parser.parse_args(argv)
     try:
         args.groups = select(args.only)
+        if args.shared:
+            args.groups = [group for group in args.groups if group in SHAREABLE]
+            if args.publish or not args.groups:
+                raise ValueError(f"--shared cannot be published, and applies only to {', '.join(SHAREABLE)}")
         if args.publish is None:
             args.publish = len(args.groups) == len(GROUPS)
         if args.publish:
-            publish.check_groups(set(args.groups))
+            publish.parts_of(set(args.groups), set(args.groups))
     except ValueError as error:
         parser.error(str(error))
     return args
@@ -71,7 +75,7 @@ def arguments(argv: list[str] | None = None) -> argparse.Namespace:
 def command(args: argparse.Namespace) -> str:
     """Return the make command that repeats this run."""
     changed = [name for name, (default, _) in SIZES.items() if getattr(args, name) != default]
-    flags = " ".join(f"{_flag(name)} {getattr(args, name)}" for name in changed)
+    flags = " ".join([f"{_flag(name)} {getattr(args, name)}" for name in changed] + ["--shared"] * args.shared)
     return "make bench" + (f" ONLY={args.only}" if args.only else "") + (f' BENCH_ARGS="{flags}"' if flags else "")
 
 
@@ -103,7 +107,8 @@ def main(argv: list[str] | None = None) -> int:
     args = arguments(argv)
     sizes = {name: getattr(args, name) for name in SIZES}
     args.data.mkdir(parents=True, exist_ok=True)
-    options = {"command": command(args), "only": args.only, **sizes}
+    options = {"command": command(args), "only": args.only, "shared": args.shared, **sizes}
+    mode.SHARED.set(args.shared)
     rows = completed(args.out, command(args)) if args.resume else []
     due = [name for name in args.groups if all(row.group != name for row in rows)]
     options["resumed"] = due if args.resume else []

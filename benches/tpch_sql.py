@@ -1,5 +1,10 @@
 """The tables and the 22 questions of TPC-H, with its validation parameters, in SQL that all three engines accept."""
 
+from statistics import geometric_mean
+from typing import Any
+
+from benches.report import Row
+
 KEYS = {
     "region": ("r_regionkey",),
     "nation": ("n_nationkey",),
@@ -140,3 +145,10 @@ def same_rows(ours: list[tuple[object, ...]], theirs: list[tuple[object, ...]]) 
 
     pairs = zip(ours, theirs, strict=False)
     return len(ours) == len(theirs) and all(same(a, b) for row, other in pairs for a, b in zip(row, other, strict=True))
+
+
+def mean_row(group: str, what: str, ours: dict[int, float], name: str, theirs: dict[int, float], **fields: Any) -> Row:
+    """Return the row for the geometric means of the seconds that each query has taken us and a peer."""
+    mean, peer = (geometric_mean(times.values()) * 1e3 for times in (ours, theirs))
+    note = ", ".join(f"Q{number} {ours[number] / theirs[number]:.2g} x" for number in QUERIES)
+    return Row(group, what, mean, "ms", name, peer, mean / peer, note=note, **fields)

@@ -8,13 +8,16 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pathlib import Path
 
+SERVED = ("serve_tpch", "serve_tpcc", "serve_shapes", "serve_changes", "serve_loads", "serve_catalog", "serve_sharing")
+"""The groups that measure `aurora-engine serve DIR` with its defaults. They can be published without the others."""
 SECTIONS = {
+    "SQL through `aurora-engine serve`": SERVED,
     "Commits": ("commit1", "commit16", "hot_row", "commit_async", "busy"),
     "Reads": ("reads", "random_keys"),
     "Loads": ("load", "insert_many"),
     "Queries": ("tpch", "large_tpch", "scan"),
     "SQL": ("sql_lookups", "sql_tpch"),
-    "The PostgreSQL server": ("server_pgbench", "server_copy"),
+    "The PostgreSQL server": ("pgbench",),
     "The MySQL server": ("mysql_sysbench",),
     "Mixed workloads": ("mixes", "sysbench"),
     "Startup, disk space and memory": ("open", "reopen", "bytes", "rss"),
@@ -27,8 +30,16 @@ SECTIONS = {
 }
 """The sections of the benchmark page, and the groups in each."""
 GROUPS = tuple(group for groups in SECTIONS.values() for group in groups)
-HEADLINE_GROUPS = ("commit1", "commit16", "tpch", "shared")
+HEADLINE_GROUPS = ("serve_tpch", "serve_tpcc", "serve_shapes", "commit1", "commit16", "tpch", "shared")
 """The groups that have a row in the README."""
+SHAREABLE = (
+    *(
+        group
+        for title in ("Commits", "Reads", "Loads", "Queries", "SQL", "Mixed workloads")
+        for group in SECTIONS[title]
+    ),
+)
+"""The embedded groups that `--shared` can run in shared mode."""
 
 
 def select(only: str | None) -> list[str]:
@@ -50,3 +61,12 @@ class Context:
     updates: int
     volume_gb: float
     scale: float
+
+    def scaled(self, count: int) -> int:
+        """Return a number of rows or tables at this run's scale."""
+        return max(round(count * self.scale), 1)
+
+    @property
+    def server_seconds(self) -> int:
+        """The length of a turn of a client program, which must connect first and counts in whole seconds."""
+        return max(round(5 * self.seconds), 1)

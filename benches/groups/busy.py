@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 import aurora_engine as au
 from benches.measure import Sample, fresh, median, paired_ratio
+from benches.mode import open_cluster
 from benches.ours import Ours
 from benches.report import Budget, Row
 from benches.tpch import KEYS, generate, pricing
@@ -93,7 +94,7 @@ def looping(step: Callable[[], object]) -> Iterator[None]:
 
 def _leave_backlog(path: Path) -> None:
     """Write rows while the background may flush them, and compact next to nothing."""
-    with au.open(path, background_bytes_per_s=1 << 20) as db:
+    with open_cluster(path, background_bytes_per_s=1 << 20) as db:
         notes = db.create_table("notes", Note, exist_ok=True)
         for batch in batches(BACKLOG_ROWS, seed=fresh()):
             db.upsert_many(notes, batch)

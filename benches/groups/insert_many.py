@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import aurora_engine as au
 from benches.measure import interleave, median, paired_ratio
+from benches.mode import open_cluster
 from benches.peers.load_peers import DuckdbInserts, SqliteInserts
 from benches.report import Budget, Row
 
@@ -43,7 +44,7 @@ def rows_per_s(insert: Callable[[list[tuple[int, str, int, float]]], object], se
 def run(context: Context) -> Iterator[Row]:
     """Commit a thousand rows at a time with each."""
     sqlite, duckdb = SqliteInserts(context.folder / "sqlite"), DuckdbInserts(context.folder / "duckdb")
-    with au.open(context.folder / "ours") as db:
+    with open_cluster(context.folder / "ours") as db:
         table = db.create_table("plain", Plain)
         slots = {
             "tuples": lambda: rows_per_s(lambda rows: db.insert_many(table, rows), context.seconds),

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import polars as pl
 
-import aurora_engine as au
 from benches.measure import median
+from benches.mode import open_cluster
 from benches.peers.load_peers import duckdb_load, sqlite_load
 from benches.report import Budget, Row
 from benches.tpch import KEYS, generate
@@ -27,7 +27,7 @@ SQLITE_ROWS = 500_000
 def ours(folder: Path, data: pl.DataFrame) -> float:
     """Load into a new cluster of six copies on disk; return seconds."""
     shutil.rmtree(folder, ignore_errors=True)
-    with au.open(folder) as db:
+    with open_cluster(folder) as db:
         table = db.create_table("lineitem", data, key=KEYS["lineitem"])
         begin = time.perf_counter()
         rows = db.load(table, data, show_progress=False)

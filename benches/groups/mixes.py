@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import aurora_engine as au
 from benches.measure import Sample, fresh, interleave, median, paired_ratio, run_each, run_one, run_threads
+from benches.mode import open_cluster
 from benches.peers.mix_peers import PAYLOAD, PEERS, RANGE, Keys, MixPeer, Steps, tag_of
 from benches.report import Row
 
@@ -53,7 +54,7 @@ class OurMix:
 
     def __init__(self, folder: Path, rows: int, cache_bytes: int) -> None:
         self._rows = rows
-        self._db = au.open(folder, cache_bytes=cache_bytes)
+        self._db = open_cluster(folder, cache_bytes=cache_bytes)
         self._table = self._db.create_table("mix", Mix)
         self._db.load(self._table, (Mix(i, tag_of(i), PAYLOAD) for i in range(rows)), show_progress=False)
         self._index = self._table.index("by_tag")

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import aurora_engine as au
 from benches.measure import interleave, median, paired_ratio, run_one
+from benches.mode import open_cluster
 from benches.queries import timed
 from benches.report import Budget, Row
 
@@ -42,7 +43,7 @@ class Item(au.Row, key="id", indexes=[au.index("by_owner", "owner"), au.index("b
 
 class _Ours:
     def __init__(self, folder: Path) -> None:
-        self._db = au.open(folder / "ours", cache_bytes=CACHE_BYTES)
+        self._db = open_cluster(folder / "ours", cache_bytes=CACHE_BYTES)
         self._table = self._db.create_table("items", Item, exist_ok=True)
         self._index = self._table.index("by_owner")
 

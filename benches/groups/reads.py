@@ -10,6 +10,7 @@ from uuid import UUID
 
 import aurora_engine as au
 from benches.measure import interleave, median, paired_ratio
+from benches.mode import open_cluster
 from benches.peers.sqlite_reads import SqliteReads
 from benches.report import Budget, Row
 
@@ -70,7 +71,7 @@ def run(context: Context) -> Iterator[Row]:
     lists = [[rng.randrange(ROWS) for _ in range(MANY)] for _ in range(50)]
     peer = SqliteReads(context.folder / "sqlite", plain, exact)
     seconds = context.seconds / 2
-    with au.open(context.folder / "ours") as db:
+    with open_cluster(context.folder / "ours") as db:
         plains, exacts = _load(db, "plain", Plain, plain), _load(db, "exact", Exact, exact)
         with db.view() as view:
             sqlite_plain, sqlite_exact, sqlite_many = peer.plain(), peer.exact(), peer.many(MANY)

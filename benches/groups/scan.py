@@ -14,6 +14,7 @@ import pyarrow as pa
 
 import aurora_engine as au
 from benches.measure import interleave, median, paired_ratio
+from benches.mode import open_cluster
 from benches.queries import both, change_rows, check_same, evict, timed, timed_pairs
 from benches.report import Budget, Row
 from benches.tpch import FURTHER, KEYS, Q1, Q6, Query, generate
@@ -62,7 +63,7 @@ def _until_as_before(works: list[tuple[Callable[[], Any], Callable[[], Any], flo
 
 def _load(context: Context, duck: Any) -> None:
     """Put the tables into a cluster, into DuckDB's memory, and into a file of DuckDB's for cold starts."""
-    with au.open(context.folder / "cluster") as db:
+    with open_cluster(context.folder / "cluster") as db:
         for name, key in KEYS.items():
             rows = generate(name, context.folder, context.scale)
             db.load(db.create_table(name, rows, key=key), rows, show_progress=False)
@@ -76,7 +77,7 @@ def _cold(folder: Path) -> Iterator[Row]:
         evict(folder)
         with (
             duckdb.connect(folder / "duck.db", config={"threads": 2}) as duck,
-            au.open(folder / "cluster") as db,
+            open_cluster(folder / "cluster") as db,
         ):
             ours, theirs = map(timed, both(query, db, duck))
         yield Row("scan", f"{query.name}, cold", ours * 1e3, "ms", "DuckDB", theirs * 1e3, ours / theirs)
@@ -138,7 +139,7 @@ def run(context: Context) -> Iterator[Row]:
     duck = duckdb.connect(config={"threads": 2})
     _load(context, duck)
     yield from _cold(context.folder)
-    with au.open(context.folder / "cluster") as db:
+    with open_cluster(context.folder / "cluster") as db:
         yield from _warm(db, duck, 3 * context.rounds)
         yield from (_on_two_cores(query, db, 10 * context.rounds) for query in (Q6, Q1))
         yield from _ordered(db)

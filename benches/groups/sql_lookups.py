@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from aurora_engine import dbapi
 from benches.measure import interleave, median, paired_ratio, run_one
+from benches.mode import SHARED
 from benches.report import Budget, Row
 
 if TYPE_CHECKING:
@@ -45,7 +46,7 @@ def _rate(connection: Any, query: str, seconds: float) -> float:
 def run(context: Context) -> Iterator[Row]:
     """Fill both, then let them take turns."""
     with (
-        closing(dbapi.connect(context.folder / "cluster")) as ours,
+        closing(dbapi.connect(context.folder / "cluster", shared=SHARED.get())) as ours,
         closing(sqlite3.connect(context.folder / "peer.db")) as peer,
     ):
         peer.execute("pragma journal_mode=wal")

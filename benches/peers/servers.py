@@ -38,14 +38,15 @@ def our_command(*arguments: str) -> Iterator[tuple[dict[str, Any], int]]:
 
 
 @contextlib.contextmanager
-def our_server(folder: Path, *, for_mysql: bool = False) -> Iterator[tuple[str, int]]:
+def our_server(folder: Path, *flags: str, for_mysql: bool = False) -> Iterator[tuple[str, int]]:
     """Run `aurora-engine serve` with its defaults. Yields its URL, for PostgreSQL or MySQL, and its process id."""
-    with our_command("serve", str(folder), "--log-level=error", *["--mysql-port=0"] * for_mysql) as (served, pid):
+    flags = (*flags, "--log-level=error", *["--mysql-port=0"] * for_mysql)
+    with our_command("serve", str(folder), *flags) as (served, pid):
         yield served["mysql_url" if for_mysql else "url"], pid
 
 
 class Single(Postgres):
-    """One PostgreSQL server on a loopback port, as ours is. It keeps the data that an earlier one left in the folder."""
+    """One PostgreSQL server on a loopback port, as ours is. It keeps the data that it finds in the folder."""
 
     def __init__(self, folder: Path, *settings: str) -> None:
         with socket.create_server(("127.0.0.1", 0)) as free:
@@ -82,13 +83,18 @@ class Quorum(Replicated):
         return f"host={self._socket('primary')} user=bench dbname=postgres"
 
 
-def pgbench(url: str, *options: object) -> str:
-    """Run pgbench, and return what it has printed."""
-    command = [program(("pgbench",), ("usr/lib/postgresql/*/bin",), "postgresql"), *map(str, options), url]
+def client_program(name: str, *arguments: object) -> str:
+    """Run one of PostgreSQL's client programs, and return what it has printed."""
+    command = [program((name,), ("usr/lib/postgresql/*/bin",), "postgresql"), *map(str, arguments)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
-        raise RuntimeError(f"pgbench has failed:\n{done.stderr[-2_000:]}")
+        raise RuntimeError(f"{name} has failed:\n{done.stderr[-2_000:]}")
     return done.stdout
+
+
+def pgbench(url: str, *options: object) -> str:
+    """Run pgbench, and return what it has printed."""
+    return client_program("pgbench", *options, url)
 
 
 def transaction_rate(url: str, seconds: int, clients: int, *options: str) -> float:

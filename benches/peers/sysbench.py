@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 
 import aurora_engine as au
 from benches.measure import Sample, run_threads
+from benches.mode import open_cluster
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -80,7 +81,7 @@ class Ours:
 
     def __init__(self, folder: Path, rows: int) -> None:
         self._rows = rows
-        self._db = au.open(folder / "ours")
+        self._db = open_cluster(folder / "ours")
         self._table = self._db.create_table("sbtest", Row)
         made = (Row(i, i * 7 % rows, text_of(i), PAD) for i in range(1, rows + 1))
         self._db.load(self._table, made, show_progress=False)

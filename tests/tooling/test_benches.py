@@ -1,12 +1,13 @@
 """The benchmark harness itself: what it calls met, how it pairs rounds, what it writes."""
 
+import contextvars
 import json
 from pathlib import Path
 
 import pytest
 
-from benches import measure, publish, report, run
-from benches.groups import GROUPS, HEADLINE_GROUPS, select
+from benches import measure, mode, publish, report, run
+from benches.groups import GROUPS, HEADLINE_GROUPS, SERVED, SHAREABLE, select
 from benches.peers import ROWS, own_row
 from benches.report import ROOT, Budget, Row
 
@@ -123,7 +124,37 @@ def test_a_published_run_replaces_every_figure_and_names_the_groups_it_lacks(che
     assert '$ make bench ONLY=commit,random,tpch,shared BENCH_ARGS="--volume-gb 0.5"' in page
     assert "clone row" not in page
     assert "`clone`" in next(line for line in page.splitlines() if "did not include" in line)
-    assert page.count(publish.MARKS[0]) == readme.count(publish.MARKS[0]) == 1
+    assert all(page.count(part.marks[0]) == readme.count(part.marks[0]) == 1 for part in publish.PARTS)
+
+
+def test_the_serve_groups_are_published_alone_and_each_part_names_its_own_run(checkout, monkeypatch):
+    before = publish_run(checkout, monkeypatch, "--rounds", "2")
+    after = publish_run(checkout, monkeypatch, "--only", "serve")
+    served, others = publish.PARTS
+    for old, new in zip(before, after, strict=True):
+        assert new.partition(others.marks[0])[2] == old.partition(others.marks[0])[2]
+    part = after[0].partition(served.marks[0])[2].partition(served.marks[1])[0]
+    assert [name for name in GROUPS if f"|{name} row|" in part] == list(SERVED)
+    assert "$ make bench ONLY=serve\n" in part
+    assert "did not include" not in after[0]
+    with pytest.raises(ValueError, match="needs figures from serve_shapes"):
+        publish_run(checkout, monkeypatch, "--only", "serve_tpc")
+
+
+def test_shared_mode_runs_the_embedded_groups_and_is_never_published(checkout, monkeypatch):
+    assert run.arguments(["--shared"]).groups == list(SHAREABLE)
+    for flags in (["--publish"], ["--only", "clone"]):
+        with pytest.raises(SystemExit):
+            run.arguments(["--shared", *flags])
+    with pytest.raises(ValueError, match="without --shared"):
+        contextvars.copy_context().run(publish_run, checkout, monkeypatch, "--shared")
+
+
+def test_shared_mode_lets_a_second_member_open_the_cluster(tmp_path):
+    context = contextvars.copy_context()
+    context.run(mode.SHARED.set, True)
+    with context.run(mode.open_cluster, tmp_path / "db"), context.run(mode.open_cluster, tmp_path / "db") as second:
+        assert len(second.instances) == 2
 
 
 def test_a_resumed_run_repeats_only_what_failed_and_says_so(checkout, monkeypatch):
@@ -148,7 +179,7 @@ def test_a_table_of_the_page_names_its_usual_peer_once_and_marks_unmet_targets()
         row(group="reads", what="c", ratio=0.7, budget=Budget("<=", 0.6)),
         row(group="reads", what="d", ours=None, peer=None),
     ]
-    page = publish.results(rows, {"cores": 2, "cpu": "x", "filesystem": "ext4"}, "make bench")
+    page = publish.results(publish.PARTS[1], rows, {"cores": 2, "cpu": "x", "filesystem": "ext4"}, "make bench")
     assert page.splitlines()[-7:] == [
         "|Measurement|aurora-engine|p, or as named|Ratio|Target|",
         "|---|---|---|---|---|",
@@ -168,7 +199,7 @@ def test_a_run_without_the_headline_figures_changes_no_document(checkout, monkey
 
 def test_a_document_without_marks_is_rejected():
     with pytest.raises(ValueError, match="lacks the marks"):
-        publish.put_into("nothing", "")
+        publish.put_into("nothing", publish.PARTS[0], "")
 
 
 def test_a_saved_report_is_read_back(tmp_path):

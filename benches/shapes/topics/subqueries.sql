@@ -112,7 +112,7 @@ and created_at = (select max(created_at) from orders where customer_id = o.custo
 
 -- name: top_per_group
 select id from (select id, row_number() over (partition by product_id order by created_at desc) as n
-    from reviews where product_id in ($products_20)) qualify where n <= 3;
+    from reviews where product_id in ($products_20)) "qualify" where n <= 3;
 
 -- name: joined_counts
 select c.id, coalesce(n.orders, 0) from customers c

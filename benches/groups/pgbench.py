@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import psycopg
 
-from benches.measure import interleave, median, paired_ratio
+from benches.measure import in_turns
 from benches.peers.servers import Quorum, Single, our_server, pgbench, resident_kb, transaction_rate
 from benches.report import Budget, Row
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from benches.groups import Context
 
-GROUP = "server_pgbench"
+GROUP = "pgbench"
 SCALE = 16
 """As many branches as the default script has clients."""
 MANY = 2000
@@ -27,9 +27,7 @@ TURN_S = 5
 
 def _compare(what: str, ours: Callable[[], float], peer: tuple[str, Callable[[], float], float], rounds: int) -> Row:
     name, theirs, floor = peer
-    rates = interleave({"ours": ours, "peer": theirs}, rounds)
-    ratio = paired_ratio(rates["ours"], rates["peer"])
-    return Row(GROUP, what, median(rates["ours"]), "/s", name, median(rates["peer"]), ratio, Budget(">=", floor))
+    return in_turns(GROUP, what, "/s", ours, (name, theirs, Budget(">=", floor)), rounds)
 
 
 def _idle_kb(url: str, pid: int) -> float:
