@@ -80,10 +80,14 @@ class Client:
     def run(self, shape: Shape, prefix: str = "") -> tuple[float, list[pq.abc.PGresult]]:
         """Run a shape and restore the data. Returns the seconds that its statements took, and their results."""
         try:
-            self._without_limit(("begin",) * shape.rolled_back + shape.setup)
+            self._without_limit(shape.setup)
+            if shape.rolled_back:
+                self._send("begin")
             return self._execute(shape, prefix)
         finally:
-            self._without_limit(shape.undo or ("rollback",) * shape.rolled_back)
+            if shape.rolled_back:
+                self._send("rollback")
+            self._without_limit(shape.undo)
 
     def plan(self, shape: Shape) -> str:
         """Return the output of EXPLAIN, or its error."""

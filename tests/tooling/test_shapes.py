@@ -47,6 +47,7 @@ def test_a_different_answer_or_an_error_is_a_fault_and_changes_are_rolled_back()
         first.execute("create table t (id int primary key)")
         assert fault("insert into t values (1) returning id") == ""
         assert first.execute("select count(*) from t").fetchone() == (0,)
+        assert "division by zero" in fault("insert into t values (1 / 0)")
         assert fault("select pg_backend_pid()").startswith("the answer is")
         assert "missing" in fault("select * from missing")
 

@@ -140,7 +140,7 @@ select * from order_totals where order_id in ($orders_100);
 select * from order_totals where order_id between $order and $order + 50 and lines > 2;
 
 -- name: grouped_view_page
-select * from order_totals order by order_id desc limit 20;
+select * from order_totals order by order_id limit 20;
 
 -- name: grouped_view_joined
 select o.id, t.amount from orders o join order_totals t on t.order_id = o.id where o.id = $order;
