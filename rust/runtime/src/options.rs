@@ -36,7 +36,7 @@ pub const PAGE_BYTES_ALLOWED: [usize; 3] = [16 << 10, 32 << 10, 64 << 10];
 pub const CACHE_BYTES_MIN: u64 = 4 << 20;
 /// A buffer pool that fits the machine takes one part in so many of the available memory.
 const MEMORY_PART: u64 = 4;
-/// The most that such a pool takes where there may be many: in replicas, and in the processes of a shared cluster.
+/// The most that such a pool takes where there may be many: in replicas and members, which read through the writer's.
 const ONE_OF_MANY_CACHE_BYTES: u64 = 256 << 20;
 /// A segment of fewer pages has no room for its own extent map and some data.
 pub const SEGMENT_PAGES_MIN: u64 = 32;
@@ -84,7 +84,7 @@ pub struct OpenOptions {
     pub region: Option<String>,
     /// Budget of the buffer pool, in bytes.
     pub cache_bytes: u64,
-    /// Whether `cache_bytes` is a share of the machine's memory. Only the first writer then gets all of it.
+    /// Whether `cache_bytes` is a share of the machine's memory. Only the first writer or the sequencer then gets all of it.
     pub cache_fits_machine: bool,
     /// The most disk space for pages that the buffer pool keeps missing.
     pub disk_cache_bytes: u64,
@@ -266,7 +266,7 @@ impl OpenOptions {
         }
     }
 
-    /// Sizes the buffer pool from the available memory, within the limits of the process's cgroups. Set `shared` first.
+    /// Sizes the buffer pool from the available memory, within the limits of the process's cgroups.
     pub fn fit_cache_to_machine(&mut self) {
         self.fit_cache_to(memory::available_bytes(Path::new("/")));
     }
@@ -275,12 +275,9 @@ impl OpenOptions {
         let share = available_bytes.map_or(ONE_OF_MANY_CACHE_BYTES, |bytes| bytes / MEMORY_PART);
         self.cache_bytes = share.max(CACHE_BYTES_MIN);
         self.cache_fits_machine = true;
-        if self.shared.is_some() {
-            self.cache_bytes = self.replica_cache_bytes();
-        }
     }
 
-    /// The buffer pool of a replica of the default class.
+    /// The buffer pool of a replica of the default class, and of a member.
     pub(crate) fn replica_cache_bytes(&self) -> u64 {
         match self.cache_fits_machine {
             true => self.cache_bytes.min(ONE_OF_MANY_CACHE_BYTES),

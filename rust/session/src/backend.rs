@@ -1,5 +1,6 @@
 //! What a session runs on: a cluster in this process, or a member of one that another process may own.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -231,6 +232,10 @@ impl Backend {
         interrupt: Interrupt<'_>,
     ) -> Result<OrderedScan, Error> {
         either!(self, it => it.ordered_scan(walk, job, interrupt))
+    }
+
+    pub fn scratch_dir(&self) -> Option<&Path> {
+        either!(self, it => it.scratch_dir())
     }
 
     pub fn spill(&self, job: &Arc<Job>) -> Spill {

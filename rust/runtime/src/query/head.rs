@@ -1,11 +1,11 @@
-//! Finds the pages of a table that a query must scan. The writer does that, and so does a member of a distributed cluster.
+//! Finds the pages of a table that a query must scan. The writer does that, and so does a member.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use aurora_engine::{Run, Table};
-use aurora_page::{ExtentRef, ExtentState, Geometry, Lsn, Page, PageId};
+use aurora_page::{ExtentRef, ExtentState, Geometry, Lsn, ObjectId, Page, PageId};
 use aurora_proto::Volume;
 
 use crate::error::Error;
@@ -43,7 +43,7 @@ pub(crate) trait Head {
                 place.insert(self.map_at(map, at, interrupt)?);
             }
             let first = PageId(geometry.page_range(extent).start);
-            let bits = used_of(&maps[&map], index, table)?;
+            let bits = used_of(&maps[&map], index, table.id)?;
             found.extend(bits.map(|bits| UsedPages {
                 extent,
                 first,
@@ -55,10 +55,10 @@ pub(crate) trait Head {
 }
 
 /// A bit for each page of an extent that is in use, by its place in a map page; `None` if it is not the table's.
-pub(crate) fn used_of(map: &Page, index: usize, table: &Table) -> Result<Option<u64>, Error> {
+pub(crate) fn used_of(map: &Page, index: usize, table: ObjectId) -> Result<Option<u64>, Error> {
     let entry = ExtentRef::new(map).and_then(|map| map.get(index));
     let entry = entry.map_err(Error::corrupt)?;
-    let is_own = entry.owner == table.id && entry.state == ExtentState::Linked;
+    let is_own = entry.owner == table && entry.state == ExtentState::Linked;
     Ok(is_own.then_some(entry.used))
 }
 

@@ -109,6 +109,15 @@ impl Part {
     pub(crate) fn is_within_leaf(&self) -> bool {
         self.open.is_some()
     }
+
+    /// The rest of the leaf that it is within, as a part of its own.
+    pub(crate) fn into_open_leaf(self) -> Option<Part> {
+        self.open.map(|open| Part {
+            leaves: VecDeque::new(),
+            open: Some(open),
+            len: 1,
+        })
+    }
 }
 
 /// What was made of a part.

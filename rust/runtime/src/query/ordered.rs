@@ -14,6 +14,7 @@ use std::time::Instant;
 
 use arrow_array::RecordBatch;
 use aurora_engine::{LeafPlace, LeafWalk};
+use aurora_page::{Lsn, ObjectId};
 use aurora_scan::Job;
 
 use crate::error::Error;
@@ -24,6 +25,7 @@ use crate::query::ordered_pages::LeafPages;
 use crate::query::rows_on_servers::{ReachesServers, ServerRows};
 use crate::query::stats::{PqRequest, ScanReport};
 use crate::util::cores::cores;
+use crate::util::interrupt::Interrupt;
 use crate::util::pipeline::Parts;
 
 /// Rows that a part should give: one batch, if leaves hold about as many rows as those before.
@@ -43,6 +45,21 @@ pub type Walk<'w> = &'w mut dyn FnMut(&mut LeafWalk) -> Result<Option<Vec<LeafPl
 pub(crate) trait ScanHead: Leaves + ReachesServers {
     /// Adds the pages that it has read from storage itself to a report.
     fn report(&self, _: &mut ScanReport) {}
+
+    /// Whether another process of this machine makes its batches.
+    fn delegates(&self) -> bool {
+        false
+    }
+
+    /// The batches of a part from that process. `None` if the caller must make them.
+    fn delegate(
+        &self,
+        _: &BatchMaker,
+        _: &Part,
+        _: Interrupt<'_>,
+    ) -> Result<Option<Made>, OrderedError> {
+        Ok(None)
+    }
 }
 
 /// What the threads of a stream share.
@@ -82,7 +99,9 @@ impl OrderedScan {
         let (table, (low, high)) = (walk.table(), walk.range());
         let pushed = job.as_deref().filter(|_| head.has_servers());
         let servers = pushed.and_then(ServerRows::new);
-        let threads = cores().max(servers.as_ref().map_or(1, |_| THREADS_FOR_SERVERS));
+        // A reader that only waits does not count for a core.
+        let threads = cores() + usize::from(head.delegates());
+        let threads = threads.max(servers.as_ref().map_or(1, |_| THREADS_FOR_SERVERS));
         let bounds = (low.cloned(), high.cloned());
         let work = Arc::new(Work {
             maker: BatchMaker::new((table.id, &table.schema), job, bounds, walk.at()),
@@ -91,7 +110,7 @@ impl OrderedScan {
         });
         let shared = work.clone();
         let parts = Parts::new(move |part, gone| shared.make(part, gone));
-        if work.servers.is_some() {
+        if work.servers.is_some() || work.head.delegates() {
             parts.only_wait();
         }
         OrderedScan {
@@ -200,7 +219,7 @@ impl OrderedScan {
 }
 
 impl Work {
-    /// Batches of a part, from a storage server if one gives them. It ends early when the reader has gone.
+    /// Batches of a part, from a storage server or the owner if one gives them. It ends early when the reader has gone.
     fn make(&self, part: Part, gone: &AtomicBool) -> Result<Made, OrderedError> {
         let (head, gone) = (&*self.head, &|| gone.load(Ordering::Acquire));
         if let Some(servers) = &self.servers
@@ -208,7 +227,10 @@ impl Work {
         {
             return Ok(made);
         }
-        self.maker.make(head, part, gone)
+        match head.delegate(&self.maker, &part, gone)? {
+            Some(made) => Ok(made),
+            None => self.maker.make(head, part, gone),
+        }
     }
 }
 
@@ -219,18 +241,25 @@ impl Query {
         job: Option<Arc<Job>>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<OrderedScan, Error> {
-        let (request, at) = (PqRequest::begin(self), walk.at());
+        let (pages, request) = self.open_leaves((walk.table().id, walk.at()), true, interrupt)?;
+        Ok(OrderedScan::new(Box::new(pages), (walk, job), request))
+    }
+
+    /// The leaves of a table for an ordered scan. A member's scan opens them once for each of its threads, and only the
+    /// first counts as a request and as a scan of the cache.
+    pub(crate) fn open_leaves(
+        self: &Arc<Self>,
+        (table, at): (ObjectId, Lsn),
+        is_first: bool,
+        interrupt: Interrupt<'_>,
+    ) -> Result<(LeafPages, Option<PqRequest>), Error> {
+        let request = is_first.then(|| PqRequest::begin(self));
         self.volume.wait(at, interrupt)?;
-        let pages = LeafPages::new(
-            self.clone(),
-            walk.table().clone(),
-            self.volume.history(),
-            at,
-        );
-        Ok(OrderedScan::new(
-            Box::new(pages),
-            (walk, job),
-            Some(request),
-        ))
+        let number = match is_first {
+            true => self.instances.begin_scan(),
+            false => self.instances.scans.newest(),
+        };
+        let pages = LeafPages::new(self.clone(), table, (at, self.volume.history()), number);
+        Ok((pages, request))
     }
 }

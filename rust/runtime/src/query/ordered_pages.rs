@@ -6,8 +6,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_engine::{LeafPlace, Table};
-use aurora_page::{Lsn, OverflowRef, Page, PageId};
+use aurora_engine::LeafPlace;
+use aurora_page::{Lsn, ObjectId, OverflowRef, Page, PageId};
 use aurora_proto::Volume;
 use aurora_redo::{History, PgId};
 use aurora_scan::{PageReader, prefetch_value};
@@ -31,7 +31,7 @@ use crate::util::interrupt::Interrupt;
 /// See the module.
 pub(crate) struct LeafPages {
     query: Arc<Query>,
-    table: Arc<Table>,
+    table: ObjectId,
     reads: ScanReads,
     /// The scan's number in the cache.
     number: u64,
@@ -61,11 +61,10 @@ impl LastExtent {
 impl LeafPages {
     pub(crate) fn new(
         query: Arc<Query>,
-        table: Arc<Table>,
-        history: Arc<History>,
-        at: Lsn,
+        table: ObjectId,
+        (at, history): (Lsn, Arc<History>),
+        number: u64,
     ) -> LeafPages {
-        let number = query.instances.begin_scan();
         LeafPages {
             reads: ScanReads::new(query.storage.link.clone(), history, at),
             query,
@@ -73,6 +72,11 @@ impl LeafPages {
             number,
             maps: Mutex::default(),
         }
+    }
+
+    /// Whether its cluster has closed.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.query.storage.is_closed()
     }
 
     /// A page in plain form.
@@ -135,7 +139,7 @@ impl LeafPages {
                 page
             }
         };
-        used_of(&page, index, &self.table)
+        used_of(&page, index, self.table)
     }
 
     /// Pages of an extent, one for each that is asked for. Extents go round the nodes, and a slow one is left.

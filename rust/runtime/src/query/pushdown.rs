@@ -57,7 +57,7 @@ pub enum NotChosen {
     FewRows,
     #[error("the filter limits the keys to a few pages of the B-tree")]
     KeyLookup,
-    #[error("in shared mode, and in an attached process, queries run in the caller's process")]
+    #[error("a member of a distributed cluster reads unfiltered rows from their pages")]
     SharedMode,
     #[error("the table is small")]
     SmallTable,

@@ -13,9 +13,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Instant;
 
 use aurora_engine::Table;
-use aurora_page::{Lsn, OverflowRef};
+use aurora_page::{Lsn, ObjectId, OverflowRef};
 use aurora_proto::Volume;
-use aurora_redo::PgId;
+use aurora_redo::{History, PgId};
 use aurora_scan::{Job, Partial, ScanError};
 use parking_lot::Mutex;
 
@@ -40,6 +40,22 @@ const STRIDE_MAX: usize = 16;
 /// A smaller scan has a shorter stride, so that the nodes still take this many turns.
 const TURNS_MIN: usize = 48;
 
+/// What a scan does once the partial result of a thread is full.
+#[derive(Clone, Copy)]
+pub(crate) enum WhenFull {
+    /// It spills that result, and goes on.
+    Spill,
+    /// It begins no further part. The results of all threads are also full at this many bytes.
+    Stop(usize),
+}
+
+/// What the threads of a scan have made of the first `report.parts` parts.
+pub(crate) struct Folds {
+    pub(crate) partials: Vec<Partial>,
+    spill: Option<Spill>,
+    pub(crate) report: ScanReport,
+}
+
 /// One extent to be scanned.
 struct Part {
     used: UsedPages,
@@ -63,11 +79,14 @@ struct Worker {
 struct Scan<'s> {
     query: &'s Query,
     job: &'s Arc<Job>,
-    table: &'s Table,
+    table: ObjectId,
     reads: ScanReads,
     parts: Vec<Part>,
     next: AtomicUsize,
     stop: AtomicBool,
+    when_full: WhenFull,
+    /// Unlike `stop`, it lets the parts that were begun end.
+    is_full: AtomicBool,
     failed: Mutex<Option<Failed>>,
     number: u64,
     /// Bytes that the partial result of a thread may take.
@@ -117,7 +136,7 @@ impl Scan<'_> {
             // A distributed cluster has no nodes here, and counts everything in the first place.
             nodes: vec![(0, 0); self.reads.names().len().max(1)],
         };
-        while !self.stop.load(Ordering::Acquire) {
+        while !self.stop.load(Ordering::Acquire) && !self.is_full.load(Ordering::Acquire) {
             let index = self.next.fetch_add(1, Ordering::Relaxed);
             let Some(part) = self.parts.get(index) else {
                 break;
@@ -131,8 +150,9 @@ impl Scan<'_> {
                 self.part(index, part, &mut worker, interrupt)
             };
             if let Err(failed) = done {
-                self.stop.store(true, Ordering::Release);
+                // In this order: the threads that it stops fail too.
                 self.failed.lock().get_or_insert(failed);
+                self.stop.store(true, Ordering::Release);
             }
         }
         worker
@@ -153,7 +173,7 @@ impl Scan<'_> {
         let node = self.reads.place(turn);
         let extent = self.read(part, turn, worker, interrupt)?;
         worker.has_column_runs |= !extent.column_runs.is_empty();
-        let loose = extent.loose_leaves(self.table.id);
+        let loose = extent.loose_leaves(self.table);
         worker.loose.extend((loose.bits != 0).then_some(loose));
         let mut long = |reference: OverflowRef| {
             let read = self.query.instances.read_long(reference, self.reads.at);
@@ -162,17 +182,26 @@ impl Scan<'_> {
         let folder = Folder {
             cache: &self.query.instances.scans,
             job: self.job,
-            table: self.table.id,
+            table: self.table,
         };
         worker.bytes += folder.fold((part.used.extent, &extent), &mut worker.partial, &mut long)?;
         if worker.partial.is_over(self.share) {
-            worker.given += worker.partial.bytes() as u64;
-            let mut spill = self.spill.lock();
-            let spill = spill.get_or_insert_with(|| Spill::new(&self.query.storage, self.job));
-            spill.take(&mut worker.partial)?;
+            self.relieve(worker)?;
         }
         worker.nodes[node].1 += micros(began.elapsed());
         Ok(())
+    }
+
+    /// Deals with a partial result that is full.
+    fn relieve(&self, worker: &mut Worker) -> Result<(), Error> {
+        if let WhenFull::Stop(_) = self.when_full {
+            self.is_full.store(true, Ordering::Release);
+            return Ok(());
+        }
+        worker.given += worker.partial.bytes() as u64;
+        let mut spill = self.spill.lock();
+        let spill = spill.get_or_insert_with(|| Spill::new(&self.query.storage, self.job));
+        spill.take(&mut worker.partial)
     }
 
     /// All pages of a part, or an error: nothing of a part is folded before.
@@ -247,16 +276,47 @@ impl Query {
 
     fn scan_parts(
         &self,
-        (table, extents): (&Arc<Table>, Option<&BTreeSet<u64>>),
+        source: (&Arc<Table>, Option<&BTreeSet<u64>>),
         job: &Arc<Job>,
         at: Lsn,
-        (interrupt, tell): Caller<'_>,
+        caller: Caller<'_>,
     ) -> Result<(Scanned, ScanReport), Failed> {
-        self.volume.wait(at, interrupt)?;
-        let began = Instant::now();
+        self.volume.wait(at, caller.0)?;
+        let (began, history) = (Instant::now(), self.volume.history());
+        let parts = (source.0.id, self.used_pages(source, at, caller.0)?);
+        let Folds {
+            partials,
+            spill,
+            mut report,
+        } = self.fold_parts(parts, (job, WhenFull::Spill), (at, history), caller)?;
+        let scanned = match spill {
+            Some(mut spill) => {
+                for mut partial in partials {
+                    spill.take(&mut partial)?;
+                }
+                spill.finish()?
+            }
+            None => {
+                let mut total = Partial::new(job.clone());
+                for partial in partials {
+                    total.merge(partial)?;
+                }
+                Scanned::Whole(Box::new(total))
+            }
+        };
+        report.took_us = micros(began.elapsed());
+        Ok((scanned, report))
+    }
+
+    /// Runs a job over some pages of a table, at a durable read point of a timeline.
+    pub(crate) fn fold_parts(
+        &self,
+        (table, parts): (ObjectId, Vec<UsedPages>),
+        (job, when_full): (&Arc<Job>, WhenFull),
+        (at, history): (Lsn, Arc<History>),
+        (interrupt, tell): Caller<'_>,
+    ) -> Result<Folds, Failed> {
         self.instances.scans.redo.collect(&self.volume);
-        let history = self.volume.history();
-        let parts = self.used_pages((table, extents), at, interrupt)?;
         let mut scan = Scan {
             query: self,
             job,
@@ -265,6 +325,8 @@ impl Query {
             parts: Vec::new(),
             next: AtomicUsize::new(0),
             stop: AtomicBool::new(false),
+            when_full,
+            is_full: AtomicBool::new(false),
             failed: Mutex::new(None),
             number: self.instances.begin_scan(),
             share: 0,
@@ -289,7 +351,10 @@ impl Query {
             .scans
             .lacks(scan.parts.iter().map(|part| part.used.extent));
         let threads = threads_for(scan.parts.len(), uncached);
-        scan.share = spill_share(job, threads);
+        scan.share = match when_full {
+            WhenFull::Spill => spill_share(job, threads),
+            WhenFull::Stop(bytes) => spill_share(job, threads).min(bytes / threads),
+        };
         let workers = scan.run(threads, interrupt);
         if let Some(failed) = scan.failed.lock().take() {
             return Err(failed);
@@ -297,22 +362,18 @@ impl Query {
         self.prepare_next_scan(&workers, at);
         let mut report = ScanReport {
             at,
-            parts: scan.parts.len() as u64,
+            parts: scan.next.into_inner().min(scan.parts.len()) as u64,
             threads: workers.len() as u64,
             pages_elsewhere: scan.reads.pages_elsewhere(),
             ..ScanReport::default()
         };
-        let mut total = Partial::new(job.clone());
-        let mut spill = scan.spill.into_inner();
+        let (spill, mut partials) = (scan.spill.into_inner(), Vec::new());
         report.spilled = spill.is_some();
         let mut nodes = vec![(0, 0); scan.reads.names().len()];
-        for mut worker in workers {
+        for worker in workers {
             report.counters.add(&worker.partial.counters);
             report.bytes_returned += worker.given + worker.partial.bytes() as u64;
-            match &mut spill {
-                Some(spill) => spill.take(&mut worker.partial)?,
-                None => total.merge(worker.partial)?,
-            }
+            partials.push(worker.partial);
             report.pages_cached += worker.cached;
             report.bytes_scanned += worker.bytes;
             for ((pages, took), (more, us)) in nodes.iter_mut().zip(worker.nodes) {
@@ -321,12 +382,11 @@ impl Query {
             }
         }
         report.nodes = NodeReport::of_all(scan.reads.names().zip(nodes));
-        let scanned = match spill {
-            Some(spill) => spill.finish()?,
-            None => Scanned::Whole(Box::new(total)),
-        };
-        report.took_us = micros(began.elapsed());
-        Ok((scanned, report))
+        Ok(Folds {
+            partials,
+            spill,
+            report,
+        })
     }
 
     /// Starts the background work that makes the next query of the table cheaper.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::query::Query;
 
 /// What one storage node did for a scan.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NodeReport {
     /// Its place, such as `az1/node1`.
     pub node: String,
@@ -35,7 +35,7 @@ impl NodeReport {
 }
 
 /// How a scan went.
-#[derive(Clone, PartialEq, Eq, Default, Debug)]
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct ScanReport {
     /// The read point.
     pub at: Lsn,
@@ -61,6 +61,28 @@ pub struct ScanReport {
     pub replicas: Vec<NodeReport>,
     /// Time from the first page to the merged result.
     pub took_us: u64,
+}
+
+impl ScanReport {
+    /// Adds the work of another part of the same scan.
+    pub(crate) fn add(&mut self, other: ScanReport) {
+        self.parts += other.parts;
+        self.pages_cached += other.pages_cached;
+        self.pages_elsewhere += other.pages_elsewhere;
+        self.bytes_scanned += other.bytes_scanned;
+        self.bytes_returned += other.bytes_returned;
+        self.threads = self.threads.max(other.threads);
+        self.counters.add(&other.counters);
+        for more in other.nodes {
+            match self.nodes.iter_mut().find(|it| it.node == more.node) {
+                Some(node) => {
+                    node.pages += more.pages;
+                    node.took_us += more.took_us;
+                }
+                None => self.nodes.push(more),
+            }
+        }
+    }
 }
 
 /// How often scans were pushed down, under the names that Aurora gives its counters.

@@ -133,6 +133,11 @@ impl ScanCache {
         self.scans.fetch_add(1, Ordering::Relaxed) + 1
     }
 
+    /// The number of the scan that began last.
+    pub(crate) fn newest(&self) -> u64 {
+        self.scans.load(Ordering::Relaxed)
+    }
+
     /// There is so much room from now on. Where that is too little, a sixteenth more is given up than has to be: room goes page by page.
     pub(crate) fn fit(&self, bytes_max: usize) {
         let mut extents = self.extents.lock();

@@ -10,6 +10,7 @@ use crate::cluster::status::CacheStatus;
 use crate::error::Error;
 use crate::options::SharedOptions;
 use crate::scan_cache::extent::UsedPages;
+use crate::shared::scan_message::ScanCall;
 use crate::shared::settings::Settings;
 
 /// The first message of a connection.
@@ -144,6 +145,8 @@ pub(super) enum Call {
     Shared { ticket: u64, result: Option<Bytes> },
     /// A request to the `Service`. Further messages for it may follow.
     Service(Bytes),
+    /// A part of a query, for the storage nodes in the owner's process.
+    Scan(ScanCall),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -155,7 +158,7 @@ pub(super) enum Reply {
     Done(Result<Bytes, Error>),
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Bytes(#[serde(with = "wire::bytes")] pub Vec<u8>);
 
 impl Bytes {

@@ -18,6 +18,7 @@
 //! | `presence` | what an owner publishes to its members outside their links |
 //! | `settings` | options of the whole cluster: conflicts, and inheritance by the next owner |
 //! | `message` | the protocol |
+//! | `scan_message` | its part for queries |
 //! | `owner` | serves members: the feed, locks, commits, calls, and the hand-over |
 //! | `member` | follows the owner, forwards commits, and takes over |
 
@@ -25,5 +26,6 @@ pub(crate) mod member;
 mod message;
 pub(crate) mod owner;
 mod presence;
+mod scan_message;
 mod settings;
 mod socket;

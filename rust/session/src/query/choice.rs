@@ -83,10 +83,10 @@ impl Scan {
         }
     }
 
-    /// Whether this process can have the storage nodes run the scan. A member needs servers, and a plan to send them.
+    /// Whether this process can have the storage nodes run the scan. A member needs a plan to send to servers.
     fn reaches_nodes(&self) -> Result<bool> {
         let cluster = self.txn.database().cluster()?;
-        Ok(cluster.member().is_none() || cluster.is_distributed() && !self.is_plain())
+        Ok(cluster.member().is_none() || !cluster.is_distributed() || !self.is_plain())
     }
 
     /// Whether it is a filter over the whole table. With a limit, a stream may end much sooner.

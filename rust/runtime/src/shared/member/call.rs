@@ -17,11 +17,11 @@ use crate::error::Error;
 use crate::failover::Failover;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::{Bytes, Call, Opening, Reply};
-use crate::shared::owner::call::PAGES_MAX;
+use crate::shared::owner::call::{PAGES_MAX, read_pages};
 use crate::shared::socket::{Inbox, Socket, decode, frame_of};
 
 /// Connections that are kept for later calls.
-const IDLE_MAX: usize = 2;
+const IDLE_MAX: usize = 4;
 
 /// How long a cancelled call may take to clean up before its caller goes on.
 const CANCEL_MAX: Duration = Duration::from_secs(5);
@@ -67,6 +67,13 @@ impl Prefetch for Hints {
             }
         }
     }
+}
+
+/// Pages for the member's pool.
+enum Fetched {
+    /// They share their memory with the sequencer's pool.
+    Shared(Vec<Arc<Page>>),
+    Copied(Vec<Page>),
 }
 
 /// A call that the owner has accepted, and to which the caller may send more. Dropping it cancels the call.
@@ -172,10 +179,7 @@ impl Conversation {
     ) -> Result<(), Error> {
         let frame = frame_of(message).map_err(Error::corrupt)?;
         let channel = self.channel.as_mut().ok_or(Error::Closed)?;
-        let send = |channel: &mut Channel, gives_up: &dyn Fn() -> bool| {
-            channel.socket.send_all(&frame, gives_up)
-        };
-        match self.core.exchange(channel, interrupt, send) {
+        match self.core.send_frame(channel, &frame, interrupt) {
             Ok(()) => Ok(()),
             Err(Failure::GaveUp(error)) => Err(error),
             // The service may have failed, and said why before it closed the connection.
@@ -252,28 +256,66 @@ impl Core {
         drop(wanted);
         // Before the fetch: a page of another branch is dropped, and asked for again.
         let branch = self.instance.branch();
-        let mut found = self.read_directly(&pages, at, interrupt)?;
-        if found.is_empty() {
-            let call = Call::Pages {
-                pages: pages.clone(),
-                at,
-            };
-            let open = |(id, bytes): (&PageId, Bytes)| Page::from_disk(bytes.0.into(), *id);
-            let opened = pages
-                .iter()
-                .zip(self.ask::<Vec<Bytes>>(&call, interrupt)?)
-                .map(open);
-            found = opened.collect::<Result<_, _>>().map_err(Error::corrupt)?;
-        }
-        let ahead = found.len().saturating_sub(1);
+        let found = match self.read_own(&pages, at, interrupt)? {
+            Some(found) => found,
+            None => self.read_remote(&pages, at, interrupt)?,
+        };
+        let ahead = match &found {
+            Fetched::Shared(found) => found.len().saturating_sub(1),
+            Fetched::Copied(found) => found.len().saturating_sub(1),
+        };
         self.hints
             .fetched
             .fetch_add(ahead as u64, Ordering::Relaxed);
         // The page that is needed goes in last, so that the others cannot evict it.
-        for (id, page) in pages.into_iter().zip(found).rev() {
-            self.instance.install_of(branch, id, page, at)?;
+        match found {
+            Fetched::Shared(mut found) => {
+                found.reverse();
+                self.instance.warm_with(branch, found, at);
+            }
+            Fetched::Copied(found) => {
+                for (id, page) in pages.into_iter().zip(found).rev() {
+                    self.instance.install_of(branch, id, page, at)?;
+                }
+            }
         }
         Ok(())
+    }
+
+    /// Pages of the sequencer's pool, if that is in this process. Any failure is left to the call, which outlasts a hand-over.
+    fn read_own(
+        &self,
+        pages: &[PageId],
+        at: Lsn,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Option<Fetched>, Error> {
+        let Some(cluster) = self.own_cluster() else {
+            return Ok(None);
+        };
+        match read_pages(&cluster, (pages, at), interrupt) {
+            Err(Error::Interrupted) => Err(Error::Interrupted),
+            read => Ok(read.ok().map(Fetched::Shared)),
+        }
+    }
+
+    fn read_remote(
+        &self,
+        pages: &[PageId],
+        at: Lsn,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Fetched, Error> {
+        let found = self.read_directly(pages, at, interrupt)?;
+        if !found.is_empty() {
+            return Ok(Fetched::Copied(found));
+        }
+        let call = Call::Pages {
+            pages: pages.to_vec(),
+            at,
+        };
+        let open = |(id, bytes): (&PageId, Bytes)| Page::from_disk(bytes.0.into(), *id);
+        let sent: Vec<Bytes> = self.ask(&call, interrupt)?;
+        let opened: Result<_, _> = pages.iter().zip(sent).map(open).collect();
+        opened.map(Fetched::Copied).map_err(Error::corrupt)
     }
 
     pub(super) fn reserve(
@@ -324,11 +366,8 @@ impl Core {
                 (link.is_up && link.fault.is_none()).then_some(Ok(link.generation))
             })?;
             if let Some(mut channel) = self.channel(generation)? {
-                let send = |channel: &mut Channel, gives_up: &dyn Fn() -> bool| {
-                    channel.socket.send_all(&frame, gives_up)
-                };
                 match self
-                    .exchange(&mut channel, interrupt, send)
+                    .send_frame(&mut channel, &frame, interrupt)
                     .and_then(|()| answer(&mut channel))
                 {
                     Ok(answer) => return Ok((channel, answer)),
@@ -384,7 +423,7 @@ impl Core {
                 .is_none_or(|route| route.outbox.socket.is_refusing())
     }
 
-    fn keep(&self, channel: Channel) {
+    pub(super) fn keep(&self, channel: Channel) {
         let mut idle = self.channels.lock();
         if idle.len() < IDLE_MAX && self.check_open().is_ok() {
             idle.push(channel);
@@ -413,6 +452,17 @@ impl Core {
                 .is_err()
         };
         io(channel, &gives_up).map_err(|_| reason.take().map_or(Failure::Lost, Failure::GaveUp))
+    }
+
+    pub(super) fn send_frame(
+        &self,
+        channel: &mut Channel,
+        frame: &[u8],
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Failure> {
+        self.exchange(channel, interrupt, |channel, gives_up| {
+            channel.socket.send_all(frame, gives_up)
+        })
     }
 
     /// Waits for the next frame.

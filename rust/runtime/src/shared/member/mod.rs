@@ -8,6 +8,8 @@
 //! | `wait` | waits for the feed, for durability and for locks |
 //! | `commit` | forwards commits, and wakes their callers |
 //! | `call` | calls to the owner, page fetches among them |
+//! | `owner_scan`, `owner_rows` | queries that go to the storage nodes in the owner's process |
+//! | `ordered` | chooses where the leaves of an ordered scan come from |
 //! | `storage` | reads and queries that go straight to the nodes of a distributed cluster |
 //! | `courier` | sends its loads and commits to those nodes |
 //! | `shares` | queries that several replicas share |
@@ -19,11 +21,13 @@ mod join;
 mod link;
 mod locator;
 mod ordered;
+mod owner_rows;
+mod owner_scan;
 mod shares;
 mod storage;
 mod wait;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
@@ -218,7 +222,7 @@ impl Member {
             numbered: AtomicU64::new(at.0),
         });
         let config = EngineConfig {
-            cache_bytes: seeker.options.cache_bytes,
+            cache_bytes: seeker.options.replica_cache_bytes(),
             conflict_bytes: seeker.options.conflict_bytes,
             replication: true,
             ..EngineConfig::default()
@@ -324,8 +328,13 @@ impl Member {
 
     /// The owner's cluster, if the owner is this process.
     pub fn own_cluster(&self) -> Option<Cluster> {
-        let owner = self.core.owner.lock();
-        owner.as_ref().map(|owner| owner.cluster().clone())
+        self.core.own_cluster()
+    }
+
+    /// See [`Cluster::scratch_dir`].
+    pub fn scratch_dir(&self) -> Option<&Path> {
+        let seeker = &self.core.seeker;
+        (seeker.can_own() && !self.is_distributed()).then_some(seeker.dir.as_path())
     }
 
     /// The cluster's directory, or its URL.
@@ -429,6 +438,11 @@ impl Drop for Member {
 }
 
 impl Core {
+    fn own_cluster(&self) -> Option<Cluster> {
+        let owner = self.owner.lock();
+        owner.as_ref().map(|owner| owner.cluster().clone())
+    }
+
     #[inline]
     fn check_open(&self) -> Result<(), Error> {
         match self.closed.load(Ordering::Acquire) {

@@ -1,4 +1,4 @@
-//! An ordered scan at a member of a distributed cluster. What the servers do not give, it reads through its buffer pool.
+//! An ordered scan at a member. What the storage nodes do not give, it reads through its buffer pool.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -8,13 +8,16 @@ use aurora_page::{Lsn, OverflowRef, PageId};
 use aurora_scan::Job;
 
 use crate::error::Error;
-use crate::query::leaf_batches::{Held, Leaves};
+use crate::query::leaf_batches::{BatchMaker, Held, Leaves, Made, OrderedError, Part};
 use crate::query::on_servers::Servers;
 use crate::query::ordered::{OrderedScan, ScanHead};
-use crate::query::ordered_pages::LastExtent;
+use crate::query::ordered_pages::{LastExtent, LeafPages};
 use crate::query::rows_on_servers::{Answer, ReachesServers};
+use crate::query::stats::{PqRequest, ScanReport};
+use crate::shared::member::owner_rows::OwnerRows;
 use crate::shared::member::storage::group_of;
 use crate::shared::member::{Core, Member};
+use crate::shared::owner::call::check_read_point;
 use crate::util::interrupt::Interrupt;
 
 /// So many leaves are fetched together with a missing one.
@@ -23,9 +26,31 @@ const READ_AHEAD: usize = 16;
 struct MemberHead {
     core: Arc<Core>,
     at: Lsn,
+    nodes: Nodes,
+}
+
+/// Where the storage nodes are.
+enum Nodes {
+    /// In this process, until it hands over.
+    Own(Box<LeafPages>),
+    /// In the owner's process.
+    Owner(OwnerRows),
+    /// They are servers, or cannot take the scan.
+    Elsewhere,
 }
 
 impl MemberHead {
+    /// Reads from the nodes in this process. `None` if there are none, or no longer.
+    fn read_own<T>(
+        &self,
+        read: impl FnOnce(&LeafPages) -> Result<T, Error>,
+    ) -> Option<Result<T, Error>> {
+        let Nodes::Own(pages) = &self.nodes else {
+            return None;
+        };
+        Some(read(pages)).filter(|read| read.is_ok() || !pages.is_closed())
+    }
+
     /// Runs a step that reads at the scan's read point, and so can only lack pages.
     fn read<T>(
         &self,
@@ -49,9 +74,12 @@ impl Leaves for MemberHead {
         &self,
         place: LeafPlace,
         next: &VecDeque<LeafPlace>,
-        _: &mut Option<LastExtent>,
+        last: &mut Option<LastExtent>,
         gone: Interrupt<'_>,
     ) -> Result<Held, Error> {
+        if let Some(read) = self.read_own(|pages| pages.get(place, next, last, gone)) {
+            return read;
+        }
         let (instance, at) = (&self.core.instance, self.at);
         if instance.resident(place.page, at).is_none() {
             let ahead = next.iter().take(READ_AHEAD).map(|it| it.page);
@@ -65,6 +93,9 @@ impl Leaves for MemberHead {
     }
 
     fn long(&self, reference: OverflowRef, gone: Interrupt<'_>) -> Result<Vec<u8>, Error> {
+        if let Some(read) = self.read_own(|pages| pages.long(reference, gone)) {
+            return read;
+        }
         let mut reader = OverflowReader::new(reference, self.at);
         self.read(gone, || self.core.instance.read_overflow_on(&mut reader))
     }
@@ -87,7 +118,31 @@ impl ReachesServers for MemberHead {
     }
 }
 
-impl ScanHead for MemberHead {}
+impl ScanHead for MemberHead {
+    fn report(&self, report: &mut ScanReport) {
+        match &self.nodes {
+            Nodes::Own(pages) => pages.report(report),
+            Nodes::Owner(rows) => rows.finish(&self.core, report),
+            Nodes::Elsewhere => {}
+        }
+    }
+
+    fn delegates(&self) -> bool {
+        matches!(self.nodes, Nodes::Owner(_))
+    }
+
+    fn delegate(
+        &self,
+        maker: &BatchMaker,
+        part: &Part,
+        gone: Interrupt<'_>,
+    ) -> Result<Option<Made>, OrderedError> {
+        match &self.nodes {
+            Nodes::Owner(rows) => rows.make(&self.core, maker, part, gone),
+            Nodes::Own(_) | Nodes::Elsewhere => Ok(None),
+        }
+    }
+}
 
 impl Member {
     /// See [`crate::Cluster::ordered_scan`].
@@ -102,7 +157,27 @@ impl Member {
     ) -> Result<OrderedScan, Error> {
         let (core, at) = (self.core.clone(), walk.at());
         self.wait_durable(at, interrupt)?;
-        let head = Box::new(MemberHead { core, at });
-        Ok(OrderedScan::new(head, (walk, job), None))
+        let (nodes, request) = self.nodes_for(&walk, job.as_deref(), interrupt)?;
+        let head = Box::new(MemberHead { core, at, nodes });
+        Ok(OrderedScan::new(head, (walk, job), request))
+    }
+
+    fn nodes_for(
+        &self,
+        walk: &LeafWalk,
+        job: Option<&Job>,
+        interrupt: Interrupt<'_>,
+    ) -> Result<(Nodes, Option<PqRequest>), Error> {
+        if self.is_distributed() {
+            return Ok((Nodes::Elsewhere, None));
+        }
+        if let Some(cluster) = self.own_cluster() {
+            let (query, at) = (&cluster.parts().query, walk.at());
+            let (pages, request) = query.open_leaves((walk.table().id, at), true, interrupt)?;
+            check_read_point(&cluster, at)?;
+            return Ok((Nodes::Own(Box::new(pages)), request));
+        }
+        let rows = OwnerRows::open(&self.core, walk, job, interrupt)?;
+        Ok((rows.map_or(Nodes::Elsewhere, Nodes::Owner), None))
     }
 }

@@ -272,6 +272,9 @@ impl Member {
         (interrupt, tell): (Interrupt<'_>, &(dyn Fn(u64, u64) + Sync)),
     ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
         self.wait_durable(at, interrupt)?;
+        if !self.is_distributed() {
+            return self.scan_at_owner(source, job, at, (interrupt, tell));
+        }
         let (core, table, begun) = (&self.core, source.0.id, Instant::now());
         let parts = self.used_pages(source, at, interrupt)?;
         let groups = groups_of(core.volume.geometry, &parts);

@@ -3,11 +3,13 @@
 use std::cell::{Cell, RefCell};
 use std::io;
 use std::net::Shutdown;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use aurora_engine::{EngineError, NumberRange};
-use aurora_page::{Lsn, ObjectId, PageId};
+use aurora_page::{Lsn, ObjectId, Page, PageId};
+use aurora_proto::Volume;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -18,6 +20,7 @@ use crate::shared::message::{Bytes, Call, Reply, ToMember, sendable};
 use crate::shared::owner::{Server, Stage};
 use crate::shared::socket::{Inbox, POLL, Socket, decode, frame_of, malformed};
 use crate::util::clock::wall_us;
+use crate::util::interrupt::Interrupt;
 
 /// The most pages of one call.
 pub(in crate::shared) const PAGES_MAX: usize = 32;
@@ -145,16 +148,65 @@ impl Served<'_> {
     }
 }
 
+/// Refuses a member's read point that is not on the cluster's timeline.
+pub(in crate::shared) fn check_read_point(cluster: &Cluster, at: Lsn) -> Result<(), Error> {
+    let volume = &cluster.parts().volume;
+    let is_known = at.is_none() || volume.history().origin_of(at).is_some();
+    match is_known && at <= volume.numbered() {
+        true => Ok(()),
+        false => Err(EngineError::Branched { at }.into()),
+    }
+}
+
+/// The first of some pages that a member wants, and the others for as long as they can be read.
+pub(in crate::shared) fn read_pages(
+    cluster: &Cluster,
+    (pages, at): (&[PageId], Lsn),
+    interrupt: Interrupt<'_>,
+) -> Result<Vec<Arc<Page>>, Error> {
+    check_read_point(cluster, at)?;
+    let (parts, sequencer) = (cluster.parts(), cluster.engine());
+    let is_inside =
+        |page: &PageId| parts.volume.geometry().segment_of(*page) < parts.volume.segments();
+    let is_missing = |page: &PageId| is_inside(page) && !sequencer.is_resident(*page, at);
+    let ahead: Vec<_> = pages.iter().skip(1).copied().filter(is_missing).collect();
+    if !ahead.is_empty() {
+        (parts.instances.prefetcher).fetch_for(&sequencer, &ahead, at.min(cluster.vdl()));
+    }
+    let mut found = Vec::new();
+    for page in pages {
+        let read = match is_inside(page) {
+            true => cluster.run(interrupt, |engine| engine.page_at(*page, at)),
+            false => Err(Error::corrupt(format!("page {page} is outside the volume"))),
+        };
+        match read {
+            Ok(page) => found.push(page),
+            Err(error) if found.is_empty() || matches!(error, Error::Interrupted) => {
+                return Err(error);
+            }
+            Err(_) => break,
+        }
+    }
+    Ok(found)
+}
+
 impl Server {
     /// Returns when the connection ends.
     pub(super) fn serve_calls(&self, socket: &Socket, inbox: &mut Inbox) -> io::Result<()> {
+        let mut open_rows = None;
         loop {
             let done = match inbox.receive(socket, &|| self.stage() == Stage::Stopped)? {
                 Call::Pages { pages, .. } if pages.len() > PAGES_MAX => {
                     return Err(malformed("too many pages"));
                 }
                 Call::Pages { pages, at } => {
-                    self.pages(&pages, at).and_then(|pages| Bytes::of(&pages))
+                    let encode = |page: &Arc<Page>| Bytes(page.to_disk().into_vec());
+                    read_pages(&self.cluster, (&pages, at), &|| self.is_overdue())
+                        .and_then(|pages| Bytes::of(&Vec::from_iter(pages.iter().map(encode))))
+                }
+                Call::Scan(call) => {
+                    self.serve_scan(socket, call, &mut open_rows)?;
+                    continue;
                 }
                 Call::Numbers {
                     table,
@@ -209,37 +261,12 @@ impl Server {
     }
 
     /// A member that takes nothing for a lease is dropped.
-    fn send(&self, socket: &Socket, reply: &impl Serialize) -> io::Result<()> {
+    pub(super) fn send(&self, socket: &Socket, reply: &impl Serialize) -> io::Result<()> {
         let waits = Cell::new(0);
         socket.send_all(&frame_of(reply)?, &|| {
             waits.set(waits.get() + 1);
             POLL * waits.get() > self.settings.lease() || self.stage() == Stage::Stopped
         })
-    }
-
-    fn pages(&self, pages: &[PageId], at: Lsn) -> Result<Vec<Bytes>, Error> {
-        let volume = &self.cluster.parts().volume;
-        let is_known = at.is_none() || volume.history().origin_of(at).is_some();
-        if !is_known || at > aurora_proto::Volume::numbered(&**volume) {
-            return Err(EngineError::Branched { at }.into());
-        }
-        let geometry = aurora_proto::Volume::geometry(&**volume);
-        let segments = aurora_proto::Volume::segments(&**volume);
-        let mut found = Vec::new();
-        for page in pages {
-            let read = match geometry.segment_of(*page) < segments {
-                true => self
-                    .cluster
-                    .run(&|| self.is_overdue(), |engine| engine.page_at(*page, at)),
-                false => Err(Error::corrupt(format!("page {page} is outside the volume"))),
-            };
-            match read {
-                Ok(page) => found.push(Bytes(page.to_disk().into_vec())),
-                Err(error) if found.is_empty() => return Err(error),
-                Err(_) => break,
-            }
-        }
-        Ok(found)
     }
 
     fn numbers(&self, table: ObjectId, wanted: (i64, i64)) -> Result<NumberRange, Error> {

@@ -6,6 +6,7 @@ mod hub;
 mod link;
 mod replies;
 mod roster;
+mod scans;
 mod shares;
 
 use std::io;

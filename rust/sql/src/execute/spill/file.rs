@@ -28,7 +28,7 @@ impl<'p> TempFile<'p> {
     /// It is on the cluster's disk if this process may write there, and otherwise in the system's temporary directory.
     pub fn new(run: &'p Run) -> Result<Arc<TempFile<'p>>> {
         let own = run.txn.as_ref().and_then(|txn| {
-            let dir = txn.database().cluster().ok()?.local().ok()?.scratch_dir()?;
+            let dir = txn.database().cluster().ok()?.scratch_dir()?;
             Some((create(dir).ok()?, dir.to_owned()))
         });
         let (file, dir) = match own {

@@ -1,0 +1,137 @@
+//! An ordered scan on the storage nodes in another process: lists of leaves go to the owner, and record batches come back.
+//!
+//! Each thread of the scan has a connection of its own. The member reads a part itself if the owner leaves meanwhile.
+
+use aurora_engine::LeafWalk;
+use aurora_scan::Job;
+use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
+
+use crate::error::Error;
+use crate::query::leaf_batches::{BatchMaker, Made, OrderedError, Part};
+use crate::query::stats::ScanReport;
+use crate::shared::member::Core;
+use crate::shared::member::call::{Channel, Failure};
+use crate::shared::member::owner_scan::encode_for_owner;
+use crate::shared::message::Call;
+use crate::shared::scan_message::{LeafRows, RowScan, ScanCall, ScanFault};
+use crate::shared::socket::frame_of;
+use crate::util::interrupt::Interrupt;
+
+/// What the threads of one scan share. Dropping it ends the scan at the owner.
+pub(super) struct OwnerRows {
+    scan: Box<RowScan>,
+    /// Connections on which the scan is open, and that no thread is using.
+    idle: Mutex<Vec<Channel>>,
+}
+
+impl OwnerRows {
+    /// `None` if the owner cannot run the scan.
+    pub fn open(
+        core: &Core,
+        walk: &LeafWalk,
+        job: Option<&Job>,
+        interrupt: Interrupt<'_>,
+    ) -> Result<Option<OwnerRows>, Error> {
+        let job = match job.map(encode_for_owner) {
+            Some(None) => return Ok(None),
+            encoded => encoded.flatten(),
+        };
+        let (table, (low, high)) = (walk.table(), walk.range());
+        let rows = OwnerRows {
+            scan: Box::new(RowScan {
+                table: table.id,
+                schema: table.schema.clone(),
+                at: walk.at(),
+                job,
+                bounds: [low, high].map(|key| key.map(|key| key.to_vec())),
+            }),
+            idle: Mutex::default(),
+        };
+        let Some(first) = rows.connect(core, true, interrupt)? else {
+            return Ok(None);
+        };
+        rows.idle.lock().push(first);
+        Ok(Some(rows))
+    }
+
+    fn connect(
+        &self,
+        core: &Core,
+        is_first: bool,
+        interrupt: Interrupt<'_>,
+    ) -> Result<Option<Channel>, Error> {
+        let scan = self.scan.clone();
+        let call = Call::Scan(ScanCall::OpenRows { scan, is_first });
+        let hear = |channel: &mut Channel| core.hear_scan::<()>(channel, interrupt, &|_| ());
+        match core.until_answered(&call, interrupt, hear)? {
+            (channel, Ok(())) => Ok(Some(channel)),
+            (_, Err(ScanFault::Cluster(error))) => Err(*error),
+            (_, Err(_)) => Ok(None),
+        }
+    }
+
+    /// The batches of a part. `None` if the caller must make them.
+    pub fn make(
+        &self,
+        core: &Core,
+        maker: &BatchMaker,
+        part: &Part,
+        gone: Interrupt<'_>,
+    ) -> Result<Option<Made>, OrderedError> {
+        core.check_open()?;
+        if part.is_within_leaf() {
+            return Ok(None);
+        }
+        let idle = self.idle.lock().pop();
+        let connected = idle.map_or_else(|| self.connect(core, false, gone), |it| Ok(Some(it)));
+        let Some(mut channel) = connected? else {
+            return Ok(None);
+        };
+        let leaves = part.leaves.iter().map(|it| (it.page, it.is_cut)).collect();
+        let answer = match ask::<LeafRows>(core, &mut channel, ScanCall::Rows(leaves), gone) {
+            Ok(answer) => answer,
+            Err(Failure::Lost) => return Ok(None),
+            Err(Failure::GaveUp(error)) => return Err(error.into()),
+        };
+        self.idle.lock().push(channel);
+        let LeafRows { leaves, rows } = match answer {
+            Ok(rows) => rows,
+            Err(fault) => return fault.into_outcome(),
+        };
+        let builder = maker.reader.builder(1)?;
+        let batches = rows.batches.iter().map(|it| it.decode(builder.schema()));
+        let rest = || Part::new(part.leaves.iter().skip(leaves).copied().collect());
+        Ok(batches.collect::<Option<_>>().map(|batches| Made {
+            batches,
+            rest: (leaves < part.leaves.len()).then(rest),
+            leaves,
+            counters: rows.counters,
+            bytes_scanned: rows.bytes_scanned,
+        }))
+    }
+
+    /// Ends the scan at the owner, and adds what the nodes have read to its report.
+    pub fn finish(&self, core: &Core, report: &mut ScanReport) {
+        let channels = std::mem::take(&mut *self.idle.lock());
+        for mut channel in channels {
+            let end = ScanCall::EndRows(Box::new(report.clone()));
+            // The rows have all come, so a failure only leaves the report incomplete.
+            if let Ok(Ok(read)) = ask::<ScanReport>(core, &mut channel, end, &|| false) {
+                report.add(read);
+                core.keep(channel);
+            }
+        }
+    }
+}
+
+fn ask<T: DeserializeOwned>(
+    core: &Core,
+    channel: &mut Channel,
+    call: ScanCall,
+    interrupt: Interrupt<'_>,
+) -> Result<Result<T, ScanFault>, Failure> {
+    let frame = frame_of(&Call::Scan(call)).map_err(|it| Failure::GaveUp(Error::corrupt(it)))?;
+    core.send_frame(channel, &frame, interrupt)?;
+    core.hear_scan(channel, interrupt, &|_| ())
+}

@@ -1,0 +1,123 @@
+//! Runs a grouped or sorted query on the storage nodes in the owner's process: directly if that is this one, or by calls.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Instant;
+
+use aurora_engine::Table;
+use aurora_page::Lsn;
+use aurora_scan::{Job, Partial, ScanError};
+use serde::de::DeserializeOwned;
+
+use crate::error::Error;
+use crate::link::pace::micros;
+use crate::query::fold::Failed;
+use crate::query::head::Head;
+use crate::query::on_servers::{Caller, Gather, Outcome};
+use crate::query::spill::{Scanned, Spill, spill_share};
+use crate::query::stats::ScanReport;
+use crate::shared::member::call::{Channel, Failure};
+use crate::shared::member::{Core, Member};
+use crate::shared::message::{Bytes, Call};
+use crate::shared::owner::call::check_read_point;
+use crate::shared::scan_message::{FoldedParts, ScanCall, ScanFault, ScanReply};
+use crate::util::interrupt::Interrupt;
+
+/// A larger plan does not fit in a message.
+const JOB_BYTES_MAX: usize = 512 << 20;
+
+/// The plan as it is sent to the owner, unless it is too large.
+pub(super) fn encode_for_owner(job: &Job) -> Option<Bytes> {
+    let encoded = job.encode().filter(|it| it.len() <= JOB_BYTES_MAX);
+    encoded.map(Bytes)
+}
+
+impl Member {
+    /// [`Member::scan`] in a cluster that is not distributed. The read point is durable.
+    pub(super) fn scan_at_owner(
+        &self,
+        source: (&Arc<Table>, Option<&BTreeSet<u64>>),
+        job: &Arc<Job>,
+        at: Lsn,
+        caller: Caller<'_>,
+    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
+        if let Some(cluster) = self.own_cluster() {
+            check_read_point(&cluster, at)?;
+            let done = cluster.scan(source, (job, Gather::All), at, caller);
+            // After a hand-over, the next owner runs it.
+            if matches!(done, Ok(Ok(_)) | Err(Error::Interrupted)) || !cluster.is_closed() {
+                return done;
+            }
+        }
+        Failed::split(self.scan_by_calls(source, job, at, caller))
+    }
+
+    fn scan_by_calls(
+        &self,
+        source: (&Arc<Table>, Option<&BTreeSet<u64>>),
+        job: &Arc<Job>,
+        at: Lsn,
+        (interrupt, tell): Caller<'_>,
+    ) -> Outcome {
+        let (core, begun) = (&self.core, Instant::now());
+        let Some(encoded) = encode_for_owner(job) else {
+            return Ok(None);
+        };
+        let parts = self.used_pages(source, at, interrupt)?;
+        let (mut total, mut spill) = (Partial::new(job.clone()), None::<Spill>);
+        let mut report = ScanReport::default();
+        while let Some(left @ [_, ..]) = parts.get(report.parts as usize..) {
+            let call = Call::Scan(ScanCall::Fold {
+                table: source.0.id,
+                at,
+                job: encoded.clone(),
+                parts: left.to_vec(),
+            });
+            let tell = |more| tell(report.parts + more, parts.len() as u64);
+            let hear = |channel: &mut Channel| core.hear_scan(channel, interrupt, &tell);
+            let (channel, folded) = core.until_answered(&call, interrupt, hear)?;
+            core.keep(channel);
+            let folded: FoldedParts = match folded {
+                Ok(folded) => folded,
+                Err(fault) => return fault.into_outcome(),
+            };
+            for partial in &folded.partials {
+                total.merge_wire(partial)?;
+                if total.is_over(spill_share(job, 1)) {
+                    (spill.get_or_insert_with(|| Spill::temporary(job))).take(&mut total)?;
+                }
+                if interrupt() {
+                    return Err(Error::Interrupted.into());
+                }
+            }
+            report.add(folded.report);
+        }
+        (report.at, report.spilled) = (at, spill.is_some());
+        let scanned = match spill {
+            Some(mut spill) => spill.take(&mut total).and_then(|()| spill.finish())?,
+            None => Scanned::Whole(Box::new(total)),
+        };
+        report.took_us = micros(begun.elapsed());
+        Ok(Some((scanned, report)))
+    }
+}
+
+impl Core {
+    /// Waits for the answer to a [`ScanCall`]. `tell` hears how many parts were begun.
+    pub(super) fn hear_scan<T: DeserializeOwned>(
+        &self,
+        channel: &mut Channel,
+        interrupt: Interrupt<'_>,
+        tell: &dyn Fn(u64),
+    ) -> Result<Result<T, ScanFault>, Failure> {
+        loop {
+            match self.receive::<ScanReply<T>>(channel, interrupt)? {
+                ScanReply::Done(done) => return Ok(done),
+                ScanReply::Progress(parts) => tell(parts),
+            }
+            if interrupt() {
+                return Err(Failure::GaveUp(Error::Interrupted));
+            }
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! Runs the queries of other processes on the storage nodes in this one.
+//!
+//! A hand-over does not wait for them. It ends their connections, and the members ask the next owner.
+
+use std::cell::Cell;
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+use aurora_engine::LeafPlace;
+use aurora_page::{KeyBuf, Lsn, ObjectId, PageId};
+use aurora_scan::{Job, Partial, WireBatch};
+use serde::Serialize;
+
+use crate::query::fold::Failed;
+use crate::query::leaf_batches::{BatchMaker, OrderedError, Part};
+use crate::query::on_servers::Caller;
+use crate::query::ordered::ScanHead;
+use crate::query::ordered_pages::LeafPages;
+use crate::query::scan::WhenFull;
+use crate::query::stats::{PqRequest, ScanReport};
+use crate::remote::work::RowsMade;
+use crate::scan_cache::extent::UsedPages;
+use crate::shared::message::Bytes;
+use crate::shared::owner::call::check_read_point;
+use crate::shared::owner::{Server, Stage};
+use crate::shared::scan_message::{FoldedParts, LeafRows, RowScan, ScanCall, ScanFault, ScanReply};
+use crate::shared::socket::{POLL, Socket};
+use crate::util::interrupt::Interrupt;
+
+/// The size of a result at which a call ends, well below that of the largest message.
+const RESULT_BYTES_MAX: usize = 128 << 20;
+
+/// The ordered scan of a connection.
+pub(super) struct OpenRows {
+    maker: BatchMaker,
+    pages: LeafPages,
+    request: Option<PqRequest>,
+}
+
+impl Server {
+    /// An error ends the connection.
+    pub(super) fn serve_scan(
+        &self,
+        socket: &Socket,
+        call: ScanCall,
+        open: &mut Option<OpenRows>,
+    ) -> io::Result<()> {
+        match call {
+            ScanCall::Fold {
+                table,
+                at,
+                job,
+                parts,
+            } => self.answer(socket, |caller| self.fold((table, parts), &job, at, caller)),
+            ScanCall::OpenRows { scan, is_first } => self.answer(socket, |(gone, _)| {
+                *open = Some(self.open_rows(*scan, is_first, gone)?);
+                Ok(())
+            }),
+            ScanCall::Rows(leaves) => self.answer(socket, |(gone, _)| {
+                (open.as_ref().ok_or(ScanFault::Declined)?).rows(&leaves, gone)
+            }),
+            ScanCall::EndRows(whole) => self.answer(socket, |_| {
+                Ok(open.take().ok_or(ScanFault::Declined)?.end(&whole))
+            }),
+        }
+    }
+
+    /// Does some work for as long as the member waits for it and this owner serves, and sends its progress and result.
+    fn answer<T: Serialize>(
+        &self,
+        socket: &Socket,
+        work: impl FnOnce(Caller<'_>) -> Result<T, ScanFault>,
+    ) -> io::Result<()> {
+        let (looked, has_left) = (Cell::new(Instant::now()), Cell::new(false));
+        let begun = AtomicU64::new(0);
+        let tell = |parts: u64, _: u64| begun.store(parts, Ordering::Relaxed);
+        let is_over = || {
+            if looked.get().elapsed() >= POLL && !has_left.get() {
+                looked.set(Instant::now());
+                let progress = ScanReply::<()>::Progress(begun.load(Ordering::Relaxed));
+                has_left.set(socket.is_hung_up() || self.send(socket, &progress).is_err());
+            }
+            has_left.get() || self.stage() == Stage::Stopped
+        };
+        // A member repeats a call that ends without an answer, and would meet the same panic again.
+        let done = catch_unwind(AssertUnwindSafe(|| work((&is_over, &tell))));
+        if is_over() {
+            return Err(io::ErrorKind::ConnectionAborted.into());
+        }
+        let done = done.unwrap_or(Err(ScanFault::Declined));
+        self.send(socket, &ScanReply::Done(done))
+    }
+
+    fn fold(
+        &self,
+        parts: (ObjectId, Vec<UsedPages>),
+        job: &Bytes,
+        at: Lsn,
+        caller: Caller<'_>,
+    ) -> Result<FoldedParts, ScanFault> {
+        let (query, volume) = (&self.cluster.parts().query, &self.cluster.parts().volume);
+        let job = Arc::new(Job::decode(&job.0).ok_or(ScanFault::Declined)?);
+        let (request, history) = (PqRequest::begin(query), volume.history());
+        check_read_point(&self.cluster, at)?;
+        volume.wait(at, caller.0)?;
+        let job = (&job, WhenFull::Stop(RESULT_BYTES_MAX));
+        let folds = query.fold_parts(parts, job, (at, history), caller);
+        let folds = folds.map_err(|failed| match failed {
+            Failed::Cluster(error) => ScanFault::from(error),
+            Failed::Scan(error) => ScanFault::from(error),
+        })?;
+        request.executed(&folds.report);
+        Ok(FoldedParts {
+            partials: folds.partials.into_iter().map(Partial::into_wire).collect(),
+            report: folds.report,
+        })
+    }
+
+    fn open_rows(
+        &self,
+        scan: RowScan,
+        is_first: bool,
+        gone: Interrupt<'_>,
+    ) -> Result<OpenRows, ScanFault> {
+        let decode = |job: Bytes| Job::decode(&job.0).ok_or(ScanFault::Declined);
+        let job = scan.job.map(decode).transpose()?.map(Arc::new);
+        let query = &self.cluster.parts().query;
+        // Also before the wait, which would never end for an LSN that was not assigned.
+        check_read_point(&self.cluster, scan.at)?;
+        let (pages, request) = query.open_leaves((scan.table, scan.at), is_first, gone)?;
+        check_read_point(&self.cluster, scan.at)?;
+        let [low, high] = scan.bounds.map(|key| key.map(KeyBuf::from_vec));
+        Ok(OpenRows {
+            maker: BatchMaker::new((scan.table, &scan.schema), job, (low, high), scan.at),
+            pages,
+            request,
+        })
+    }
+}
+
+impl OpenRows {
+    /// One batch, and the rest of the leaf in which that ends.
+    fn rows(&self, leaves: &[(PageId, bool)], gone: Interrupt<'_>) -> Result<LeafRows, ScanFault> {
+        let place = |&(page, is_cut): &(PageId, bool)| LeafPlace { page, is_cut };
+        let mut next = Some(Part::new(leaves.iter().map(place).collect()));
+        let (mut rows, mut unread) = (RowsMade::default(), 0);
+        while let Some(part) = next {
+            let made = self.maker.make(&self.pages, part, gone);
+            let made = made.map_err(|error| match error {
+                OrderedError::Cluster(error) => ScanFault::from(error),
+                OrderedError::Scan(error) => ScanFault::from(error),
+                OrderedError::Rows(_) => ScanFault::Declined,
+            })?;
+            rows.batches.extend(made.batches.iter().map(WireBatch::of));
+            rows.counters.add(&made.counters);
+            rows.bytes_scanned += made.bytes_scanned;
+            if rows.batches.iter().map(WireBatch::bytes).sum::<usize>() > RESULT_BYTES_MAX {
+                return Err(ScanFault::Declined);
+            }
+            unread += made.rest.as_ref().map_or(0, |rest| rest.leaves.len());
+            next = made.rest.and_then(Part::into_open_leaf);
+        }
+        let leaves = leaves.len() - unread;
+        Ok(LeafRows { leaves, rows })
+    }
+
+    fn end(self, whole: &ScanReport) -> ScanReport {
+        if let Some(request) = self.request {
+            request.executed(whole);
+        }
+        let mut read = ScanReport::default();
+        self.pages.report(&mut read);
+        read
+    }
+}

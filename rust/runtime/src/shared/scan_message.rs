@@ -1,0 +1,120 @@
+//! The messages with which a member runs a query on the storage nodes in the owner's process.
+//!
+//! The member finds the pages and keeps the read point readable. Each call is short and can be repeated, so a query
+//! continues at the next owner.
+
+use aurora_page::{Lsn, ObjectId, PageId, Schema};
+use aurora_scan::expr::EvalError;
+use aurora_scan::{ScanError, WirePartial};
+use serde::{Deserialize, Serialize};
+
+use crate::error::Error;
+use crate::query::stats::ScanReport;
+use crate::remote::work::RowsMade;
+use crate::scan_cache::extent::UsedPages;
+use crate::shared::message::{Bytes, sendable};
+
+/// Each is answered with a [`ScanReply`] of the type that it names.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum ScanCall {
+    /// Runs a plan over some extents: [`FoldedParts`].
+    Fold {
+        table: ObjectId,
+        at: Lsn,
+        job: Bytes,
+        parts: Vec<UsedPages>,
+    },
+    /// Gives the connection to an ordered scan: `()`. Its plan is sent only once, because it may hold the keys of a join.
+    OpenRows { scan: Box<RowScan>, is_first: bool },
+    /// Reads leaves of that scan, each with whether it may have rows outside the range: [`LeafRows`].
+    Rows(Vec<(PageId, bool)>),
+    /// Ends that scan with the report of all its connections: a [`ScanReport`] of what the nodes read for this one.
+    EndRows(Box<ScanReport>),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct RowScan {
+    pub table: ObjectId,
+    pub schema: Schema,
+    pub at: Lsn,
+    pub job: Option<Bytes>,
+    /// The lowest key of the range, and the first one above it.
+    pub bounds: [Option<Vec<u8>>; 2],
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum ScanReply<T> {
+    /// So many parts of the call were begun.
+    Progress(u64),
+    Done(Result<T, ScanFault>),
+}
+
+/// The results of the first `report.parts` extents. The owner stops early if they grow large.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct FoldedParts {
+    pub partials: Vec<WirePartial>,
+    pub report: ScanReport,
+}
+
+/// The rows of the first leaves, as many as fill a batch.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct LeafRows {
+    pub leaves: usize,
+    pub rows: RowsMade,
+}
+
+/// Why the owner has no result.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum ScanFault {
+    Cluster(Box<Error>),
+    DivisionByZero {
+        expression: String,
+    },
+    OutOfRange {
+        expression: String,
+        expected: String,
+        got: String,
+    },
+    /// The member must do the work itself, which gives it the result or the exact error.
+    Declined,
+}
+
+impl From<Error> for ScanFault {
+    fn from(error: Error) -> ScanFault {
+        ScanFault::Cluster(Box::new(sendable(error)))
+    }
+}
+
+impl From<ScanError> for ScanFault {
+    fn from(error: ScanError) -> ScanFault {
+        let ScanError::Eval { expression, source } = error else {
+            return ScanFault::Declined;
+        };
+        match source {
+            EvalError::DivisionByZero => ScanFault::DivisionByZero { expression },
+            EvalError::OutOfRange { expected, got } => ScanFault::OutOfRange {
+                expression,
+                expected,
+                got,
+            },
+            _ => ScanFault::Declined,
+        }
+    }
+}
+
+impl ScanFault {
+    /// The error for the member's caller, or `None` in place of a result if the owner has declined.
+    pub fn into_outcome<T, E: From<Error> + From<ScanError>>(self) -> Result<Option<T>, E> {
+        let (expression, source) = match self {
+            ScanFault::Declined => return Ok(None),
+            ScanFault::Cluster(error) => return Err(E::from(*error)),
+            ScanFault::DivisionByZero { expression } => (expression, EvalError::DivisionByZero),
+            ScanFault::OutOfRange {
+                expression,
+                expected,
+                got,
+            } => (expression, EvalError::OutOfRange { expected, got }),
+        };
+        Err(E::from(ScanError::Eval { expression, source }))
+    }
+}
