@@ -142,7 +142,7 @@ def opened_as(request: pytest.FixtureRequest) -> Iterator[None]:
     with (
         Storage(scratch) as storage,
         pytest.MonkeyPatch.context() as patch,
-        opening_followers(patch, scratch, storage if way == "distributed" else None),
+        opening_followers(patch, scratch, storage if way == "distributed" else None, owns=way == "owner"),
     ):
         yield
 

@@ -1,4 +1,4 @@
-"""Runs tests that were written for an exclusive open through a follower of a shared or distributed cluster."""
+"""Runs tests that were written for an exclusive open through a member of a shared or distributed cluster."""
 
 import contextlib
 import itertools
@@ -107,13 +107,16 @@ def ways_to_open(test_id: str) -> list[str]:
     path, name = test_id.removeprefix("tests/"), test_id.rpartition("::")[2]
     is_follower = path.startswith(QUICK_MODULES if QUICK else FULL_MODULES)
     is_distributed = path.startswith(QUICK_DISTRIBUTED if QUICK else FULL_DISTRIBUTED) and name not in EMBEDDED_ONLY
-    others = ["follower"] * is_follower + ["distributed"] * is_distributed
+    others = ["follower", "owner"] * is_follower + ["distributed"] * is_distributed
     return ["exclusive"] if name in EXCLUSIVE_ONLY else ["exclusive", *others]
 
 
 @contextlib.contextmanager
-def opening_followers(patch: pytest.MonkeyPatch, scratch: Path, storage: Storage | None = None):
-    """Makes ``au.open`` return a second member of a shared cluster. The first one owns it, and closes with it."""
+def opening_followers(patch: pytest.MonkeyPatch, scratch: Path, storage: Storage | None = None, *, owns=False):
+    """Makes ``au.open`` return a second member of a shared cluster. The first one owns it, and closes with it.
+
+    With ``owns`` it returns the first one, whose threads serve their own requests.
+    """
     real_open, numbers, opened = au.open, itertools.count(), []
 
     def open_follower(path=None, *, memory=False, **options):
@@ -126,6 +129,8 @@ def opening_followers(patch: pytest.MonkeyPatch, scratch: Path, storage: Storage
         options.setdefault("lease", PATIENCE_S)
         owner = real_open(path, shared=True, **options)
         opened.append(owner)
+        if owns:
+            return owner
         follower = real_open(path, shared=True, **options)
         opened.append(follower)
         close = follower.close

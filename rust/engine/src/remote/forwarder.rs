@@ -109,6 +109,19 @@ impl<C: CommitChannel> Forwarder<C> {
 
     /// Sends a transaction that has changes or a token, now or on the next link.
     pub fn forward(&mut self, channel: &C, txn: Txn, token: Option<String>, caller: C::Caller) {
+        if let Some(request) = self.prepare(channel, txn, token, caller) {
+            channel.send(request);
+        }
+    }
+
+    /// As [`Forwarder::forward`], but the caller must deliver the request, and only to the sequencer of the present link.
+    pub fn prepare(
+        &mut self,
+        channel: &C,
+        txn: Txn,
+        token: Option<String>,
+        caller: C::Caller,
+    ) -> Option<CommitRequest> {
         let (slot, after_us) = self.free.pop().unwrap_or_else(|| {
             self.slots += 1;
             (self.slots, 0)
@@ -127,7 +140,7 @@ impl<C: CommitChannel> Forwarder<C> {
             is_at_sequencer: false,
             caller,
         };
-        self.send(channel, commit);
+        self.request(channel, commit)
     }
 
     /// Takes the reply for a slot.
@@ -196,14 +209,25 @@ impl<C: CommitChannel> Forwarder<C> {
         (self.in_flight.values()).any(|commit| commit.token.as_deref() == Some(token))
     }
 
-    fn send(&mut self, channel: &C, mut commit: InFlight<C::Caller>) {
+    fn send(&mut self, channel: &C, commit: InFlight<C::Caller>) {
+        if let Some(request) = self.request(channel, commit) {
+            channel.send(request);
+        }
+    }
+
+    /// Validates a commit, and counts it as sent. There is no request if it has failed, or waits for a link.
+    fn request(&mut self, channel: &C, mut commit: InFlight<C::Caller>) -> Option<CommitRequest> {
+        let mut request = None;
         if let Some(branch) = self.branch {
             let set = match channel.engine().write_set(&commit.txn) {
                 Ok(set) => set,
-                Err(error) => return self.finish(channel, commit, Err(error.into())),
+                Err(error) => {
+                    self.finish(channel, commit, Err(error.into()));
+                    return None;
+                }
             };
             let (id, token) = (commit.id, commit.token.clone());
-            channel.send(CommitRequest::Commit {
+            request = Some(CommitRequest::Commit {
                 id,
                 branch,
                 token,
@@ -213,6 +237,7 @@ impl<C: CommitChannel> Forwarder<C> {
             (commit.is_in_doubt, commit.is_at_sequencer) = (true, true);
         }
         self.in_flight.insert(commit.id.slot, commit);
+        request
     }
 
     fn finish(

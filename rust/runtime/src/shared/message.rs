@@ -119,6 +119,8 @@ pub(super) enum ToMember {
     },
     /// Nobody waits for that share any more.
     CancelShare(u64),
+    /// To the member in the owner's process: from here on its messages are kept in memory, and some may be waiting.
+    Diverted,
 }
 
 /// A request on a connection for calls.

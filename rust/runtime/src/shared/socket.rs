@@ -3,6 +3,7 @@
 //! Each direction starts with a magic number and the protocol version. Frames follow: a 32-bit length, then a message
 //! in postcard's encoding.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::fs::{File, Permissions};
 use std::io::{self, ErrorKind, IoSlice, Read};
@@ -57,6 +58,11 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
         (message, []) => Ok(message),
         _ => Err(malformed("bytes after its end")),
     }
+}
+
+/// The message of a frame that [`frame_of`] has made.
+pub(super) fn message_of<T: DeserializeOwned>(frame: &Frame) -> io::Result<T> {
+    decode(&frame[4..])
 }
 
 pub(super) fn malformed(fault: impl std::fmt::Display) -> io::Error {
@@ -329,9 +335,54 @@ struct Queue {
     largest: usize,
     has_helper: bool,
     is_broken: bool,
+    diverted: Option<Diverted>,
+}
+
+/// Frames for a receiver in this process, which takes them from here.
+struct Diverted {
+    /// What a flush sends in their place.
+    notice: Frame,
+    frames: Vec<Frame>,
+    bytes: usize,
+    largest: usize,
+}
+
+thread_local! {
+    /// Whether this thread is about to take the diverted frames itself.
+    static WILL_TAKE: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Runs `work` without waking the receiver of diverted frames. The caller must take them afterwards. `work` must not panic.
+pub(super) fn without_notice<T>(work: impl FnOnce() -> T) -> T {
+    let before = WILL_TAKE.replace(true);
+    let done = work();
+    WILL_TAKE.set(before);
+    done
 }
 
 impl Outbox {
+    /// Keeps all further frames for [`Outbox::take_diverted`]. The socket carries `notice` now, and at each flush.
+    pub fn divert(self: &Arc<Self>, notice: Frame) {
+        let mut queue = self.queue.lock();
+        queue.diverted = (!queue.is_broken).then_some(Diverted {
+            notice,
+            frames: Vec::new(),
+            bytes: 0,
+            largest: 0,
+        });
+        drop(queue);
+        self.flush();
+    }
+
+    /// The diverted frames that wait.
+    pub fn take_diverted(&self) -> Vec<Frame> {
+        let mut queue = self.queue.lock();
+        queue.diverted.as_mut().map_or(Vec::new(), |diverted| {
+            (diverted.bytes, diverted.largest) = (0, 0);
+            std::mem::take(&mut diverted.frames)
+        })
+    }
+
     pub fn new(socket: Arc<Socket>) -> Arc<Outbox> {
         let queue = Mutex::default();
         Arc::new(Outbox { socket, queue })
@@ -340,6 +391,12 @@ impl Outbox {
     /// Queues a frame. Returns the bytes that wait, not counting the largest frame.
     pub fn push(&self, frame: Frame) -> usize {
         let mut queue = self.queue.lock();
+        if let Some(diverted) = &mut queue.diverted {
+            diverted.bytes += frame.len();
+            diverted.largest = diverted.largest.max(frame.len());
+            diverted.frames.push(frame);
+            return diverted.bytes - diverted.largest;
+        }
         if !queue.is_broken {
             queue.bytes += frame.len();
             queue.largest = queue.largest.max(frame.len());
@@ -358,12 +415,20 @@ impl Outbox {
 
     /// The bytes that wait.
     pub fn bytes(&self) -> usize {
-        self.queue.lock().bytes
+        let queue = self.queue.lock();
+        queue.bytes + queue.diverted.as_ref().map_or(0, |it| it.bytes)
     }
 
     /// Starts sending what is queued.
     pub fn flush(self: &Arc<Self>) {
         let mut queue = self.queue.lock();
+        if let Some(notice) = queue.diverted.as_ref().map(|it| it.notice.clone()) {
+            if WILL_TAKE.get() {
+                return;
+            }
+            queue.bytes += notice.len();
+            queue.frames.push_back(notice);
+        }
         if queue.has_helper || queue.send(&self.socket) {
             return;
         }
@@ -425,6 +490,7 @@ impl Queue {
 
     fn discard(&mut self) {
         self.frames.clear();
+        self.diverted = None;
         (self.sent, self.bytes, self.is_broken) = (0, 0, true);
     }
 }

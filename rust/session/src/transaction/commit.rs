@@ -80,7 +80,7 @@ impl Transaction {
                 state.open(&self.db)?;
             }
             if let Some(forwarded) = self.forward(&mut state) {
-                return Ok(forwarded);
+                return Ok(Submitted(Stage::Forwarded(forwarded)));
             }
             std::mem::replace(&mut *state, State::Ended)
         };
@@ -104,7 +104,8 @@ impl Transaction {
             return Ok(Progress::Blocked);
         }
         if let Some(forwarded) = self.forward(&mut state) {
-            return Ok(Progress::Done(forwarded));
+            forwarded.send();
+            return Ok(Progress::Done(Submitted(Stage::Forwarded(forwarded))));
         }
         let txn = state.open(&self.db)?;
         if self.db.cluster()?.engine().is_large(txn) {
@@ -134,7 +135,7 @@ impl Transaction {
 
     /// In a member, ends a transaction that has something to commit, and sends it to the owner.
     #[inline]
-    fn forward(&self, state: &mut State) -> Option<Submitted> {
+    fn forward(&self, state: &mut State) -> Option<ForwardedCommit> {
         let member = self.db.cluster().ok()?.member()?;
         if state
             .open(&self.db)
@@ -146,8 +147,7 @@ impl Transaction {
         let State::Open(txn) = std::mem::replace(state, State::Ended) else {
             return None;
         };
-        let forwarded = member.forward(txn.into_inner(), self.token.clone());
-        Some(Submitted(Stage::Forwarded(forwarded)))
+        Some(member.forward(txn.into_inner(), self.token.clone()))
     }
 
     fn submit_at(&self, engine: &Engine, txn: &mut Txn) -> Tried<Submitted> {

@@ -10,19 +10,48 @@ use crate::error::Error;
 use crate::instance::lock_wait::Waiter;
 use crate::instance::volume::InstanceVolume;
 use crate::shared::member::join::RETRY;
+use crate::shared::member::sender::Route;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::ToOwner;
 use crate::shared::socket::POLL;
 use crate::util::waiters::Parker;
 
 /// A commit whose outcome the owner has yet to tell.
-#[derive(Clone, Default)]
-pub struct ForwardedCommit(Arc<Mutex<Progress>>);
+pub struct ForwardedCommit {
+    progress: Arc<Mutex<Progress>>,
+    /// Set in the owner's process, until somebody waits for the commit.
+    held: Mutex<Option<Box<HeldCommit>>>,
+}
 
 #[derive(Default)]
-struct Progress {
+pub(super) struct Progress {
     outcome: Option<Result<Commit, Error>>,
     waiter: Option<Waiter>,
+}
+
+/// A request that the thread which waits for it will serve itself. Dropping it sends it on its link.
+struct HeldCommit {
+    core: Arc<Core>,
+    route: Arc<Route>,
+    request: Option<CommitRequest>,
+}
+
+impl HeldCommit {
+    /// Does the work of the owner's threads and of the member's, which saves four thread switches.
+    fn serve(mut self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        let Some((link, request)) = self.route.own.as_ref().zip(self.request.take()) else {
+            return Ok(());
+        };
+        link.commit(request, &|| self.core.take_own_feed(), interrupt)
+    }
+}
+
+impl Drop for HeldCommit {
+    fn drop(&mut self) {
+        if let Some(request) = self.request.take() {
+            self.route.send(&ToOwner::Commit(request));
+        }
+    }
 }
 
 impl std::fmt::Debug for ForwardedCommit {
@@ -34,7 +63,13 @@ impl std::fmt::Debug for ForwardedCommit {
 impl ForwardedCommit {
     /// The outcome, once it is known. A commit is durable then. It can be taken once.
     pub fn take_outcome(&self) -> Option<Result<Commit, Error>> {
-        self.0.lock().outcome.take()
+        self.progress.lock().outcome.take()
+    }
+
+    /// Leaves the commit to the owner's threads, for a caller that will not block.
+    pub fn send(&self) {
+        let held = self.held.lock().take();
+        drop(held);
     }
 
     /// Waits until the outcome is known.
@@ -42,6 +77,8 @@ impl ForwardedCommit {
     /// # Errors
     /// [`Error::Interrupted`].
     pub fn wait(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        let held = self.held.lock().take();
+        held.map_or(Ok(()), |held| held.serve(interrupt))?;
         let parker = Parker::current();
         while !self.wake_later(Waiter::Thread(parker.clone())) {
             if !parker.park(POLL) && interrupt() {
@@ -53,7 +90,7 @@ impl ForwardedCommit {
 
     /// Registers the waiter, or returns true if the outcome is known.
     fn wake_later(&self, waiter: Waiter) -> bool {
-        let mut progress = self.0.lock();
+        let mut progress = self.progress.lock();
         progress.waiter = Some(waiter);
         progress.outcome.is_some()
     }
@@ -61,15 +98,27 @@ impl ForwardedCommit {
 
 impl Member {
     /// Sends a transaction that has changes or a token to the owner. It never blocks.
+    ///
+    /// In the owner's process the commit starts with [`ForwardedCommit::wait`] or [`ForwardedCommit::send`].
     pub fn forward(&self, txn: Txn, token: Option<String>) -> ForwardedCommit {
-        let (core, caller) = (&*self.core, ForwardedCommit::default());
-        let mut commits = core.commits.lock();
+        let (core, progress) = (&*self.core, Arc::<Mutex<Progress>>::default());
+        let (mut commits, mut held) = (core.commits.lock(), None);
         let checked = self.check_writable();
-        match checked.and_then(|()| core.check_owner(&core.link.lock())) {
-            Ok(()) => commits.forward(core, txn, token, caller.clone()),
-            Err(error) => core.finish(caller.clone(), Err(error)),
+        let checked = checked.and_then(|()| core.check_owner(&core.link.lock()));
+        match (checked, core.sender.direct_route()) {
+            (Ok(()), Some(route)) => {
+                let request = commits.prepare(core, txn, token, progress.clone());
+                held = Some(Box::new(HeldCommit {
+                    core: self.core.clone(),
+                    route,
+                    request,
+                }));
+            }
+            (Ok(()), None) => commits.forward(core, txn, token, progress.clone()),
+            (Err(error), _) => core.finish(progress.clone(), Err(error)),
         }
-        caller
+        let held = Mutex::new(held);
+        ForwardedCommit { progress, held }
     }
 
     /// Waits until no commit with this token is in flight. A caller that was interrupted may have left one.
@@ -88,6 +137,7 @@ impl Member {
 
     /// Has `id` appear in [`Member::completions`] when the commit's outcome is known.
     pub fn notify_forwarded(&self, commit: &ForwardedCommit, id: u64) {
+        commit.send();
         if commit.wake_later(Waiter::Event(id)) {
             self.core.completions.push(vec![(id, Ok(()))]);
         }
@@ -96,7 +146,7 @@ impl Member {
 
 impl CommitChannel for Core {
     type Volume = InstanceVolume;
-    type Caller = ForwardedCommit;
+    type Caller = Arc<Mutex<Progress>>;
     type Error = Error;
 
     fn engine(&self) -> &Engine<InstanceVolume> {
@@ -107,8 +157,8 @@ impl CommitChannel for Core {
         self.sender.send(&ToOwner::Commit(request));
     }
 
-    fn finish(&self, caller: ForwardedCommit, outcome: Result<Commit, Error>) {
-        let mut progress = caller.0.lock();
+    fn finish(&self, caller: Self::Caller, outcome: Result<Commit, Error>) {
+        let mut progress = caller.lock();
         progress.outcome = Some(outcome);
         let waiter = progress.waiter.take();
         drop(progress);

@@ -99,6 +99,10 @@ impl Seeker {
         self.options.shared.clone().unwrap_or_default()
     }
 
+    pub fn is_replica(&self) -> bool {
+        (self.options.shared.as_ref()).is_some_and(|it| it.role == MemberRole::Replica)
+    }
+
     pub fn can_own(&self) -> bool {
         self.member().role != MemberRole::Reader
     }

@@ -16,13 +16,13 @@ use crate::error::Error;
 use crate::instance::Instance;
 use crate::io::dir_lock::{is_free, kill_owner, last_owner};
 use crate::io::members_file::{MembersFile, has_members};
-use crate::options::MemberRole;
+use crate::shared::member::Core;
 use crate::shared::member::join::{Joined, NotJoined, RETRY, silence};
-use crate::shared::member::{Core, Route};
+use crate::shared::member::sender::Route;
 use crate::shared::message::{Report, Returning, ToMember, ToOwner};
 use crate::shared::owner::Owner;
 use crate::shared::presence::Presence;
-use crate::shared::socket::{Outbox, POLL, malformed};
+use crate::shared::socket::{POLL, malformed};
 use crate::util::clock::wall_us;
 use crate::util::deadline::stretched;
 
@@ -39,14 +39,14 @@ const DEATH_WAIT: Duration = Duration::from_secs(2);
 
 impl Core {
     pub(super) fn run(self: &Arc<Self>, mut joined: Joined) {
-        let mut rank = 0;
         loop {
-            let followed = catch_unwind(AssertUnwindSafe(|| self.follow(&mut joined, &mut rank)));
+            let followed = catch_unwind(AssertUnwindSafe(|| self.follow(&mut joined)));
+            let has_applied_all = self.end_own_feed();
             self.link_down();
             // The engine may have applied a part of a message, so it must not resume.
-            let is_sound =
-                matches!(followed, Ok(Err(error)) if error.kind() != io::ErrorKind::InvalidData);
-            match self.find_owner(rank, is_sound) {
+            let is_sound = has_applied_all
+                && matches!(followed, Ok(Err(error)) if error.kind() != io::ErrorKind::InvalidData);
+            match self.find_owner(self.rank.load(Ordering::Acquire), is_sound) {
                 Some(next) => joined = next,
                 None => return,
             }
@@ -54,17 +54,16 @@ impl Core {
     }
 
     /// Applies the link's messages until it ends.
-    fn follow(
-        self: &Arc<Self>,
-        joined: &mut Joined,
-        rank: &mut u32,
-    ) -> io::Result<std::convert::Infallible> {
+    fn follow(self: &Arc<Self>, joined: &mut Joined) -> io::Result<std::convert::Infallible> {
         let lease = joined.welcome.settings.lease();
-        let is_replica = self.seeker.member().role == MemberRole::Replica;
+        let is_replica = self.seeker.is_replica();
         let (mut silent_reads, mut reported) = (0, None::<Instant>);
         loop {
             while let Some(message) = joined.inbox.next()? {
-                self.apply(message, rank, is_replica)?;
+                match message {
+                    ToMember::Diverted => self.follow_own_feed(),
+                    message => self.apply(message)?,
+                }
             }
             if reported.is_none_or(|reported| reported.elapsed() >= REPORT_EVERY) {
                 self.report(is_replica);
@@ -147,12 +146,7 @@ impl Core {
         }
     }
 
-    fn apply(
-        self: &Arc<Self>,
-        message: ToMember,
-        rank: &mut u32,
-        is_replica: bool,
-    ) -> io::Result<()> {
+    pub(super) fn apply(self: &Arc<Self>, message: ToMember) -> io::Result<()> {
         match message {
             ToMember::Feed(Update::Mtr(update)) => {
                 let (lsn, time_us) = (update.numbered.last, update.time_us());
@@ -161,7 +155,7 @@ impl Core {
                     .for_each(|it| it.follow(self.volume.geometry, &update));
                 self.volume.numbered.store(lsn.0, Ordering::Release);
                 let pages = self.instance.follow_mtr(*update).map_err(malformed)?;
-                if is_replica {
+                if self.seeker.is_replica() {
                     self.instance.applied(pages, wall_us() - time_us);
                 }
             }
@@ -187,7 +181,8 @@ impl Core {
             ToMember::Unconfirmed(ticket, error) => self.note_unconfirmed(ticket, &error),
             ToMember::Lock(reply) => self.instance.receive_lock(reply),
             ToMember::Committed { slot, outcome } => self.note_outcome(slot, outcome),
-            ToMember::Rank(new) => *rank = new,
+            ToMember::Rank(rank) => self.rank.store(rank, Ordering::Release),
+            ToMember::Diverted => return Err(malformed("a notice among diverted messages")),
             ToMember::Share { ticket, request } => self
                 .begin_share(ticket, request)
                 .map_err(io::Error::other)?,
@@ -378,24 +373,19 @@ impl Core {
         if (self.instance).join_feed(&welcome.admission, (&old, applied), switch) {
             self.instance.rejoined();
         }
-        match self.seeker.member().role == MemberRole::Replica && self.owner.lock().is_none() {
+        match self.seeker.is_replica() && self.owner.lock().is_none() {
             true => self.instance.set_writer(&welcome.owner),
             false => self.instance.accept_writes(),
         }
-        let own_locks = self
-            .owner
-            .lock()
-            .as_ref()
-            .and_then(|owner| owner.own_locks());
-        *self.sender.0.write() = Some(Route {
-            outbox: Outbox::new(joined.socket.clone()),
-            direct: own_locks.map(|locks| (locks, Arc::downgrade(&self.instance))),
-        });
+        let own_link = self.owner.lock().as_ref().and_then(|it| it.own_link());
+        let route = Arc::new(Route::new(joined.socket.clone(), own_link, &self.instance));
+        *self.sender.0.write() = Some(route.clone());
         if let Some((remote, (_, held))) = self.instance.remote_locks().zip(told) {
             remote.resend(held);
         }
         commits.link_up(self, start.branch);
         drop(commits);
+        self.begin_own_feed(&route);
         let mut link = self.link.lock();
         (link.generation, link.is_up, link.fault) = (link.generation + 1, true, None);
         (link.owner_name, link.owner_process) = (welcome.owner.clone(), joined.process.clone());

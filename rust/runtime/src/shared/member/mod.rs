@@ -5,6 +5,8 @@
 //! | `locator` | finds the owner of a distributed cluster |
 //! | `join` | finds or becomes the owner, and opens a link |
 //! | `link` | the member's thread: applies the feed, and replaces an owner that is gone |
+//! | `sender` | sends on the link, or serves a request at once in the owner's process |
+//! | `own_feed` | there, lets any thread apply the feed |
 //! | `wait` | waits for the feed, for durability and for locks |
 //! | `commit` | forwards commits, and wakes their callers |
 //! | `call` | calls to the owner, page fetches among them |
@@ -21,22 +23,21 @@ mod join;
 mod link;
 mod locator;
 mod ordered;
+mod own_feed;
 mod owner_rows;
 mod owner_scan;
+mod sender;
 mod shares;
 mod storage;
 mod wait;
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use aurora_engine::{
-    Attempt, DirectRequest, Engine, EngineConfig, EngineError, Forwarder, LockChannel, LockRequest,
-    RemoteLocks, Stop,
-};
+use aurora_engine::{Attempt, Engine, EngineConfig, EngineError, Forwarder, RemoteLocks, Stop};
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 use aurora_redo::History;
@@ -51,13 +52,13 @@ use crate::instance::{Instance, InstanceSpec};
 use crate::options::{MemberRole, OpenOptions, RemoteOptions, SharedOptions};
 use crate::shared::member::call::{Channel, Hints};
 use crate::shared::member::join::{Joined, Seeker};
+use crate::shared::member::own_feed::OwnFeed;
+use crate::shared::member::sender::Sender;
 use crate::shared::member::storage::DirectReads;
-use crate::shared::message::ToOwner;
+use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
-use crate::shared::owner::{OwnLocks, Owner};
 use crate::shared::presence::Presence;
 use crate::shared::settings::{Settings, for_reopening};
-use crate::shared::socket::Outbox;
 use crate::sync::Condvar;
 use crate::volume::completions::CompletionQueue;
 
@@ -67,7 +68,7 @@ pub struct Member {
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
-/// Locks, in the order in which they may be taken: `commits`, the engine's, then one of the others.
+/// Locks, in the order in which they may be taken: `own_feed`, `commits`, the engine's, then one of the others.
 struct Core {
     /// It never changes, so a fork can read it.
     seeker: Seeker,
@@ -75,6 +76,9 @@ struct Core {
     instance: Arc<Instance>,
     volume: Arc<FollowedVolume>,
     sender: Arc<Sender>,
+    own_feed: Mutex<OwnFeed>,
+    /// See [`crate::shared::message::ToMember::Rank`].
+    rank: AtomicU32,
     link: Mutex<Link>,
     /// Notified when `link` or the durable LSN changes.
     changed: Condvar,
@@ -121,41 +125,6 @@ struct Link {
     unconfirmed: Option<(u64, Vec<u8>)>,
     /// The LSNs that event loops wait for, with the ids of their completions.
     awaited: Vec<(Lsn, u64)>,
-}
-
-/// Sends on the link. It drops messages while there is none.
-#[derive(Default)]
-struct Sender(RwLock<Option<Route>>);
-
-struct Route {
-    outbox: Arc<Outbox>,
-    /// Set while this process is the owner. The reference is weak because the member's engine holds the sender.
-    direct: Option<(OwnLocks, Weak<Instance>)>,
-}
-
-impl Sender {
-    fn send(&self, message: &ToOwner) {
-        if let Some(Route { outbox, .. }) = &*self.0.read() {
-            outbox.put(message);
-            outbox.flush();
-        }
-    }
-}
-
-impl LockChannel for Sender {
-    fn send(&self, request: LockRequest) {
-        Sender::send(self, &ToOwner::Lock(request));
-    }
-
-    fn take_directly(&self, request: &DirectRequest) -> bool {
-        let route = self.0.read();
-        let Some((locks, member)) = route.as_ref().and_then(|route| route.direct.as_ref()) else {
-            return false;
-        };
-        member
-            .upgrade()
-            .is_some_and(|member| locks.take(request, member.published()))
-    }
 }
 
 impl Member {
@@ -249,6 +218,8 @@ impl Member {
             instance: Arc::new(Instance::new(0, spec, engine, at)),
             volume,
             sender,
+            own_feed: Mutex::default(),
+            rank: AtomicU32::new(0),
             link: Mutex::new(Link {
                 generation: 0,
                 is_up: false,

@@ -37,6 +37,8 @@ pub(super) struct Peer {
     pub serving: Mutex<()>,
     /// Whether it may take locks: the gate is open, and its link is served.
     pub takes_locks: RwLock<bool>,
+    /// The lock requests and commits that its link's thread has served.
+    pub served: AtomicU64,
     /// The position that it was told last.
     pub told: AtomicU64,
     /// Set during an injected replica failure. It is locked only under the feed's lock.

@@ -2,6 +2,7 @@
 //!
 //! The link's thread numbers all commits that have arrived, and [`Replies`] answers them once they are durable.
 
+use std::sync::atomic::Ordering;
 use std::{io, thread};
 
 use aurora_engine::{Commit, CommitId, CommitRequest, Stop, WriteSet};
@@ -35,7 +36,9 @@ impl Server {
         while POLL * silent_reads < self.settings.lease() {
             let mut batch = Batch::default();
             while let Some(message) = inbox.next()? {
+                let is_ordered = matches!(message, ToOwner::Lock(_) | ToOwner::Commit(_));
                 self.serve_message(peer, message, &mut batch)?;
+                peer.served.fetch_add(is_ordered.into(), Ordering::AcqRel);
             }
             replies.send(batch);
             let has_read = inbox.fill(&peer.outbox.socket)?;
@@ -52,7 +55,12 @@ impl Server {
         Ok(())
     }
 
-    fn serve_message(&self, peer: &Peer, message: ToOwner, batch: &mut Batch) -> io::Result<()> {
+    pub(super) fn serve_message(
+        &self,
+        peer: &Peer,
+        message: ToOwner,
+        batch: &mut Batch,
+    ) -> io::Result<()> {
         match message {
             ToOwner::Report(report) => {
                 peer.guest.report(report.points);

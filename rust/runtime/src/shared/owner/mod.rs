@@ -4,6 +4,7 @@ pub(crate) mod call;
 mod gate;
 mod hub;
 mod link;
+pub(super) mod own_link;
 mod replies;
 mod roster;
 mod scans;
@@ -13,12 +14,11 @@ use std::io;
 use std::net::Shutdown;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use aurora_engine::{DirectRequest, Engine};
-use aurora_page::Lsn;
+use aurora_engine::Engine;
 use aurora_proto::Volume;
 use aurora_redo::History;
 use parking_lot::Mutex;
@@ -31,7 +31,8 @@ use crate::options::{MemberRole, OpenOptions};
 use crate::shared::message::{Opening, Welcome, sendable};
 use crate::shared::owner::call::Service;
 use crate::shared::owner::gate::Gate;
-use crate::shared::owner::hub::{GrantSender, Hub, Peer};
+use crate::shared::owner::hub::{GrantSender, Hub};
+use crate::shared::owner::own_link::OwnLink;
 use crate::shared::presence::Presence;
 use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, Listener, Outbox, Socket};
@@ -61,20 +62,6 @@ enum Stage {
 /// A cluster that is open in this process, with the server for other processes.
 pub struct Owner {
     server: Arc<Server>,
-}
-
-/// See [`Owner::own_locks`].
-pub(super) struct OwnLocks(Weak<Peer>);
-
-impl OwnLocks {
-    /// See [`aurora_engine::Guest::take_directly`].
-    pub fn take(&self, request: &DirectRequest, applied: Lsn) -> bool {
-        self.0.upgrade().is_some_and(|peer| {
-            // It is held meanwhile, so that a hand-over counts this lock.
-            let may_take = peer.takes_locks.read();
-            *may_take && peer.guest.take_directly(request, applied)
-        })
-    }
 }
 
 struct Server {
@@ -208,13 +195,13 @@ impl Owner {
         self.server.is_replaced()
     }
 
-    /// The locks of the member in this process, for as long as its present link lasts.
-    pub(super) fn own_locks(&self) -> Option<OwnLocks> {
+    /// The present link of the member in this process.
+    pub(super) fn own_link(&self) -> Option<OwnLink> {
         let peers = self.server.hub.peers();
         let own = peers
             .iter()
             .find(|peer| peer.session == self.server.own_session)?;
-        Some(OwnLocks(Arc::downgrade(own)))
+        Some(OwnLink::new(&self.server, own))
     }
 
     /// Hands over to the members, if there are any, and closes the cluster.

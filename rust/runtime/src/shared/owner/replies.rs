@@ -143,7 +143,7 @@ impl Server {
         }
     }
 
-    fn reply(&self, peer: &Peer, batch: Batch) {
+    pub(super) fn reply(&self, peer: &Peer, batch: Batch) {
         let (cluster, gives_up) = (&self.cluster, || self.is_overdue());
         let confirm = |(slot, outcome): (u32, Result<Option<Commit>, Error>)| {
             let confirmed = |commit: Commit| cluster.confirm(&commit, &gives_up).map(|()| commit);

@@ -162,6 +162,7 @@ impl Server {
             report: Mutex::default(),
             serving: Mutex::default(),
             takes_locks: RwLock::new(false),
+            served: AtomicU64::new(0),
             told: AtomicU64::new(0),
             withheld: Mutex::default(),
         }))

@@ -1,0 +1,74 @@
+//! Sends a member's messages on its link. In the owner's process, the calling thread serves a lock request itself.
+
+use std::sync::{Arc, Weak};
+
+use aurora_engine::{DirectRequest, LockChannel, LockRequest};
+use parking_lot::RwLock;
+
+use crate::instance::Instance;
+use crate::shared::message::ToOwner;
+use crate::shared::owner::own_link::OwnLink;
+use crate::shared::socket::{Outbox, Socket};
+
+/// It drops messages while there is no link.
+#[derive(Default)]
+pub(super) struct Sender(pub RwLock<Option<Arc<Route>>>);
+
+/// One link, from the member's side.
+pub(super) struct Route {
+    pub outbox: Arc<Outbox>,
+    /// Set if this process is the owner.
+    pub own: Option<OwnLink>,
+    /// It is weak because the member's engine holds the sender.
+    member: Weak<Instance>,
+}
+
+impl Route {
+    pub fn new(socket: Arc<Socket>, own: Option<OwnLink>, member: &Arc<Instance>) -> Route {
+        Route {
+            outbox: Outbox::new(socket),
+            own,
+            member: Arc::downgrade(member),
+        }
+    }
+
+    pub fn send(&self, message: &ToOwner) {
+        if let (Some(own), ToOwner::Lock(_) | ToOwner::Commit(_)) = (&self.own, message) {
+            own.note_sent();
+        }
+        self.outbox.put(message);
+        self.outbox.flush();
+    }
+}
+
+impl Sender {
+    pub fn send(&self, message: &ToOwner) {
+        if let Some(route) = &*self.0.read() {
+            route.send(message);
+        }
+    }
+
+    /// The present link, if a thread may serve its own commit on it now.
+    pub fn direct_route(&self) -> Option<Arc<Route>> {
+        let is_direct = |route: &&Arc<Route>| route.own.as_ref().is_some_and(OwnLink::is_direct);
+        self.0.read().as_ref().filter(is_direct).cloned()
+    }
+}
+
+impl LockChannel for Sender {
+    fn send(&self, request: LockRequest) {
+        if let Some(route) = &*self.0.read() {
+            match route.own.as_ref().filter(|own| own.is_direct()) {
+                Some(own) => own.serve_lock(request),
+                None => route.send(&ToOwner::Lock(request)),
+            }
+        }
+    }
+
+    fn take_directly(&self, request: &DirectRequest) -> bool {
+        self.0.read().as_ref().is_some_and(|route| {
+            let own = route.own.as_ref().zip(route.member.upgrade());
+            own.is_some_and(|(own, member)| own.take(request, member.published()))
+        })
+    }
+}

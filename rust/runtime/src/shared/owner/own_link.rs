@@ -1,0 +1,133 @@
+//! The link of the member in the owner's process. A thread of that member serves its own lock requests and commits.
+//!
+//! The protocol is that of any link. A request goes through the socket while an earlier one is still there, which keeps
+//! each transaction's requests in order. Replies and the feed go through one queue, which keeps them in order too.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+
+use aurora_engine::{CommitRequest, DirectRequest, LockRequest};
+use aurora_page::Lsn;
+
+use crate::error::Error;
+use crate::shared::message::{ToMember, ToOwner};
+use crate::shared::owner::Server;
+use crate::shared::owner::hub::Peer;
+use crate::shared::owner::replies::Batch;
+use crate::shared::socket::{Outbox, frame_of, without_notice};
+use crate::util::interrupt::Interrupt;
+
+/// See the module. It is of no use once the link has ended.
+pub(in crate::shared) struct OwnLink {
+    server: Weak<Server>,
+    peer: Weak<Peer>,
+    /// The writer of a distributed cluster only takes free locks by a call: the network outweighs the rest.
+    serves_requests: bool,
+    /// The lock requests and commits that went into the socket.
+    sent: AtomicU64,
+}
+
+impl OwnLink {
+    pub(super) fn new(server: &Arc<Server>, peer: &Arc<Peer>) -> OwnLink {
+        OwnLink {
+            server: Arc::downgrade(server),
+            peer: Arc::downgrade(peer),
+            serves_requests: server.cluster.parts().storage.remote.is_none(),
+            sent: AtomicU64::new(0),
+        }
+    }
+
+    /// Keeps the owner's further messages in memory, and returns their queue.
+    pub fn divert(&self) -> Option<Arc<Outbox>> {
+        let peer = self.peer.upgrade().filter(|_| self.serves_requests)?;
+        peer.outbox.divert(frame_of(&ToMember::Diverted).ok()?);
+        Some(peer.outbox.clone())
+    }
+
+    /// Counts a lock request or commit before it goes into the socket.
+    pub fn note_sent(&self) {
+        self.sent.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Whether a request may skip the socket now.
+    pub fn is_direct(&self) -> bool {
+        let is_idle = |peer: Arc<Peer>| {
+            let served = peer.served.load(Ordering::Acquire);
+            served == self.sent.load(Ordering::Acquire)
+                && peer.takes_locks.try_read().is_some_and(|takes| *takes)
+        };
+        self.serves_requests && self.peer.upgrade().is_some_and(is_idle)
+    }
+
+    /// See [`aurora_engine::Guest::take_directly`].
+    pub fn take(&self, request: &DirectRequest, applied: Lsn) -> bool {
+        self.peer.upgrade().is_some_and(|peer| {
+            // It is held meanwhile, so that a hand-over counts this lock.
+            let may_take = peer.takes_locks.try_read();
+            may_take.as_deref() == Some(&true) && peer.guest.take_directly(request, applied)
+        })
+    }
+
+    /// Serves a lock request after [`OwnLink::is_direct`].
+    pub fn serve_lock(&self, request: LockRequest) {
+        if let Some((server, peer)) = self.server.upgrade().zip(self.peer.upgrade()) {
+            server.serve_own(&peer, ToOwner::Lock(request));
+        }
+    }
+
+    /// Serves a commit after [`OwnLink::is_direct`], and answers it once it is durable. `follow` applies the diverted messages.
+    ///
+    /// # Errors
+    /// [`Error::Interrupted`]. The commit is answered all the same.
+    pub fn commit(
+        &self,
+        request: CommitRequest,
+        follow: &dyn Fn(),
+        interrupt: Interrupt<'_>,
+    ) -> Result<(), Error> {
+        let Some((server, peer)) = self.server.upgrade().zip(self.peer.upgrade()) else {
+            return Ok(());
+        };
+        let batch = without_notice(|| server.serve_own(&peer, ToOwner::Commit(request)));
+        // Transactions that wait for its locks need not wait for the disks.
+        follow();
+        let Some(batch) = batch else {
+            return Ok(());
+        };
+        if let [(_, Ok(Some(commit)))] = &batch.commits[..]
+            && let Err(Error::Interrupted) = server.cluster.confirm(commit, interrupt)
+        {
+            let outbox = peer.outbox.clone();
+            let reply = move |server: &Arc<Server>| server.reply_to_own(&peer, batch);
+            if server.spawn("aurora-reply", reply).is_err() {
+                outbox.close();
+            }
+            return Err(Error::Interrupted);
+        }
+        without_notice(|| server.reply_to_own(&peer, batch));
+        follow();
+        Ok(())
+    }
+}
+
+impl Server {
+    /// Does what the link's thread would. `None` if the link is ending: the member then repeats the request on the next one.
+    fn serve_own(&self, peer: &Peer, message: ToOwner) -> Option<Batch> {
+        // A hand-over, and the member's next link, wait for this guard.
+        let _serving = peer.takes_locks.try_read().filter(|takes| **takes)?;
+        let mut batch = Batch::default();
+        let serve = || self.serve_message(peer, message, &mut batch);
+        if !matches!(catch_unwind(AssertUnwindSafe(serve)), Ok(Ok(()))) {
+            peer.outbox.close();
+            return None;
+        }
+        Some(batch)
+    }
+
+    fn reply_to_own(&self, peer: &Peer, batch: Batch) {
+        if catch_unwind(AssertUnwindSafe(|| self.reply(peer, batch))).is_err() {
+            peer.outbox.close();
+        }
+    }
+}
