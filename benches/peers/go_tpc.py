@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import subprocess
+import time
 from urllib.parse import urlsplit
 
 from benches.peers.sysbench import Missing
@@ -39,18 +40,23 @@ class Tpcc:
         done = subprocess.run([PROGRAM, "tpcc", *arguments, *options], capture_output=True, text=True, check=False)
         output = done.stdout + done.stderr
         # It exits with 0 even if a client has stopped at an error, or a check has failed.
-        failures = [line for line in output.splitlines() if "failed" in line.lower()]
+        failures = [line for line in output.splitlines() if re.search("failed|error", line.lower())]
         if done.returncode or failures:
             raise RuntimeError(f"go-tpc {arguments[0]} has failed: {failures[0] if failures else output[-2_000:]}")
         return output
 
     def prepare(self) -> None:
         """Create and fill the tables."""
-        self._run("prepare", "--no-check", "--retry-count=0")
+        # It reports a refused INSERT only if it will retry it.
+        self._run("prepare", "--no-check", "--retry-count=1", "--retry-interval=0s")
 
     def rate(self, seconds: float) -> float:
         """Return the new orders per minute."""
-        return float(re.findall(r"tpmC: ([\d.]+)", self._run("run", f"--time={seconds}s"))[0])
+        # Its own tpmC counts from the first finished order, which hides a stall at the start of a short run.
+        began = time.perf_counter()
+        output = self._run("run", f"--time={seconds}s")
+        minutes = (time.perf_counter() - began) / 60
+        return sum(map(int, re.findall(r"\[Summary\] NEW_ORDER - .*?Count: (\d+)", output))) / minutes
 
     def check(self) -> None:
         """Check the consistency conditions of the specification."""
