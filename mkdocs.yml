@@ -105,6 +105,7 @@ nav:
       - design/change-log.md
       - design/query.md
       - design/sql.md
+      - design/planner.md
       - design/binding.md
       - design/performance.md
       - design/encodings.md

@@ -1,4 +1,4 @@
-"""Generated statements get the same answers with and without push-down, and in the full tier those of MySQL."""
+"""Generated statements get the same answers whatever their plans, and in the full tier those of MySQL."""
 
 import contextlib
 import re
@@ -43,9 +43,9 @@ def test_generated_statements_get_the_same_answers(mysql, seed):
             reference = asking(stack.enter_context(answers.fresh_session(mysql)))
             # MySQL gets no plain indexes: through one, 8.4.2 gives some descending orders wrongly.
             engines["MySQL"] = lambda statement: reference(re.sub(r", KEY \([^)]*\)", "", statement))
-        for push_down in ("off", "force"):
+        for push_down, access_paths in test_generated.MODES:
             server = stack.enter_context(servers.serving(stack.enter_context(au.open(memory=True))))
             connection = stack.enter_context(answers.fresh_session(server))
-            connection.query(f"SET aurora_parallel_query = '{push_down}'")
-            engines[f"push-down {push_down}"] = asking(connection)
+            connection.query(f"SET aurora_parallel_query = '{push_down}', aurora_access_paths = '{access_paths}'")
+            engines[f"push-down {push_down}, access paths {access_paths}"] = asking(connection)
         test_generated.compare(engines, generator.script(seed, QUERIES_PER_SEED), [DUPLICATE_KEY])

@@ -1,4 +1,4 @@
-"""Generated statements get the same answers with and without push-down, and in the full tier those of PostgreSQL."""
+"""Generated statements get the same answers whatever their plans, and in the full tier those of PostgreSQL."""
 
 import contextlib
 import functools
@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 import aurora_engine as au
-from tests.sql import case_files, generator
+from tests.sql import access_generator, case_files, generator
 from tests.support import count
 
 SEEDS = range(int(count(quick=4, full=40)))
@@ -15,6 +15,8 @@ QUERIES_PER_SEED = int(count(quick=75, full=100))
 REPORTS_MAX = 5
 # A duplicate key, and the statements after it in its transaction. Two engines could agree on any other error, too.
 EXPECTED_ERRORS = [case_files.format_error("23505"), case_files.format_error("25P02")]
+# The values of `aurora_parallel_query` and `aurora_access_paths` that are compared.
+MODES = [("off", "off"), ("force", "on"), ("off", "force")]
 
 # Runs a statement. Returns the answer, and the message if that is an error.
 Ask = Callable[[str], tuple[case_files.Answer, str]]
@@ -25,10 +27,12 @@ def engines(server) -> Iterator[dict[str, Ask]]:
     """Each has an empty database of its own. The first one is the reference."""
     with contextlib.ExitStack() as stack:
         by_name = {"PostgreSQL": stack.enter_context(server.fresh_session()).ask} if server else {}
-        for push_down in ("off", "force"):
+        for push_down, access_paths in MODES:
             session = stack.enter_context(au.open(memory=True)).sql_session()
             session.sql(f"SET aurora_parallel_query = {push_down}")
-            by_name[f"push-down {push_down}"] = functools.partial(case_files.ask_engine, session)
+            session.sql(f"SET aurora_access_paths = {access_paths}")
+            name = f"push-down {push_down}, access paths {access_paths}"
+            by_name[name] = functools.partial(case_files.ask_engine, session)
         yield by_name
 
 
@@ -62,3 +66,8 @@ def compare(engines: dict[str, Ask], script: Iterator[generator.Statement], erro
 @pytest.mark.parametrize("seed", SEEDS)
 def test_generated_statements_get_the_same_answers(engines, seed):
     compare(engines, generator.script(seed, QUERIES_PER_SEED), EXPECTED_ERRORS)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_statements_that_indexes_serve_get_the_same_answers(engines, seed):
+    compare(engines, access_generator.PostgresStatements(seed).script(QUERIES_PER_SEED), [])

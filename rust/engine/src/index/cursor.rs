@@ -119,6 +119,24 @@ impl<V: Volume> Engine<V> {
         })
     }
 
+    /// Opens a range of an index for a reader who needs only its entries. They are rows of [`Index::tree`].
+    ///
+    /// Gives `None` if the transaction has changed the table: its entries must then be checked against its rows.
+    pub fn index_entries(
+        &self,
+        txn: &Txn,
+        table: &Table,
+        index: &Index,
+        spec: RangeSpec,
+    ) -> Attempt<Option<Cursor>> {
+        if txn.writes.table(table.id).is_some() {
+            return Ok(None);
+        }
+        self.check_readable(txn, table, index)?;
+        self.check_definition_in(txn, table)?;
+        self.range(txn, &index.tree, spec).map(Some)
+    }
+
     /// The row that has these values in a unique index. `prefix` is the encoded values of all its columns.
     pub fn index_get(
         &self,
@@ -186,7 +204,7 @@ impl IndexCursor {
     }
 
     /// For a reader who may want no more than so many rows: rounds begin that small, and grow.
-    pub(crate) fn beginning_with(mut self, rows: usize) -> IndexCursor {
+    pub fn beginning_with(mut self, rows: usize) -> IndexCursor {
         self.entries.expect(rows);
         self.round_rows = rows.clamp(1, ROUND);
         self

@@ -1,6 +1,7 @@
 //! Reads: point lookups here; range cursors, prefetching and locking reads in the submodules.
 
 pub(crate) mod cursor;
+mod estimate;
 pub(crate) mod leaf_walk;
 pub(crate) mod locking;
 pub(crate) mod prefetch;

@@ -239,6 +239,19 @@ impl Txn {
         Snapshot(self.point.clone())
     }
 
+    /// Reads an earlier snapshot again, and returns the one that it leaves. The caller must pass that one to
+    /// [`Txn::advance_to`] before the transaction locks or writes a row.
+    pub fn return_to(&mut self, earlier: &Snapshot) -> Snapshot {
+        Snapshot(std::mem::replace(&mut self.point, earlier.0.clone()))
+    }
+
+    /// Reads a snapshot that it has held, unless it reads a later one already.
+    pub fn advance_to(&mut self, later: &Snapshot) {
+        if later.at() > self.snapshot() {
+            self.point = later.0.clone();
+        }
+    }
+
     /// Lets it write to tables that another transaction has locked for it, and keeps locked until this one has ended.
     pub fn borrow_tables(&mut self, names: impl Iterator<Item = String>) {
         self.borrowed.extend(names);

@@ -8,7 +8,7 @@ use crate::bind::change::{column_position, generated_always, is_default};
 use crate::bind::order::Tail;
 use crate::bind::scope::{Clause, Relation, Scope};
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
-use crate::bind::{Namespace, bind_on_row, covers};
+use crate::bind::{Namespace, bind_on_row, unproven_parts};
 use crate::catalog::{FullName, Guarded, SqlColumn, SqlTable};
 use crate::error::fail;
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target, UniqueKey};
@@ -124,7 +124,7 @@ fn conflict_keys(
                 Ok(bind_on_row((text, names), tree, table.name(), &table.columns, true)?.0)
             });
             let predicate = predicate.collect::<Result<Vec<_>>>()?;
-            keys.retain(|(key, ..)| !matches!(key, UniqueKey::Index(index) if !covers(table, index, &predicate, &Some)));
+            keys.retain(|(key, ..)| !matches!(key, UniqueKey::Index(index) if !unproven_parts(table, index, &predicate, &Some).is_empty()));
             let named = columns
                 .iter()
                 .map(|name| column_position(table, &name_of(name)))

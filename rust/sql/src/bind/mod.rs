@@ -96,7 +96,7 @@ struct Binder<'a> {
 }
 
 pub use names::Namespace;
-pub use partial_index::covers;
+pub use partial_index::{conjuncts, stored_form, unproven_parts};
 
 /// Binds a query, an insert, an update or a delete. A parameter of unknown type takes the type of its first use.
 pub fn bind(

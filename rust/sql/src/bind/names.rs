@@ -373,7 +373,8 @@ impl<'a> Binder<'a> {
             columns: slots.iter().copied().enumerate().collect(),
             conditions: Vec::new(),
             access: Access::default(),
-            reads_few: false,
+            reads_first: None,
+            rows: 0.0,
         };
         (
             Rows {

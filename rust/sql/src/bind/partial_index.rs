@@ -9,35 +9,45 @@ use crate::execute::evaluate_constant;
 use crate::lower::lower;
 use crate::plan::{Expr, ExprKind, Slot};
 
-/// Whether each part of the index's condition is among `conditions`. `column` gives the position of a slot's column.
-pub fn covers(
+/// The parts of the index's condition that are not among `conditions`. `column` gives the position of a slot's column.
+pub fn unproven_parts<'i>(
     table: &SqlTable,
-    index: &Index,
+    index: &'i Index,
     conditions: &[Expr],
     column: &dyn Fn(Slot) -> Option<usize>,
-) -> bool {
+) -> Vec<&'i Stored> {
     let Some(filter) = index.filter() else {
-        return true;
+        return Vec::new();
     };
     let known: Vec<Stored> = conditions
         .iter()
-        .filter_map(|condition| stored(table, condition, column))
+        .filter_map(|condition| stored_form(table, condition, column))
         .collect();
-    let known: Vec<&Stored> = known.iter().flat_map(parts).collect();
-    let follows = |wanted: &Stored| {
-        known.iter().any(|known| match (wanted, known) {
-            (Stored::Not(is_null), Stored::Compare(_, left, right))
-                if !matches!(**is_null, Stored::Compare(..)) =>
-            {
-                matches!(&**is_null, Stored::IsNull(value) if value == left || value == right)
-            }
-            _ => wanted == *known,
-        })
-    };
-    parts(filter.expr()).into_iter().all(follows)
+    let known: Vec<&Stored> = known.iter().flat_map(conjuncts).collect();
+    let mut parts = conjuncts(filter.expr());
+    parts.retain(|wanted| !follows(wanted, &known));
+    parts
 }
 
-fn stored(
+fn follows(wanted: &Stored, known: &[&Stored]) -> bool {
+    let is_stated = known.iter().any(|known| match (wanted, known) {
+        (Stored::Not(is_null), Stored::Compare(_, left, right))
+            if !matches!(**is_null, Stored::Compare(..)) =>
+        {
+            matches!(&**is_null, Stored::IsNull(value) if value == left || value == right)
+        }
+        _ => wanted == *known,
+    });
+    is_stated
+        || match wanted {
+            Stored::Or(left, right) => follows(left, known) || follows(right, known),
+            Stored::And(left, right) => follows(left, known) && follows(right, known),
+            _ => false,
+        }
+}
+
+/// An expression as an index stores it, if it has the same meaning in every execution.
+pub fn stored_form(
     table: &SqlTable,
     condition: &Expr,
     column: &dyn Fn(Slot) -> Option<usize>,
@@ -64,9 +74,9 @@ fn stored(
     lowered.with_ids(&table.table().schema).ok()
 }
 
-fn parts(condition: &Stored) -> Vec<&Stored> {
+pub fn conjuncts(condition: &Stored) -> Vec<&Stored> {
     match condition {
-        Stored::And(left, right) => [parts(left), parts(right)].concat(),
+        Stored::And(left, right) => [conjuncts(left), conjuncts(right)].concat(),
         other => vec![other],
     }
 }

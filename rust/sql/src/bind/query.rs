@@ -228,6 +228,7 @@ impl Binder<'_> {
             all: all || kind == SetKind::Union,
             inputs,
             slots: slots.clone(),
+            order: Vec::new(),
         };
         if kind == SetKind::Union && !all && self.is_mysql() {
             plan = self.mysql_distinct(plan, &columns)?;

@@ -437,6 +437,8 @@ impl Binder<'_> {
             sets,
             calls,
             groupings,
+            presorted: Vec::new(),
+            rows: 0.0,
         }))
         .filtered(Vec::from_iter(having)))
     }

@@ -181,6 +181,7 @@ impl Binder<'_> {
                     partition,
                     order,
                     calls: vec![bound],
+                    presorted: 0,
                     keep: Vec::new(),
                 });
                 return Ok(Expr::slot(slot, ty));

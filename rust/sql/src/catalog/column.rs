@@ -207,58 +207,7 @@ impl SqlColumn {
                 Value::Text(text)
             });
         }
-        self.key_value(datum).ok_or_else(|| self.unstorable(datum))
-    }
-
-    /// The stored value that equals a SQL value, if there can be one.
-    pub fn key_value(&self, datum: &Datum) -> Option<Value> {
-        let decimal = |number: &Numeric, precision: u8, scale: u8| {
-            let unscaled = number.unscaled_at(scale.into())?;
-            (unscaled.checked_abs()? <= decimal_max(precision)).then_some(Value::Decimal(unscaled))
-        };
-        let integer = |value: i64| {
-            let (least, greatest) = self.stored.int_range()?;
-            (least..=greatest)
-                .contains(&value)
-                .then_some(Value::Int(value))
-        };
-        match (datum, self.stored) {
-            (Datum::Int(value), DataType::Decimal { precision, scale }) => {
-                decimal(&Numeric::new((*value).into(), 0), precision, scale)
-            }
-            (Datum::Int(value), _) => integer(*value),
-            (Datum::Numeric(number), DataType::Decimal { precision, scale }) => {
-                decimal(number, precision, scale)
-            }
-            (Datum::Numeric(number), _) => integer(number.unscaled_at(0)?.try_into().ok()?),
-            (Datum::Text(text), DataType::Text) => Some(Value::Text(text.to_string())),
-            (Datum::Char(text), DataType::Text) => {
-                Some(Value::Text(text.trim_end_matches(' ').to_owned()))
-            }
-            (Datum::Label(label), DataType::Text) => Some(Value::Text(label.text.clone())),
-            (Datum::Bool(value), DataType::Bool) => Some(Value::Bool(*value)),
-            (Datum::Float4(value), DataType::Float32) => Some(Value::Float32(*value)),
-            (Datum::Float4(value), DataType::Float64) => Some(Value::Float64((*value).into())),
-            (Datum::Float8(value), DataType::Float64) => Some(Value::Float64(*value)),
-            (Datum::Float8(value), DataType::Float32) => {
-                let narrow = *value as f32;
-                (value.is_nan() || f64::from(narrow).to_bits() == value.to_bits())
-                    .then_some(Value::Float32(narrow))
-            }
-            (Datum::Date(days), DataType::Date) => {
-                DATE_DAYS.contains(days).then_some(Value::Date(*days))
-            }
-            (Datum::Time(us), DataType::Time) => {
-                (0..TIME_US_END).contains(us).then_some(Value::Time(*us))
-            }
-            (Datum::Timestamp(us), DataType::Timestamp { zoned: false })
-            | (Datum::TimestampTz(us), DataType::Timestamp { zoned: true }) => {
-                TIMESTAMP_US.contains(us).then_some(Value::Timestamp(*us))
-            }
-            (Datum::Bytes(bytes), DataType::Bytes) => Some(Value::Bytes(bytes.to_vec())),
-            (Datum::Uuid(bytes), DataType::Uuid) => Some(Value::Uuid(*bytes)),
-            _ => None,
-        }
+        key_value(self.stored, datum).ok_or_else(|| self.unstorable(datum))
     }
 
     fn unstorable(&self, datum: &Datum) -> Error {
@@ -294,6 +243,57 @@ impl SqlColumn {
     fn mismatch(&self) -> Error {
         let message = format!("a value does not have the type of column \"{}\"", self.name);
         Error::new(SqlState::INTERNAL_ERROR, message)
+    }
+}
+
+/// The value of a stored type that equals a SQL value, if there can be one.
+pub fn key_value(stored: DataType, datum: &Datum) -> Option<Value> {
+    let decimal = |number: &Numeric, precision: u8, scale: u8| {
+        let unscaled = number.unscaled_at(scale.into())?;
+        (unscaled.checked_abs()? <= decimal_max(precision)).then_some(Value::Decimal(unscaled))
+    };
+    let integer = |value: i64| {
+        let (least, greatest) = stored.int_range()?;
+        (least..=greatest)
+            .contains(&value)
+            .then_some(Value::Int(value))
+    };
+    match (datum, stored) {
+        (Datum::Int(value), DataType::Decimal { precision, scale }) => {
+            decimal(&Numeric::new((*value).into(), 0), precision, scale)
+        }
+        (Datum::Int(value), _) => integer(*value),
+        (Datum::Numeric(number), DataType::Decimal { precision, scale }) => {
+            decimal(number, precision, scale)
+        }
+        (Datum::Numeric(number), _) => integer(number.unscaled_at(0)?.try_into().ok()?),
+        (Datum::Text(text), DataType::Text) => Some(Value::Text(text.to_string())),
+        (Datum::Char(text), DataType::Text) => {
+            Some(Value::Text(text.trim_end_matches(' ').to_owned()))
+        }
+        (Datum::Label(label), DataType::Text) => Some(Value::Text(label.text.clone())),
+        (Datum::Bool(value), DataType::Bool) => Some(Value::Bool(*value)),
+        (Datum::Float4(value), DataType::Float32) => Some(Value::Float32(*value)),
+        (Datum::Float4(value), DataType::Float64) => Some(Value::Float64((*value).into())),
+        (Datum::Float8(value), DataType::Float64) => Some(Value::Float64(*value)),
+        (Datum::Float8(value), DataType::Float32) => {
+            let narrow = *value as f32;
+            (value.is_nan() || f64::from(narrow).to_bits() == value.to_bits())
+                .then_some(Value::Float32(narrow))
+        }
+        (Datum::Date(days), DataType::Date) => {
+            DATE_DAYS.contains(days).then_some(Value::Date(*days))
+        }
+        (Datum::Time(us), DataType::Time) => {
+            (0..TIME_US_END).contains(us).then_some(Value::Time(*us))
+        }
+        (Datum::Timestamp(us), DataType::Timestamp { zoned: false })
+        | (Datum::TimestampTz(us), DataType::Timestamp { zoned: true }) => {
+            TIMESTAMP_US.contains(us).then_some(Value::Timestamp(*us))
+        }
+        (Datum::Bytes(bytes), DataType::Bytes) => Some(Value::Bytes(bytes.to_vec())),
+        (Datum::Uuid(bytes), DataType::Uuid) => Some(Value::Uuid(*bytes)),
+        _ => None,
     }
 }
 

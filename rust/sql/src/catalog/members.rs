@@ -156,16 +156,47 @@ pub fn member_relations(table: &Table) -> impl Iterator<Item = String> {
         .chain(Serial::of(table).map(|serial| serial.name))
 }
 
+/// A part of an index that holds a column's collation keys, its first characters, or the keys of those.
+#[derive(Clone, Copy)]
+pub struct TextPart {
+    pub column: usize,
+    /// The number of characters, unless it has the whole text.
+    pub chars: Option<usize>,
+    pub is_collated: bool,
+}
+
+impl TextPart {
+    pub fn of(source: &aurora_engine::IndexSource) -> Option<TextPart> {
+        use aurora_scan::expr::{Expr, Function, Literal};
+        let aurora_engine::IndexSource::Expr(bound) = source else {
+            return None;
+        };
+        let (text, is_collated) = match bound.expr() {
+            Expr::Call(Function::CollationKey, text) => (text.first()?, true),
+            text => (text, false),
+        };
+        let chars = match text {
+            Expr::Column(_) => None,
+            Expr::Call(Function::Slice, arguments) => match &arguments[..] {
+                [
+                    Expr::Column(_),
+                    start,
+                    Expr::Literal(Literal::Exact { unscaled, scale: 0 }),
+                ] if *start == Expr::int(0) => Some(usize::try_from(*unscaled).ok()?),
+                _ => return None,
+            },
+            _ => return None,
+        };
+        Some(TextPart {
+            column: *bound.columns().first()?,
+            chars,
+            is_collated,
+        })
+    }
+}
+
 /// The position of the column whose collation keys a part of an index holds, if it holds such keys.
 pub fn collated_column(source: &aurora_engine::IndexSource) -> Option<usize> {
-    use aurora_scan::expr::{Expr, Function};
-    let aurora_engine::IndexSource::Expr(bound) = source else {
-        return None;
-    };
-    match bound.expr() {
-        Expr::Call(Function::CollationKey, text) if matches!(**text, [Expr::Column(_)]) => {
-            bound.columns().first().copied()
-        }
-        _ => None,
-    }
+    let part = TextPart::of(source).filter(|part| part.is_collated && part.chars.is_none())?;
+    Some(part.column)
 }

@@ -23,16 +23,17 @@ use aurora_page::Lsn;
 use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
 pub use authority::{Authority, living_role, present_objects};
-pub use column::{ColumnDefault, SqlColumn, visible_column};
+pub use column::{ColumnDefault, SqlColumn, key_value, visible_column};
 pub use guarded::{Guarded, Need, Needs};
 pub use identity::Identity;
 pub use members::{
-    Serial, collated_column, column_subject, has_key, hashed_oid, is_unique_constraint, key_name,
-    member_relations, note, visible_indexes,
+    Serial, TextPart, collated_column, column_subject, has_key, hashed_oid, is_unique_constraint,
+    key_name, member_relations, note, visible_indexes,
 };
 pub use names::{
-    ADMIN, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE, MYSQL_DATABASE,
-    PG_CATALOG, PUBLIC, SearchPath, USER, User, generated_name, is_system_schema, short_name,
+    ADMIN, AccessPaths, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE,
+    MYSQL_DATABASE, PG_CATALOG, PUBLIC, SearchPath, USER, User, generated_name, is_system_schema,
+    short_name,
 };
 pub use objects::{
     OBJECTS_TABLE, Object, ObjectBody, Objects, PUBLIC_COMMENT, Use, Used, UsedColumn, View,

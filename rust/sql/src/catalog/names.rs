@@ -121,12 +121,26 @@ pub fn short_name(stored: &str) -> &str {
     stored_parts(stored).2
 }
 
+/// The setting `aurora_access_paths`: when a plan uses keys and indexes.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Debug)]
+pub enum AccessPaths {
+    /// Never: it scans, sorts and hashes whole tables.
+    Off,
+    /// Where they cost less.
+    #[default]
+    On,
+    /// Wherever they apply.
+    Force,
+}
+
 /// What gives the text of a statement its meaning: a session's dialect, its database, and its setting `search_path`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct SearchPath {
     pub dialect: Dialect,
     /// Whether a query of MySQL may read a column that has several values in a group.
     pub allows_ungrouped: bool,
+    /// It changes no meaning, but plans are cached by their path.
+    pub access_paths: AccessPaths,
     /// The current user. It is what `$user` stands for, and the search skips the schemas that it may not use.
     pub user: User,
     pub database: String,
@@ -140,6 +154,7 @@ impl Default for SearchPath {
         SearchPath {
             dialect: Dialect::Postgres,
             allows_ungrouped: false,
+            access_paths: AccessPaths::On,
             user: User::default(),
             database: DEFAULT_DATABASE.to_owned(),
             text: "\"$user\", public".to_owned(),
@@ -161,6 +176,7 @@ impl SearchPath {
         Some(SearchPath {
             dialect: self.dialect,
             allows_ungrouped: self.allows_ungrouped,
+            access_paths: self.access_paths,
             user: self.user.clone(),
             database: self.database.clone(),
             text: text.to_owned(),

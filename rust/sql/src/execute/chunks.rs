@@ -79,7 +79,7 @@ impl Chunk {
         Ok(())
     }
 
-    fn clear(&mut self) {
+    pub fn clear(&mut self) {
         self.values.clear();
         self.hashes.clear();
         self.bytes = 0;

@@ -128,6 +128,12 @@ impl<'p> Printer<'p> {
             }
             ExprKind::Setting(name) => format!("current_setting({})", self.expr(name)),
             ExprKind::Subquery(subquery) => self.subquery(subquery),
+            ExprKind::Once(operand) => self.expr(operand),
+            ExprKind::Switch(after, first, second) => format!(
+                "({}, or after {after} rows {})",
+                self.expr(first),
+                self.expr(second)
+            ),
         })
     }
 

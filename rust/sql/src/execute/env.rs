@@ -90,6 +90,10 @@ pub(super) struct Caches<'p> {
     pub subqueries: FxHashMap<usize, Box<SubqueryState<'p>>>,
     /// The elements of IN lists, by address; `None` for a list that may differ from row to row.
     pub lists: FxHashMap<usize, Option<KeySet<'p>>>,
+    /// The values of the expressions that are computed once, by address.
+    pub constants: FxHashMap<usize, Datum>,
+    /// How often each switch has taken its first way, by address; `None` if it can take no other.
+    pub switches: FxHashMap<usize, Option<u64>>,
     /// By index in the statement.
     pub shared: FxHashMap<usize, Box<Spool<'p>>>,
     /// By the id of the recursion.
@@ -213,15 +217,23 @@ impl<'a, 'p> Env<'a, 'p> {
         columns: impl Iterator<Item = (usize, Slot)>,
     ) -> Result<()> {
         for (position, slot) in columns {
-            let column = &table.columns[position];
-            self.slots[slot] = match row.value(position) {
-                Ok(ValueRef::Overflow(_)) | Err(_) => {
-                    self.read_slowly(column, position, (row, at))?
-                }
-                Ok(value) => column.to_datum(value)?,
-            };
+            self.slots[slot] = self.read_value(&table.columns[position], position, (row, at))?;
         }
         Ok(())
+    }
+
+    /// The value at a position of a row, or of an entry of an index.
+    #[inline]
+    pub fn read_value(
+        &self,
+        column: &SqlColumn,
+        position: usize,
+        (row, at): (&RowView, Lsn),
+    ) -> Result<Datum> {
+        match row.value(position) {
+            Ok(ValueRef::Overflow(_)) | Err(_) => self.read_slowly(column, position, (row, at)),
+            Ok(value) => column.to_datum(value),
+        }
     }
 
     /// Reads a value within a step, which fetches overflow pages and reports damage.

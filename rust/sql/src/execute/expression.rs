@@ -177,12 +177,43 @@ impl<'p> Env<'_, 'p> {
                 _ => Ok(Datum::Null),
             },
             ExprKind::Subquery(subquery) => self.subquery(subquery),
+            ExprKind::Once(operand) => self.once(operand),
+            ExprKind::Switch(after, first, second) => self.switch(*after, first, second),
             ExprKind::Parameter(index) => Err(Error::new(
                 SqlState::UNDEFINED_PARAMETER,
                 format!("there is no parameter ${}", index + 1),
             )),
             ExprKind::Constant(_) | ExprKind::Slot(_) => Err(internal("a slot is out of range")),
         }
+    }
+
+    fn once(&mut self, expr: &'p Expr) -> Result<Datum> {
+        if let Some(value) = self.caches.constants.get(&address(expr)) {
+            return Ok(value.clone());
+        }
+        let value = self.value(expr)?;
+        self.caches.constants.insert(address(expr), value.clone());
+        Ok(value)
+    }
+
+    fn switch(&mut self, after: u64, first: &'p Expr, second: &'p Expr) -> Result<Datum> {
+        match self
+            .caches
+            .switches
+            .entry(address(first))
+            .or_insert(Some(0))
+        {
+            Some(count) if *count < after => *count += 1,
+            Some(_) => match self.value(second) {
+                // The first way keeps no rows.
+                Err(error) if error.state() == SqlState::OUT_OF_MEMORY => {
+                    self.caches.switches.insert(address(first), None);
+                }
+                value => return value,
+            },
+            None => {}
+        }
+        self.value(first)
     }
 
     #[inline]

@@ -13,7 +13,7 @@ use rustc_hash::FxHashSet;
 
 use super::env::Run;
 use super::host::Timed;
-use crate::catalog::SqlColumn;
+use crate::catalog::{SqlColumn, key_value};
 use crate::plan::{Expr, Slot};
 
 /// More keys take longer to collect than their filter saves.
@@ -101,7 +101,11 @@ impl KeyFilter {
         };
         let schema = Schema::new(0, vec![only], vec![key]).ok()?;
         let mut builder = BatchBuilder::new(&schema, None, self.keys.len().max(1)).ok()?;
-        for value in self.keys.iter().filter_map(|key| column.key_value(key)) {
+        for value in self
+            .keys
+            .iter()
+            .filter_map(|key| key_value(column.stored, key))
+        {
             let is_taken = builder.append_row(&[value.as_ref()], &mut |_| Err(()));
             is_taken.ok().filter(|is_taken| *is_taken)?;
         }

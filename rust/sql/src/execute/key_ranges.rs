@@ -1,230 +1,408 @@
-//! The keys and key ranges that an access path reads.
+//! Computes the encoded keys between which a search reads.
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
-use std::sync::LazyLock;
 
-use aurora_datum::{Datum, Modifier, Result, Type};
-use aurora_engine::{IndexSource, RangeSpec, Table};
-use aurora_page::{KeyBuf, Value};
-use smallvec::SmallVec;
+use aurora_datum::{Datum, Result};
+use aurora_engine::{RangeSpec, Table};
+use aurora_page::{DataType, KEY_BYTES_MAX, KeyBuf, Value, encode_part, prefix_end};
+use aurora_scan::collation;
+use smallvec::{SmallVec, smallvec};
 
-use super::env::Env;
-use crate::catalog::{SqlColumn, collated_column};
-use crate::plan::{Bound, Scan};
+use crate::catalog::{SqlTable, TextPart, key_value};
+use crate::plan::{Comparison, Expr, Range, Reordered, Restriction, Search};
 
-/// Stands for a part of an index that holds collation keys.
-static COLLATION_KEYS: LazyLock<Option<SqlColumn>> =
-    LazyLock::new(|| SqlColumn::new(String::new(), Type::Bytea, Modifier::None).ok());
+/// Lists on several parts of a key are combined up to this many keys. Beyond that, the later lists only filter.
+const COMBINATIONS_MAX: usize = 1 << 14;
+/// The bytes that end an encoded text.
+const TERMINATOR_BYTES: usize = 2;
 
-pub(super) enum Lookup {
-    /// A whole primary key.
-    Key(KeyBuf),
-    Range(RangeSpec),
+/// The keys from `low` up to, but without, `high`.
+#[derive(Clone)]
+pub struct Interval {
+    pub low: KeyBuf,
+    pub high: Option<KeyBuf>,
+    /// Whether `low` is a whole primary key, and the only one within it.
+    pub is_key: bool,
 }
 
-/// Lookups, the last one first.
-pub(super) type Lookups = SmallVec<[Lookup; 1]>;
+pub type Intervals = SmallVec<[Interval; 1]>;
 
-type Prefix = SmallVec<[Value; 4]>;
+/// Computes an expression of a search.
+pub type Compute<'c, 'e> = dyn FnMut(&'e Expr) -> Result<Datum> + 'c;
 
-/// The tree that a scan reads.
-struct Tree<'p> {
-    scan: &'p Scan,
-    tree: &'p Table,
-}
+type Keys = SmallVec<[KeyBuf; 1]>;
 
-/// Computes lookups that cover all rows of a scan. They may cover more, because its conditions are tested anyway.
-pub(super) fn lookups<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan, out: &mut Lookups) -> Result<()> {
-    let access = &scan.access;
-    let tree = Tree {
-        scan,
-        tree: access
-            .index
-            .as_ref()
-            .map_or(scan.table.table(), |index| &index.tree),
-    };
-    let mut prefix = Prefix::new();
-    out.clear();
-    for expr in &access.equal {
-        let Some(column) = tree.column(prefix.len()) else {
-            break;
-        };
-        let Some(value) = column.key_value(&env.value(expr)?) else {
-            return Ok(());
-        };
-        prefix.push(value);
+impl Interval {
+    fn beginning_with(prefix: KeyBuf) -> Interval {
+        Interval {
+            high: prefix_end(&prefix),
+            low: prefix,
+            is_key: false,
+        }
     }
-    let column = tree
-        .column(prefix.len())
-        .filter(|_| prefix.len() == access.equal.len());
-    match (column, &access.any) {
-        (Some(column), Some(array)) => {
-            let Datum::Array(array) = env.value(array)? else {
-                return Ok(());
-            };
-            let mut keys: Vec<KeyBuf> = array
-                .items()
-                .iter()
-                .filter_map(|item| tree.key_with(&mut prefix, column.key_value(item)?))
-                .collect();
-            keys.sort_unstable_by(|a, b| if access.reverse { a.cmp(b) } else { b.cmp(a) });
-            keys.dedup();
-            out.extend(
-                keys.into_iter()
-                    .map(|key| tree.lookup(key, prefix.len() + 1)),
-            );
+
+    fn is_empty(&self) -> bool {
+        self.high.as_ref().is_some_and(|high| *high <= self.low)
+    }
+
+    fn narrow(&mut self, to: Interval) {
+        if to.low > self.low {
+            self.low = to.low;
         }
-        (Some(column), None) if access.low.is_some() || access.high.is_some() => {
-            out.extend(tree.range(env, column, &mut prefix)?.map(Lookup::Range));
+        self.high = self.high.take().into_iter().chain(to.high).min();
+    }
+
+    pub fn range(&self, reverse: bool) -> RangeSpec {
+        RangeSpec {
+            low: match self.low.is_empty() {
+                true => Unbounded,
+                false => Included(self.low.clone()),
+            },
+            high: self.high.clone().map_or(Unbounded, Excluded),
+            reverse,
+            limit: None,
         }
-        (Some(_), None) if access.moves_nulls => out.extend(
-            tree.nulls_apart(&mut prefix)
-                .into_iter()
-                .flatten()
-                .map(Lookup::Range),
+    }
+}
+
+/// Intervals that cover the ranges of a search. They ascend, and do not overlap.
+pub fn intervals<'e>(
+    table: &SqlTable,
+    search: &'e Search,
+    compute: &mut Compute<'_, 'e>,
+) -> Result<Intervals> {
+    let (tree, mut all) = (Tree::of(table, search), Intervals::new());
+    for range in &search.ranges {
+        tree.add(range, compute, &mut all)?;
+    }
+    if all.len() > 1 {
+        all.sort_unstable_by(|a, b| a.low.cmp(&b.low));
+        all.dedup_by(|next, last| {
+            let touches = last.high.as_ref().is_none_or(|high| next.low <= *high);
+            if touches {
+                last.is_key &= next.is_key && next.low == last.low;
+                last.high = last
+                    .high
+                    .take()
+                    .zip(next.high.take())
+                    .map(|(a, b)| a.max(b));
+            }
+            touches
+        });
+    }
+    Ok(all)
+}
+
+/// Cuts a search's intervals where the value of one part changes, and puts the pieces into the order that is asked for.
+pub(super) fn reorder<'e>(
+    table: &SqlTable,
+    (search, part): (&'e Search, Reordered),
+    compute: &mut Compute<'_, 'e>,
+    all: &mut Intervals,
+) -> Result<()> {
+    let (tree, place, mut prefix) = (Tree::of(table, search), part.place, KeyBuf::new());
+    for (before, point) in search.ranges[0].points[..place].iter().enumerate() {
+        for key in tree.values(before, point, compute)? {
+            prefix.extend_from_slice(&key);
+        }
+    }
+    let equal_to = |value: Value| Some(Limit(Comparison::Eq, tree.encoded(place, &value)?));
+    let mut pieces: Vec<Limit> = match part.labels {
+        Some(of) => Vec::from_iter(
+            of.texts()
+                .filter_map(|label| equal_to(Value::Text(label.clone()))),
         ),
-        // A key that is too long to encode was too long to store.
-        _ => out.extend(
-            tree.tree
-                .key(&prefix)
-                .ok()
-                .map(|key| tree.lookup(key, prefix.len())),
-        ),
+        None => Vec::from_iter(tree.not_null(place)),
+    };
+    let nulls_at = if part.moves_nulls { pieces.len() } else { 0 };
+    pieces.splice(nulls_at..nulls_at, equal_to(Value::Null));
+    if tree.descends(place) {
+        pieces.reverse();
+    }
+    let whole = std::mem::take(all);
+    for piece in pieces.iter().filter_map(|piece| piece.after(&prefix)) {
+        for mut interval in whole.iter().cloned() {
+            interval.narrow(piece.clone());
+            all.extend((!interval.is_empty()).then_some(interval));
+        }
     }
     Ok(())
 }
 
-impl<'p> Tree<'p> {
-    /// The column at a place in the key, if its stored values can be searched.
-    fn column(&self, place: usize) -> Option<&'p SqlColumn> {
-        let position = match &self.scan.access.index {
-            None => self.tree.schema.key().get(place)?.column,
-            Some(index) => match index.parts().nth(place)? {
-                (IndexSource::Column(position), _) => *position,
-                (source, _) => return collated_column(source).and(COLLATION_KEYS.as_ref()),
-            },
-        };
-        self.scan
-            .table
-            .columns
-            .get(usize::from(position))
-            .filter(|column| column.is_searchable())
-    }
+fn joined(prefix: &[u8], next: &[u8]) -> KeyBuf {
+    let mut key = KeyBuf::from_slice(prefix);
+    key.extend_from_slice(next);
+    key
+}
 
-    fn key_with(&self, prefix: &mut Prefix, next: Value) -> Option<KeyBuf> {
-        prefix.push(next);
-        let key = self.tree.key(prefix).ok();
-        prefix.pop();
-        key
-    }
+/// The tree that a search reads.
+struct Tree<'t> {
+    search: &'t Search,
+    tree: &'t Table,
+}
 
-    /// The rows whose first `parts` key values are those in `key`.
-    fn lookup(&self, key: KeyBuf, parts: usize) -> Lookup {
-        let reverse = self.scan.access.reverse;
-        match parts {
-            0 => Lookup::Range(RangeSpec {
-                reverse,
-                ..RangeSpec::default()
-            }),
-            _ if self.scan.access.index.is_none() && parts == self.tree.schema.key().len() => {
-                Lookup::Key(key)
-            }
-            _ => Lookup::Range(RangeSpec {
-                reverse,
-                ..RangeSpec::prefix(key)
-            }),
+impl<'t> Tree<'t> {
+    fn of(table: &'t SqlTable, search: &'t Search) -> Tree<'t> {
+        Tree {
+            search,
+            tree: search.tree(table),
         }
     }
 
-    /// The rows with a null in the next column and the others, in the order in which the index has them. Lookups run from
-    /// the last to the first, so that moves the nulls to the other end.
-    fn nulls_apart(&self, prefix: &mut Prefix) -> Option<[RangeSpec; 2]> {
-        let reverse = self.scan.access.reverse;
-        let descends = self.tree.schema.key().get(prefix.len())?.descending;
-        let null = self.key_with(prefix, Value::Null)?;
-        let open = if prefix.is_empty() {
-            Unbounded
-        } else {
-            Included(self.tree.key(prefix).ok()?)
-        };
-        let (low, high) = if descends {
-            (open, Excluded(null.clone()))
-        } else {
-            (Excluded(null.clone()), open)
-        };
-        let others = RangeSpec {
-            low,
-            high,
-            reverse,
-            limit: None,
-        };
-        let nulls = RangeSpec {
-            reverse,
-            ..RangeSpec::prefix(null)
-        };
-        Some(if descends == reverse {
-            [nulls, others]
-        } else {
-            [others, nulls]
-        })
+    fn descends(&self, place: usize) -> bool {
+        self.tree.schema.key()[place].descending
     }
 
-    /// `None` if no row can be within the bounds.
-    fn range(
+    fn data_type(&self, place: usize) -> DataType {
+        let schema = &self.tree.schema;
+        schema.key_column(schema.key()[place]).data_type
+    }
+
+    fn text_part(&self, place: usize) -> Option<TextPart> {
+        TextPart::of(self.search.index.as_ref()?.parts().nth(place)?.0)
+    }
+
+    /// `None` if no key can have the value in that part.
+    fn encoded(&self, place: usize, value: &Value) -> Option<KeyBuf> {
+        let (part, mut key) = (self.tree.schema.key()[place], KeyBuf::new());
+        let (column, value) = (self.tree.schema.key_column(part), value.as_ref());
+        column.check(value).ok()?;
+        encode_part(
+            &mut key,
+            column.data_type,
+            value,
+            column.nullable,
+            part.descending,
+        );
+        Some(key)
+    }
+
+    fn equal_to(&self, place: usize, value: &Datum) -> Option<KeyBuf> {
+        self.encoded(place, &key_value(self.data_type(place), value)?)
+    }
+
+    fn add<'e>(
         &self,
-        env: &mut Env<'_, 'p>,
-        column: &SqlColumn,
-        prefix: &mut Prefix,
-    ) -> Result<Option<RangeSpec>> {
-        let access = &self.scan.access;
-        let Ok(common) = self.tree.key(prefix) else {
-            return Ok(None);
-        };
-        let open = if prefix.is_empty() {
-            Unbounded
-        } else {
-            Included(common)
-        };
-        let (mut low, mut high) = (open.clone(), open);
-        // Null is the smallest stored value, and meets no bound.
-        if column.nullable
-            && let Some(null) = self.key_with(prefix, Value::Null)
-        {
-            low = Excluded(null);
-        }
-        for (bound, end) in [(&access.low, &mut low), (&access.high, &mut high)] {
-            let Some(Bound { value, inclusive }) = bound else {
-                continue;
-            };
-            let value = env.value(value)?;
-            if value.is_null() {
-                return Ok(None);
-            }
-            if let Some(key) = column
-                .key_value(&value)
-                .and_then(|value| self.key_with(prefix, value))
-            {
-                *end = if *inclusive {
-                    Included(key)
-                } else {
-                    Excluded(key)
-                };
+        range: &'e Range,
+        compute: &mut Compute<'_, 'e>,
+        all: &mut Intervals,
+    ) -> Result<()> {
+        let mut prefixes: Keys = smallvec![KeyBuf::new()];
+        for (place, point) in range.points.iter().enumerate() {
+            let values = self.values(place, point, compute)?;
+            match (&values[..], prefixes.len()) {
+                ([], _) => return Ok(()),
+                ([only], _) => prefixes
+                    .iter_mut()
+                    .for_each(|key| key.extend_from_slice(only)),
+                (_, count @ 2..) if count * values.len() > COMBINATIONS_MAX => {
+                    all.extend(prefixes.into_iter().map(Interval::beginning_with));
+                    return Ok(());
+                }
+                _ => {
+                    let values = &values;
+                    let longer = |key: KeyBuf| values.iter().map(move |value| joined(&key, value));
+                    prefixes = prefixes.into_iter().flat_map(longer).collect();
+                }
             }
         }
-        if self
-            .tree
-            .schema
-            .key()
-            .get(prefix.len())
-            .is_some_and(|part| part.descending)
-        {
-            std::mem::swap(&mut low, &mut high);
+        let (place, mut limits) = (range.points.len(), SmallVec::<[Limit; 4]>::new());
+        for bound in &range.bounds {
+            if !self.add_limits(place, bound, compute, &mut limits)? {
+                return Ok(());
+            }
         }
-        Ok(Some(RangeSpec {
-            low,
-            high,
-            reverse: access.reverse,
-            limit: None,
-        }))
+        let is_key = self.search.index.is_none() && place == self.tree.schema.key().len();
+        // A key that is too long to encode was too long to store.
+        for prefix in prefixes.iter().filter(|key| key.len() <= KEY_BYTES_MAX) {
+            let mut interval = Interval::beginning_with(prefix.clone());
+            let narrow = |limit: &Limit| limit.after(prefix).map(|to| interval.narrow(to));
+            if limits.iter().try_for_each(narrow).is_some() && !interval.is_empty() {
+                all.push(Interval { is_key, ..interval });
+            }
+        }
+        Ok(())
     }
+
+    /// The encoded values that a point leaves for its part.
+    fn values<'e>(
+        &self,
+        place: usize,
+        point: &'e Restriction,
+        compute: &mut Compute<'_, 'e>,
+    ) -> Result<Keys> {
+        let mut keys = Keys::new();
+        match point {
+            Restriction::Compare(_, value) => keys.extend(self.equal_to(place, &compute(value)?)),
+            Restriction::Same(value) => keys.extend(match compute(value)? {
+                Datum::Null => self.encoded(place, &Value::Null),
+                value => self.equal_to(place, &value),
+            }),
+            Restriction::Any(array) => {
+                let array = compute(array)?;
+                keys.extend(
+                    items(&array)
+                        .iter()
+                        .filter_map(|item| self.equal_to(place, item)),
+                );
+            }
+            Restriction::Whole(texts) => {
+                let (texts, part) = (compute(texts)?, self.text_part(place));
+                for text in items(&texts).iter().filter_map(text_of) {
+                    let values = part.into_iter().flat_map(|part| entries_of(part, text));
+                    keys.extend(values.filter_map(|value| self.encoded(place, &value)));
+                }
+            }
+            Restriction::NotNull | Restriction::Like(_) | Restriction::StartsWith(_) => {
+                unreachable!("a bound is no point")
+            }
+        }
+        if keys.len() > 1 {
+            keys.sort_unstable();
+            keys.dedup();
+        }
+        Ok(keys)
+    }
+
+    fn limit(&self, place: usize, comparison: Comparison, bytes: KeyBuf) -> Limit {
+        match self.descends(place) {
+            true => Limit(comparison.mirrored(), bytes),
+            false => Limit(comparison, bytes),
+        }
+    }
+
+    /// Null is the smallest stored value. `None` if the part has no nulls.
+    fn not_null(&self, place: usize) -> Option<Limit> {
+        Some(self.limit(place, Comparison::Gt, self.encoded(place, &Value::Null)?))
+    }
+
+    /// Returns false if no value meets the bound.
+    fn add_limits<'e>(
+        &self,
+        place: usize,
+        bound: &'e Restriction,
+        compute: &mut Compute<'_, 'e>,
+        limits: &mut SmallVec<[Limit; 4]>,
+    ) -> Result<bool> {
+        limits.extend(self.not_null(place));
+        match bound {
+            Restriction::Compare(comparison, value) => {
+                let value = compute(value)?;
+                match self.equal_to(place, &value) {
+                    Some(bytes) => limits.push(self.limit(place, *comparison, bytes)),
+                    None => return Ok(may_hold(self.data_type(place), *comparison, &value)),
+                }
+            }
+            Restriction::Like(text) | Restriction::StartsWith(text) => {
+                let text = compute(text)?;
+                let Some(text) = text_of(&text) else {
+                    return Ok(false);
+                };
+                let start = match bound {
+                    Restriction::Like(_) => literal_start(text),
+                    _ => text.to_owned(),
+                };
+                let start = match self.text_part(place) {
+                    Some(part) => entry_start(part, &start),
+                    None => Value::Text(start),
+                };
+                if let Some(mut bytes) = self.encoded(place, &start) {
+                    bytes.truncate(bytes.len() - TERMINATOR_BYTES);
+                    limits.push(Limit(Comparison::Eq, bytes));
+                }
+            }
+            _ => {}
+        }
+        Ok(true)
+    }
+}
+
+/// How the bytes after a prefix compare with these. Bytes that begin with them count as equal.
+struct Limit(Comparison, KeyBuf);
+
+impl Limit {
+    /// `None` if no key can meet it.
+    fn after(&self, prefix: &[u8]) -> Option<Interval> {
+        let Interval { low, high, is_key } = Interval::beginning_with(joined(prefix, &self.1));
+        let (low, high) = match self.0 {
+            Comparison::Eq => (low, high),
+            Comparison::Ne => (KeyBuf::new(), None),
+            Comparison::Lt => (KeyBuf::new(), Some(low)),
+            Comparison::Le => (KeyBuf::new(), high),
+            Comparison::Gt => (high?, None),
+            Comparison::Ge => (low, None),
+        };
+        Some(Interval { low, high, is_key })
+    }
+}
+
+/// Whether a stored value may compare so with a value that its type cannot hold.
+fn may_hold(stored: DataType, comparison: Comparison, value: &Datum) -> bool {
+    match (value, stored.int_range()) {
+        (Datum::Null, _) => false,
+        (Datum::Int(value), Some((least, _))) => comparison.holds(least.cmp(value)),
+        _ => true,
+    }
+}
+
+/// The elements of an array, or else the value itself.
+pub fn items(value: &Datum) -> &[Datum] {
+    match value {
+        Datum::Array(array) => array.items(),
+        value => std::slice::from_ref(value),
+    }
+}
+
+fn text_of(value: &Datum) -> Option<&str> {
+    match value {
+        Datum::Text(text) => Some(text),
+        Datum::Char(text) => Some(text.trim_end_matches(' ')),
+        _ => None,
+    }
+}
+
+/// The characters of a pattern of LIKE before its first wildcard.
+fn literal_start(pattern: &str) -> String {
+    let mut chars = pattern.chars();
+    std::iter::from_fn(|| match chars.next()? {
+        '%' | '_' => None,
+        '\\' => chars.next(),
+        plain => Some(plain),
+    })
+    .collect()
+}
+
+fn first_chars(part: TextPart, text: &str) -> &str {
+    let end = part.chars.and_then(|count| text.char_indices().nth(count));
+    end.map_or(text, |(end, _)| &text[..end])
+}
+
+/// What a part may hold for the texts that equal this one.
+fn entries_of(part: TextPart, text: &str) -> Vec<Value> {
+    let start = first_chars(part, text);
+    if !part.is_collated {
+        return vec![Value::Text(start.to_owned())];
+    }
+    // Equal texts can differ in length, as `ß` and `ss` do. So the stored characters may end anywhere in the key.
+    let key = collation::key(text);
+    let shorter = (0..=key.len().min(KEY_BYTES_MAX)).map(|end| key[..end].to_vec());
+    let keys = shorter.chain([collation::key(start)]);
+    keys.map(Value::Bytes).collect()
+}
+
+/// The beginning of what a part holds for every text that begins with this one.
+fn entry_start(part: TextPart, text: &str) -> Value {
+    let start = first_chars(part, text);
+    if !part.is_collated {
+        return Value::Text(start.to_owned());
+    }
+    // Outside of the Latin and the East Asian scripts, a character and its successor can share one weight.
+    let may_combine =
+        |last: char| matches!(last, '\u{250}'..'\u{2E80}' | '\u{A000}'..'\u{AC00}' | '\u{D7B0}'..);
+    let mut key = collation::key(start);
+    if let Some(certain) = start.strip_suffix(may_combine) {
+        let certain = collation::key(certain);
+        key.truncate(key.iter().zip(&certain).take_while(|(a, b)| a == b).count());
+    }
+    Value::Bytes(key)
 }

@@ -1,8 +1,9 @@
 //! FOR UPDATE and FOR SHARE, and the locking read that they share with UPDATE and DELETE.
 
 use aurora_datum::{Datum, Result};
-use aurora_engine::{LockMode, LockWaiting};
+use aurora_engine::{LockMode, LockWaiting, Snapshot};
 use aurora_page::{KeyBuf, Lsn, Value};
+use aurora_session::ForkSafe;
 use smallvec::SmallVec;
 
 use super::env::{Env, Run};
@@ -10,7 +11,7 @@ use super::operator::{Node, Operator};
 use super::rows::{Rows, is_identical, restore};
 use crate::catalog::SqlTable;
 use crate::error::OrSql;
-use crate::plan::{Expr, Plan, RowLock, Slot};
+use crate::plan::{Expr, ExprKind, Plan, RowLock, Slot};
 
 /// How often a statement of MySQL's dialect reads again because a new lock has moved its snapshot. Locks that it holds
 /// do not move it, so only rows that keep arriving reach this limit. They would otherwise keep the statement from ending.
@@ -69,7 +70,21 @@ pub(super) fn still_passes<'p>(
     env.passes(changed)
 }
 
-/// Taking a lock may move the snapshot, so it reads all rows first. It locks each only when it is asked for.
+/// Whether reading a plan may lock rows. A shared query may.
+fn may_lock(plan: &Plan) -> bool {
+    let is_lock = |plan: &Plan| {
+        let mut found = false;
+        plan.walk(&mut |part| found |= matches!(part, Plan::Lock { .. } | Plan::Shared { .. }));
+        found
+    };
+    is_lock(plan)
+        || plan.contains(
+            &|expr| matches!(&expr.kind, ExprKind::Subquery(of) if is_lock(&of.query.plan)),
+        )
+}
+
+/// It reads and locks each row only when it is asked for. Taking a lock may move the snapshot, so the transaction returns
+/// to the first one for each read. No lock can be taken there, so an input that takes locks itself is read at once.
 pub(super) struct LockRows<'p> {
     plan: &'p Plan,
     input: Node<'p>,
@@ -78,6 +93,8 @@ pub(super) struct LockRows<'p> {
     slots: Vec<Slot>,
     rows: Rows<'p>,
     read_at: Lsn,
+    /// The snapshot at which the input has more rows to read.
+    unread: Option<ForkSafe<Snapshot>>,
     next: usize,
     /// MySQL reads the newest rows, so a move of the snapshot before the first row starts the read again.
     rereads_left: usize,
@@ -105,15 +122,48 @@ impl<'p> LockRows<'p> {
             slots,
             rows,
             read_at: Lsn::NONE,
+            unread: None,
             next: 0,
             rereads_left: 0,
         }
     }
 
     fn read(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        (self.read_at, self.next) = (env.snapshot()?, 0);
-        self.rows = self.input.read_all(env, &self.slots)?;
-        Ok(())
+        let snapshot = env.step(|_, txn| Ok(txn.hold_snapshot()))?;
+        (self.read_at, self.next, self.unread) = (snapshot.at(), 0, None);
+        let has_one_row =
+            matches!(self.plan, Plan::Scan(scan) if scan.access.is_key_lookup(&scan.table));
+        if has_one_row || may_lock(self.plan) {
+            self.rows = self.input.read_all(env, &self.slots)?;
+            return Ok(());
+        }
+        self.rows = Rows::new(&env.run.memory, self.slots.len());
+        self.unread = Some(ForkSafe::new(snapshot));
+        self.input.open(env)
+    }
+
+    /// Whether `rows` has another row, after reading one if that is necessary.
+    fn has_row(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        let Some(first) = self.unread.as_mut().map(ForkSafe::get_mut) else {
+            return Ok(self.next < self.rows.len());
+        };
+        // The input may rely on its slots, which the locked row has overwritten.
+        if let Some(last) = self.rows.iter().next() {
+            restore(env.slots, &self.slots, last);
+        }
+        let present = env.step(|_, txn| Ok(txn.return_to(first)))?;
+        let has_row = self.input.next(env);
+        env.step(|_, txn| {
+            txn.advance_to(&present);
+            Ok(())
+        })?;
+        self.rows.clear();
+        self.next = 0;
+        match has_row? {
+            true => self.rows.push_slots(env.slots, &self.slots)?,
+            false => self.unread = None,
+        }
+        Ok(self.unread.is_some())
     }
 
     fn lock(&self, env: &mut Env<'_, 'p>, row: &[Datum]) -> Result<bool> {
@@ -147,7 +197,7 @@ impl<'p> Operator<'p> for LockRows<'p> {
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        while self.next < self.rows.len() {
+        while self.has_row(env)? {
             env.tick()?;
             self.next += 1;
             let passes = self.lock(env, self.rows.row(self.next - 1))?;

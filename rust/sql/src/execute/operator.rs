@@ -13,7 +13,7 @@ use super::key_filter::KeyFilter;
 use super::lock::LockRows;
 use super::rows::{Rows, restore};
 use super::scan::TableScan;
-use super::set::{Append, Recursion, SetOperation};
+use super::set::{Append, MergeAppend, Recursion, SetOperation};
 use super::sort::Sort;
 use super::sources::{FunctionScan, SharedScan, ValuesScan, WorkTableScan};
 use super::streaming::{Compute, Filter, Limit};
@@ -165,7 +165,13 @@ fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operato
             keys,
             keep,
             first,
-        } => Box::new(Sort::new(node(input), keys, keep, first.as_ref())),
+            presorted,
+        } => Box::new(Sort::new(
+            node(input),
+            (keys, *presorted),
+            keep,
+            first.as_ref(),
+        )),
         Plan::Distinct { input, keys } => Box::new(Distinct::new(run, input, keys)),
         Plan::Limit {
             input,
@@ -179,6 +185,12 @@ fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operato
             ties,
         )),
         Plan::Set {
+            inputs,
+            slots,
+            order,
+            ..
+        } if !order.is_empty() => Box::new(MergeAppend::new(run, inputs, slots, order)),
+        Plan::Set {
             kind: SetKind::Union,
             inputs,
             slots,
@@ -189,6 +201,7 @@ fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operato
             all,
             inputs,
             slots,
+            ..
         } => Box::new(SetOperation::new(run, (*kind, *all), inputs, slots)),
         Plan::Recursive {
             id,

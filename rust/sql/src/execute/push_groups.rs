@@ -12,7 +12,7 @@ use super::env::Env;
 use super::push_down::{Lowering, column_of};
 use super::scan_method::starts_pushed;
 use crate::catalog::{ColumnDefault, SqlColumn};
-use crate::plan::{Aggregate, AggregateCall, Expr, ExprKind, Plan, Scan, Slot};
+use crate::plan::{Aggregate, AggregateCall, Expr, ExprKind, Plan, Range, Scan, Slot};
 
 type Part = (AggregateFunction, Option<Lowered>);
 
@@ -38,7 +38,8 @@ pub(super) fn grouped_table<'p>(
     plan: &'p Aggregate,
 ) -> Result<Option<&'p Scan>> {
     let is_plain = matches!(&plan.sets[..], [set] if set.len() == plan.keys.len())
-        && plan.groupings.is_empty();
+        && plan.groupings.is_empty()
+        && plan.presorted.is_empty();
     match &plan.input {
         Plan::Scan(scan) if is_plain && starts_pushed(env, scan)? => Ok(Some(scan)),
         _ => Ok(None),
@@ -54,7 +55,14 @@ impl<'p> Lowering<'_, '_, 'p> {
     ) -> Result<Option<GroupScan>> {
         let (mut keys, mut values, mut calls) = (Vec::new(), Vec::new(), Vec::new());
         for (_, key) in &plan.keys {
-            let Some(lowered) = self.lower_value(key)? else {
+            let lowered = match key.as_slot().and_then(|slot| column_of(self.scan, slot)) {
+                // The values of an enum are equal where their labels are.
+                Some(column) if matches!(column.ty, Type::Enum(_)) => {
+                    Some(Lowered::column(&column.name))
+                }
+                _ => self.lower_value(key)?,
+            };
+            let Some(lowered) = lowered else {
                 return Ok(None);
             };
             keys.push((format!("key {}", keys.len() + 1), lowered));
@@ -196,8 +204,7 @@ impl<'p> Lowering<'_, '_, 'p> {
 
 /// Whether each key column that the scan's range rests on is stored as an exact number.
 fn has_numeric_bounds(scan: &Scan) -> bool {
-    let access = &scan.access;
-    let count = access.equal.len() + usize::from(access.low.is_some() || access.high.is_some());
+    let count = scan.access.key_range().map_or(0, Range::depth);
     scan.table.key().into_iter().take(count).all(|position| {
         let stored = scan.table.columns[position].stored;
         stored.int_range().is_some()

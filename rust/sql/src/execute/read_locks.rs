@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use super::Inputs;
 use super::env::Env;
 use super::lock::MAX_REREADS;
+use super::scan::key_of;
 use crate::client::Checkpoint;
 use crate::plan::{Action, Scan, Slot, SlotSet};
 
@@ -100,10 +101,7 @@ impl ReadLocks {
     }
 
     pub fn note_row(&self, scan: &Scan, row: &RowView) -> Attempt<()> {
-        let table = scan.table.table();
-        let parts = table.schema.key().iter();
-        let values = parts.map(|part| Ok(row.value(part.column.into())?.to_owned()));
-        let key = table.key(&values.collect::<Attempt<Vec<_>>>()?)?;
+        let key = key_of(scan.table.table(), row)?;
         match self.0.lock().keys_of(scan) {
             Some(Some(keys)) if keys.len() < ROWS_MAX => _ = keys.insert(key),
             Some(keys) => *keys = None,

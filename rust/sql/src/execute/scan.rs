@@ -1,16 +1,18 @@
 //! Reads the rows of a table.
 
-use aurora_datum::Result;
-use aurora_engine::{Attempt, Cursor, IndexCursor, RowView, Txn};
-use aurora_page::Lsn;
+use aurora_datum::{Datum, Result};
+use aurora_engine::{Attempt, Cursor, IndexCursor, RowView, Table, Txn};
+use aurora_page::{KeyBuf, Lsn};
 use aurora_session::{Engine, ForkSafe};
+use smallvec::SmallVec;
 
 use super::batches::Batches;
 use super::env::Env;
 use super::key_filter::KeyFilter;
-use super::key_ranges::{Lookup, Lookups, lookups};
+use super::key_ranges::{Interval, intervals, reorder};
 use super::operator::Operator;
 use super::pushed::PushedRows;
+use super::rows::KeySet;
 use super::scan_method::starts_pushed;
 use crate::plan::Scan;
 
@@ -20,20 +22,27 @@ pub(super) struct TableScan<'p> {
     is_pushed: Option<bool>,
     pushed: Option<Box<PushedRows<'p>>>,
     reader: ForkSafe<Reader>,
+    /// The keys of the rows that it has given, if it searches several trees.
+    given: Option<Box<KeySet<'p>>>,
 }
 
 /// Reads through the engine, one leaf or one key at a time.
 #[derive(Default)]
 struct Reader {
-    lookups: Lookups,
+    /// What is still to be read, the last first, each with the position of its search.
+    intervals: SmallVec<[(usize, Interval); 1]>,
     cursor: Option<Box<RangeCursor>>,
     rows: std::vec::IntoIter<RowView>,
+    /// Whether it may give the entries of an index in place of their rows.
+    may_give_entries: bool,
+    gives_entries: bool,
     /// The read point of the last row.
     at: Lsn,
 }
 
 enum RangeCursor {
-    Table(Cursor),
+    /// The rows of a table, or the entries of an index.
+    Tree(Cursor),
     Index(Box<IndexCursor>),
 }
 
@@ -44,8 +53,16 @@ impl<'p> TableScan<'p> {
             is_pushed: None,
             pushed: None,
             reader: ForkSafe::new(Reader::default()),
+            given: None,
         }
     }
+}
+
+/// The primary key of a row.
+pub(super) fn key_of(table: &Table, row: &RowView) -> Attempt<KeyBuf> {
+    let parts = table.schema.key().iter();
+    let values = parts.map(|part| Ok(row.value(part.column.into())?.to_owned()));
+    Ok(table.key(&values.collect::<Attempt<Vec<_>>>()?)?)
 }
 
 impl<'p> Operator<'p> for TableScan<'p> {
@@ -63,9 +80,10 @@ impl<'p> Operator<'p> for TableScan<'p> {
             self.pushed = Some(Box::new(rows));
             return Ok(());
         }
-        let reader = self.reader.get_mut();
-        (reader.cursor, reader.rows) = (None, Default::default());
-        lookups(env, self.scan, &mut reader.lookups)
+        if self.scan.access.searches.len() > 1 {
+            self.given = Some(Box::new(KeySet::new(&env.run.memory, 1)));
+        }
+        self.reader.get_mut().start(env, self.scan)
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
@@ -74,7 +92,22 @@ impl<'p> Operator<'p> for TableScan<'p> {
         }
         let (scan, reader) = (self.scan, self.reader.get_mut());
         while let Some(row) = reader.next(env, scan)? {
-            env.decode(&scan.table, (&row, reader.at), scan.columns.iter().copied())?;
+            let columns = scan.columns.iter().copied();
+            match &scan.access.entry_columns {
+                Some(places) if reader.gives_entries => {
+                    for ((position, slot), place) in columns.zip(places) {
+                        let column = &scan.table.columns[position];
+                        env.slots[slot] = env.read_value(column, *place, (&row, reader.at))?;
+                    }
+                }
+                _ => env.decode(&scan.table, (&row, reader.at), columns)?,
+            }
+            if let Some(given) = &mut self.given {
+                let key = env.step(|_, _| key_of(scan.table.table(), &row))?;
+                if !given.insert(&[Datum::Bytes(key[..].into())])?.1 {
+                    continue;
+                }
+            }
             if env.passes(&scan.conditions)? {
                 if let Some(locks) = env.run.read_locks_of(scan) {
                     env.step(|_, _| locks.note_row(scan, &row))?;
@@ -98,12 +131,33 @@ impl<'p> Operator<'p> for TableScan<'p> {
 }
 
 impl Reader {
+    fn start<'p>(&mut self, env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<()> {
+        let access = &scan.access;
+        (self.cursor, self.rows) = (None, Default::default());
+        self.may_give_entries =
+            access.entry_columns.is_some() && env.run.read_locks_of(scan).is_none();
+        self.intervals.clear();
+        let compute = &mut |expr| env.tick().and_then(|()| env.value(expr));
+        for (position, search) in access.searches.iter().enumerate() {
+            let mut found = intervals(&scan.table, search, compute)?;
+            if let Some(part) = access.reordered {
+                reorder(&scan.table, (search, part), compute, &mut found)?;
+            }
+            let found = found.into_iter().map(|interval| (position, interval));
+            self.intervals.extend(found);
+        }
+        if !access.reverse {
+            self.intervals.reverse();
+        }
+        Ok(())
+    }
+
     #[inline]
     fn next(&mut self, env: &mut Env<'_, '_>, scan: &Scan) -> Result<Option<RowView>> {
         loop {
             env.tick()?;
             let row = match self.rows.next() {
-                None if self.cursor.is_none() && self.lookups.is_empty() => return Ok(None),
+                None if self.cursor.is_none() && self.intervals.is_empty() => return Ok(None),
                 None => env.step(|engine, txn| self.fetch(engine, txn, scan))?,
                 row => row,
             };
@@ -119,28 +173,37 @@ impl Reader {
         let cursor = match &mut self.cursor {
             Some(cursor) => cursor,
             None => {
-                let cursor = match (self.lookups.last(), &scan.access.index) {
-                    (None, _) => return Ok(None),
-                    (Some(Lookup::Key(key)), _) => {
-                        let row = engine.get(txn, table, key)?;
-                        self.at = txn.snapshot();
-                        self.lookups.pop();
-                        return Ok(row);
-                    }
-                    (Some(Lookup::Range(range)), None) => {
-                        RangeCursor::Table(engine.range(txn, table, range.clone())?)
-                    }
-                    (Some(Lookup::Range(range)), Some(index)) => RangeCursor::Index(Box::new(
-                        engine.index_range(txn, table, index, range.clone())?,
-                    )),
+                let Some((search, interval)) = self.intervals.last() else {
+                    return Ok(None);
                 };
                 self.at = txn.snapshot();
-                self.lookups.pop();
+                if interval.is_key {
+                    let row = engine.get(txn, table, &interval.low)?;
+                    self.intervals.pop();
+                    return Ok(row);
+                }
+                let range = || interval.range(scan.access.reverse);
+                let index = scan.access.searches[*search].index.as_ref();
+                let entries = match index.filter(|_| self.may_give_entries) {
+                    Some(index) => engine.index_entries(txn, table, index, range())?,
+                    None => None,
+                };
+                self.gives_entries = entries.is_some();
+                let cursor = match (entries, index) {
+                    (Some(entries), _) => RangeCursor::Tree(entries),
+                    (None, None) => RangeCursor::Tree(engine.range(txn, table, range())?),
+                    (None, Some(index)) => {
+                        let rows = engine.index_range(txn, table, index, range())?;
+                        let first = scan.reads_first.unwrap_or(usize::MAX);
+                        RangeCursor::Index(Box::new(rows.beginning_with(first)))
+                    }
+                };
+                self.intervals.pop();
                 self.cursor.insert(Box::new(cursor))
             }
         };
         let rows = match &mut **cursor {
-            RangeCursor::Table(cursor) => cursor
+            RangeCursor::Tree(cursor) => cursor
                 .next_block(engine)?
                 .map(|block| block.rows())
                 .transpose()?,

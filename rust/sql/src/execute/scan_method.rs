@@ -5,8 +5,8 @@ use aurora_engine::RangeSpec;
 use aurora_runtime::PqMode;
 
 use super::env::Env;
-use super::key_ranges::{Lookup, Lookups, lookups};
-use crate::plan::{Access, Scan};
+use super::key_ranges::intervals;
+use crate::plan::Scan;
 
 /// Up to this size, a table is read faster by rows.
 pub const SMALL_TABLE_ROWS: f64 = 2000.0;
@@ -28,18 +28,18 @@ pub(super) fn starts_pushed<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result
 /// Why a scan does not run as a parallel query, if it does not.
 pub(super) fn obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Option<&'static str>> {
     let access = &scan.access;
-    let is_lookup =
-        access.any.is_some() || access.equal.len() == scan.table.table().schema.key().len();
-    if is_lookup || access.index.is_some() {
+    let range = access.key_range();
+    let Some(range) = range.filter(|_| !access.is_key_lookup(&scan.table)) else {
         return Ok(Some(USES_KEY));
-    }
-    if access.ordered || access.reverse {
+    };
+    let is_restricted = range.depth() > 0;
+    if access.ordered {
         return Ok(Some("the rows are needed in key order"));
     }
-    if scan.reads_few {
+    if scan.reads_first.is_some() {
         return Ok(Some("few rows are read"));
     }
-    if access.is_restricted() && env.run.read_locks_of(scan).is_some() {
+    if is_restricted && env.run.read_locks_of(scan).is_some() {
         return Ok(Some("the rows of the range are locked"));
     }
     let txn = env.run.transaction()?;
@@ -51,7 +51,7 @@ pub(super) fn obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Opti
     Ok(
         match mode.unwrap_or_else(|| txn.database().parallel_query().get().0) {
             PqMode::Off => Some("aurora_parallel_query is off"),
-            _ if access.is_restricted() => (!is_long_range(env, scan)?).then_some(USES_KEY),
+            _ if is_restricted => (!is_long_range(env, scan)?).then_some(USES_KEY),
             PqMode::Auto if is_small_table(env, scan)? => Some("the table is small"),
             _ => None,
         },
@@ -83,24 +83,13 @@ fn is_long_range<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<bool> {
 
 /// The range of the primary key that a scan reads, if it is one range and the same in every run.
 pub(super) fn fixed_range<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Option<RangeSpec> {
-    let Access {
-        equal, low, high, ..
-    } = &scan.access;
-    let ends = low.iter().chain(high).map(|end| &end.value);
-    if equal
-        .iter()
-        .chain(ends)
-        .any(|value| !value.slots().is_empty())
-    {
+    let search = scan.access.key_range().and(scan.access.searches.first())?;
+    if search.exprs().any(|value| !value.slots().is_empty()) {
         return None;
     }
-    let mut found = Lookups::new();
     // An error in a bound is raised when the rows are read.
-    lookups(env, scan, &mut found).ok()?;
-    match found.pop() {
-        Some(Lookup::Range(range)) if found.is_empty() => Some(range),
-        _ => None,
-    }
+    let found = intervals(&scan.table, search, &mut |expr| env.value(expr)).ok()?;
+    Some(found.first()?.range(false))
 }
 
 /// `None` if only a cursor can read the range, as when the transaction has changed it.

@@ -7,8 +7,8 @@ use aurora_datum::{Datum, Result};
 use super::env::{Env, Run, internal};
 use super::operator::{Node, Operator};
 use super::rows::{KeySet, Rows, gather, restore};
-use super::sorter::{Direction, Sorted, Sorter};
-use crate::plan::{Query, SetKind, Slot};
+use super::sorter::{Direction, Sorted, Sorter, compare_rows};
+use crate::plan::{Query, SetKind, Slot, SortKey};
 
 /// An input, and the slots of its columns.
 struct Branch<'p> {
@@ -73,6 +73,61 @@ impl<'p> Operator<'p> for Append<'p> {
             self.begin(env, self.current + 1)?;
         }
         Ok(false)
+    }
+}
+
+/// UNION ALL of inputs that all have one order, in that order.
+pub(super) struct MergeAppend<'p> {
+    /// Each input with its next row: the values of the keys, then the columns. The row is empty at its end.
+    inputs: Vec<(Branch<'p>, Vec<Datum>)>,
+    slots: &'p [Slot],
+    keys: &'p [SortKey],
+    order: Vec<Direction>,
+    /// The inputs whose next row is not read yet.
+    behind: std::ops::Range<usize>,
+    columns: Vec<Datum>,
+}
+
+impl<'p> MergeAppend<'p> {
+    pub fn new(run: &'p Run, inputs: &'p [Query], slots: &'p [Slot], keys: &'p [SortKey]) -> Self {
+        let input = |query| (Branch::new(run, query), Vec::new());
+        MergeAppend {
+            inputs: inputs.iter().map(input).collect(),
+            slots,
+            keys,
+            order: keys.iter().map(Direction::of).collect(),
+            behind: 0..0,
+            columns: Vec::new(),
+        }
+    }
+}
+
+impl<'p> Operator<'p> for MergeAppend<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.behind = 0..self.inputs.len();
+        let mut inputs = self.inputs.iter_mut();
+        inputs.try_for_each(|(input, _)| input.node.open(env))
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        for (input, row) in &mut self.inputs[self.behind.clone()] {
+            row.clear();
+            if input.read(env, &mut self.columns)? {
+                restore(env.slots, self.slots, &self.columns);
+                env.values(self.keys.iter().map(|key| &key.value), row)?;
+                row.append(&mut self.columns);
+            }
+        }
+        let rows = self.inputs.iter().map(|(_, row)| row).enumerate();
+        let first = rows
+            .filter(|(_, row)| !row.is_empty())
+            .min_by(|(_, a), (_, b)| compare_rows(&self.order, a, b));
+        let Some((input, row)) = first else {
+            return Ok(false);
+        };
+        restore(env.slots, self.slots, &row[self.keys.len()..]);
+        self.behind = input..input + 1;
+        Ok(true)
     }
 }
 

@@ -10,15 +10,15 @@ use super::expression::integer_of;
 use super::frame::{Offsets, Partition, offsets};
 use super::operator::{Node, Operator};
 use super::rows::{Rows, restore};
-use super::sort::sort_input;
+use super::sort::SortedRuns;
 use super::sorter::{Direction, Sorted};
 use crate::plan::{Window, WindowCall, WindowFunction};
 
 /// The sort can spill, but each partition must fit in memory.
 pub(super) struct WindowScan<'p> {
     plan: &'p Window,
-    input: Node<'p>,
-    /// The rows after the current partition: the partition keys, the sort keys, then the kept slots.
+    runs: SortedRuns<'p>,
+    /// The rows of the run after the current partition: the partition keys, the sort keys, then the kept slots.
     sorted: Option<Sorted<'p>>,
     offsets: Vec<Offsets>,
     /// The current partition, and the results of each call on it.
@@ -29,9 +29,15 @@ pub(super) struct WindowScan<'p> {
 
 impl<'p> WindowScan<'p> {
     pub fn new(run: &'p Run, plan: &'p Window) -> WindowScan<'p> {
+        let partition = plan.partition.iter().map(|key| (key, Direction::default()));
+        let order = plan
+            .order
+            .iter()
+            .map(|key| (&key.value, Direction::of(key)));
+        let (input, keys) = (Node::new(run, &plan.input), partition.chain(order));
         WindowScan {
             plan,
-            input: Node::new(run, &plan.input),
+            runs: SortedRuns::new(input, keys, plan.presorted, &plan.keep),
             sorted: None,
             offsets: Vec::new(),
             rows: Rows::new(
@@ -60,7 +66,10 @@ impl<'p> WindowScan<'p> {
                     self.rows.push(row.iter().cloned())?;
                     sorted.advance()?;
                 }
-                None => self.sorted = None,
+                None => {
+                    self.sorted = None;
+                    self.sorted = self.runs.next(env, usize::MAX)?;
+                }
             }
         }
         if self.rows.len() == 0 {
@@ -89,19 +98,7 @@ impl<'p> Operator<'p> for WindowScan<'p> {
             .collect::<Result<_>>()?;
         self.discard_partition();
         self.sorted = None;
-        let partition = plan.partition.iter().map(|key| (key, Direction::default()));
-        let order = plan
-            .order
-            .iter()
-            .map(|key| (&key.value, Direction::of(key)));
-        let keys = partition.chain(order);
-        self.sorted = Some(sort_input(
-            env,
-            &mut self.input,
-            keys,
-            &plan.keep,
-            usize::MAX,
-        )?);
+        self.sorted = self.runs.open(env, usize::MAX)?;
         Ok(())
     }
 

@@ -1,377 +1,565 @@
-//! Chooses the key or index range that a scan reads, and lets an index stand in for a sort.
+//! Chooses what a scan reads: the whole table, ranges of its key or of an index, or a union of several indexes.
 
-use std::sync::Arc;
+use aurora_datum::{Datum, Result};
+use aurora_engine::Index;
+use aurora_page::DataType;
 
-use aurora_datum::Result;
-use aurora_engine::{Index, IndexSource};
-
-use crate::bind::covers;
-use crate::catalog::collated_column;
+use crate::catalog::{AccessPaths, SqlTable};
 use crate::execute::SMALL_TABLE_ROWS;
 use crate::optimize::Optimizer;
-use crate::optimize::estimate::{UNKNOWN_SHARE, is_quick, list_length};
-use crate::plan::{
-    Access, Bound, Comparison, Expr, ExprKind, JoinKind, Plan, Quantifier, Scan, Slot, SlotSet,
-    SortKey,
-};
+use crate::optimize::cost::{Estimate, Goal, SEEK_COST, subquery_cost};
+use crate::optimize::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
+use crate::optimize::facts::{Choice, Fact, Facts};
+use crate::optimize::partial::implied_by;
+use crate::optimize::paths::{Found, Order, Path, key_columns};
+use crate::plan::{Access, Comparison, Expr, ExprKind, Plan, Restriction, Scan, Search, Slot};
 
-// Costs, in rows of a range of the primary key.
-const SEEK_COST: f64 = 12.0;
-const INDEX_ROW_COST: f64 = 4.0;
-/// A large table is read in batches, and filtered where it is stored.
+/// Reading the row of an index's entry. The pages of a small table are in the CPU's cache.
+const INDEX_ROW_COST: f64 = 10.0;
+const SMALL_INDEX_ROW_COST: f64 = 1.5;
+/// A long range of the primary key is read in batches, and filtered where it is stored.
 const BATCH_ROW_COST: f64 = 0.05;
+/// For a range of so few rows, trying the conditions on a sample takes longer than the scan.
+const FEW_ROWS: f64 = 200.0;
+/// Partial indexes are tried for each branch of an OR with at most so many.
+const PROVEN_BRANCHES_MAX: usize = 16;
+/// The assumed share of rows between two unknown bounds, or with an unknown beginning.
+const NARROW_SHARE: f64 = 0.01;
 
-fn whole_table_cost(rows: f64) -> f64 {
-    rows.min(SMALL_TABLE_ROWS) + rows * BATCH_ROW_COST
+/// Ranges that cover the rows of a scan.
+struct Candidate {
+    access: Access,
+    /// The rows in the ranges.
+    rows: f64,
+    seeks: f64,
+    order: Order,
 }
 
-/// A column, or its collation key.
-#[derive(Clone, Copy, PartialEq)]
-struct Part {
-    column: usize,
-    is_collated: bool,
-}
-
-impl Part {
-    fn plain(column: u16) -> Part {
-        Part {
-            column: column.into(),
-            is_collated: false,
-        }
-    }
-
-    fn is(self, scan: &Scan, expr: &Expr) -> bool {
-        let column = if self.is_collated {
-            expr.collated()
-        } else {
-            Some(expr)
-        };
-        let slot = column.and_then(Expr::as_slot);
-        slot.is_some_and(|slot| scan.columns.contains(&(self.column, slot)))
-    }
-}
-
-/// The primary key or an index.
-struct Path {
-    index: Option<Arc<Index>>,
-    /// The columns by which it is ordered, and whether each descends.
-    parts: Vec<(Part, bool)>,
-    /// How many of them are its own. The primary key follows those of an index.
-    own: usize,
-    is_unique: bool,
-}
-
-fn paths(scan: &Scan) -> Vec<Path> {
-    let table = scan.table.table();
-    let key: Vec<_> = table
-        .schema
-        .key()
-        .iter()
-        .map(|part| (Part::plain(part.column), part.descending))
-        .collect();
-    let mut paths = vec![Path {
-        index: None,
-        parts: key.clone(),
-        own: key.len(),
-        is_unique: true,
-    }];
-    let column = |slot: Slot| {
-        scan.columns
+/// The position in an index's entries of each of some columns, if it has them all.
+pub(super) fn entry_columns(
+    table: &SqlTable,
+    index: &Index,
+    columns: impl Iterator<Item = usize>,
+) -> Option<Vec<usize>> {
+    let places = key_columns(table, Some(index));
+    let place = |position: usize| {
+        // An entry stays as it is when 0 becomes -0.
+        let is_float = matches!(
+            table.columns[position].stored,
+            DataType::Float32 | DataType::Float64
+        );
+        places
             .iter()
-            .find(|(_, own)| *own == slot)
-            .map(|(position, _)| *position)
+            .position(|own| *own == Some(position) && !is_float)
     };
-    let has_all_rows = |index: &Index| covers(&scan.table, index, &scan.conditions, &column);
-    for index in table
-        .indexes
-        .iter()
-        .filter(|index| index.is_ready() && has_all_rows(index))
-    {
-        let plain = index
-            .parts()
-            .map_while(|(source, descending)| match source {
-                IndexSource::Column(position) => Some((Part::plain(*position), descending)),
-                IndexSource::Expr(_) => {
-                    let column = collated_column(source)?;
-                    Some((
-                        Part {
-                            column,
-                            is_collated: true,
-                        },
-                        descending,
-                    ))
-                }
-            });
-        let mut parts: Vec<_> = plain.collect();
-        let (own, is_whole) = (parts.len(), parts.len() == index.def.parts.len());
-        let rest: Vec<_> = key
-            .iter()
-            .filter(|(column, _)| is_whole && parts.iter().all(|(known, _)| known != column))
-            .copied()
-            .collect();
-        parts.extend(rest);
-        paths.push(Path {
-            index: Some(index.clone()),
-            parts,
-            own,
-            is_unique: is_whole && index.def.unique,
-        });
-    }
-    for path in &mut paths {
-        let native = path
-            .parts
-            .iter()
-            .take_while(|(part, _)| scan.table.columns[part.column].is_searchable())
-            .count();
-        path.is_unique &= native >= path.own;
-        path.own = path.own.min(native);
-        path.parts.truncate(native);
-    }
-    paths
+    columns.map(place).collect()
 }
 
-/// What a condition says about one column, in values that are known before the scan starts.
-enum Restriction<'e> {
-    Compare(Comparison, &'e Expr),
-    Any(&'e Expr),
-}
-
-/// The value is computed for the range and again for the condition, so it must be repeatable and cheap.
-fn restriction<'e>(condition: &'e Expr, own: &SlotSet) -> Option<(&'e Expr, Restriction<'e>)> {
-    let is_column = |expr: &Expr| {
-        let slot = expr.collated().unwrap_or(expr).as_slot();
-        slot.is_some_and(|slot| own.contains(&slot))
-    };
-    let is_known =
-        |expr: &Expr| expr.slots().is_disjoint(own) && !expr.is_volatile() && !expr.has_subquery();
-    match &condition.kind {
-        ExprKind::Compare(comparison, left, right) if is_column(left) && is_known(right) => {
-            Some((left, Restriction::Compare(*comparison, right)))
-        }
-        ExprKind::Compare(comparison, left, right) if is_column(right) && is_known(left) => {
-            Some((right, Restriction::Compare(comparison.mirrored(), left)))
-        }
-        ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, array)
-            if is_column(value) && is_known(array) =>
-        {
-            Some((value, Restriction::Any(array)))
-        }
-        _ => None,
-    }
-}
-
-/// Whether the primary key or an index of a scan in the plan begins with the column of this slot.
-pub(super) fn is_indexed(plan: &Plan, slot: Slot) -> bool {
-    let mut found = false;
+/// The scan in a plan that reads the column of a slot, if its primary key or an index begins with that column.
+pub(super) fn indexed_by(plan: &Plan, slot: Slot) -> Option<&Scan> {
+    let mut found = None;
     plan.walk(&mut |plan| {
-        if let Plan::Scan(scan) = plan {
-            found |= paths(scan).iter().any(|path| {
-                path.parts.first().is_some_and(|(part, _)| {
-                    !part.is_collated && scan.columns.contains(&(part.column, slot))
-                })
-            });
+        if let Plan::Scan(scan) = plan
+            && let Some(position) = scan.position_of(slot)
+        {
+            let begins_with_it = |index: &Index| match index.parts().next() {
+                Some((aurora_engine::IndexSource::Column(first), _)) => {
+                    usize::from(*first) == position
+                }
+                Some((aurora_engine::IndexSource::Expr(first), _)) => first.columns() == [position],
+                None => false,
+            };
+            let mut indexes = scan.table.table().indexes.iter();
+            if scan.table.key().first() == Some(&position)
+                || indexes.any(|index| begins_with_it(index))
+            {
+                found = Some(&**scan);
+            }
         }
     });
     found
 }
 
-/// The cheapest way to read a scan.
-pub(super) struct Choice {
-    pub access: Access,
-    pub cost: f64,
-    /// The rows in the range.
-    pub rows: f64,
-    /// Whether it has at most one.
-    pub is_unique: bool,
+fn is_false(condition: &Expr) -> bool {
+    matches!(
+        condition.kind,
+        ExprKind::Constant(Datum::Bool(false) | Datum::Null)
+    )
 }
 
 impl Optimizer<'_> {
-    /// `more` are conditions that hold besides those of the scan.
-    pub(super) fn choose_access(&self, scan: &Scan, table_rows: f64, more: &[Expr]) -> Choice {
-        let whole = Choice {
-            access: Access::default(),
-            cost: whole_table_cost(table_rows),
-            rows: table_rows,
-            is_unique: false,
-        };
-        // A range of the primary key never loses: it may be far shorter than its estimate.
-        self.best_range(scan, table_rows, more)
-            .filter(|best| best.access.index.is_none() || best.cost < table_rows * 1.5)
-            .unwrap_or(whole)
-    }
-
-    fn best_range(&self, scan: &Scan, table_rows: f64, more: &[Expr]) -> Option<Choice> {
-        let ranges = paths(scan)
-            .into_iter()
-            .map(|path| self.range_of(scan, &path, table_rows, more));
-        let ranges = ranges.filter(|choice| choice.access.is_restricted());
-        ranges.min_by(|a, b| a.cost.total_cmp(&b.cost))
-    }
-
-    /// Chooses between an index and the whole table by the sample, if the range of the index is constant.
-    pub(super) fn access_by_sample(&self, scan: &Scan, table_rows: f64) -> Result<Option<Access>> {
-        let Some(Choice { access, .. }) = self.best_range(scan, table_rows, &[]) else {
-            return Ok(None);
-        };
-        let ends = access.low.iter().chain(&access.high).map(|end| &end.value);
-        let values: Vec<&Expr> = access.equal.iter().chain(&access.any).chain(ends).collect();
-        let is_constant = |value: &&Expr| is_quick(value) && value.slots().is_empty();
-        if access.index.is_none() || !values.iter().all(is_constant) {
-            return Ok(None);
-        }
-        let own = scan.columns.iter().map(|(_, slot)| *slot).collect();
-        let is_bound = |condition: &&Expr| match restriction(condition, &own) {
-            Some((_, Restriction::Compare(_, value) | Restriction::Any(value))) => {
-                values.contains(&value)
+    pub(super) fn scan(
+        &mut self,
+        scan: &mut Scan,
+        mut conditions: Vec<Expr>,
+        goal: &Goal,
+    ) -> Result<Estimate> {
+        // A subquery costs more than the other conditions, which may spare it.
+        conditions.sort_by_key(Expr::has_subquery);
+        scan.conditions = conditions;
+        let estimate = match self.access_paths {
+            AccessPaths::Off => self.whole_scan(scan)?,
+            _ if scan.conditions.iter().any(is_false) => {
+                scan.access = Access::of(Vec::new());
+                Estimate::of(1.0, 0.0)
             }
-            None => false,
+            _ => self.choose_access(scan, goal)?,
         };
-        let bounds: Vec<_> = scan.conditions.iter().filter(is_bound).collect();
-        // The cost of the index is left out, because a scan must give these rows too, and the sample is coarse.
-        let is_narrow = table_rows * self.scan_share(scan, &bounds)? < whole_table_cost(table_rows);
-        Ok(Some(if is_narrow { access } else { Access::default() }))
+        scan.rows = estimate.rows;
+        Ok(estimate)
     }
 
-    fn range_of(&self, scan: &Scan, path: &Path, table_rows: f64, more: &[Expr]) -> Choice {
-        let own = scan.columns.iter().map(|(_, slot)| *slot).collect();
-        let restrictions: Vec<_> = scan
-            .conditions
+    fn whole_scan(&mut self, scan: &Scan) -> Result<Estimate> {
+        let table_rows = self.table_rows(scan)?;
+        let share = self.sampled(scan, &Vec::from_iter(&scan.conditions))?.share;
+        Ok(Estimate::of(
+            (table_rows * share).max(1.0),
+            batch_cost(table_rows),
+        ))
+    }
+
+    fn choose_access(&mut self, scan: &mut Scan, goal: &Goal) -> Result<Estimate> {
+        let (table, facts) = (scan.table.clone(), Facts::of(scan));
+        let certain = Vec::from_iter(&facts.certain);
+        let (mut paths, mut partial) = (Vec::new(), Vec::new());
+        let indexes = table
+            .table()
+            .indexes
             .iter()
-            .chain(more)
-            .filter_map(|condition| restriction(condition, &own))
-            .collect();
-        let (mut access, mut rows, mut seeks) = (
-            Access {
-                index: path.index.clone(),
-                ..Access::default()
-            },
-            table_rows,
-            1.0,
-        );
-        for (part, _) in &path.parts[..path.own] {
-            let on_column = || {
-                restrictions
-                    .iter()
-                    .filter(|(column, _)| part.is(scan, column))
-            };
-            let equal = on_column().find_map(|(column, restriction)| match restriction {
-                Restriction::Compare(Comparison::Eq, value) => Some((column, value)),
-                _ => None,
-            });
-            if let Some((column, value)) = equal {
-                access.equal.push((*value).clone());
-                rows /= self.distinct(column);
+            .filter(|index| index.is_ready());
+        for index in std::iter::once(None).chain(indexes.map(Some)) {
+            if index.is_some_and(|index| !self.has_all_rows(scan, &certain, index)) {
+                partial.extend((!facts.choices.is_empty()).then(|| Path::new(&table, index)));
                 continue;
             }
-            if let Some((column, Restriction::Any(array))) =
-                on_column().find(|(_, restriction)| matches!(restriction, Restriction::Any(_)))
+            let path = Path::new(&table, index);
+            let found = path.range(&certain);
+            if path.is_unique(&found.range) && found.range.points.iter().all(Restriction::is_single)
             {
-                (access.any, seeks) = (Some((*array).clone()), list_length(array));
-                rows *= seeks / self.distinct(column);
-                break;
+                return self.one_row(scan, (&path, found), &facts, goal);
             }
-            for (_, restriction) in
-                on_column().filter(|_| scan.table.columns[part.column].is_native())
+            paths.push(path);
+        }
+        // Statistics cannot change the plan of most short statements, which then need not wait for a sample.
+        let has_choice = paths.len() > 1 || !facts.choices.is_empty() || !goal.asks_for_all();
+        let needs_distinct = !facts.choices.is_empty() || goal.order.len() > 1;
+        let table_rows = match (self.is_simple, has_choice) {
+            (true, false) => TABLE_ROWS_MIN,
+            (true, true) if !needs_distinct => self.table_size(scan)?.max(TABLE_ROWS_MIN),
+            _ => self.table_rows(scan)?,
+        };
+        let mut candidates = self.candidates(scan, table_rows, (&paths, &facts), goal)?;
+        for choice in &facts.choices {
+            if let Some(searches) =
+                self.union_for(scan, table_rows, (&paths, &partial), &certain, choice)
             {
-                let (side, value, inclusive) = match restriction {
-                    Restriction::Compare(is @ (Comparison::Gt | Comparison::Ge), value) => {
-                        (&mut access.low, value, *is == Comparison::Ge)
-                    }
-                    Restriction::Compare(is @ (Comparison::Lt | Comparison::Le), value) => {
-                        (&mut access.high, value, *is == Comparison::Le)
-                    }
-                    _ => continue,
+                candidates.push(self.candidate(
+                    scan,
+                    table_rows,
+                    &facts,
+                    searches,
+                    Order::default(),
+                )?);
+            }
+        }
+        let (rows, skipped) = self.passing_rows(scan, table_rows, &candidates, goal)?;
+        let mut best: Option<(f64, Estimate, usize, bool)> = None;
+        for (position, candidate) in candidates.iter().enumerate() {
+            for in_batches in [false, true] {
+                let of = (rows, skipped, table_rows);
+                let Some(estimate) = self.estimate_of(scan, candidate, of, in_batches) else {
+                    continue;
                 };
-                if side.is_none() {
-                    *side = Some(Bound {
-                        value: (*value).clone(),
-                        inclusive,
-                    });
-                    rows *= UNKNOWN_SHARE;
+                let cost = self.cost_for(goal, &estimate);
+                if best.is_none_or(|(known, ..)| cost < known) {
+                    best = Some((cost, estimate, position, in_batches));
                 }
             }
-            break;
         }
-        let is_unique = path.is_unique && access.equal.len() == path.own;
-        rows = if is_unique { 1.0 } else { rows.max(1.5) };
-        let row_cost = if path.index.is_some() {
-            INDEX_ROW_COST
-        } else {
-            1.0
+        let Some((_, estimate, position, in_batches)) = best else {
+            return self.whole_scan(scan);
         };
-        Choice {
+        let share = self.share_read(goal, &estimate);
+        if let Some(candidate) = candidates.into_iter().nth(position) {
+            let first = (candidate.rows * share).ceil() as usize;
+            scan.reads_first = (share < 1.0 && !in_batches).then_some(first);
+            let order = if in_batches {
+                Order::default()
+            } else {
+                candidate.order
+            };
+            set_access(scan, candidate.access, order);
+        }
+        Ok(estimate)
+    }
+
+    /// No other plan is better than a lookup by a unique key, whatever the data.
+    fn one_row(
+        &mut self,
+        scan: &mut Scan,
+        (path, found): (&Path, Found<'_>),
+        facts: &Facts,
+        goal: &Goal,
+    ) -> Result<Estimate> {
+        if !self.is_simple {
+            self.table_rows(scan)?;
+        }
+        let order = path.order(scan, &facts.certain, &goal.order);
+        let cost = SEEK_COST + path.index.as_ref().map_or(1.0, |_| INDEX_ROW_COST);
+        let access = access_of(scan, facts, vec![(path, vec![found])]);
+        set_access(scan, access, order);
+        Ok(Estimate {
+            sorted: order.sorted,
+            ..Estimate::of(1.0, cost + subquery_cost(&scan.conditions))
+        })
+    }
+
+    fn candidates(
+        &mut self,
+        scan: &Scan,
+        table_rows: f64,
+        (paths, facts): (&[Path], &Facts),
+        goal: &Goal,
+    ) -> Result<Vec<Candidate>> {
+        let (certain, mut all) = (Vec::from_iter(&facts.certain), Vec::new());
+        for path in paths {
+            let order = path.order(scan, &facts.certain, &goal.order);
+            let found = path.range(&certain);
+            let is_partial = path
+                .index
+                .as_ref()
+                .is_some_and(|index| index.filter().is_some());
+            let is_useful = path.index.is_none()
+                || is_partial
+                || found.range.depth() > 0
+                || order.reverse.is_some();
+            let choices = facts.choices.iter();
+            let several = choices.filter_map(|choice| ranges_for(path, &certain, choice));
+            for ranges in is_useful.then_some(vec![found]).into_iter().chain(several) {
+                all.push(self.candidate(scan, table_rows, facts, vec![(path, ranges)], order)?);
+            }
+        }
+        // One range of the primary key never loses against all of it, but a long list of keys may.
+        let has_range = |candidate: &Candidate| candidate.access.key_range().is_some();
+        if table_rows > SMALL_TABLE_ROWS && !all.iter().any(has_range) {
+            all.push(Candidate {
+                access: Access::default(),
+                rows: table_rows,
+                seeks: 1.0,
+                order: Order::default(),
+            });
+        }
+        Ok(all)
+    }
+
+    /// The best path for each branch of a choice, unless that is one of `paths` for all. A `partial` index serves the
+    /// branches whose rows it has.
+    fn union_for<'p, 'f>(
+        &mut self,
+        scan: &Scan,
+        table_rows: f64,
+        (paths, partial): (&'p [Path], &'p [Path]),
+        certain: &[&'f Fact],
+        choice: &'f Choice,
+    ) -> Option<Vec<(&'p Path, Vec<Found<'f>>)>> {
+        let mut searches: Vec<(&Path, Vec<Found>)> = Vec::new();
+        for branch in &choice.branches {
+            let facts: Vec<_> = certain.iter().copied().chain(branch).collect();
+            let mut usable = Vec::from_iter(paths);
+            for path in partial
+                .iter()
+                .filter(|_| choice.branches.len() <= PROVEN_BRANCHES_MAX)
+            {
+                let index = path.index.as_ref();
+                usable.extend(
+                    index
+                        .is_some_and(|index| self.has_all_rows(scan, &facts, index))
+                        .then_some(path),
+                );
+            }
+            let ranges = usable.into_iter().filter_map(|path| {
+                let found = branch_range(path, certain, branch)?;
+                Some((self.guess(table_rows, path, &found).0, path, found))
+            });
+            let (_, path, found) = ranges.min_by(|a, b| a.0.total_cmp(&b.0))?;
+            match searches
+                .iter_mut()
+                .find(|(known, _)| std::ptr::eq(*known, path))
+            {
+                Some((_, ranges)) => ranges.push(found),
+                None => searches.push((path, vec![found])),
+            }
+        }
+        let is_known = matches!(&searches[..], [(only, _)] if paths.iter().any(|path| std::ptr::eq(path, *only)));
+        (!is_known).then_some(searches)
+    }
+
+    fn candidate(
+        &mut self,
+        scan: &Scan,
+        table_rows: f64,
+        facts: &Facts,
+        searches: Vec<(&Path, Vec<Found<'_>>)>,
+        order: Order,
+    ) -> Result<Candidate> {
+        let mut guesses = Vec::new();
+        for (path, ranges) in &searches {
+            let is_partial = path
+                .index
+                .as_ref()
+                .is_some_and(|index| index.filter().is_some());
+            let tree_rows = match is_partial {
+                true => self.tree_rows(scan, table_rows, path)?,
+                false => table_rows,
+            };
+            let (mut rows, mut seeks, mut is_exact) = (0.0, 0.0, true);
+            for found in ranges {
+                let guess = self.guess(tree_rows, path, found);
+                (rows, seeks) = (rows + guess.0, seeks + guess.1);
+                is_exact &= path.is_unique(&found.range) || found.range.depth() == 0;
+            }
+            guesses.push((rows, seeks, is_exact));
+        }
+        let access = access_of(scan, facts, searches);
+        let (mut rows, mut seeks) = (0.0, 0.0);
+        for (search, (guessed_rows, guessed_seeks, is_exact)) in access.searches.iter().zip(guesses)
+        {
+            let found = match is_exact || table_rows <= TABLE_ROWS_MIN {
+                true => None,
+                false => self.found_rows(scan, search)?,
+            };
+            // The guess decides between empty ranges, which the transaction itself may have filled.
+            let tie_break = guessed_rows / table_rows;
+            let found = found.map(|(rows, seeks)| (rows + tie_break, seeks));
+            let found = found.unwrap_or((guessed_rows, guessed_seeks));
+            (rows, seeks) = (rows + found.0, seeks + found.1);
+        }
+        Ok(Candidate {
             access,
-            cost: seeks * SEEK_COST + rows * row_cost,
-            rows,
-            is_unique,
+            rows: rows.min(table_rows),
+            seeks,
+            order,
+        })
+    }
+
+    /// The entries of a partial index.
+    fn tree_rows(&mut self, scan: &Scan, table_rows: f64, path: &Path) -> Result<f64> {
+        let all = Search {
+            index: path.index.clone(),
+            ranges: vec![Default::default()],
+        };
+        let found = match table_rows > TABLE_ROWS_MIN {
+            true => self.found_rows(scan, &all)?,
+            false => None,
+        };
+        Ok(found.map_or(table_rows * UNKNOWN_SHARE, |(rows, _)| rows))
+    }
+
+    /// The rows and the seeks of a range, if its values are like any others.
+    fn guess(&mut self, tree_rows: f64, path: &Path, found: &Found<'_>) -> (f64, f64) {
+        use Comparison::{Ge, Gt, Le, Lt};
+        let (mut rows, mut seeks) = (tree_rows, 1.0);
+        for (point, fact) in found.range.points.iter().zip(&found.facts) {
+            let values = match (point, &fact.restriction) {
+                (_, Restriction::Any(array)) => self.list_length(array),
+                _ => 1.0,
+            };
+            seeks *= values;
+            rows *= (values / self.distinct(&fact.expr)).min(1.0);
+        }
+        let has = |sides: [Comparison; 2]| {
+            let mut bounds = found.range.bounds.iter();
+            bounds
+                .any(|bound| matches!(bound, Restriction::Compare(side, _) if sides.contains(side)))
+        };
+        let is_text = |bound: &Restriction| {
+            matches!(bound, Restriction::Like(_) | Restriction::StartsWith(_))
+        };
+        rows *= match (has([Gt, Ge]), has([Lt, Le])) {
+            _ if found.range.bounds.iter().any(is_text) => NARROW_SHARE,
+            (true, true) => NARROW_SHARE,
+            (false, false) => 1.0,
+            _ => UNKNOWN_SHARE,
+        };
+        match path.is_unique(&found.range) {
+            true => (seeks, seeks),
+            false => (rows.max(seeks * 1.5).min(tree_rows), seeks),
         }
     }
 
-    /// Makes a plan give its rows in an order, if an index has them so. With a limit, that is worth a full index scan.
-    pub(super) fn provide_order(
-        &self,
-        plan: &mut Plan,
-        keys: &[SortKey],
-        is_limited: bool,
-    ) -> bool {
-        let scan = match plan {
-            Plan::Compute { input, .. } | Plan::Filter { input, .. } => {
-                return crate::recurse(|| self.provide_order(input, keys, is_limited));
-            }
-            Plan::Join(join) if join.kind != JoinKind::Full => {
-                return crate::recurse(|| self.provide_order(&mut join.left, keys, is_limited));
-            }
-            Plan::Scan(scan) => scan,
-            _ => return false,
+    /// The rows that meet all conditions, and the shares of the table before the first of them and after the last.
+    fn passing_rows(
+        &mut self,
+        scan: &Scan,
+        table_rows: f64,
+        candidates: &[Candidate],
+        goal: &Goal,
+    ) -> Result<(f64, [f64; 2])> {
+        let Some(narrowest) = candidates.iter().min_by(|a, b| a.rows.total_cmp(&b.rows)) else {
+            return Ok((table_rows, [0.0; 2]));
         };
-        let may_switch = is_limited && scan.access.equal.is_empty() && scan.access.any.is_none();
-        for path in paths(scan) {
-            let is_current = path.index == scan.access.index && scan.access.is_restricted();
-            let access = self.range_of(scan, &path, 1.0, &[]).access;
-            let is_as_narrow = is_limited
-                && !access.equal.is_empty()
-                && access.equal.len() >= scan.access.equal.len();
-            if (is_current || may_switch || is_as_narrow)
-                && access.any.is_none()
-                && let Some((reverse, moves_nulls)) =
-                    direction(scan, &path, access.equal.len(), keys)
-            {
-                scan.access = Access {
-                    ordered: true,
-                    reverse,
-                    moves_nulls,
-                    ..access
-                };
-                return true;
-            }
+        let conditions = scan.conditions.iter().enumerate();
+        let others =
+            conditions.filter(|(position, _)| !narrowest.access.conditions.contains(position));
+        let others: Vec<&Expr> = others.map(|(_, condition)| condition).collect();
+        let is_restricted = narrowest.rows < table_rows;
+        if is_restricted && narrowest.rows <= FEW_ROWS || self.is_simple && goal.asks_for_all() {
+            let share = self.share(others).max(UNKNOWN_SHARE);
+            return Ok(((narrowest.rows * share).max(1.0), [0.0; 2]));
         }
-        false
+        let sampled = self.sampled(scan, &others)?;
+        let skipped = match goal.is_limited() && others.len() < scan.conditions.len() {
+            true => {
+                self.sampled(scan, &Vec::from_iter(&scan.conditions))?
+                    .skipped
+            }
+            false => sampled.skipped,
+        };
+        Ok(((narrowest.rows * sampled.share).max(1.0), skipped))
+    }
+
+    /// `None` if the candidate cannot be read in that way.
+    fn estimate_of(
+        &self,
+        scan: &Scan,
+        candidate: &Candidate,
+        (rows, skipped, table_rows): (f64, [f64; 2], f64),
+        in_batches: bool,
+    ) -> Option<Estimate> {
+        let (access, order) = (&candidate.access, candidate.order);
+        let is_whole = access.key_range().is_some_and(|range| range.depth() == 0);
+        let subqueries = subquery_cost(&scan.conditions) * rows;
+        if in_batches {
+            let is_fixed = access.exprs().all(|value| value.slots().is_empty());
+            let is_long =
+                access.key_range().is_some() && is_fixed && candidate.rows > SMALL_TABLE_ROWS;
+            let cost = self.avoidable(batch_cost(candidate.rows));
+            return is_long.then(|| {
+                Estimate::of(rows, 0.0)
+                    .collected(cost)
+                    .streamed(subqueries / rows)
+            });
+        }
+        let row_cost = match &access.searches[..] {
+            [Search { index: None, .. }] => 1.0,
+            [
+                Search {
+                    index: Some(index), ..
+                },
+            ] if self.has_read_columns(scan, index) => 1.0,
+            _ if table_rows <= SMALL_TABLE_ROWS => SMALL_INDEX_ROW_COST,
+            _ => INDEX_ROW_COST,
+        };
+        let mut total = candidate.seeks * SEEK_COST + candidate.rows * row_cost;
+        if is_whole && order.reverse.is_none() {
+            total = self.avoidable(total);
+        }
+        // Rows that pass are seldom spread evenly, so a walk to the first of them is assumed to be a long one.
+        let wasted = (candidate.rows - rows).max(0.0) * row_cost;
+        let mut startup = wasted * (SEEK_COST / rows).min(1.0);
+        if is_whole {
+            startup += wasted * skipped[usize::from(order.reverse == Some(true))];
+        }
+        Some(Estimate {
+            rows,
+            startup: (startup + SEEK_COST).min(total),
+            total: total + subqueries,
+            sorted: order.sorted,
+        })
+    }
+
+    /// Whether an index is likely to have all columns that the statement reads. `prune` has the last word.
+    fn has_read_columns(&self, scan: &Scan, index: &Index) -> bool {
+        let is_filtered = |position: &usize| {
+            index
+                .filter()
+                .is_some_and(|filter| filter.columns().contains(position))
+        };
+        let read = scan
+            .columns
+            .iter()
+            .filter(|(_, slot)| self.read.contains(slot));
+        let read = read
+            .map(|(position, _)| *position)
+            .filter(|position| !is_filtered(position));
+        entry_columns(&scan.table, index, read).is_some()
     }
 }
 
-/// Whether a path must be read backwards to give an order, and whether its nulls must be moved; `None` if it cannot give
-/// it. Its first `fixed` columns are constant.
-fn direction(scan: &Scan, path: &Path, fixed: usize, keys: &[SortKey]) -> Option<(bool, bool)> {
-    let (constant, varying) = path.parts.split_at(fixed);
-    let (mut parts, mut reverse, mut moves_nulls) = (varying.iter(), None, false);
-    for key in keys {
-        if constant.iter().any(|(part, _)| part.is(scan, &key.value)) {
-            continue;
+fn batch_cost(rows: f64) -> f64 {
+    rows.min(SMALL_TABLE_ROWS) + rows * BATCH_ROW_COST
+}
+
+/// The range of a path for one branch of a choice, unless the branch adds nothing to what is certain.
+fn branch_range<'f>(path: &Path, certain: &[&'f Fact], branch: &'f [Fact]) -> Option<Found<'f>> {
+    let found = path.range(&certain.iter().copied().chain(branch).collect::<Vec<_>>());
+    let is_own = |used: &&Fact| branch.iter().any(|fact| std::ptr::eq(fact, *used));
+    found.facts.iter().any(is_own).then_some(found)
+}
+
+fn ranges_for<'f>(path: &Path, certain: &[&'f Fact], choice: &'f Choice) -> Option<Vec<Found<'f>>> {
+    let branches = choice.branches.iter();
+    branches
+        .map(|branch| branch_range(path, certain, branch))
+        .collect()
+}
+
+fn access_of(scan: &Scan, facts: &Facts, searches: Vec<(&Path, Vec<Found<'_>>)>) -> Access {
+    let mut access = Access::of(Vec::new());
+    for (path, ranges) in searches {
+        // A range accounts for all that is known about the parts that it restricts.
+        for used in ranges.iter().take(1).flat_map(|found| &found.facts) {
+            let alike = facts
+                .certain
+                .iter()
+                .filter(|fact| fact.subject == used.subject);
+            let alike = alike.filter(|fact| !matches!(fact.restriction, Restriction::NotNull));
+            let positions = alike.map(|fact| fact.condition).chain([used.condition]);
+            access.conditions.extend(positions);
         }
-        let (part, descending) = parts.next()?;
-        let column = &scan.table.columns[part.column];
-        if !part.is(scan, &key.value) || !column.is_native() {
-            return None;
-        }
-        // The engine sorts null as the smallest value.
-        let nulls_agree = !column.nullable || key.nulls_first != key.descending;
-        let backwards = key.descending != *descending;
-        // Only the nulls of the first column lie together.
-        let is_first = reverse.is_none() && fixed < path.own;
-        moves_nulls |= !nulls_agree;
-        if !(nulls_agree || is_first) || *reverse.get_or_insert(backwards) != backwards {
-            return None;
+        let last_used = ranges.iter().filter_map(|found| found.facts.last());
+        access
+            .conditions
+            .extend(last_used.map(|fact| fact.condition));
+        access.searches.push(Search {
+            index: path.index.clone(),
+            ranges: ranges.into_iter().map(|found| found.range).collect(),
+        });
+    }
+    if let [
+        Search {
+            index: Some(index), ..
+        },
+    ] = &access.searches[..]
+    {
+        access.conditions.extend(implied_by(scan, index));
+    }
+    access.conditions.sort_unstable();
+    access.conditions.dedup();
+    access
+}
+
+fn set_access(scan: &mut Scan, mut access: Access, order: Order) {
+    if let [
+        Search {
+            index: Some(index), ..
+        },
+    ] = &access.searches[..]
+    {
+        // Without these conditions, the scan may need no column that the index lacks.
+        for implied in implied_by(scan, index).into_iter().rev() {
+            scan.conditions.remove(implied);
+            access.conditions.retain(|position| *position != implied);
+            access
+                .conditions
+                .iter_mut()
+                .for_each(|position| *position -= usize::from(*position > implied));
         }
     }
-    Some((reverse.unwrap_or(false), moves_nulls))
+    scan.access = Access {
+        ordered: order.reverse.is_some(),
+        reverse: order.reverse == Some(true),
+        reordered: order.reordered,
+        ..access
+    };
 }

@@ -1,10 +1,13 @@
 //! Splits, rewrites and classifies conditions.
 
-use aurora_datum::{Datum, Type};
+use aurora_datum::{Datum, Type, Volatility};
 use aurora_page::TIME_US_END;
 
 use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Slot, SlotSet};
 use crate::recurse;
+
+/// An OR of more equalities is tested through a hash table.
+const EQUALITIES_MAX: usize = 8;
 
 /// Adds the parts of a condition that must all be true.
 pub(super) fn split(condition: Expr, parts: &mut Vec<Expr>) {
@@ -45,9 +48,82 @@ fn split_branches(branches: Vec<Expr>, parts: &mut Vec<Expr>) {
         .iter_mut()
         .for_each(|branch| branch.retain(|part| !common.contains(part)));
     parts.extend(common);
-    if branches.iter().all(|branch| !branch.is_empty()) {
+    if let Some(lists) = as_lists(&branches) {
+        parts.extend(lists);
+    } else if branches.iter().all(|branch| !branch.is_empty()) {
         parts.push(Expr::any(branches.into_iter().map(Expr::all).collect()));
     }
+}
+
+/// Writes a long `a = 1 AND b = 2 OR a = 3 AND b = 4 OR ...` as a list of rows for `(a, b)`. The fields of rows are equal if
+/// both are null, so a list for each field comes first. The storage nodes can test those.
+fn as_lists(branches: &[Vec<Expr>]) -> Option<Vec<Expr>> {
+    let first = branches
+        .first()
+        .filter(|_| branches.len() > EQUALITIES_MAX)?;
+    let fields = first
+        .iter()
+        .map(|part| Some(equal_to_value(part)?.0.clone()));
+    let fields: Vec<Expr> = fields.collect::<Option<_>>()?;
+    let row_of = |branch: &Vec<Expr>| {
+        let value = |(part, field): (&Expr, &Expr)| {
+            let (own, value) = equal_to_value(part)?;
+            (own == field && field.ty.element().is_none()).then(|| value.clone())
+        };
+        let row = branch
+            .iter()
+            .zip(&fields)
+            .map(value)
+            .collect::<Option<Vec<_>>>();
+        row.filter(|row| branch.len() == fields.len() && !row.is_empty())
+    };
+    let rows: Vec<Vec<Expr>> = branches.iter().map(row_of).collect::<Option<_>>()?;
+    let among = |value: Expr, items: Vec<Expr>| {
+        let list = Expr::new(ExprKind::Array(items), value.ty.array()?);
+        let test = ExprKind::CompareArray(
+            Comparison::Eq,
+            Quantifier::Any,
+            Box::new(value),
+            Box::new(list),
+        );
+        Some(Expr::new(test, Type::Bool))
+    };
+    let column = |(place, field): (usize, &Expr)| {
+        among(
+            field.clone(),
+            rows.iter().map(|row| row[place].clone()).collect(),
+        )
+    };
+    let mut lists: Vec<Expr> = fields
+        .iter()
+        .enumerate()
+        .map(column)
+        .collect::<Option<_>>()?;
+    if fields.len() > 1 {
+        let names: std::sync::Arc<[String]> = (1..=fields.len())
+            .map(|number| format!("f{number}"))
+            .collect();
+        let record = |values| Expr::new(ExprKind::Record(names.clone(), values), Type::Record);
+        lists.push(among(
+            record(fields),
+            rows.into_iter().map(record).collect(),
+        )?);
+    }
+    Some(lists)
+}
+
+/// The two sides of an equality between what a row has and a standalone value.
+fn equal_to_value(condition: &Expr) -> Option<(&Expr, &Expr)> {
+    let ExprKind::Compare(Comparison::Eq, left, right) = &condition.kind else {
+        return None;
+    };
+    let (field, value) = if right.is_standalone() {
+        (left, right)
+    } else {
+        (right, left)
+    };
+    let is_plain = !field.is_standalone() && !field.is_volatile() && !field.has_subquery();
+    (is_plain && value.is_standalone()).then_some((field, value))
 }
 
 /// Compares a date column with a constant midnight as dates, so that an index on it applies.
@@ -168,4 +244,45 @@ pub(super) fn take_independent(conditions: &mut Vec<Expr>, above: &SlotSet) -> V
             condition.slots().is_disjoint(above) && !condition.is_volatile()
         })
         .collect()
+}
+
+/// Conditions do not grow beyond the size of one computed column each time they pass an operator.
+fn is_cheap_to_repeat(value: &Expr) -> bool {
+    let mut operands_are_leaves = true;
+    value.each_operand(&mut |operand| operand.each_operand(&mut |_| operands_are_leaves = false));
+    let mut slots_read = 0;
+    value.each_operand(&mut |operand| slots_read += usize::from(operand.as_slot().is_some()));
+    operands_are_leaves && slots_read <= 1 && !value.has_subquery() && !value.is_volatile()
+}
+
+/// Removes the conditions that can be tested before `columns` are computed, and rewrites them for that.
+pub(super) fn take_through(
+    conditions: &mut Vec<Expr>,
+    columns: &[(Slot, Expr)],
+    mut blocked: SlotSet,
+) -> Vec<Expr> {
+    blocked.extend(
+        columns
+            .iter()
+            .filter(|(_, value)| !is_cheap_to_repeat(value))
+            .map(|(slot, _)| *slot),
+    );
+    let mut moved = take_independent(conditions, &blocked);
+    moved
+        .iter_mut()
+        .for_each(|condition| substitute(condition, columns));
+    moved
+}
+
+/// Whether a condition may give another result each time that it is tested on a row. A subquery that reads no outer row
+/// runs once, so it does not count.
+pub(super) fn varies_by_row(condition: &Expr) -> bool {
+    let mut varies = match &condition.kind {
+        ExprKind::Subquery(of) => {
+            of.query.plan.is_volatile() && !of.query.plan.outer_slots().is_empty()
+        }
+        _ => condition.own_volatility() == Volatility::Volatile,
+    };
+    condition.each_operand(&mut |operand| varies = varies || varies_by_row(operand));
+    varies
 }

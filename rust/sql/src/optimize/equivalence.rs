@@ -48,3 +48,33 @@ impl Equivalences {
         self.0.iter().filter_map(implied).collect()
     }
 }
+
+/// With `a = 5`, turns `a = b` into `b = 5`. Each side is then filtered by itself, and estimated for that very value.
+pub(super) fn spread_values(conditions: &mut [Expr], slots: &SlotSet) {
+    let is_known = |expr: &Expr| expr.slots().is_disjoint(slots);
+    let sides = |condition: &Expr| match &condition.kind {
+        ExprKind::Compare(Comparison::Eq, a, b) if !condition.has_subquery() => {
+            Some(if is_known(a) {
+                ((**b).clone(), (**a).clone())
+            } else {
+                ((**a).clone(), (**b).clone())
+            })
+        }
+        _ => None,
+    };
+    let equalities = conditions.iter().enumerate();
+    let equalities =
+        equalities.filter_map(|(position, condition)| Some((position, sides(condition)?)));
+    let (mut values, mut links): (Vec<_>, Vec<_>) =
+        equalities.partition(|(_, (_, other))| is_known(other));
+    while let Some((_, (column, value))) = values.pop() {
+        let is_linked = |(_, (a, b)): &mut (usize, (Expr, Expr))| {
+            a.kind == column.kind || b.kind == column.kind
+        };
+        for (position, (a, b)) in links.extract_if(.., is_linked).collect::<Vec<_>>() {
+            let other = if a.kind == column.kind { b } else { a };
+            conditions[position] = Expr::compare(Comparison::Eq, other.clone(), value.clone());
+            values.push((position, (other, value.clone())));
+        }
+    }
+}

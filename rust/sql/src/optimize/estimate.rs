@@ -1,11 +1,17 @@
 //! Estimates of row counts, from the sizes and the samples of tables.
 
+use std::sync::Arc;
+
 use aurora_datum::{Context, Datum, Result, Type, Volatility};
+use aurora_page::ObjectId;
+use rustc_hash::FxHashMap;
 
 use crate::execute::evaluating;
 use crate::optimize::Optimizer;
+use crate::optimize::assumptions::{Assumption, has_parameter, is_immutable};
 use crate::optimize::conditions::substitute;
-use crate::plan::{Comparison, Expr, ExprKind, Scan, Slot};
+use crate::optimize::sample::Sample;
+use crate::plan::{Comparison, Expr, ExprKind, Scan, Search, SetCall, Slot};
 
 /// A small table is planned as if it had this many rows, because a cached plan outlives its first inserts.
 pub(super) const TABLE_ROWS_MIN: f64 = 100.0;
@@ -20,7 +26,9 @@ const ANALYZED_FACTOR_MAX: f64 = 1.5;
 /// With fewer matches in a sample, the share is only known to be small.
 const MATCHES_MIN: usize = 3;
 /// The functions that are tried on a sample. They are quick on any arguments, and planning has no time limit.
-const QUICK_FUNCTIONS: [&str; 17] = [
+const QUICK_FUNCTIONS: [&str; 19] = [
+    "mysql__like",
+    "spelled_as",
     "collation_key",
     "+",
     "-",
@@ -48,7 +56,24 @@ pub(super) struct ColumnEstimate {
     is_key_part: bool,
 }
 
-pub(super) fn list_length(array: &Expr) -> f64 {
+/// What is expected of some conditions on a table.
+#[derive(Clone, Copy)]
+pub(super) struct Sampled {
+    /// The share of the rows that meet them.
+    pub share: f64,
+    /// The shares of the table, in the order of its key, that lie before the first of those rows and after the last.
+    pub skipped: [f64; 2],
+}
+
+/// What one statement's planning has read, because a scan is planned several times.
+#[derive(Default)]
+pub(super) struct Memo {
+    samples: FxHashMap<ObjectId, Option<Arc<Sample>>>,
+    conditions: Vec<(Vec<Expr>, Sampled)>,
+    searches: Vec<(ObjectId, Search, Option<(f64, f64)>)>,
+}
+
+fn written_length(array: &Expr) -> f64 {
     match &array.kind {
         ExprKind::Constant(Datum::Array(array)) => array.items().len() as f64,
         ExprKind::Array(items) => items.len() as f64,
@@ -57,7 +82,7 @@ pub(super) fn list_length(array: &Expr) -> f64 {
 }
 
 /// Whether a condition can be tried on rows before the statement runs.
-pub(super) fn is_quick(condition: &Expr) -> bool {
+fn is_quick(condition: &Expr) -> bool {
     !condition.contains(&|part| {
         part.own_volatility() != Volatility::Immutable
             || match part.kind {
@@ -69,6 +94,111 @@ pub(super) fn is_quick(condition: &Expr) -> bool {
 }
 
 impl Optimizer<'_> {
+    /// Whether the value of an expression is known before the statement runs.
+    pub(super) fn can_compute(&mut self, expr: &Expr) -> bool {
+        if !expr.is_standalone() {
+            return false;
+        }
+        let has_parameter = has_parameter(expr);
+        self.asked_for_parameter |= has_parameter;
+        !has_parameter || self.values.parameters.is_some()
+    }
+
+    /// The value of an integer or the length of an array, on which the plan then rests.
+    pub(super) fn count(&mut self, expr: &Expr) -> Option<f64> {
+        if !self.can_compute(expr) {
+            return None;
+        }
+        let count = self.values.count(expr);
+        if !is_immutable(expr) {
+            self.assumptions
+                .list
+                .push(Assumption::Count(expr.clone(), count));
+        }
+        count
+    }
+
+    pub(super) fn list_length(&mut self, array: &Expr) -> f64 {
+        match array.kind {
+            ExprKind::Array(_) => written_length(array),
+            _ => self.count(array).unwrap_or(LIST_LENGTH),
+        }
+    }
+
+    pub(super) fn function_rows(&mut self, call: &SetCall) -> f64 {
+        match (call.function.name, &call.arguments[..]) {
+            ("unnest", [array, ..]) => self.list_length(array),
+            ("generate_series", [first, last])
+                if first.ty.is_integer() && self.can_compute(first) && self.can_compute(last) =>
+            {
+                let ends = self.values.count(first).zip(self.values.count(last));
+                ends.map_or(LIST_LENGTH, |(first, last)| last - first + 1.0)
+            }
+            _ => LIST_LENGTH,
+        }
+    }
+
+    /// The rows and the intervals of a search, as its tree has them now. `None` if its values are not known yet.
+    pub(super) fn found_rows(
+        &mut self,
+        scan: &Scan,
+        search: &Search,
+    ) -> Result<Option<(f64, f64)>> {
+        let id = scan.table.table().id;
+        let mut known = self.memo.searches.iter();
+        if let Some((.., found)) = known.find(|(table, own, _)| *table == id && own == search) {
+            return Ok(*found);
+        }
+        if !search.exprs().all(|value| self.can_compute(value)) {
+            return Ok(None);
+        }
+        let found = self.values.search(self.statistics, &scan.table, search)?;
+        self.memo.searches.push((id, search.clone(), found));
+        self.assumptions
+            .list
+            .extend(found.map(|(rows, _)| Assumption::Found {
+                table: scan.table.clone(),
+                search: search.clone(),
+                rows,
+                is_immutable: search.exprs().all(is_immutable),
+            }));
+        Ok(found)
+    }
+
+    fn sample(&mut self, scan: &Scan) -> Result<Option<Arc<Sample>>> {
+        let id = scan.table.table().id;
+        if let Some(sample) = self.memo.samples.get(&id) {
+            return Ok(sample.clone());
+        }
+        let sample = self.statistics.sample(&scan.table)?;
+        self.memo.samples.insert(id, sample.clone());
+        Ok(sample)
+    }
+
+    /// Replaces each part that is known before the statement runs by its value.
+    fn insert_values(&mut self, expr: &mut Expr) {
+        if !self.can_compute(expr) {
+            expr.each_operand_mut(&mut |operand| self.insert_values(operand));
+        } else if let Some(value) = self.values.of(expr) {
+            expr.kind = ExprKind::Constant(value);
+        }
+    }
+
+    /// The rows of a scan's table, on which the plan then rests.
+    pub(super) fn table_size(&mut self, scan: &Scan) -> Result<f64> {
+        if let Some((_, rows)) = self
+            .assumptions
+            .sizes
+            .iter()
+            .find(|(table, _)| *table == scan.table)
+        {
+            return Ok(*rows);
+        }
+        let rows = self.statistics.rows(&scan.table)?;
+        self.assumptions.sizes.push((scan.table.clone(), rows));
+        Ok(rows)
+    }
+
     /// Notes what is known about the columns of a scan. Returns the rows of its table.
     pub(super) fn table_rows(&mut self, scan: &Scan) -> Result<f64> {
         if let Some(known) = scan
@@ -78,13 +208,14 @@ impl Optimizer<'_> {
         {
             return Ok(known.table_rows);
         }
-        let rows = self.statistics.rows(&scan.table)?;
-        self.sizes.push((scan.table.clone(), rows));
-        let table_rows = rows.max(TABLE_ROWS_MIN);
+        let rows = self.table_size(scan)?;
         let sample = match rows > TABLE_ROWS_MIN {
-            true => self.statistics.sample(&scan.table)?,
+            true => self.sample(scan)?,
             false => None,
         };
+        // A sample has read more pages than that estimate.
+        let rows = sample.as_ref().map_or(rows, |sample| sample.rows);
+        let table_rows = rows.max(TABLE_ROWS_MIN);
         let (table, key) = (scan.table.table(), scan.table.key());
         for (position, slot) in &scan.columns {
             let id = table.schema.columns()[*position].id;
@@ -114,26 +245,60 @@ impl Optimizer<'_> {
         Ok(table_rows)
     }
 
-    /// The share of a table's rows that meet the conditions. Those with constants are tried on its sample.
-    pub(super) fn scan_share(&self, scan: &Scan, conditions: &[&Expr]) -> Result<f64> {
-        let guessed = self.share(conditions.iter().copied());
-        if !conditions.iter().any(|condition| is_quick(condition)) {
-            return Ok(guessed);
+    /// Estimates conditions on a table. Those with known values are tried on its sample.
+    pub(super) fn sampled(&mut self, scan: &Scan, conditions: &[&Expr]) -> Result<Sampled> {
+        let (mut tried, mut others) = (Vec::new(), Vec::new());
+        for condition in conditions {
+            let slots = condition.slots();
+            if condition.has_subquery()
+                || slots.iter().any(|slot| scan.position_of(*slot).is_none())
+            {
+                others.push(*condition);
+                continue;
+            }
+            let mut known = (*condition).clone();
+            self.insert_values(&mut known);
+            match is_quick(&known) {
+                true => tried.push(known),
+                false => others.push(condition),
+            }
         }
-        let sample = self.statistics.sample(&scan.table)?;
+        let sampled = match self
+            .memo
+            .conditions
+            .iter()
+            .find(|(known, _)| *known == tried)
+        {
+            Some((_, sampled)) => *sampled,
+            None => {
+                let sampled = self.try_on_sample(scan, &tried)?;
+                self.memo.conditions.push((tried, sampled));
+                sampled
+            }
+        };
+        Ok(Sampled {
+            share: sampled.share * self.share(others),
+            ..sampled
+        })
+    }
+
+    fn try_on_sample(&mut self, scan: &Scan, conditions: &[Expr]) -> Result<Sampled> {
+        let guessed = Sampled {
+            share: self.share(conditions),
+            skipped: [0.0; 2],
+        };
+        let sample = if conditions.is_empty() {
+            None
+        } else {
+            self.sample(scan)?
+        };
         let Some(sample) = sample.filter(|sample| sample.kept_rows > 0) else {
             return Ok(guessed);
         };
-        let values_of = |slot: Slot| {
-            let (position, _) = scan.columns.iter().find(|(_, own)| *own == slot)?;
-            sample.columns[*position].values.as_ref()
-        };
+        let values_of = |slot: Slot| sample.columns[scan.position_of(slot)?].values.as_ref();
         let (tried, others): (Vec<&Expr>, Vec<&Expr>) = conditions.iter().partition(|condition| {
-            is_quick(condition)
-                && condition
-                    .slots()
-                    .into_iter()
-                    .all(|slot| values_of(slot).is_some())
+            let slots = condition.slots();
+            slots.into_iter().all(|slot| values_of(slot).is_some())
         });
         let mut all = Expr::all(tried.iter().copied().cloned().collect());
         let slots = all.slots();
@@ -143,22 +308,40 @@ impl Optimizer<'_> {
             .map(|(slot, place)| (*slot, Expr::slot(place, Type::Unknown)));
         substitute(&mut all, &renumbered.collect::<Vec<_>>());
         let columns: Vec<_> = slots.into_iter().filter_map(values_of).collect();
-        let matches = evaluating(columns.len(), &Context::default(), None, |evaluate| {
-            let mut row = Vec::new();
-            let passes = |index: &usize| {
-                row.clear();
-                row.extend(columns.iter().map(|values| values[*index].clone()));
-                matches!(evaluate(&all, &row), Ok(Datum::Bool(true)))
-            };
-            Ok((0..sample.kept_rows).filter(passes).count())
-        })?;
-        let share = (matches as f64).max(0.5) / sample.kept_rows as f64;
-        Ok(
-            match matches < MATCHES_MIN && sample.rows > sample.kept_rows as f64 {
-                true => guessed.min(share * self.share(others)),
-                false => share * self.share(others),
-            },
-        )
+        let matches: Vec<usize> =
+            evaluating(columns.len(), &Context::default(), None, |evaluate| {
+                let mut row = Vec::new();
+                let passes = |index: &usize| {
+                    row.clear();
+                    row.extend(columns.iter().map(|values| values[*index].clone()));
+                    matches!(evaluate(&all, &row), Ok(Datum::Bool(true)))
+                };
+                Ok((0..sample.kept_rows).filter(passes).collect())
+            })?;
+        let kept = sample.kept_rows as f64;
+        let mut share = (matches.len() as f64).max(0.5) / kept * self.share(others);
+        if matches.len() < MATCHES_MIN && sample.rows > kept {
+            share = share.min(guessed.share);
+        }
+        let ends = matches.first().zip(matches.last());
+        let gaps = ends.map_or([kept / 2.0; 2], |(first, last)| {
+            [*first as f64, kept - 1.0 - *last as f64]
+        });
+        // Rows that are spread evenly leave short gaps too.
+        let usual = kept / matches.len().max(1) as f64 * MATCHES_MIN as f64;
+        let skipped = gaps.map(|gap| {
+            if gap > usual || matches.is_empty() {
+                gap / kept
+            } else {
+                0.0
+            }
+        });
+        Ok(Sampled { share, skipped })
+    }
+
+    /// The number of groups that rows form by some keys.
+    pub(super) fn groups<'e>(&self, rows: f64, keys: impl IntoIterator<Item = &'e Expr>) -> f64 {
+        rows.min(keys.into_iter().map(|key| self.distinct(key)).product())
     }
 
     /// Notes that slots are copies of the columns that they are computed from, where that is so.
@@ -180,7 +363,15 @@ impl Optimizer<'_> {
     }
 
     pub(super) fn distinct(&self, expr: &Expr) -> f64 {
-        match self.column(expr.collated().unwrap_or(expr)) {
+        let column = match &expr.kind {
+            ExprKind::Call(function, text)
+                if matches!(function.name, "lower" | "upper" | "collation_key") =>
+            {
+                &text[0]
+            }
+            _ => expr,
+        };
+        match self.column(column) {
             Some(ColumnEstimate {
                 distinct: Some(distinct),
                 ..
@@ -205,7 +396,8 @@ impl Optimizer<'_> {
     fn share_of(&self, condition: &Expr) -> f64 {
         match &condition.kind {
             ExprKind::Compare(Comparison::Eq, left, right) => {
-                let (left, right) = (self.column_distinct(left), self.column_distinct(right));
+                let distinct = |side: &Expr| self.column_distinct(side.collated().unwrap_or(side));
+                let (left, right) = (distinct(left), distinct(right));
                 1.0 / left
                     .into_iter()
                     .chain(right)
@@ -213,7 +405,7 @@ impl Optimizer<'_> {
                     .unwrap_or(DISTINCT_DEFAULT)
             }
             ExprKind::CompareArray(Comparison::Eq, _, value, array) => {
-                (list_length(array) / self.distinct(value)).min(1.0)
+                (written_length(array) / self.distinct(value)).min(1.0)
             }
             ExprKind::Compare(Comparison::Ne, ..) | ExprKind::Not(_) => 1.0 - UNKNOWN_SHARE,
             ExprKind::And(operands) => self.share(operands),
@@ -237,7 +429,8 @@ impl Optimizer<'_> {
             {
                 continue;
             }
-            let sides = [(self.column(left), rows.0), (self.column(right), rows.1)];
+            let column = |key: &Expr| self.column(key.collated().unwrap_or(key));
+            let sides = [(column(left), rows.0), (column(right), rows.1)];
             let table_rows =
                 sides.map(|(column, rows)| column.map_or(rows, |column| column.table_rows));
             let smaller = table_rows[0].min(table_rows[1]);

@@ -1,19 +1,32 @@
 //! Join order.
+//!
+//! The first plan joins the two sides with the fewest matches, again and again. It suits a query that reads much. Then a
+//! chain is tried from each promising input, in which the others are joined one by one. A chain keeps the order of its
+//! first input, and can end after a few rows.
 
 use aurora_datum::{Error, Result, SqlState};
 
-use crate::optimize::conditions::{implied_for, rejects_nulls, split, split_all, take_independent};
-use crate::optimize::equivalence::Equivalences;
-use crate::optimize::{Optimizer, Planned};
+use crate::optimize::Optimizer;
+use crate::optimize::conditions::{
+    implied_for, rejects_nulls, split, split_all, take_independent, varies_by_row,
+};
+use crate::optimize::cost::{Estimate, Goal, Planned, SEEK_COST};
+use crate::optimize::equivalence::{Equivalences, spread_values};
+use crate::optimize::join_method::Side;
 use crate::plan::{Expr, Join, JoinKind, Plan, SlotSet};
 use crate::recurse;
 
-/// One input of a group of inner joins, or several that are already joined.
-struct Part {
-    planned: Planned,
-    slots: SlotSet,
-    /// The slots of other parts that it reads, through LATERAL.
-    needs: SlotSet,
+/// The most inputs from which a chain is tried.
+const CHAINS_MAX: usize = 4;
+
+/// Adjacent inner joins, and the joins that stand for the subqueries of their conditions.
+#[derive(Clone)]
+struct Joins {
+    sides: Vec<Side>,
+    conditions: Vec<Expr>,
+    /// The slots of all sides.
+    all: SlotSet,
+    later: Vec<(JoinKind, Side, Vec<Expr>)>,
 }
 
 /// Collects the inputs and conditions of adjacent inner joins.
@@ -34,7 +47,7 @@ fn flatten(plan: Plan, inputs: &mut Vec<Plan>, conditions: &mut Vec<Expr>) {
         Plan::Filter {
             input,
             conditions: own,
-        } if !own.iter().any(Expr::is_volatile) => {
+        } if !own.iter().any(varies_by_row) => {
             recurse(|| flatten(*input, inputs, conditions));
             own.into_iter()
                 .for_each(|condition| split(condition, conditions));
@@ -45,71 +58,160 @@ fn flatten(plan: Plan, inputs: &mut Vec<Plan>, conditions: &mut Vec<Expr>) {
 
 impl Optimizer<'_> {
     /// Plans inner joins, or a single input, with the conditions on their rows.
-    pub(super) fn inner_joins(&mut self, plan: Plan, above: Vec<Expr>) -> Result<Planned> {
+    pub(super) fn inner_joins(
+        &mut self,
+        plan: Plan,
+        above: Vec<Expr>,
+        goal: &Goal,
+    ) -> Result<Planned> {
         let (mut all, mut inputs, mut conditions) = (plan.slots(), Vec::new(), Vec::new());
         flatten(plan, &mut inputs, &mut conditions);
         // The conditions of a subquery come first, because they may guard a cast or a division in those above.
         conditions.extend(above);
+        let mut conditions = self.settled(conditions);
         let mut last: Vec<Expr> = conditions
-            .extract_if(.., |condition| condition.is_volatile())
+            .extract_if(.., |condition| varies_by_row(condition))
             .collect();
-        let later_joins = self.unnest(&mut conditions, &mut inputs, &mut all, &mut last);
-        let mut parts = Vec::new();
-        for input in inputs {
-            let (slots, needs) = (input.slots(), &input.outer_slots() & &all);
-            let mut own = take_independent(&mut conditions, &(&all - &slots));
-            own.extend(
-                conditions
-                    .iter()
-                    .filter_map(|condition| implied_for(condition, &slots)),
-            );
-            parts.push(Part {
-                planned: self.input(input, own)?,
-                slots,
-                needs,
-            });
+        let unnested = self.unnest(&mut conditions, &mut inputs, &mut all, &mut last)?;
+        last.splice(
+            ..0,
+            conditions.extract_if(.., |condition| condition.is_volatile()),
+        );
+        let goal = &self.goal_below(goal, &last);
+        let planned = match inputs.len() == 1 && unnested.later.is_empty() {
+            true => self.input(inputs.remove(0), conditions, goal)?,
+            false => {
+                spread_values(&mut conditions, &all);
+                let (mut sides, mut later) = (Vec::new(), Vec::new());
+                for input in inputs {
+                    let slots = input.slots();
+                    let mut own = take_independent(&mut conditions, &(&all - &slots));
+                    own.extend(
+                        conditions
+                            .iter()
+                            .filter_map(|condition| implied_for(condition, &slots)),
+                    );
+                    sides.push(self.side(input, own, &all)?);
+                }
+                for (kind, right, conditions) in unnested.later {
+                    let (right, conditions) = self.right_side(right, conditions, &all)?;
+                    later.push((kind, right, conditions));
+                }
+                self.best_order(
+                    Joins {
+                        sides,
+                        conditions,
+                        all,
+                        later,
+                    },
+                    goal,
+                )?
+            }
+        };
+        let Planned { mut plan, estimate } = self.filter(planned, last);
+        for row in unnested.first.into_iter().rev() {
+            plan = row.joined(JoinKind::Inner, plan, Vec::new());
+            if let Plan::Join(join) = &mut plan {
+                join.rows = estimate.rows;
+            }
+        }
+        Ok(Planned { plan, estimate })
+    }
+
+    fn best_order(&mut self, joins: Joins, goal: &Goal) -> Result<Planned> {
+        let mut best = self.joined(joins.clone(), None)?;
+        let rows = best.estimate.rows;
+        let has_order = |side: &Side| {
+            let first = goal
+                .order
+                .iter()
+                .map(|key| key.value.slots())
+                .find(|slots| !slots.is_empty());
+            first.is_some_and(|slots| slots.is_subset(&side.slots))
+        };
+        let mut starts: Vec<_> = joins
+            .sides
+            .iter()
+            .enumerate()
+            .filter(|(_, side)| side.needs.is_empty())
+            .collect();
+        starts.sort_by_key(|(_, side)| (!has_order(side), side.planned.estimate.total as u64));
+        for (position, side) in starts.into_iter().take(CHAINS_MAX) {
+            if self.is_cheap(self.cost_for(goal, &best.estimate))
+                || !self.may_plan_again(&best.plan)
+            {
+                break;
+            }
+            let mut chain = joins.clone();
+            let may_end_early = has_order(side) || goal.order.is_empty() && goal.is_limited();
+            if let Some(source) = side.source.as_ref().filter(|_| may_end_early) {
+                let lookups = (joins.sides.len() + joins.later.len() - 1) as f64 * SEEK_COST;
+                let own = goal.for_input(side.planned.estimate.rows / rows, lookups);
+                if let Some(planned) = self.plan_again(source, &[], &own)? {
+                    chain.sides[position].planned = planned;
+                }
+            }
+            let first = chain.sides[position].planned.estimate;
+            let share = self.share_read(goal, &Estimate { rows, ..first });
+            let mut planned = self.joined(chain, Some((position, share)))?;
+            planned.estimate.rows = rows;
+            best = self.cheaper(goal, best, Some(planned));
+        }
+        Ok(best)
+    }
+
+    /// Joins all sides. A `chain` names its first side, and the share of its rows that is read.
+    fn joined(&mut self, joins: Joins, chain: Option<(usize, f64)>) -> Result<Planned> {
+        let Joins {
+            mut sides,
+            mut conditions,
+            all,
+            later,
+        } = joins;
+        let share = chain.map_or(1.0, |(_, share)| share);
+        if let Some((first, _)) = chain {
+            sides[..=first].rotate_right(1);
         }
         let equal = Equivalences::of(&conditions, &all);
-        while let Some((left, right)) = self.best_pair(&parts, &conditions, &equal, &all) {
-            let second = parts.remove(left.max(right));
-            let first = parts.remove(left.min(right));
-            let (left, right) = if left < right {
+        let lefts = if chain.is_some() { 1 } else { usize::MAX };
+        while let Some((left, right)) = self.best_pair((&sides, lefts), &conditions, &equal, &all) {
+            let second = sides.remove(left.max(right));
+            let first = sides.remove(left.min(right));
+            let (mut left, mut right) = if left < right {
                 (first, second)
             } else {
                 (second, first)
             };
-            let slots = &left.slots | &right.slots;
-            let mut own = take_independent(&mut conditions, &(&all - &slots));
+            let mut own =
+                take_independent(&mut conditions, &(&all - &(&left.slots | &right.slots)));
             own.extend(equal.between(&left.slots, &right.slots, &Vec::from_iter(&own)));
-            let mut cost = |left: &Part, right: &Part| {
-                let chosen =
-                    self.cheapest_method(JoinKind::Inner, &left.planned, &right.planned, &own);
-                chosen.map(|(cost, _)| cost)
-            };
-            let swaps = right.needs.is_empty() && cost(&right, &left)? < cost(&left, &right)?;
-            let (left, right) = if swaps { (right, left) } else { (left, right) };
-            parts.push(Part {
-                planned: self.join(JoinKind::Inner, left.planned, right.planned, own)?,
-                slots,
-                needs: SlotSet::new(),
-            });
+            let mut chosen = self.choose_method(JoinKind::Inner, (&left, &right), &own, share)?;
+            if chain.is_none() && right.needs.is_empty() {
+                let swapped = self.choose_method(JoinKind::Inner, (&right, &left), &own, share)?;
+                if swapped.estimate.total < chosen.estimate.total {
+                    (chosen, left, right) = (swapped, right, left);
+                }
+            }
+            let joined = self.join_by(chosen, JoinKind::Inner, (left, right), own);
+            sides.insert(if chain.is_some() { 0 } else { sides.len() }, joined);
         }
-        let Ok([Part { mut planned, .. }]) = <[Part; 1]>::try_from(parts) else {
+        let Ok([mut left]) = <[Side; 1]>::try_from(sides) else {
             return Err(Error::new(
                 SqlState::INTERNAL_ERROR,
                 "no join order satisfies the LATERAL references",
             ));
         };
-        for (kind, right, conditions) in later_joins {
-            planned = self.join_unplanned(kind, planned, right, conditions)?;
+        for (kind, right, conditions) in later {
+            left = self.join(kind, (left, right), conditions, share)?;
         }
-        Ok(self.filter(planned, [conditions, last].concat()))
+        Ok(self.filter(left.planned, conditions))
     }
 
-    /// The two parts whose join has the fewest rows. Those that no condition connects come last.
+    /// The two sides whose join has the fewest rows. Those that no condition connects come last. The left one is among
+    /// the first `lefts`.
     fn best_pair(
         &self,
-        parts: &[Part],
+        (sides, lefts): (&[Side], usize),
         conditions: &[Expr],
         equal: &Equivalences,
         all: &SlotSet,
@@ -119,19 +221,20 @@ impl Optimizer<'_> {
             .map(|condition| &condition.slots() & all)
             .collect();
         let mut best: Option<((bool, f64), (usize, usize))> = None;
-        for (l, left) in parts
+        for (l, left) in sides
             .iter()
             .enumerate()
+            .take(lefts)
             .filter(|(_, left)| left.needs.is_empty())
         {
-            let fits = |(r, right): &(usize, &Part)| {
+            let fits = |(r, right): &(usize, &Side)| {
                 if right.needs.is_empty() {
                     *r > l
                 } else {
                     right.needs.is_subset(&left.slots)
                 }
             };
-            for (r, right) in parts.iter().enumerate().filter(fits) {
+            for (r, right) in sides.iter().enumerate().filter(fits) {
                 let is_within = |read: &SlotSet| {
                     read.iter()
                         .all(|slot| left.slots.contains(slot) || right.slots.contains(slot))
@@ -144,11 +247,7 @@ impl Optimizer<'_> {
                     .collect();
                 let implied = equal.between(&left.slots, &right.slots, &own);
                 own.extend(&implied);
-                let rows = self.matches(
-                    (&left.slots, left.planned.rows),
-                    (&right.slots, right.planned.rows),
-                    &own,
-                );
+                let rows = self.matches(left, right, &own);
                 let rank = (own.is_empty() && right.needs.is_empty(), rows);
                 if best.is_none_or(|(known, _)| rank < known) {
                     best = Some((rank, (l, r)));
@@ -158,21 +257,25 @@ impl Optimizer<'_> {
         best.map(|(_, pair)| pair)
     }
 
-    /// A left, semi or anti join. A condition that reads no left slot filters the right side first.
-    fn join_unplanned(
+    /// The right side of a left, semi or anti join, and the conditions that remain for the join. A condition that reads no
+    /// left slot filters the right side first.
+    fn right_side(
         &mut self,
-        kind: JoinKind,
-        left: Planned,
         right: Plan,
         conditions: Vec<Expr>,
-    ) -> Result<Planned> {
+        left: &SlotSet,
+    ) -> Result<(Side, Vec<Expr>)> {
         let mut conditions = split_all(conditions);
-        let own = take_independent(&mut conditions, &left.plan.slots());
-        let right = self.plan(right, own)?;
-        self.join(kind, left, right, conditions)
+        let own = take_independent(&mut conditions, left);
+        Ok((self.side(right, own, left)?, conditions))
     }
 
-    pub(super) fn outer_join(&mut self, join: Join, mut above: Vec<Expr>) -> Result<Planned> {
+    pub(super) fn outer_join(
+        &mut self,
+        join: Join,
+        mut above: Vec<Expr>,
+        goal: &Goal,
+    ) -> Result<Planned> {
         let Join {
             kind,
             left,
@@ -186,25 +289,39 @@ impl Optimizer<'_> {
                 .iter()
                 .any(|condition| rejects_nulls(condition, slots))
         };
-        let planned = match kind {
+        let as_side = |planned, slots| Side {
+            planned,
+            slots,
+            needs: SlotSet::new(),
+            source: None,
+        };
+        let joined = match kind {
             JoinKind::Left if is_required(&right_slots) => {
-                return self.plan(left.joined(JoinKind::Inner, right, conditions), above);
+                return self.plan(left.joined(JoinKind::Inner, right, conditions), above, goal);
             }
             JoinKind::Full if is_required(&left_slots) => {
-                return self.plan(left.joined(JoinKind::Left, right, conditions), above);
+                return self.plan(left.joined(JoinKind::Left, right, conditions), above, goal);
             }
             JoinKind::Full if is_required(&right_slots) => {
-                return self.plan(right.joined(JoinKind::Left, left, conditions), above);
+                return self.plan(right.joined(JoinKind::Left, left, conditions), above, goal);
             }
             JoinKind::Full => {
-                let (left, right) = (self.plan(left, Vec::new())?, self.plan(right, Vec::new())?);
-                self.join(kind, left, right, split_all(conditions))?
+                let left = as_side(self.plan(left, Vec::new(), &Goal::ALL)?, left_slots);
+                let right = as_side(self.plan(right, Vec::new(), &Goal::ALL)?, right_slots);
+                self.join(kind, (left, right), split_all(conditions), 1.0)?
             }
             _ => {
-                let left = self.plan(left, take_independent(&mut above, &right_slots))?;
-                self.join_unplanned(kind, left, right, conditions)?
+                let moved = take_independent(&mut above, &right_slots);
+                let goal = self.goal_below(goal, &above);
+                let own = goal
+                    .translated(|key| key.slots().is_disjoint(&right_slots).then(|| key.clone()));
+                let lookup = if own.is_limited() { SEEK_COST } else { 0.0 };
+                let left = self.plan(left, moved, &own.for_input(1.0, lookup))?;
+                let share = self.share_read(&goal, &left.estimate);
+                let (right, conditions) = self.right_side(right, conditions, &left_slots)?;
+                self.join(kind, (as_side(left, left_slots), right), conditions, share)?
             }
         };
-        Ok(self.filter(planned, above))
+        Ok(self.filter(joined.planned, above))
     }
 }

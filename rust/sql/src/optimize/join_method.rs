@@ -1,45 +1,74 @@
 //! Chooses between lookups and a hash table for one join, and which side's keys filter the other.
 
+use std::rc::Rc;
+
 use aurora_datum::Result;
 
 use crate::optimize::conditions::equality;
-use crate::optimize::{Optimizer, Planned};
-use crate::plan::{Comparison, Expr, Join, JoinFilters, JoinKind, Plan, SlotSet};
+use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST, SEEK_COST};
+use crate::optimize::groups::is_repeatable;
+use crate::optimize::{Optimizer, Source};
+use crate::plan::{Expr, Join, JoinFilters, JoinKind, Plan, SlotSet};
 
-// Costs of a hash join, in the unit of those of a scan.
 const BUILD_ROW_COST: f64 = 2.0;
-const PROBE_ROW_COST: f64 = 0.5;
 /// The keys of a join filter a scan if they are at most this share of its column's values.
 const FILTER_SHARE_MAX: f64 = 0.5;
 
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum Method {
-    /// A lookup in the right table for each left row.
-    Lookup,
+/// One input of a join, or several that are already joined.
+#[derive(Clone)]
+pub(super) struct Side {
+    pub planned: Planned,
+    pub slots: SlotSet,
+    /// The slots of other inputs that it reads, through LATERAL.
+    pub needs: SlotSet,
+    /// Set if it is one input.
+    pub source: Option<Rc<Source>>,
+}
+
+enum Method {
+    /// The right side with the join's conditions in it, which runs for each left row.
+    Lookup(Box<Plan>),
     /// A hash join, if there are keys.
     RightFirst,
     /// A hash join whose left keys filter the right side.
     LeftFirst,
 }
 
+/// The cheapest way to run a join.
+pub(super) struct Chosen {
+    method: Method,
+    pub estimate: Estimate,
+}
+
 impl Optimizer<'_> {
+    /// Plans an input of a join for all its rows. `others` has the slots of the other inputs.
+    pub(super) fn side(
+        &mut self,
+        plan: Plan,
+        conditions: Vec<Expr>,
+        others: &SlotSet,
+    ) -> Result<Side> {
+        let (slots, needs) = (plan.slots(), &plan.outer_slots() & others);
+        Ok(Side {
+            planned: self.plan(plan.clone(), conditions.clone(), &Goal::ALL)?,
+            slots,
+            needs,
+            source: Some(Rc::new(Source { plan, conditions })),
+        })
+    }
+
     /// The expected number of pairs of rows that meet the conditions.
-    pub(super) fn matches(
-        &self,
-        left: (&SlotSet, f64),
-        right: (&SlotSet, f64),
-        conditions: &[&Expr],
-    ) -> f64 {
+    pub(super) fn matches(&self, left: &Side, right: &Side, conditions: &[&Expr]) -> f64 {
+        let rows = (left.planned.estimate.rows, right.planned.estimate.rows);
         let keys: Vec<_> = conditions
             .iter()
-            .filter_map(|condition| equality(condition, left.0, right.0))
+            .filter_map(|condition| equality(condition, &left.slots, &right.slots))
             .collect();
         let others = conditions
             .iter()
             .copied()
-            .filter(|condition| equality(condition, left.0, right.0).is_none());
-        (left.1 * right.1 * self.share(others) / self.join_values(&keys, (left.1, right.1)))
-            .clamp(1.0, 1e30)
+            .filter(|condition| equality(condition, &left.slots, &right.slots).is_none());
+        (rows.0 * rows.1 * self.share(others) / self.join_values(&keys, rows)).clamp(1.0, 1e30)
     }
 
     /// The share of one side's rows that the keys of the other let through. Each pair has the other side's key first.
@@ -57,44 +86,79 @@ impl Optimizer<'_> {
         keys.filter_map(share).fold(1.0, f64::min)
     }
 
-    /// The cost leaves out reading both sides as they are planned.
-    pub(super) fn cheapest_method(
+    /// The cheapest method for a reader who takes a `share` of the rows.
+    pub(super) fn choose_method(
         &mut self,
         kind: JoinKind,
-        left: &Planned,
-        right: &Planned,
+        (left, right): (&Side, &Side),
         conditions: &[Expr],
-    ) -> Result<(f64, Method)> {
-        let (left_slots, right_slots) = (left.plan.slots(), right.plan.slots());
+        share: f64,
+    ) -> Result<Chosen> {
+        let (ours, theirs) = (left.planned.estimate, right.planned.estimate);
+        let matches = self.matches(left, right, &Vec::from_iter(conditions));
+        let estimate = |startup: f64, cost: f64| Estimate {
+            rows: match kind {
+                JoinKind::Inner => matches,
+                JoinKind::Left => matches.max(ours.rows),
+                JoinKind::Full => matches.max(ours.rows + theirs.rows),
+                JoinKind::Semi => matches.min(ours.rows),
+                JoinKind::Anti => (ours.rows / 2.0).max(1.0),
+            },
+            startup: ours.startup + startup,
+            total: ours.total + startup + cost,
+            sorted: if kind == JoinKind::Full {
+                0
+            } else {
+                ours.sorted
+            },
+        };
         let keys = || {
-            conditions
-                .iter()
-                .filter_map(|condition| equality(condition, &left_slots, &right_slots))
+            let all = conditions.iter();
+            all.filter_map(|condition| equality(condition, &left.slots, &right.slots))
         };
-        let probed = match kind {
-            JoinKind::Inner | JoinKind::Semi => {
-                self.filtered_share(keys().map(|(left, right)| (right, left)), right.rows)
+        let mut best = Chosen {
+            method: Method::RightFirst,
+            estimate: estimate(theirs.total, ours.rows * theirs.rows * ROW_COST),
+        };
+        if !right.needs.is_empty() {
+            best.estimate = estimate(0.0, ours.rows * theirs.streamed(ROW_COST).total);
+        } else if keys().next().is_some() {
+            let probed = match kind {
+                JoinKind::Inner | JoinKind::Semi => {
+                    self.filtered_share(keys().map(|(left, right)| (right, left)), theirs.rows)
+                }
+                _ => 1.0,
+            };
+            let build = theirs.total + self.avoidable(theirs.rows * BUILD_ROW_COST);
+            best.estimate = estimate(build, ours.rows * probed * ROW_COST);
+            let built = ours.rows + theirs.rows * self.filtered_share(keys(), ours.rows);
+            let build = theirs.total + self.avoidable(built * BUILD_ROW_COST);
+            let mut left_first = estimate(build, ours.rows * ROW_COST);
+            left_first.startup = ours.total + build;
+            if kind != JoinKind::Full && left_first.cost_of(share) < best.estimate.cost_of(share) {
+                (best.method, best.estimate) = (Method::LeftFirst, left_first);
             }
-            _ => 1.0,
+        }
+        let to_beat = best.estimate.cost_of(share);
+        let may_win = estimate(0.0, ours.rows * SEEK_COST).cost_of(share) < to_beat;
+        let source = right.source.as_ref().filter(|source| {
+            may_win
+                && kind != JoinKind::Full
+                && !conditions.is_empty()
+                && is_repeatable(&source.plan)
+        });
+        let goal = match kind {
+            JoinKind::Semi | JoinKind::Anti => Goal::first(1.0),
+            _ => Goal::ALL,
         };
-        let cost = right.rows * BUILD_ROW_COST + left.rows * probed * PROBE_ROW_COST;
-        let mut best = (cost, Method::RightFirst);
-        if kind == JoinKind::Full {
-            return Ok(best);
-        }
-        let built = self.filtered_share(keys(), left.rows);
-        let cost = (left.rows + right.rows * built) * BUILD_ROW_COST + left.rows * PROBE_ROW_COST;
-        if cost < best.0 {
-            best = (cost, Method::LeftFirst);
-        }
-        if let Plan::Scan(scan) = &right.plan {
-            let table_rows = self.table_rows(scan)?;
-            let once = self.choose_access(scan, table_rows, &[]).cost;
-            let each = self.choose_access(scan, table_rows, conditions).cost;
-            // Lookups take the place of the right side as it is planned.
-            let cost = left.rows * each - once;
-            if each < once && cost < best.0 {
-                best = (cost, Method::Lookup);
+        if let Some(source) = source
+            && let Some(each) = self.plan_again(source, conditions, &goal)?
+        {
+            let cost = self.cost_for(&goal, &each.estimate);
+            // The first lookup is made whatever the share.
+            let lookups = estimate(cost, (ours.rows - 1.0).max(0.0) * cost);
+            if cost < theirs.total && lookups.cost_of(share) < to_beat {
+                (best.method, best.estimate) = (Method::Lookup(Box::new(each.plan)), lookups);
             }
         }
         Ok(best)
@@ -103,100 +167,55 @@ impl Optimizer<'_> {
     pub(super) fn join(
         &mut self,
         kind: JoinKind,
-        left: Planned,
-        mut right: Planned,
+        (left, right): (Side, Side),
+        conditions: Vec<Expr>,
+        share: f64,
+    ) -> Result<Side> {
+        let chosen = self.choose_method(kind, (&left, &right), &conditions, share)?;
+        Ok(self.join_by(chosen, kind, (left, right), conditions))
+    }
+
+    pub(super) fn join_by(
+        &self,
+        Chosen { method, estimate }: Chosen,
+        kind: JoinKind,
+        (left, right): (Side, Side),
         mut conditions: Vec<Expr>,
-    ) -> Result<Planned> {
-        let (left_slots, right_slots) = (left.plan.slots(), right.plan.slots());
-        let matches = self.matches(
-            (&left_slots, left.rows),
-            (&right_slots, right.rows),
-            &Vec::from_iter(&conditions),
-        );
-        let rows = match kind {
-            JoinKind::Inner => matches,
-            JoinKind::Left => matches.max(left.rows),
-            JoinKind::Full => matches.max(left.rows + right.rows),
-            JoinKind::Semi => matches.min(left.rows),
-            JoinKind::Anti => (left.rows / 2.0).max(1.0),
-        };
-        let mut keys = Vec::new();
-        let (_, method) = self.cheapest_method(kind, &left, &right, &conditions)?;
-        if let (Method::Lookup, Plan::Scan(scan)) = (method, &mut right.plan) {
-            scan.conditions.append(&mut conditions);
-            let table_rows = self.table_rows(scan)?;
-            (scan.access, scan.reads_few) =
-                (self.choose_access(scan, table_rows, &[]).access, true);
-        } else if right.plan.outer_slots().is_disjoint(&left_slots) {
+    ) -> Side {
+        let (mut keys, from_left) = (Vec::new(), matches!(method, Method::LeftFirst));
+        let mut right_plan = right.planned.plan;
+        if let Method::Lookup(plan) = method {
+            (right_plan, conditions) = (*plan, Vec::new());
+        } else if right_plan.outer_slots().is_disjoint(&left.slots) {
             conditions.retain(|condition| {
-                let pair = equality(condition, &left_slots, &right_slots);
+                let pair = equality(condition, &left.slots, &right.slots);
                 keys.extend(pair.map(|(left, right)| (left.clone(), right.clone())));
                 pair.is_none()
             });
         }
         let join = Join {
-            filters: self.join_filters(kind, method, &keys),
+            filters: self.join_filters(kind, from_left, &keys),
             kind,
-            left: left.plan,
-            right: right.plan,
+            left: left.planned.plan,
+            right: right_plan,
             keys,
             conditions,
             keep: Vec::new(),
+            rows: estimate.rows,
         };
-        Ok(Planned {
-            plan: Plan::Join(Box::new(join)),
-            rows,
-        })
-    }
-
-    /// Turns hash joins into lookups where those are cheaper, because only a `share` of an ordered plan's rows is read.
-    pub(super) fn look_up_for_first_rows(&mut self, plan: &mut Plan, share: f64) -> Result<()> {
-        let mut next = Some(plan);
-        let mut joins = Vec::new();
-        let left_rows = loop {
-            next = match next {
-                Some(Plan::Compute { input, .. } | Plan::Filter { input, .. }) => Some(input),
-                Some(Plan::Join(join)) => {
-                    let Join {
-                        left,
-                        right,
-                        keys,
-                        conditions,
-                        filters,
-                        ..
-                    } = &mut **join;
-                    joins.push((right, keys, conditions, filters));
-                    Some(left)
-                }
-                Some(Plan::Scan(scan)) => break self.table_rows(scan)? * share,
-                _ => return Ok(()),
-            };
-        };
-        for (right, keys, conditions, filters) in joins {
-            let Plan::Scan(scan) = right else { continue };
-            let equal = |(left, right): &(Expr, Expr)| {
-                Expr::compare(Comparison::Eq, left.clone(), right.clone())
-            };
-            let own: Vec<Expr> = keys
-                .iter()
-                .map(equal)
-                .chain(conditions.iter().cloned())
-                .collect();
-            let table_rows = self.table_rows(scan)?;
-            let once = self.choose_access(scan, table_rows, &[]).cost;
-            let each = self.choose_access(scan, table_rows, &own);
-            if !keys.is_empty() && left_rows.max(1.0) * each.cost < once {
-                scan.conditions.extend(own);
-                (scan.access, scan.reads_few) = (each.access, true);
-                (*keys, *conditions, *filters) = Default::default();
-            }
+        Side {
+            planned: Planned {
+                plan: Plan::Join(Box::new(join)),
+                estimate,
+            },
+            slots: &left.slots | &right.slots,
+            needs: SlotSet::new(),
+            source: None,
         }
-        Ok(())
     }
 
     /// The executor counts the keys, so a wrong estimate of a side's rows does not cost or force a filter.
-    fn join_filters(&self, kind: JoinKind, method: Method, keys: &[(Expr, Expr)]) -> JoinFilters {
-        let from_left = method == Method::LeftFirst;
+    fn join_filters(&self, kind: JoinKind, from_left: bool, keys: &[(Expr, Expr)]) -> JoinFilters {
         if !from_left && !matches!(kind, JoinKind::Inner | JoinKind::Semi) {
             return JoinFilters::default();
         }

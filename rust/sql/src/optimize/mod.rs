@@ -1,59 +1,87 @@
 //! Turns a bound plan into one that is fast to run, with the same rows.
 //!
 //! 1. `shared` moves each WITH query that is read once to its reader.
-//! 2. `pushdown` moves conditions towards the scans. On the way `unnest` turns subqueries into joins, `join` orders the
-//!    joins and picks their methods, and `access` picks indexes.
-//! 3. `prune` drops the columns that nothing reads, and plans the remaining subqueries.
+//! 2. `pushdown` goes down the tree with the conditions and with a goal: the order and the number of rows that the reader
+//!    wants. Each operator returns its cheapest plan for that goal.
+//! 3. `prune` drops the columns and joins that nothing reads, and has `subplans` plan the remaining subqueries.
 //!
-//! The choices rest on `estimate`, which gets a `sample` of each table from `statistics`.
+//! | module | contents |
+//! |---|---|
+//! | `conditions`, `equivalence`, `settle` | rewrites of conditions |
+//! | `facts`, `paths`, `partial`, `access` | what a scan reads |
+//! | `unnest`, `join`, `join_method` | subqueries as joins, the order of joins and the method of each |
+//! | `order`, `groups`, `union` | sorts and limits; aggregates and DISTINCT; set operations |
+//! | `cost`, `estimate`, `statistics`, `sample` | the numbers on which the choices rest |
+//! | `assumptions` | when a cached plan is replaced |
 
 mod access;
+mod assumptions;
 mod conditions;
+mod cost;
 mod equivalence;
 mod estimate;
+mod facts;
+mod groups;
 mod join;
 mod join_method;
+mod order;
+mod partial;
+mod paths;
 mod prune;
 mod pushdown;
 mod sample;
+mod settle;
 mod shared;
 mod statistics;
+mod subplans;
+mod union;
 mod unnest;
-
-use std::sync::Arc;
 
 use aurora_datum::Result;
 use rustc_hash::FxHashMap;
 
+pub use assumptions::{Assumptions, Values};
 pub use statistics::{SampleCache, Statistics};
 
-use crate::catalog::SqlTable;
-use crate::optimize::estimate::ColumnEstimate;
-use crate::plan::{Action, Change, ExprKind, Plan, Query, Slot, SlotSet, Statement};
+use crate::catalog::AccessPaths;
+use crate::optimize::assumptions::Assumption;
+use crate::optimize::cost::{Estimate, Goal, Planned};
+use crate::optimize::estimate::{ColumnEstimate, Memo};
+use crate::plan::{Action, Change, Expr, ExprKind, Plan, Query, Slot, SlotSet, Statement};
 
-/// The tables whose sizes a plan rests on, each with its rows.
-pub type Sizes = Vec<(Arc<SqlTable>, f64)>;
-
-/// A plan and the number of rows that it is expected to give.
-struct Planned {
-    plan: Plan,
-    rows: f64,
-}
+/// The operators that may be planned a second time, in search of a better plan. The search is exponential in the depth of
+/// a statement, so it needs an end.
+const SECOND_PLANS_MAX: usize = 2000;
+/// A plan that costs more takes longer to run than to make, so it is made again for other values of its parameters.
+const REUSED_COST_MAX: f64 = 30_000.0;
 
 struct Optimizer<'a> {
     statistics: Statistics<'a>,
-    sizes: Sizes,
-    /// Whether the statement has no join and no subquery.
+    values: Values<'a>,
+    access_paths: AccessPaths,
+    assumptions: Assumptions,
+    /// Whether a choice has asked for the value of a parameter.
+    asked_for_parameter: bool,
+    /// Whether the statement has no join, no subquery and no groups.
     is_simple: bool,
     slot_names: &'a mut Vec<String>,
+    /// The slots that any part of the statement reads.
+    read: SlotSet,
     /// What is known about the slots of stored columns.
     columns: FxHashMap<Slot, ColumnEstimate>,
+    memo: Memo,
     shared_rows: Vec<f64>,
+    second_plans_left: usize,
 }
 
-pub fn optimize(statement: &mut Statement, statistics: Statistics<'_>) -> Result<Sizes> {
+pub fn optimize(
+    statement: &mut Statement,
+    statistics: Statistics<'_>,
+    values: Values<'_>,
+    access_paths: AccessPaths,
+) -> Result<Assumptions> {
     shared::inline(statement);
-    let is_simple = is_simple(statement);
+    let (is_simple, read) = (is_simple(statement), prune::read_slots(statement));
     let Statement {
         action,
         slot_names,
@@ -62,21 +90,36 @@ pub fn optimize(statement: &mut Statement, statistics: Statistics<'_>) -> Result
     } = statement;
     let mut optimizer = Optimizer {
         statistics,
-        sizes: Sizes::new(),
+        values,
+        access_paths,
+        assumptions: Assumptions::default(),
+        asked_for_parameter: false,
         is_simple,
         slot_names,
+        read,
         columns: FxHashMap::default(),
+        memo: Memo::default(),
         shared_rows: Vec::new(),
+        second_plans_left: SECOND_PLANS_MAX * usize::from(access_paths != AccessPaths::Off),
     };
+    let mut cost = 0.0;
     for query in shared {
-        let rows = optimizer.query(query)?;
-        optimizer.shared_rows.push(rows);
+        let estimate = optimizer.query(query, &Goal::ALL)?;
+        optimizer.shared_rows.push(estimate.rows);
+        cost += estimate.total;
     }
-    match action {
-        Action::Query(query) => optimizer.query(query).map(drop)?,
+    let estimate = match action {
+        Action::Query(query) => optimizer.query(query, &Goal::ALL)?,
         Action::Change(change) => optimizer.change(change)?,
-    }
-    Ok(optimizer.sizes)
+    };
+    let assumption = match values.parameters {
+        _ if !optimizer.asked_for_parameter => None,
+        None => Some(Assumption::NoParameters),
+        Some(parameters) => (cost + estimate.total > REUSED_COST_MAX)
+            .then(|| Assumption::Parameters(parameters.to_vec())),
+    };
+    optimizer.assumptions.list.splice(..0, assumption);
+    Ok(optimizer.assumptions)
 }
 
 fn is_simple(statement: &Statement) -> bool {
@@ -84,25 +127,36 @@ fn is_simple(statement: &Statement) -> bool {
         Action::Query(query) => &query.plan,
         Action::Change(change) => &change.source.plan,
     };
-    let mut has_join = false;
-    plan.walk(&mut |plan| has_join |= matches!(plan, Plan::Join(_)));
-    !has_join && !plan.contains(&|expr| matches!(expr.kind, ExprKind::Subquery(_)))
+    let mut is_simple = statement.shared.is_empty();
+    plan.walk(&mut |plan| {
+        is_simple &= match plan {
+            Plan::Aggregate(aggregate) => aggregate.keys.is_empty(),
+            Plan::Join(_) | Plan::Distinct { .. } | Plan::Set { .. } => false,
+            _ => true,
+        };
+    });
+    is_simple && !plan.contains(&|expr| matches!(expr.kind, ExprKind::Subquery(_)))
 }
 
 fn take(plan: &mut Plan) -> Plan {
     std::mem::replace(plan, Plan::one_row())
 }
 
+/// Rows that may be planned more than once: an operator as the binder has left it, and the conditions on its rows.
+struct Source {
+    plan: Plan,
+    conditions: Vec<Expr>,
+}
+
 impl Optimizer<'_> {
-    /// Returns the expected number of rows.
-    fn query(&mut self, query: &mut Query) -> Result<f64> {
-        let Planned { mut plan, rows } = self.plan(take(&mut query.plan), Vec::new())?;
+    fn query(&mut self, query: &mut Query, goal: &Goal) -> Result<Estimate> {
+        let Planned { mut plan, estimate } = self.plan(take(&mut query.plan), Vec::new(), goal)?;
         self.prune(&mut plan, query.slots.iter().copied().collect())?;
         query.plan = plan;
-        Ok(rows)
+        Ok(estimate)
     }
 
-    fn change(&mut self, change: &mut Change) -> Result<()> {
+    fn change(&mut self, change: &mut Change) -> Result<Estimate> {
         let mut read = SlotSet::new();
         for (target, _) in change.targets() {
             read.extend(
@@ -118,7 +172,33 @@ impl Optimizer<'_> {
             expr.add_slots(&mut read);
         }
         change.source.slots = (&read & &change.source.plan.slots()).into_iter().collect();
-        self.query(&mut change.source).map(drop)
+        self.query(&mut change.source, &Goal::ALL)
+    }
+
+    /// Whether a plan may be made for it once more. A scan always may, because nothing lies below it.
+    fn may_plan_again(&mut self, plan: &Plan) -> bool {
+        if let Plan::Scan(_) = plan {
+            return self.access_paths != AccessPaths::Off;
+        }
+        let mut operators = 0;
+        plan.walk(&mut |_| operators += 1);
+        let left = self.second_plans_left.checked_sub(operators);
+        self.second_plans_left = left.unwrap_or(0);
+        left.is_some()
+    }
+
+    /// Plans a source with more conditions or for another goal, unless the search has ended.
+    fn plan_again(
+        &mut self,
+        source: &Source,
+        more: &[Expr],
+        goal: &Goal,
+    ) -> Result<Option<Planned>> {
+        if !self.may_plan_again(&source.plan) {
+            return Ok(None);
+        }
+        let conditions = [&source.conditions, more].concat();
+        self.plan(source.plan.clone(), conditions, goal).map(Some)
     }
 
     fn new_slot(&mut self, name: &str) -> Slot {

@@ -1,48 +1,235 @@
-//! Drops the columns that nothing reads, tells operators which ones to keep, and plans subqueries.
+//! Drops the columns and the joins that nothing reads, and tells operators which columns to keep.
 
 use aurora_datum::Result;
+use aurora_engine::Timing;
 
-use crate::optimize::Optimizer;
-use crate::plan::{Expr, ExprKind, Plan, Slot, SlotSet};
+use crate::catalog::AccessPaths;
+use crate::optimize::access::entry_columns;
+use crate::optimize::paths::key_columns;
+use crate::optimize::{Optimizer, take};
+use crate::plan::{
+    Action, Aggregate, Comparison, Expr, ExprKind, Join, JoinKind, Plan, Quantifier, Search,
+    SetKind, Slot, SlotSet, Statement,
+};
 use crate::recurse;
+
+/// The slots that a statement's result and its expressions read. Only the choice of an index needs them.
+pub(super) fn read_slots(statement: &Statement) -> SlotSet {
+    fn add(plan: &Plan, read: &mut SlotSet) {
+        plan.walk(&mut |part| {
+            read.extend(passed_slots(part));
+            part.exprs()
+                .into_iter()
+                .for_each(|expr| add_expr(expr, read));
+        });
+    }
+    fn add_expr(expr: &Expr, read: &mut SlotSet) {
+        read.extend(expr.as_slot());
+        expr.each_operand(&mut |operand| add_expr(operand, read));
+        if let ExprKind::Subquery(subquery) = &expr.kind {
+            read.extend(&subquery.query.slots);
+            add(&subquery.query.plan, read);
+        }
+    }
+    let mut read = SlotSet::new();
+    if statement
+        .tables
+        .iter()
+        .any(|table| !table.table().indexes.is_empty())
+    {
+        let main = match &statement.action {
+            Action::Query(query) => query,
+            Action::Change(change) => &change.source,
+        };
+        for query in statement.shared.iter().chain([main]) {
+            read.extend(&query.slots);
+            add(&query.plan, &mut read);
+        }
+    }
+    read
+}
+
+/// The slots of its inputs that an operator reads without an expression.
+fn passed_slots(plan: &Plan) -> Vec<Slot> {
+    match plan {
+        Plan::Distinct { keys: slots, .. } | Plan::Limit { ties: slots, .. } => slots.clone(),
+        Plan::Set { inputs, .. } => inputs
+            .iter()
+            .flat_map(|input| input.slots.clone())
+            .collect(),
+        Plan::Recursive { first, step, .. } => [&first.slots[..], &step.slots].concat(),
+        Plan::Lock { locks, .. } => {
+            let keys = locks.iter().flat_map(|lock| {
+                lock.table
+                    .key()
+                    .into_iter()
+                    .map(|column| lock.slots[column])
+            });
+            keys.collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Whether a join finds at most one right row for each left row, because its equalities fix a unique key.
+fn has_one_match(join: &Join) -> bool {
+    let mut right = &join.right;
+    while let Plan::Compute { input, .. } = right {
+        right = input;
+    }
+    let Plan::Scan(scan) = right else {
+        return false;
+    };
+    let own = join.right.slots();
+    let mut fixed: Vec<&Expr> = join.keys.iter().map(|(_, right)| right).collect();
+    for condition in &scan.conditions {
+        if let ExprKind::Compare(Comparison::Eq, a, b) = &condition.kind {
+            let sides = [(&**a, &**b), (&**b, &**a)].into_iter();
+            fixed.extend(
+                sides
+                    .filter(|(_, other)| other.slots().is_disjoint(&own))
+                    .map(|(column, _)| column),
+            );
+        }
+    }
+    let fixed: Vec<_> = fixed
+        .iter()
+        .filter_map(|column| scan.position_of(column.as_slot()?))
+        .collect();
+    let is_fixed = |column: &Option<usize>| column.is_some_and(|column| fixed.contains(&column));
+    let indexes = scan.table.table().indexes.iter();
+    let mut unique = indexes.filter(|index| {
+        index.def.unique
+            && index.def.timing == Timing::Immediate
+            && index.is_ready()
+            && index.filter().is_none()
+    });
+    key_columns(&scan.table, None).iter().all(is_fixed)
+        || unique.any(|index| {
+            key_columns(&scan.table, Some(index))[..index.def.parts.len()]
+                .iter()
+                .all(is_fixed)
+        })
+}
+
+/// DISTINCT of a table's columns as their groups, which the storage nodes can compute.
+fn as_groups(input: &mut Plan, keys: &[Slot], needed: &SlotSet) -> Option<Plan> {
+    let Plan::Scan(scan) = &*input else {
+        return None;
+    };
+    let is_in_batches =
+        scan.access.key_range().is_some() && !scan.access.ordered && scan.reads_first.is_none();
+    let needs_more = scan
+        .columns
+        .iter()
+        .any(|(_, slot)| needed.contains(slot) && !keys.contains(slot));
+    let key = |slot: &Slot| {
+        Some((
+            *slot,
+            Expr::slot(*slot, scan.table.columns[scan.position_of(*slot)?].ty),
+        ))
+    };
+    let keys: Vec<_> = keys.iter().map(key).collect::<Option<_>>()?;
+    let rows = scan.rows;
+    (is_in_batches && !needs_more && !keys.is_empty()).then(|| {
+        Plan::Aggregate(Box::new(Aggregate {
+            input: take(input),
+            sets: vec![(0..keys.len()).collect()],
+            keys,
+            calls: Vec::new(),
+            groupings: Vec::new(),
+            presorted: Vec::new(),
+            rows,
+        }))
+    })
+}
+
+/// Has the parts of a condition that are the same for all rows computed once.
+fn compute_once(expr: &mut Expr) {
+    match &mut expr.kind {
+        ExprKind::Constant(_) | ExprKind::Parameter(_) | ExprKind::Once(_) => {}
+        // The executor keeps such a list in a hash table, and reads the equalities of a subquery's test.
+        ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, _) => compute_once(value),
+        ExprKind::Subquery(_) => {}
+        _ => match expr.is_standalone() {
+            true => expr.kind = ExprKind::Once(Box::new(expr.clone())),
+            false => expr.each_operand_mut(&mut compute_once),
+        },
+    }
+}
 
 fn written_by(plan: &Plan, needed: &SlotSet) -> Vec<Slot> {
     (needed & &plan.slots()).into_iter().collect()
 }
 
+/// A cheaper operator that gives the same values in the needed slots.
+fn simplified(plan: &mut Plan, needed: &SlotSet) -> Option<Plan> {
+    match plan {
+        Plan::Join(join) if join.kind == JoinKind::Left => {
+            let is_idle = needed.is_disjoint(&join.right.slots())
+                && has_one_match(join)
+                && !join.right.is_volatile();
+            is_idle.then(|| take(&mut join.left))
+        }
+        Plan::Distinct { input, keys } => as_groups(input, keys, needed),
+        _ => None,
+    }
+}
+
 impl Optimizer<'_> {
     /// `needed` has the slots that operators above this one read.
     pub(super) fn prune(&mut self, plan: &mut Plan, mut needed: SlotSet) -> Result<()> {
+        while self.access_paths != AccessPaths::Off
+            && let Some(simpler) = simplified(plan, &needed)
+        {
+            *plan = simpler;
+        }
         match plan {
             Plan::Compute { columns, .. } => columns.retain(|(slot, _)| needed.contains(slot)),
             Plan::Aggregate(aggregate) => {
                 aggregate.calls.retain(|call| needed.contains(&call.slot))
             }
+            Plan::Set {
+                kind: SetKind::Union,
+                inputs,
+                slots,
+                order,
+                ..
+            } if order.is_empty() => {
+                for input in inputs {
+                    let mut columns = slots.iter();
+                    input
+                        .slots
+                        .retain(|_| columns.next().is_some_and(|slot| needed.contains(slot)));
+                }
+                slots.retain(|slot| needed.contains(slot));
+            }
+            Plan::Scan(scan) if scan.access.is_key_lookup(&scan.table) => {}
+            Plan::Scan(scan) => scan.conditions.iter_mut().for_each(compute_once),
+            Plan::Filter { conditions, .. } => conditions.iter_mut().for_each(compute_once),
+            Plan::Join(join) => join.conditions.iter_mut().for_each(compute_once),
             _ => {}
         }
         for expr in plan.exprs_mut() {
             self.plan_subqueries(expr)?;
             expr.add_slots(&mut needed);
         }
+        needed.extend(passed_slots(plan));
         match plan {
-            Plan::Scan(scan) => scan.columns.retain(|(_, slot)| needed.contains(slot)),
+            Plan::Scan(scan) => {
+                scan.columns.retain(|(_, slot)| needed.contains(slot));
+                if let [
+                    Search {
+                        index: Some(index), ..
+                    },
+                ] = &scan.access.searches[..]
+                {
+                    let columns = scan.columns.iter().map(|(position, _)| *position);
+                    scan.access.entry_columns = entry_columns(&scan.table, index, columns);
+                }
+            }
             Plan::Sort { input, keep, .. } => *keep = written_by(input, &needed),
             Plan::Window(window) => window.keep = written_by(&window.input, &needed),
-            Plan::Distinct { keys: slots, .. } | Plan::Limit { ties: slots, .. } => {
-                needed.extend(slots.iter())
-            }
-            Plan::Set { inputs, .. } => needed.extend(inputs.iter().flat_map(|input| &input.slots)),
-            Plan::Recursive { first, step, .. } => {
-                needed.extend(first.slots.iter().chain(&step.slots))
-            }
-            Plan::Lock { locks, .. } => {
-                needed.extend(locks.iter().flat_map(|lock| {
-                    lock.table
-                        .key()
-                        .into_iter()
-                        .map(|column| lock.slots[column])
-                }));
-            }
             Plan::Join(join) => {
                 join.keep = written_by(&join.right, &needed);
                 recurse(|| self.prune(&mut join.right, needed.clone()))?;
@@ -54,19 +241,5 @@ impl Optimizer<'_> {
         plan.inputs_mut()
             .into_iter()
             .try_for_each(|input| recurse(|| self.prune(input, needed.clone())))
-    }
-
-    pub(super) fn plan_subqueries(&mut self, expr: &mut Expr) -> Result<()> {
-        let mut outcome = Ok(());
-        expr.each_operand_mut(&mut |operand| {
-            if outcome.is_ok() {
-                outcome = self.plan_subqueries(operand);
-            }
-        });
-        if let ExprKind::Subquery(subquery) = &mut expr.kind {
-            self.query(&mut subquery.query)?;
-            subquery.outer = subquery.query.plan.outer_slots().into_iter().collect();
-        }
-        outcome
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Result, SqlState, Type};
-use aurora_engine::TableSize;
+use aurora_engine::{Table, TableSize};
 use aurora_page::ObjectId;
 use aurora_session::Database;
 use parking_lot::{Mutex, MutexGuard};
@@ -23,7 +23,7 @@ const SIZE_FACTOR_MAX: f64 = 1.5;
 /// Updates change the values but not the size. So a sample is also replaced when it is so many times as old as it took.
 const AGE_FACTOR: u32 = 2000;
 const AGE_MIN: Duration = Duration::from_secs(1);
-/// The assumed size of a row of a table that cannot be sampled.
+/// The assumed size of a row of a table that cannot be read.
 const ROW_BYTES: u64 = 100;
 
 struct Entry {
@@ -71,14 +71,26 @@ pub struct Statistics<'a> {
 }
 
 impl Statistics<'_> {
-    /// The number of rows. Only a writer that has created or counted the table knows it exactly.
+    /// About how many rows a table has.
     pub fn rows(&self, table: &SqlTable) -> Result<f64> {
-        let size = self.size(table)?;
-        if let Some(rows) = size.rows {
-            return Ok(rows as f64);
+        if let Some(rows) = self.rows_between(table.table(), &[], None)? {
+            return Ok(rows);
         }
-        let by_size = (size.bytes / ROW_BYTES) as f64;
-        Ok(self.sample(table)?.map_or(by_size, |sample| sample.rows))
+        let size = self.size(table)?;
+        Ok(size.rows.unwrap_or(size.bytes / ROW_BYTES) as f64)
+    }
+
+    /// The rows of a table or an index between two keys; `None` if only the caller's transaction can read the tree.
+    pub(super) fn rows_between(
+        &self,
+        tree: &Table,
+        low: &[u8],
+        high: Option<&[u8]>,
+    ) -> Result<Option<f64>> {
+        let rows = self
+            .db
+            .step(self.waiter, |engine| engine.estimate_rows(tree, low, high));
+        unless_unreadable(rows.or_sql())
     }
 
     fn size(&self, table: &SqlTable) -> Result<TableSize> {
@@ -103,12 +115,11 @@ impl Statistics<'_> {
         {
             return Ok(Some(entry.sample.clone()));
         }
-        let sample = match Sample::read(self.db, self.waiter, table).or_sql() {
-            Ok(sample) => Arc::new(sample),
-            Err(error) if error.state() == SqlState::QUERY_CANCELED => return Err(error),
-            // If the table is damaged, the statement reports that when it reads the same pages.
-            Err(_) => return Ok(None),
+        let Some(sample) = unless_unreadable(Sample::read(self.db, self.waiter, table).or_sql())?
+        else {
+            return Ok(None);
         };
+        let sample = Arc::new(sample);
         let entry = Entry {
             sample: sample.clone(),
             columns,
@@ -119,6 +130,14 @@ impl Statistics<'_> {
             cache.insert(stored.id, entry);
         }
         Ok(Some(sample))
+    }
+}
+
+/// If a table is damaged, the statement reports that when it reads the same pages.
+fn unless_unreadable<T>(read: Result<T>) -> Result<Option<T>> {
+    match read {
+        Err(error) if error.state() == SqlState::QUERY_CANCELED => Err(error),
+        read => Ok(read.ok()),
     }
 }
 

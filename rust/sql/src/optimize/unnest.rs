@@ -1,22 +1,59 @@
 //! Turns the subqueries of conditions into joins. A subquery that does not fit runs once for each outer row.
 
-use crate::optimize::access::is_indexed;
+use aurora_datum::{Datum, Result};
+
+use crate::catalog::AccessPaths;
+use crate::optimize::access::indexed_by;
 use crate::optimize::conditions::{
     equality, is_null_with, split_all, substitute, take_independent,
 };
+use crate::optimize::cost::{Goal, SEEK_COST};
 use crate::optimize::{Optimizer, take};
 use crate::plan::{
-    Comparison, Expr, ExprKind, JoinKind, Plan, Quantifier, Slot, SlotSet, Subquery, SubqueryKind,
+    Comparison, Expr, ExprKind, JoinKind, Plan, Quantifier, Scan, Slot, SlotSet, Subquery,
+    SubqueryKind,
 };
 
 /// A join that follows the inner joins: its kind, its right side and its conditions.
 pub(super) type LaterJoin = (JoinKind, Plan, Vec<Expr>);
 
+/// The joins that stand for subqueries, apart from those that take part in the join order.
+#[derive(Default)]
+pub(super) struct Unnested {
+    /// Single rows that are computed first, so that scans can search for their values.
+    pub first: Vec<Plan>,
+    pub later: Vec<LaterJoin>,
+}
+
+/// The part of a query that decides whether it has a row.
+pub(super) fn existence(mut plan: &Plan) -> &Plan {
+    loop {
+        plan = match plan {
+            Plan::Compute { input, .. }
+            | Plan::Sort { input, .. }
+            | Plan::Distinct { input, .. } => input,
+            Plan::Limit {
+                input,
+                offset: None,
+                count: Some(count),
+                ..
+            } if matches!(count.kind, ExprKind::Constant(Datum::Int(1..))) => input,
+            _ => return plan,
+        };
+    }
+}
+
+/// The scan among some inputs that has an index for an expression of one column.
+fn searchable_in<'p>(inputs: &'p [Plan], column: &Expr) -> Option<&'p Scan> {
+    let slot = column.slots().first().copied()?;
+    inputs.iter().find_map(|input| indexed_by(input, slot))
+}
+
 /// The computed columns of a subquery, its FROM clause, and those conditions of its WHERE clause that read the outer row.
 type Decorrelated = (Vec<(Slot, Expr)>, Plan, Vec<Expr>);
 
 /// Takes a subquery apart. Gives `None` if more than its conditions read `outer`.
-fn decorrelated(mut plan: Plan, outer: &SlotSet) -> Option<Decorrelated> {
+pub(super) fn decorrelated(mut plan: Plan, outer: &SlotSet) -> Option<Decorrelated> {
     let (mut computed, mut conditions) = (Vec::new(), Vec::new());
     if let Plan::Compute { input, columns } = plan {
         (plan, computed) = (*input, columns);
@@ -43,36 +80,48 @@ impl Optimizer<'_> {
         inputs: &mut Vec<Plan>,
         all: &mut SlotSet,
         last: &mut Vec<Expr>,
-    ) -> Vec<LaterJoin> {
-        let mut later = Vec::new();
+    ) -> Result<Unnested> {
+        let mut joins = Unnested::default();
         for mut condition in std::mem::take(conditions) {
             if !condition.has_subquery() {
                 conditions.push(condition);
-            } else if let Some((input, equality)) = self
-                .distinct_values(&condition, all)
-                .or_else(|| self.lookup_value(&condition, inputs, all))
-            {
+                continue;
+            }
+            if let Some(row) = self.lookup_value(&mut condition, inputs, all) {
+                joins.first.push(row);
+                conditions.push(condition);
+                continue;
+            }
+            let mut values = self.distinct_values(&condition, all);
+            let mut semi = None;
+            if values.is_none() && !condition.is_volatile() {
+                semi = semi_join(&condition, all);
+            }
+            if let Some(join) = &semi {
+                values = self.few_values(join, inputs, all)?;
+            }
+            if let Some((input, equalities)) = values {
                 all.extend(input.slots());
                 inputs.push(input);
-                conditions.push(equality);
-            } else if let Some(join) = semi_join(&condition, all) {
-                later.push(join);
+                conditions.extend(equalities);
+            } else if let Some(join) = semi {
+                joins.later.push(join);
             } else {
-                let before = later.len();
-                self.group_aggregates(&mut condition, all, &mut later);
-                if later.len() > before {
-                    &mut *last
-                } else {
-                    &mut *conditions
+                let before = joins.later.len();
+                if !condition.is_volatile() {
+                    self.group_aggregates(&mut condition, all, &mut joins.later);
                 }
-                .push(condition);
+                match joins.later.len() > before {
+                    true => last.push(condition),
+                    false => conditions.push(condition),
+                }
             }
         }
-        later
+        Ok(joins)
     }
 
     /// `x IN (SELECT y ...)` is an inner join with the distinct values of `y`, which may then drive lookups of `x`.
-    fn distinct_values(&mut self, condition: &Expr, outer: &SlotSet) -> Option<(Plan, Expr)> {
+    fn distinct_values(&mut self, condition: &Expr, outer: &SlotSet) -> Option<(Plan, Vec<Expr>)> {
         let ExprKind::Subquery(subquery) = &condition.kind else {
             return None;
         };
@@ -84,56 +133,96 @@ impl Optimizer<'_> {
         else {
             return None;
         };
-        let own = query.plan.slots();
         // A copy of a subquery has the same slots, so only one of them can join.
-        let is_free = query.plan.outer_slots().is_disjoint(outer) && own.is_disjoint(outer);
-        let (ours, theirs) = equality(test, outer, &own).filter(|_| is_free)?;
-        let slot = self.new_slot("value");
-        let values = query.plan.clone().computing(vec![(slot, theirs.clone())]);
-        let distinct = Plan::Distinct {
-            input: Box::new(values),
-            keys: vec![slot],
-        };
-        Some((
-            distinct,
-            Expr::compare(Comparison::Eq, ours.clone(), Expr::slot(slot, theirs.ty)),
-        ))
+        let is_free =
+            query.plan.outer_slots().is_disjoint(outer) && query.plan.slots().is_disjoint(outer);
+        is_free.then(|| self.joined_values(&query.plan, &split_all(vec![test.clone()]), outer))?
     }
 
-    /// `x = (SELECT ...)` on an indexed column is a join with one row, so that the subquery runs once and drives a lookup.
-    fn lookup_value(
+    /// The distinct values that some equalities compare with the outer row, and the equalities with those.
+    fn joined_values(
         &mut self,
-        condition: &Expr,
+        plan: &Plan,
+        equalities: &[Expr],
+        outer: &SlotSet,
+    ) -> Option<(Plan, Vec<Expr>)> {
+        let own = plan.slots();
+        let pairs = equalities
+            .iter()
+            .map(|condition| equality(condition, outer, &own));
+        let pairs = pairs
+            .collect::<Option<Vec<_>>>()
+            .filter(|pairs| !pairs.is_empty())?;
+        let (mut columns, mut conditions) = (Vec::new(), Vec::new());
+        for (ours, theirs) in pairs {
+            let slot = self.new_slot("value");
+            columns.push((slot, theirs.clone()));
+            conditions.push(Expr::compare(
+                Comparison::Eq,
+                ours.clone(),
+                Expr::slot(slot, theirs.ty),
+            ));
+        }
+        let distinct = Plan::Distinct {
+            keys: columns.iter().map(|(slot, _)| *slot).collect(),
+            input: Box::new(plan.clone().computing(columns)),
+        };
+        Some((distinct, conditions))
+    }
+
+    /// A semi join as an inner join with distinct values, if those are so few that they may drive lookups.
+    fn few_values(
+        &mut self,
+        (kind, plan, conditions): &LaterJoin,
         inputs: &[Plan],
         outer: &SlotSet,
-    ) -> Option<(Plan, Expr)> {
-        let ExprKind::Compare(Comparison::Eq, left, right) = &condition.kind else {
-            return None;
+    ) -> Result<Option<(Plan, Vec<Expr>)>> {
+        let own = plan.slots();
+        let searched = conditions
+            .iter()
+            .find_map(|condition| searchable_in(inputs, equality(condition, outer, &own)?.0));
+        let Some(scan) = searched.filter(|_| *kind == JoinKind::Semi && self.may_plan_again(plan))
+        else {
+            return Ok(None);
         };
-        let (column, value) = if left.has_subquery() {
-            (right, left)
-        } else {
-            (left, right)
+        let rows = self
+            .plan(plan.clone(), Vec::new(), &Goal::ALL)?
+            .estimate
+            .rows;
+        let table_rows = self.table_rows(scan)?;
+        let are_few = rows * SEEK_COST < self.avoidable(table_rows);
+        Ok(are_few
+            .then(|| self.joined_values(plan, conditions, outer))
+            .flatten())
+    }
+
+    /// Takes the subquery out of a condition like `x > (SELECT ...)` on an indexed column. Returns a row that computes it.
+    fn lookup_value(
+        &mut self,
+        condition: &mut Expr,
+        inputs: &[Plan],
+        outer: &SlotSet,
+    ) -> Option<Plan> {
+        let (column, value) = match &mut condition.kind {
+            ExprKind::Compare(Comparison::Ne, ..) => return None,
+            ExprKind::Compare(_, left, right) if left.has_subquery() => (right, left),
+            ExprKind::Compare(_, left, right)
+            | ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, left, right) => (left, right),
+            _ => return None,
         };
-        let indexed = column.as_slot()?;
-        if !value.slots().is_disjoint(outer)
-            || !inputs.iter().any(|input| is_indexed(input, indexed))
+        let is_free = value.slots().is_disjoint(outer) && !column.has_subquery();
+        if !is_free
+            || self.access_paths == AccessPaths::Off
+            || searchable_in(inputs, column).is_none()
         {
             return None;
         }
         let slot = self.new_slot("value");
-        let row = Plan::Values {
-            rows: vec![vec![(**value).clone()]],
+        let computed = Expr::slot(slot, value.ty);
+        Some(Plan::Values {
+            rows: vec![vec![std::mem::replace(&mut **value, computed)]],
             slots: vec![slot],
-        };
-        Some((
-            row,
-            Expr::compare(
-                Comparison::Eq,
-                (**column).clone(),
-                Expr::slot(slot, value.ty),
-            ),
-        ))
+        })
     }
 
     /// Replaces `(SELECT sum(v) FROM t WHERE t.k = outer.k)` by a left join with the sums of all `k`, unless an index
@@ -195,7 +284,7 @@ impl Optimizer<'_> {
             let (ours, theirs) = equality(condition, outer, &own)?;
             if theirs
                 .as_slot()
-                .is_some_and(|slot| is_indexed(&input, slot))
+                .is_some_and(|slot| indexed_by(&input, slot).is_some())
             {
                 return None;
             }
@@ -226,7 +315,11 @@ fn semi_join(condition: &Expr, outer: &SlotSet) -> Option<LaterJoin> {
     let ExprKind::Subquery(subquery) = &tested.kind else {
         return None;
     };
-    let (computed, plan, mut conditions) = decorrelated(subquery.query.plan.clone(), outer)?;
+    let plan = match subquery.kind {
+        SubqueryKind::Exists => existence(&subquery.query.plan),
+        _ => &subquery.query.plan,
+    };
+    let (computed, plan, mut conditions) = decorrelated(plan.clone(), outer)?;
     match (&subquery.kind, kind) {
         (SubqueryKind::Exists, _) => {}
         (SubqueryKind::Test(Quantifier::Any, test), JoinKind::Semi) => {

@@ -2,7 +2,9 @@
 
 use std::cmp::Ordering;
 
-use aurora_datum::{Coercion, Datum, Function, Modifier, Type, Volatility, cast_is_immutable};
+use aurora_datum::{
+    Body, Coercion, Datum, Function, Modifier, Type, Volatility, cast_is_immutable,
+};
 pub use aurora_scan::expr::Comparison;
 
 use crate::collation::key_function;
@@ -72,6 +74,10 @@ pub enum ExprKind {
     /// The value of the session variable with this name.
     Setting(Box<Expr>),
     Subquery(Box<Subquery>),
+    /// The operand, which has one value throughout the statement. It is computed when it is first needed.
+    Once(Box<Expr>),
+    /// Two ways to compute one value: the first for so many evaluations, and then the second, which costs more to start.
+    Switch(u64, Box<Expr>, Box<Expr>),
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -102,10 +108,12 @@ macro_rules! operands {
             | ExprKind::IsNull(operand)
             | ExprKind::Not(operand)
             | ExprKind::Field(operand, _)
+            | ExprKind::Once(operand)
             | ExprKind::Setting(operand) => $visit(operand),
             ExprKind::Compare(_, left, right)
             | ExprKind::Same(left, right)
             | ExprKind::Let(_, left, right)
+            | ExprKind::Switch(_, left, right)
             | ExprKind::CompareArray(_, _, left, right)
             | ExprKind::TestArray(_, _, left, right) => {
                 $visit(left);
@@ -150,6 +158,14 @@ impl Expr {
             ExprKind::Call(function, text) if *function == key_function() => text.first(),
             _ => None,
         }
+    }
+
+    pub fn collation_key(self) -> Expr {
+        Expr::new(ExprKind::Call(key_function(), vec![self]), Type::Bytea)
+    }
+
+    pub fn is_non_null_constant(&self) -> bool {
+        matches!(&self.kind, ExprKind::Constant(value) if !value.is_null())
     }
 
     pub fn constant(value: Datum, ty: Type) -> Expr {
@@ -204,6 +220,19 @@ impl Expr {
             ExprKind::Slot(slot) => Some(slot),
             _ => None,
         }
+    }
+
+    /// Whether it has one value throughout a statement, and that value can be computed without the database.
+    pub fn is_standalone(&self) -> bool {
+        !self.contains(&|part| match &part.kind {
+            ExprKind::Slot(_) | ExprKind::Subquery(_) | ExprKind::Setting(_) => true,
+            ExprKind::Let(..) | ExprKind::TestArray(..) => true,
+            ExprKind::Call(function, _) => {
+                !matches!(function.body, Body::Scalar(_))
+                    || function.volatility == Volatility::Volatile
+            }
+            _ => false,
+        })
     }
 
     /// Visits the direct operands. The plan of a subquery is not among them.

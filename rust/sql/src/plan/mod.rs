@@ -4,6 +4,7 @@
 //! produces a row by writing its slots. So a join copies nothing, the optimizer can move a condition without
 //! renumbering it, and a correlated subquery simply reads the slots of the outer row.
 
+mod access;
 mod change;
 mod expr;
 mod operator;
@@ -15,11 +16,12 @@ use std::sync::Arc;
 use aurora_datum::{Modifier, Type};
 use aurora_engine::Table;
 
+pub use access::{Access, Range, Reordered, Restriction, Search};
 pub use change::{Change, ChangeKind, ConflictAction, InTurn, OnConflict, Target, UniqueKey};
 pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind};
 pub use operator::{
-    Access, Aggregate, AggregateCall, Bound, Frame, FrameBound, FrameUnit, Join, JoinFilters,
-    JoinKind, Plan, RowLock, Scan, SetCall, SetKind, SortKey, Window, WindowCall, WindowFunction,
+    Aggregate, AggregateCall, Frame, FrameBound, FrameUnit, Join, JoinFilters, JoinKind, Plan,
+    RowLock, Scan, SetCall, SetKind, SortKey, Window, WindowCall, WindowFunction,
 };
 pub use shape::{FieldType, Firmness, MySqlField, Shape};
 pub use slots::{Slot, SlotSet};

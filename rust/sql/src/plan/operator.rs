@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use aurora_datum::{Function, Volatility};
-use aurora_engine::{Index, LockMode, LockWaiting};
+use aurora_engine::{LockMode, LockWaiting};
 
 use crate::catalog::SqlTable;
-use crate::plan::{Expr, Query, Slot, SlotSet};
+use crate::plan::{Access, Expr, Query, Slot, SlotSet};
 use crate::recurse;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -40,11 +40,13 @@ pub enum Plan {
     Aggregate(Box<Aggregate>),
     Window(Box<Window>),
     /// `keep` lists the input's slots that later operators read. Only the first `first` rows are read, if it is set.
+    /// The input is already in the order of the first `presorted` keys.
     Sort {
         input: Box<Plan>,
         keys: Vec<SortKey>,
         keep: Vec<Slot>,
         first: Option<Expr>,
+        presorted: usize,
     },
     /// The first row with each value of the keys, in the input's order.
     Distinct {
@@ -59,12 +61,13 @@ pub enum Plan {
         ties: Vec<Slot>,
     },
     /// A union has any number of inputs; the others have two. Only a union keeps its duplicates without `all`: a
-    /// `Distinct` above it removes them.
+    /// `Distinct` above it removes them. A union with an `order` merges inputs that have that order.
     Set {
         kind: SetKind,
         all: bool,
         inputs: Vec<Query>,
         slots: Vec<Slot>,
+        order: Vec<SortKey>,
     },
     /// The rows of `first`, then those of `step` on the rows of the round before, until there are none.
     Recursive {
@@ -96,41 +99,18 @@ pub struct Scan {
     /// All conditions, also those that `access` stands for: it only has to cover the rows that pass.
     pub conditions: Vec<Expr>,
     pub access: Access,
-    /// Whether a limit or a lookup is expected to read few rows, so that a scan in batches would waste work.
-    pub reads_few: bool,
+    /// The rows that it is expected to read before a limit ends it. A scan in batches would then waste work.
+    pub reads_first: Option<usize>,
+    /// The expected number of rows that pass, in one run.
+    pub rows: f64,
 }
 
-/// The range of the primary key or of an index that a scan reads. Its expressions are computed when the scan starts.
-/// Each has a type whose values compare with those of the column without a cast.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Access {
-    /// `None` stands for the primary key.
-    pub index: Option<Arc<Index>>,
-    /// The values of the first columns.
-    pub equal: Vec<Expr>,
-    /// An array of values of the next column. It excludes `low` and `high`.
-    pub any: Option<Expr>,
-    /// Bounds on the value of the next column, whichever way the index orders it.
-    pub low: Option<Bound>,
-    pub high: Option<Bound>,
-    /// Whether the rows must come in the order of the index, because the plan has no sort.
-    pub ordered: bool,
-    pub reverse: bool,
-    /// Whether rows with a null in the next column must come at the other end than the index has them.
-    pub moves_nulls: bool,
-}
-
-impl Access {
-    /// Whether it reads less than the whole table or index.
-    pub fn is_restricted(&self) -> bool {
-        !self.equal.is_empty() || self.any.is_some() || self.low.is_some() || self.high.is_some()
+impl Scan {
+    /// The position of the column that a slot holds.
+    pub fn position_of(&self, slot: Slot) -> Option<usize> {
+        let (position, _) = self.columns.iter().find(|(_, own)| *own == slot)?;
+        Some(*position)
     }
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub struct Bound {
-    pub value: Expr,
-    pub inclusive: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -165,6 +145,8 @@ pub struct Join {
     /// The slots of `right` that the conditions or later operators read.
     pub keep: Vec<Slot>,
     pub filters: JoinFilters,
+    /// The expected number of its rows, in one run.
+    pub rows: f64,
 }
 
 /// How the keys of one side of a hash join filter the scans of the other.
@@ -186,6 +168,10 @@ pub struct Aggregate {
     pub calls: Vec<AggregateCall>,
     /// GROUPING(): a bit for each listed key, the last the lowest, that is set if the key is not in the row's set.
     pub groupings: Vec<(Slot, Vec<usize>)>,
+    /// The positions of the keys by which the input is ordered. A change in one of them ends the groups so far.
+    pub presorted: Vec<usize>,
+    /// The expected number of groups, in one run.
+    pub rows: f64,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -212,6 +198,8 @@ pub struct Window {
     pub partition: Vec<Expr>,
     pub order: Vec<SortKey>,
     pub calls: Vec<WindowCall>,
+    /// The number of the partition's and the order's keys by which the input is ordered already.
+    pub presorted: usize,
     /// The input's slots that the calls or later operators read.
     pub keep: Vec<Slot>,
 }
@@ -312,11 +300,11 @@ macro_rules! traversal {
         pub fn $exprs(&$($mutable)? self) -> Vec<&$($mutable)? Expr> {
             let mut all = Vec::new();
             match self {
-                Plan::Shared { .. } | Plan::WorkTable { .. } | Plan::Distinct { .. } | Plan::Set { .. } | Plan::Recursive { .. } => {}
+                Plan::Shared { .. } | Plan::WorkTable { .. } | Plan::Distinct { .. } | Plan::Recursive { .. } => {}
+                Plan::Set { order, .. } => all.extend(order.$iter().map(|key| &$($mutable)? key.value)),
                 Plan::Scan(scan) => {
-                    let Access { equal, any, low, high, .. } = &$($mutable)? scan.access;
-                    all.extend(scan.conditions.$iter().chain(equal).chain(any));
-                    all.extend(low.$iter().chain(high).map(|bound| &$($mutable)? bound.value));
+                    all.extend(scan.conditions.$iter());
+                    all.extend(scan.access.$exprs());
                 }
                 Plan::Values { rows, .. } => all.extend(rows.$iter().flatten()),
                 Plan::Functions { calls, .. } => all.extend(calls.$iter().flat_map(|call| call.arguments.$iter())),
@@ -394,6 +382,7 @@ impl Plan {
                 keys,
                 keep: Vec::new(),
                 first: None,
+                presorted: 0,
             },
         }
     }
@@ -433,6 +422,7 @@ impl Plan {
             conditions,
             keep: Vec::new(),
             filters: JoinFilters::default(),
+            rows: 0.0,
         }))
     }
 

@@ -14,7 +14,7 @@ use crate::bind::bind_query;
 use crate::catalog::{SqlColumn, internal_name};
 use crate::error::{OrSql, fail};
 use crate::execute::{Execution, Inputs};
-use crate::optimize::{SampleCache, Statistics, optimize};
+use crate::optimize::{SampleCache, Statistics, Values, optimize};
 use crate::plan::Statement;
 use crate::syntax::refuse;
 
@@ -108,13 +108,21 @@ impl Ddl<'_> {
             statement.writes,
             "locking rows or changing a sequence in this statement's query",
         )])?;
+        self.optimize(&mut statement)?;
+        Ok(statement)
+    }
+
+    pub(super) fn optimize(&self, statement: &mut Statement) -> Result<()> {
         let statistics = Statistics {
             db: self.txn.database(),
             waiter: self.waiter,
             samples: &SampleCache::new(),
         };
-        optimize(&mut statement, statistics)?;
-        Ok(statement)
+        let values = Values {
+            parameters: Some(&[]),
+            context: self.context,
+        };
+        optimize(statement, statistics, values, self.path().access_paths).map(drop)
     }
 
     /// Starts a query, which checks its privileges. Returns it with the number of its columns.

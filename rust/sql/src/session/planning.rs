@@ -110,6 +110,7 @@ impl SqlDatabase {
         data: Data,
         seen_by: Option<(&Transaction, Lsn)>,
         path: &Arc<SearchPath>,
+        context: &Context,
     ) -> Result<Arc<Prepared>> {
         let tree = match data {
             Data::Parsed(tree) => tree,
@@ -125,6 +126,7 @@ impl SqlDatabase {
                 tree,
                 seen_by,
                 path,
+                context,
             )?);
             if prepared.explain.is_none() {
                 self.with_plans(path, |plans| plans.insert(request, &prepared));
@@ -202,12 +204,14 @@ impl SqlDatabase {
             false => txn.step(Via(request.host), check),
         };
         let (at, edits, is_valid) = checked.or_sql()?;
-        let fits = |prepared: &Prepared| {
-            prepared.fits_table_sizes(self.statistics(request.host), context.statement_us)
-        };
+        let fits =
+            |prepared: &Prepared| prepared.fits(self.statistics(request.host), request, context);
         match data {
             Data::Planned(prepared) if is_valid && fits(&prepared)? => Ok((prepared, edits)),
-            data => Ok((self.plan(request, data, Some((txn, at)), path)?, edits)),
+            data => Ok((
+                self.plan(request, data, Some((txn, at)), path, context)?,
+                edits,
+            )),
         }
     }
 }

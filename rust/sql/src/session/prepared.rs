@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-use aurora_datum::{Result, Type};
+use aurora_datum::{Context, Result, Type};
 use aurora_engine::{Attempt, Txn};
 use aurora_page::Lsn;
 use aurora_session::{Engine, Transaction};
@@ -13,13 +13,9 @@ use super::request::{Explain, Request, data_statement};
 use crate::bind::{Namespace, bind};
 use crate::catalog::{EngineCatalog, SearchPath};
 use crate::error::OrSql;
-use crate::optimize::{Sizes, Statistics, optimize};
+use crate::optimize::{Assumptions, Statistics, Values, optimize};
 use crate::plan::{Action, OutputColumn, Plan, Statement};
 
-/// A plan is replaced when one of its tables has grown or shrunk by this factor.
-const ROWS_FACTOR_MAX: f64 = 4.0;
-/// Tables with fewer rows count as equally small.
-const ROWS_MIN: f64 = 16.0;
 /// Row estimates are compared at most this often.
 const ESTIMATE_INTERVAL_US: u64 = 10_000;
 
@@ -33,7 +29,7 @@ pub(super) struct Prepared {
     branch: u64,
     /// The last read point that had the plan's table definitions.
     valid_at: AtomicU64,
-    sizes: Sizes,
+    assumptions: Assumptions,
     estimated_us: AtomicI64,
 }
 
@@ -45,6 +41,7 @@ impl Prepared {
         tree: &ast::Statement,
         seen_by: Option<(&Transaction, Lsn)>,
         path: &SearchPath,
+        context: &Context,
     ) -> Result<Prepared> {
         let (tree, explain) = data_statement(tree)?;
         let Statistics { db, waiter, .. } = statistics;
@@ -61,14 +58,19 @@ impl Prepared {
         if !statement.parameters.is_empty() {
             request.check_count(path.dialect.parameter_count(request.text))?;
         }
-        let sizes = optimize(&mut statement, statistics)?;
+        let parameters = request.values_to_plan(&statement.parameters, context);
+        let values = Values {
+            parameters: parameters.as_deref(),
+            context,
+        };
+        let assumptions = optimize(&mut statement, statistics, values, path.access_paths)?;
         Ok(Prepared {
             fits_all_values: reads_only_keys(&statement),
             statement: Arc::new(statement),
             explain,
             branch,
             valid_at: AtomicU64::new(u64::MAX),
-            sizes,
+            assumptions,
             estimated_us: AtomicI64::new(cluster.now_us()),
         })
     }
@@ -123,20 +125,32 @@ impl Prepared {
         Ok(true)
     }
 
-    /// Whether the tables are still about as large as the optimizer assumed.
+    /// Whether the request's values and the tables are about as the optimizer assumed.
     #[inline]
-    pub fn fits_table_sizes(&self, statistics: Statistics<'_>, now_us: i64) -> Result<bool> {
-        if now_us.abs_diff(self.estimated_us.load(Ordering::Relaxed)) < ESTIMATE_INTERVAL_US {
-            return Ok(true);
+    pub fn fits(
+        &self,
+        statistics: Statistics<'_>,
+        request: Request<'_>,
+        context: &Context,
+    ) -> Result<bool> {
+        let (now_us, then_us) = (
+            context.statement_us,
+            self.estimated_us.load(Ordering::Relaxed),
+        );
+        let is_due = now_us.abs_diff(then_us) >= ESTIMATE_INTERVAL_US;
+        let parameters = match self.assumptions.need_values() {
+            true => request.values_to_plan(&self.statement.parameters, context),
+            false => None,
+        };
+        let values = Values {
+            parameters: parameters.as_deref(),
+            context,
+        };
+        let fits = self.assumptions.hold(values, statistics, is_due)?;
+        if fits && is_due {
+            self.estimated_us.store(now_us, Ordering::Relaxed);
         }
-        for (table, planned) in &self.sizes {
-            let factor = statistics.rows(table)?.max(ROWS_MIN) / planned.max(ROWS_MIN);
-            if factor.max(factor.recip()) > ROWS_FACTOR_MAX {
-                return Ok(false);
-            }
-        }
-        self.estimated_us.store(now_us, Ordering::Relaxed);
-        Ok(true)
+        Ok(fits)
     }
 }
 
@@ -151,8 +165,7 @@ fn reads_only_keys(statement: &Statement) -> bool {
         && !plan.contains(&|expr| expr.has_subquery());
     plan.walk(&mut |part| {
         if let Plan::Scan(scan) = part {
-            only_keys &=
-                scan.access.index.is_none() && scan.access.equal.len() == scan.table.key().len();
+            only_keys &= scan.access.is_key_lookup(&scan.table);
         }
     });
     only_keys

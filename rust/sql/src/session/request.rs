@@ -35,6 +35,8 @@ pub struct Request<'a> {
     pub(super) described: Option<&'a [OutputColumn]>,
     pub(super) reading: Reading,
     pub(super) dialect: Dialect,
+    /// Whether it is only described, so that its parameters have types and no values.
+    pub(super) is_description: bool,
 }
 
 /// When the rows of a query in a transaction block are read.
@@ -60,6 +62,7 @@ impl<'a> Request<'a> {
             described: None,
             reading: Reading::Whenever,
             dialect: Dialect::Postgres,
+            is_description: false,
         }
     }
 
@@ -102,6 +105,19 @@ impl<'a> Request<'a> {
         let message =
             format!("wrong number of parameters: the statement takes {expected}, got {given}");
         Err(Error::new(SqlState::SYNTAX_ERROR, message))
+    }
+
+    /// The same request, to be described and not run.
+    pub(super) fn to_describe(self) -> Request<'a> {
+        Request {
+            is_description: true,
+            ..self
+        }
+    }
+
+    /// The values for which a plan is made or checked; `None` if the statement will not run with them.
+    pub(super) fn values_to_plan(&self, types: &[Type], context: &Context) -> Option<Vec<Datum>> {
+        (!self.is_description).then(|| self.values(types, context).ok())?
     }
 
     /// The parameters as values of the types that the plan expects.

@@ -201,7 +201,13 @@ impl SqlDatabase {
                 self.begin_statement(request, parsed, &txn, &context, &settings.path)?
                     .0
             }
-            parsed @ Data::Parsed(_) => self.plan(request, parsed, None, &settings.path)?,
+            parsed @ Data::Parsed(_) => self.plan(
+                request,
+                parsed,
+                None,
+                &settings.path,
+                &self.context(settings, None)?,
+            )?,
         };
         retrying(request.host, settings.modes.isolation, || {
             self.attempt(request, prepared.clone(), settings)

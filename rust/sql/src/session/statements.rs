@@ -246,8 +246,14 @@ impl Session {
                 };
                 let (path, keeps_snapshot) = (&self.settings.path, self.portals.read_block());
                 let context = source.context(&self.settings, None)?;
-                let (prepared, _) =
-                    source.valid_plan(request, data, &txn, &context, path, keeps_snapshot)?;
+                let (prepared, _) = source.valid_plan(
+                    request.to_describe(),
+                    data,
+                    &txn,
+                    &context,
+                    path,
+                    keeps_snapshot,
+                )?;
                 (statement.parameters, statement.columns) =
                     (prepared.statement.parameters.clone(), prepared.columns());
                 statement.is_change = matches!(prepared.statement.action, Action::Change(_));

@@ -15,7 +15,7 @@ use aurora_runtime::PqMode;
 pub use mysql::{MYSQL_VERSION, MySqlSettings, SystemVariable, TableLock, unsigned};
 pub use names::{IDENTITY, canonical_name};
 
-use crate::catalog::{Identity, SearchPath};
+use crate::catalog::{AccessPaths, Identity, SearchPath};
 use crate::client::{Activities, Notice, SessionState};
 use names::{FIXED, SEVERITIES, WITHOUT_EFFECT, check_fixed, names, severity_rank};
 use values::{BYTES, MILLISECONDS, format_quantity, parse_boolean, parse_quantity};
@@ -182,6 +182,11 @@ impl Settings {
             "session_authorization" => self.identity.session_user(),
             "aurora_read_at" => &self.read_at,
             "application_name" => &self.application_name,
+            "aurora_access_paths" => match self.path.access_paths {
+                AccessPaths::Off => "off",
+                AccessPaths::On => "on",
+                AccessPaths::Force => "force",
+            },
             "aurora_parallel_query" => match self.parallel_query {
                 None => "default",
                 Some(PqMode::Off) => "off",
@@ -269,6 +274,14 @@ impl Settings {
                 let bytes =
                     bytes.ok_or_else(|| invalid("a size such as '512MB', of at least 64kB"))?;
                 self.memory_bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
+            }
+            "aurora_access_paths" => {
+                Arc::make_mut(&mut self.path).access_paths = match parse_boolean(&lower) {
+                    Some(true) => AccessPaths::On,
+                    Some(false) => AccessPaths::Off,
+                    None if lower == "force" => AccessPaths::Force,
+                    None => return Err(invalid("off, on or force")),
+                };
             }
             "aurora_parallel_query" => {
                 self.parallel_query = match (lower.as_str(), parse_boolean(&lower)) {

@@ -3,9 +3,10 @@
 use aurora_datum::{Error, Result, SqlState};
 
 /// The settings that `SET` can change.
-const VARIABLE: [&str; 15] = [
+const VARIABLE: [&str; 16] = [
     "TimeZone",
     "application_name",
+    "aurora_access_paths",
     "aurora_parallel_query",
     "aurora_query_memory",
     "aurora_read_at",

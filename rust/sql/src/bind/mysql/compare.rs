@@ -10,7 +10,7 @@ use super::types::Class;
 use crate::bind::Binder;
 use crate::bind::coerce::folded;
 use crate::bind::literal::array_of;
-use crate::collation::{key_function, spelling_function};
+use crate::collation::spelling_function;
 use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
 
 pub fn ignores_case(value: &Expr) -> bool {
@@ -24,7 +24,8 @@ fn collation_key(text: Expr) -> Result<Expr> {
     } else {
         converted(text, Class::Text)?
     };
-    Ok(apply(key_function(), vec![text], Type::Bytea))
+    // A constant is not folded, because an index on a prefix is searched by the first characters of its text.
+    Ok(text.collation_key())
 }
 
 /// What is equal for the values that MySQL finds equal.

@@ -2,6 +2,9 @@
 //!
 //! The groups of a large input are split among the threads by the hash of their keys. So each group still gets its rows in
 //! the input's order, and no two states of one group have to be combined.
+//!
+//! An input that is ordered by some of the keys is read in runs with equal values of those keys. The groups of a run are
+//! given before the next is read, so a limit ends the input early.
 
 mod call;
 mod groups;
@@ -11,7 +14,7 @@ use aurora_datum::Result;
 
 pub(super) use call::{accumulator, skips};
 
-use super::chunks::read_chunks;
+use super::chunks::{Chunk, Shape, read_chunks};
 use super::env::{Env, Run};
 use super::host::Timed;
 use super::key_filter::KeyFilter;
@@ -37,6 +40,8 @@ pub(super) struct HashAggregate<'p> {
     /// The tables whose groups are complete. The last is being written.
     tables: Vec<Groups<'p>>,
     postponed: Vec<Postponed<'p>>,
+    /// The first row of the next run, if there is one.
+    ahead: Chunk,
 }
 
 impl<'p> HashAggregate<'p> {
@@ -54,7 +59,37 @@ impl<'p> HashAggregate<'p> {
             pushed: None,
             tables: Vec::new(),
             postponed: Vec::new(),
+            ahead: Chunk::default(),
         }
+    }
+
+    fn read_ahead(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.ahead.clear();
+        match self.input.next(env)? {
+            true => self.layout.write(env, &mut self.ahead),
+            false => Ok(()),
+        }
+    }
+
+    fn read_run(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        let presorted = &self.layout.plan.presorted;
+        let (mut table, mut keys) = (Groups::new(env.run, self.layout, 0), Vec::new());
+        loop {
+            let Some((row, hash)) = self.ahead.rows().next() else {
+                break;
+            };
+            let own = presorted.iter().map(|position| &row[*position]);
+            if keys.is_empty() {
+                keys.extend(own.cloned());
+            } else if !own.eq(&keys) {
+                break;
+            }
+            table.add(env.waiter, row, hash)?;
+            self.read_ahead(env)?;
+        }
+        self.postponed.extend(table.finish(env.waiter)?);
+        self.tables.push(table);
+        Ok(())
     }
 
     fn read(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
@@ -129,7 +164,10 @@ impl<'p> Operator<'p> for HashAggregate<'p> {
             return Ok(());
         }
         self.input.open_filtered(env, &filters)?;
-        self.read(env)
+        match plan.presorted.is_empty() {
+            true => self.read(env),
+            false => self.read_ahead(env),
+        }
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
@@ -146,6 +184,8 @@ impl<'p> Operator<'p> for HashAggregate<'p> {
                 let mut table = Groups::of_postponed(env, self.layout, rows)?;
                 self.postponed.extend(table.finish(env.waiter)?);
                 self.tables.push(table);
+            } else if self.ahead.len() > 0 {
+                self.read_run(env)?;
             } else {
                 return Ok(false);
             }

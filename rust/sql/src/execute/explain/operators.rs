@@ -53,10 +53,20 @@ impl<'p> Tree<'_, '_, 'p> {
                     ],
                 )
             }
-            Plan::Sort { keys, first, .. } => (
-                "Sort",
+            Plan::Sort {
+                keys,
+                first,
+                presorted,
+                ..
+            } => (
+                if *presorted > 0 {
+                    "Incremental Sort"
+                } else {
+                    "Sort"
+                },
                 vec![
                     ("Sort Key", self.printer.sort_keys(keys)),
+                    ("Presorted Key", self.printer.sort_keys(&keys[..*presorted])),
                     ("First Rows", self.printer.join(first, "")),
                 ],
             ),
@@ -77,6 +87,10 @@ impl<'p> Tree<'_, '_, 'p> {
                     ],
                 )
             }
+            Plan::Set { order, .. } if !order.is_empty() => (
+                "Merge Append",
+                vec![("Sort Key", self.printer.sort_keys(order))],
+            ),
             Plan::Set { kind, all, .. } => {
                 let title = match (kind, all) {
                     (SetKind::Union, _) => "Append",
@@ -178,8 +192,10 @@ impl<'p> Tree<'_, '_, 'p> {
         (
             if keys.is_empty() {
                 "Aggregate"
-            } else {
+            } else if plan.presorted.is_empty() {
                 "HashAggregate"
+            } else {
+                "GroupAggregate"
             },
             details,
         )

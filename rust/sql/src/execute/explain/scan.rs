@@ -1,15 +1,13 @@
 //! Describes scans: their key ranges, and what is pushed down or why nothing is.
 
 use aurora_datum::Result;
-use aurora_engine::IndexSource;
 
 use super::{Details, Tree};
-use crate::catalog::collated_column;
 use crate::execute::env::{Env, address};
 use crate::execute::push_down::{Lowering, project};
 use crate::execute::push_groups::grouped_table;
 use crate::execute::scan_method::obstacle;
-use crate::plan::{Aggregate, Expr, Scan, Slot};
+use crate::plan::{Aggregate, Expr, Scan, Search};
 
 impl<'p> Tree<'_, '_, 'p> {
     pub(super) fn scan(
@@ -18,29 +16,44 @@ impl<'p> Tree<'_, '_, 'p> {
         grouped: Option<String>,
     ) -> Result<(String, Details)> {
         let (access, table) = (&scan.access, scan.table.name());
-        let key_parts = access.equal.len() + usize::from(access.any.is_some());
-        let bounded_parts = key_parts + usize::from(access.low.is_some() || access.high.is_some());
+        let is_whole = access.key_range().is_some_and(|range| range.depth() == 0);
         let backward = if access.reverse { " Backward" } else { "" };
-        let method = match &access.index {
-            Some(index) => format!("Index Scan{backward} using {}", index.name()),
-            None if key_parts == scan.table.key().len() => "Key Lookup".to_owned(),
-            None if bounded_parts > 0 || access.ordered => {
-                format!("Index Scan{backward} using {}", scan.table.key_name)
+        let names = access.searches.iter().map(|search| {
+            let index = search.index.as_ref();
+            index.map_or(scan.table.key_name.as_str(), |index| index.name())
+        });
+        let names = names.collect::<Vec<_>>().join(", ");
+        let key_parts = scan.table.key().len();
+        let method = match &access.searches[..] {
+            [] => "Empty Scan".to_owned(),
+            [_, _, ..] => format!("Index Union using {names}"),
+            _ if access.entry_columns.is_some() => {
+                format!("Index Only Scan{backward} using {names}")
             }
-            None => "Seq Scan".to_owned(),
+            [
+                Search {
+                    index: None,
+                    ranges,
+                },
+            ] if ranges.iter().all(|range| range.points.len() == key_parts) => {
+                "Key Lookup".to_owned()
+            }
+            _ if is_whole && !access.ordered => "Seq Scan".to_owned(),
+            _ => format!("Index Scan{backward} using {names}"),
         };
         let alias = if scan.alias == table {
             String::new()
         } else {
             format!(" {}", scan.alias)
         };
-        let (bounds, filters): (Vec<_>, Vec<_>) = scan
-            .conditions
-            .iter()
-            .partition(|condition| is_bound(scan, condition));
+        let conditions = |are_bounds: bool| {
+            let all = scan.conditions.iter().enumerate();
+            all.filter(move |(position, _)| access.conditions.contains(position) == are_bounds)
+                .map(|(_, condition)| condition)
+        };
         let mut details = vec![
-            ("Index Cond", self.conditions(bounds)),
-            ("Filter", self.conditions(filters)),
+            ("Index Cond", self.conditions(conditions(true))),
+            ("Filter", self.conditions(conditions(false))),
         ];
         for filter in self.counts(address(scan)).key_filters {
             let keys = aurora_runtime::plural(filter.keys.len(), "key");
@@ -49,7 +62,7 @@ impl<'p> Tree<'_, '_, 'p> {
         }
         match grouped {
             Some(text) => details.push(("Parallel query", text)),
-            None if bounded_parts == 0 || obstacle(self.env, scan)?.is_none() => {
+            None if is_whole || obstacle(self.env, scan)?.is_none() => {
                 details.push(("Parallel query", self.pushed_rows(scan)?))
             }
             None => {}
@@ -123,42 +136,5 @@ impl<'p> Tree<'_, '_, 'p> {
             ));
         }
         Ok(lines.fold(what.to_owned(), |all, line| all + "\n" + line))
-    }
-}
-
-/// Whether a condition is one of those from which the scan's key range comes.
-fn is_bound(scan: &Scan, condition: &Expr) -> bool {
-    let access = &scan.access;
-    let (mut has_column, mut has_bound) = (false, false);
-    condition.each_operand(&mut |operand| {
-        let ends = access
-            .low
-            .iter()
-            .chain(&access.high)
-            .map(|bound| &bound.value);
-        has_bound |= access
-            .equal
-            .iter()
-            .chain(&access.any)
-            .chain(ends)
-            .any(|bound| bound == operand);
-        has_column |= operand
-            .slots()
-            .iter()
-            .any(|slot| is_key_column(scan, *slot));
-    });
-    has_column && has_bound
-}
-
-fn is_key_column(scan: &Scan, slot: Slot) -> bool {
-    let Some((position, _)) = scan.columns.iter().find(|(_, own)| *own == slot) else {
-        return false;
-    };
-    match &scan.access.index {
-        None => scan.table.key().contains(position),
-        Some(index) => index.parts().any(|(source, _)| match source {
-            IndexSource::Column(column) => usize::from(*column) == *position,
-            IndexSource::Expr(_) => collated_column(source) == Some(*position),
-        }),
     }
 }

@@ -159,6 +159,7 @@ fn is_ordered(plan: &Plan) -> bool {
     let mut found = false;
     plan.walk(&mut |plan| {
         found |= matches!(plan, Plan::Sort { .. })
+            || matches!(plan, Plan::Set { order, .. } if !order.is_empty())
             || matches!(plan, Plan::Scan(scan) if scan.access.ordered);
     });
     found

@@ -318,7 +318,7 @@ fn plain_value(text: &str, column: &SqlColumn, context: &Context) -> Option<Valu
         (ty, ..) => matches!(ty, Type::Int2 | Type::Int4 | Type::Int8 | Type::Date),
     };
     let datum = is_exact.then(|| Datum::parse(context, text, column.ty))?;
-    column.key_value(&datum.ok()?)
+    crate::catalog::key_value(column.stored, &datum.ok()?)
 }
 
 /// For each column, whether an option lists it.

@@ -8,7 +8,6 @@ use super::fault;
 use crate::bind::{bind, bind_query};
 use crate::catalog::mysql::{Collation, IntSize, LobSize, MySqlType, mysql_name};
 use crate::catalog::{ColumnDefault, SqlTable, Use, hashed_oid};
-use crate::optimize::{SampleCache, Statistics, optimize};
 use crate::plan::{FieldType, OutputColumn, Statement};
 use crate::schema::Ddl;
 use crate::syntax::mysql::ddl::Action;
@@ -126,12 +125,7 @@ impl Ddl<'_> {
         let mut insert = self
             .binding(|names| bind(&text, &tree, names, &[]))
             .map_err(Error::without_position)?;
-        let statistics = Statistics {
-            db: self.txn.database(),
-            waiter: self.waiter,
-            samples: &SampleCache::new(),
-        };
-        optimize(&mut insert, statistics)?;
+        self.optimize(&mut insert)?;
         let (mut execution, _) = self.start_query(insert)?;
         execution.fetch(self.waiter.0, usize::MAX, &mut Vec::new())?;
         Ok(execution.changed_rows())

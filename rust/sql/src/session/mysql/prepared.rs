@@ -53,7 +53,9 @@ impl Session {
             .unwrap_or(nulls);
         let request = Request::new(text, &parameters, host);
         match self.admit(request)? {
-            Command::Data(data) => statement.columns = self.current_plan(request, data)?.columns(),
+            Command::Data(data) => {
+                statement.columns = self.current_plan(request.to_describe(), data)?.columns()
+            }
             Command::Control(Control::MySql(control)) => {
                 use SessionStatement::{Deallocate, Execute, Prepare};
                 if matches!(*control, Prepare { .. } | Execute { .. } | Deallocate(_)) {

@@ -77,6 +77,7 @@ impl Settings {
             path: Arc::new(SearchPath {
                 dialect: Dialect::MySql,
                 allows_ungrouped: false,
+                access_paths: self.path.access_paths,
                 user: self.path.user.clone(),
                 database: database.to_owned(),
                 text: PUBLIC.to_owned(),

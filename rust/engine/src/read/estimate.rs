@@ -1,0 +1,91 @@
+//! Estimates the rows of a key range from the pages on the paths to its two ends.
+//!
+//! The paths part at some inner page. Below it, each level has pages that lie wholly between them. One of those is read,
+//! and the others are assumed to be as full. A range within two leaves is counted exactly.
+
+use aurora_page::{InnerRef, LeafRef, Page, PageId, PageKind};
+use aurora_proto::Volume;
+
+use crate::engine::Engine;
+use crate::error::Attempt;
+use crate::schema::table::Table;
+use crate::storage::btree::{LEVELS_MAX, too_deep, tree_page};
+
+/// A page of a tree, whose items are its children or its rows.
+enum Node<'a> {
+    Inner(InnerRef<'a>),
+    Leaf(LeafRef<'a>),
+}
+
+impl<'a> Node<'a> {
+    fn of(page: &'a Page) -> Attempt<Node<'a>> {
+        Ok(match page.kind() {
+            PageKind::Leaf => Node::Leaf(LeafRef::new(page)?),
+            _ => Node::Inner(InnerRef::new(page)?),
+        })
+    }
+
+    fn items(&self) -> usize {
+        match self {
+            Node::Inner(inner) => inner.len() + 1,
+            Node::Leaf(leaf) => leaf.len(),
+        }
+    }
+
+    /// The number of items that lie wholly before a key. `None` stands for the end of the tree.
+    fn place(&self, key: Option<&[u8]>) -> usize {
+        match self {
+            Node::Inner(inner) => key.map_or(inner.len(), |key| inner.child_for(key).0),
+            Node::Leaf(leaf) => key.map_or(leaf.len(), |key| leaf.lower_bound(key)),
+        }
+    }
+
+    fn child(&self, place: usize) -> Option<PageId> {
+        match self {
+            Node::Inner(inner) => Some(inner.child(place)),
+            Node::Leaf(_) => None,
+        }
+    }
+}
+
+impl<V: Volume> Engine<V> {
+    /// About how many committed rows of a table or an index have a key from `low` up to, but without, `high`.
+    pub fn estimate_rows(&self, tree: &Table, low: &[u8], high: Option<&[u8]>) -> Attempt<f64> {
+        let at = self.readable();
+        let view = self.view(at);
+        tree.check_kept(at)?;
+        let (mut first, mut last) = (tree.root, tree.root);
+        // The number of pages of this level between the first and the last, and one of them.
+        let (mut between, mut example) = (0.0, None);
+        for _ in 0..LEVELS_MAX {
+            let pages = (
+                tree_page(&view, tree, first)?,
+                tree_page(&view, tree, last)?,
+            );
+            let (left, right) = (Node::of(&pages.0)?, Node::of(&pages.1)?);
+            let (start, end) = (left.place(Some(low)), right.place(high));
+            let mut items = match first == last {
+                true => end.saturating_sub(start) as f64,
+                false => (left.items() - start + end) as f64,
+            };
+            example = match example {
+                Some(page) => {
+                    let page = tree_page(&view, tree, page)?;
+                    let middle = Node::of(&page)?;
+                    items += between * middle.items() as f64;
+                    middle.child(middle.items() / 2)
+                }
+                None if items < 2.0 => None,
+                None if first == last => left.child(start.midpoint(end)),
+                None if end > 0 => right.child(end / 2),
+                None => left.child(start + 1),
+            };
+            let Some(children) = left.child(start).zip(right.child(end)) else {
+                return Ok(items);
+            };
+            // The first child is among the items, and the last is not.
+            ((first, last), between) = (children, (items - 1.0).max(0.0));
+        }
+        Err(too_deep(tree, at))
+    }
+}

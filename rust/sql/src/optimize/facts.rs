@@ -1,0 +1,313 @@
+//! What a scan's conditions say about single columns and expressions, in the terms of a key.
+
+use std::sync::LazyLock;
+
+use aurora_datum::{Body, Context, Datum, Function, Result, Type, cast};
+use aurora_page::TIME_US_END;
+use aurora_scan::expr::{ColumnName, Expr as Stored};
+
+use crate::bind::stored_form;
+use crate::collation::spelling_function;
+use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Restriction, Scan};
+use crate::recurse;
+
+/// What a part of a key can hold.
+#[derive(Clone, PartialEq)]
+pub(super) enum Subject {
+    Column(usize),
+    Computed(Stored),
+}
+
+#[derive(Clone)]
+pub(super) struct Fact {
+    pub subject: Subject,
+    /// The subject as the condition has it.
+    pub expr: Expr,
+    pub restriction: Restriction,
+    /// The position of the condition.
+    pub condition: usize,
+}
+
+/// A condition that is true only if all facts of one of its branches are.
+pub(super) struct Choice {
+    pub branches: Vec<Vec<Fact>>,
+}
+
+#[derive(Default)]
+pub(super) struct Facts {
+    /// These hold for every row.
+    pub certain: Vec<Fact>,
+    pub choices: Vec<Choice>,
+}
+
+impl Facts {
+    pub fn of(scan: &Scan) -> Facts {
+        let mut facts = Facts::default();
+        for (position, condition) in scan.conditions.iter().enumerate() {
+            let mut reader = Reader {
+                scan,
+                condition: position,
+                found: Vec::new(),
+            };
+            reader.add(condition);
+            facts.certain.append(&mut reader.found);
+            facts.choices.extend(reader.choice(condition));
+        }
+        facts
+    }
+}
+
+/// Whether an expression reads the scan's columns and nothing else.
+pub(super) fn is_own(scan: &Scan, expr: &Expr) -> bool {
+    let slots = expr.slots();
+    !slots.is_empty() && slots.iter().all(|slot| scan.position_of(*slot).is_some())
+}
+
+pub(super) fn subject_of(scan: &Scan, expr: &Expr) -> Option<Subject> {
+    if let Some(slot) = expr.as_slot() {
+        return scan.position_of(slot).map(Subject::Column);
+    }
+    let may_be_indexed =
+        !scan.table.table().indexes.is_empty() || matches!(expr.kind, ExprKind::Cast(_));
+    if !may_be_indexed || !is_own(scan, expr) {
+        return None;
+    }
+    Some(
+        match stored_form(&scan.table, expr, &|slot| scan.position_of(slot))? {
+            // A cast that changes no value is not stored.
+            Stored::Column(ColumnName::Id(id)) => {
+                let mut columns = scan.table.table().schema.columns().iter();
+                Subject::Column(columns.position(|column| column.id == id)?)
+            }
+            computed => Subject::Computed(computed),
+        },
+    )
+}
+
+struct Reader<'s> {
+    scan: &'s Scan,
+    condition: usize,
+    found: Vec<Fact>,
+}
+
+impl Reader<'_> {
+    /// Whether a value is known before the scan starts. It is computed for the range and again for the condition, so it
+    /// must be repeatable and cheap.
+    fn is_known(&self, value: &Expr) -> bool {
+        let is_column = |part: &Expr| {
+            part.as_slot()
+                .is_some_and(|slot| self.scan.position_of(slot).is_some())
+        };
+        !value.contains(&is_column) && !value.is_volatile() && !value.has_subquery()
+    }
+
+    fn push(&mut self, expr: &Expr, restriction: Restriction) {
+        self.found
+            .extend(subject_of(self.scan, expr).map(|subject| Fact {
+                subject,
+                expr: expr.clone(),
+                restriction,
+                condition: self.condition,
+            }));
+    }
+
+    /// Adds the facts of a condition that is true.
+    fn add(&mut self, condition: &Expr) {
+        let equals = |truth| Restriction::Compare(Comparison::Eq, Expr::boolean(truth));
+        match &condition.kind {
+            ExprKind::And(parts) => parts.iter().for_each(|part| recurse(|| self.add(part))),
+            ExprKind::Slot(_) => self.push(condition, equals(true)),
+            ExprKind::Not(operand) => match &operand.kind {
+                ExprKind::Slot(_) => self.push(operand, equals(false)),
+                ExprKind::IsNull(value) => self.push(value, Restriction::NotNull),
+                ExprKind::Compare(comparison, left, right) => {
+                    self.compare(opposite(*comparison), left, right)
+                }
+                ExprKind::Not(twice) => recurse(|| self.add(twice)),
+                _ => {}
+            },
+            ExprKind::IsNull(value) => self.push(value, Restriction::Same(Expr::null(value.ty))),
+            ExprKind::Same(left, right) if self.is_known(right) => {
+                self.push(left, Restriction::Same((**right).clone()));
+            }
+            ExprKind::Same(left, right) if self.is_known(left) => {
+                self.push(right, Restriction::Same((**left).clone()));
+            }
+            ExprKind::Compare(comparison, left, right) => self.compare(*comparison, left, right),
+            ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, array)
+                if self.is_known(array) =>
+            {
+                self.push(value, Restriction::Any((**array).clone()));
+            }
+            ExprKind::Call(function, arguments) => self.call(function, arguments),
+            _ => {}
+        }
+    }
+
+    fn compare(&mut self, comparison: Comparison, left: &Expr, right: &Expr) {
+        use Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
+        let (comparison, subject, value) = match (self.is_known(left), self.is_known(right)) {
+            (false, true) => (comparison, left, right),
+            (true, false) => (comparison.mirrored(), right, left),
+            _ => return,
+        };
+        match (&subject.kind, subject.ty) {
+            _ if comparison == Ne => self.push(subject, Restriction::NotNull),
+            // These casts keep the order, but for the hours around a change of the clocks.
+            (ExprKind::Cast(column), Type::Timestamp | Type::TimestampTz)
+                if matches!(column.ty, Type::Date | Type::Timestamp) =>
+            {
+                let sides = [(Ge, [Eq, Gt, Ge]), (Le, [Eq, Lt, Le])];
+                for (side, _) in sides.iter().filter(|(_, of)| of.contains(&comparison)) {
+                    let bound = time_bound(value, *side == Le, column.ty);
+                    self.push(column, Restriction::Compare(*side, bound));
+                }
+            }
+            _ => self.push(subject, Restriction::Compare(comparison, value.clone())),
+        }
+    }
+
+    fn call(&mut self, function: &Function, arguments: &[Expr]) {
+        let [text, pattern] = arguments else { return };
+        if text.ty != Type::Text || !self.is_known(pattern) {
+            return;
+        }
+        match (function.name, &text.kind) {
+            ("mysql__like", ExprKind::Call(inner, both)) if *inner == spelling_function() => {
+                self.push(
+                    &both[0].clone().collation_key(),
+                    Restriction::Like(both[1].clone()),
+                );
+            }
+            ("~~" | "like" | "mysql__like", _) => {
+                self.push(text, Restriction::Like(pattern.clone()))
+            }
+            ("starts_with" | "^@", _) => self.push(text, Restriction::StartsWith(pattern.clone())),
+            _ => {}
+        }
+    }
+
+    /// `None` unless each branch has a fact.
+    fn choice(&mut self, condition: &Expr) -> Option<Choice> {
+        let mut branches = Vec::new();
+        self.add_branches(condition, &mut branches)?;
+        (!branches.is_empty()).then_some(Choice { branches })
+    }
+
+    fn add_branches(&mut self, condition: &Expr, branches: &mut Vec<Vec<Fact>>) -> Option<()> {
+        match &condition.kind {
+            ExprKind::Or(parts) => parts.iter().try_for_each(|part| {
+                let known = branches.len();
+                recurse(|| self.add_branches(part, branches))?;
+                if branches.len() == known {
+                    self.add(part);
+                    self.end_branch(branches)?;
+                }
+                Some(())
+            }),
+            // A list of rows, as `conditions` writes it.
+            ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, row, list) => {
+                let (ExprKind::Record(_, fields), ExprKind::Array(rows)) = (&row.kind, &list.kind)
+                else {
+                    return Some(());
+                };
+                rows.iter().try_for_each(|row| {
+                    let ExprKind::Record(_, values) = &row.kind else {
+                        return None;
+                    };
+                    // The fields of rows are compared as IS NOT DISTINCT FROM does.
+                    for (field, value) in fields.iter().zip(values) {
+                        if self.is_known(value) {
+                            self.push(field, Restriction::Same(value.clone()));
+                        }
+                    }
+                    self.end_branch(branches)
+                })
+            }
+            // `(a, b) > (1, 2)` is bound as `CASE WHEN (a = 1) IS NOT TRUE THEN a > 1 ELSE b > 2 END`.
+            ExprKind::Case(parts) => {
+                let (cases, otherwise) = parts.as_chunks::<2>();
+                let results = cases.iter().map(|[_, result]| result).chain(otherwise);
+                results.enumerate().try_for_each(|(count, result)| {
+                    let failed = cases[..count]
+                        .iter()
+                        .filter_map(|[test, _]| true_unless(test));
+                    failed.chain([result]).for_each(|holds| self.add(holds));
+                    self.end_branch(branches)
+                })
+            }
+            _ => Some(()),
+        }
+    }
+
+    fn end_branch(&mut self, branches: &mut Vec<Vec<Fact>>) -> Option<()> {
+        branches.push(std::mem::take(&mut self.found));
+        branches.last().filter(|facts| !facts.is_empty()).map(drop)
+    }
+}
+
+fn opposite(comparison: Comparison) -> Comparison {
+    use Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
+    match comparison {
+        Eq => Ne,
+        Ne => Eq,
+        Lt => Ge,
+        Le => Gt,
+        Gt => Le,
+        Ge => Lt,
+    }
+}
+
+/// The `x` of `x IS NOT TRUE`.
+fn true_unless(test: &Expr) -> Option<&Expr> {
+    let ExprKind::Not(same) = &test.kind else {
+        return None;
+    };
+    match &same.kind {
+        ExprKind::Same(value, truth) if **truth == Expr::boolean(true) => Some(value),
+        _ => None,
+    }
+}
+
+/// The least or the greatest value of a date or timestamp column that its cast may turn into `moment`.
+fn time_bound(moment: &Expr, is_greatest: bool, ty: Type) -> Expr {
+    static LOCAL_TIME: LazyLock<Vec<Function>> = LazyLock::new(|| {
+        let mut functions = Vec::new();
+        let signature = "local_time_bound(timestamptz, bool) timestamp stable";
+        Function::declare(signature, Body::Scalar(local_time_bound), &mut functions);
+        functions
+    });
+    let mut bound = moment.clone();
+    if moment.ty == Type::TimestampTz {
+        let call = ExprKind::Call(&LOCAL_TIME[0], vec![bound, Expr::boolean(is_greatest)]);
+        bound = Expr::new(call, Type::Timestamp);
+    }
+    match ty {
+        Type::Date => Expr::new(ExprKind::Cast(Box::new(bound)), ty),
+        _ => bound,
+    }
+}
+
+/// The local time of an instant, by the least or the greatest offset that the time zone has within a day of it.
+fn local_time_bound(context: &Context, arguments: &[Datum]) -> Result<Datum> {
+    let local = |us| {
+        cast(
+            context,
+            Datum::TimestampTz(us),
+            Type::TimestampTz,
+            Type::Timestamp,
+        )
+    };
+    let &[Datum::TimestampTz(us), Datum::Bool(is_greatest)] = arguments else {
+        return Ok(Datum::Null);
+    };
+    let shifted = |shift: i64| match local(us.checked_add(shift)?) {
+        Ok(Datum::Timestamp(us)) => us.checked_sub(shift).map(Datum::Timestamp),
+        _ => None,
+    };
+    let others = [-TIME_US_END, TIME_US_END].into_iter().filter_map(shifted);
+    Ok(others.fold(
+        local(us)?,
+        if is_greatest { Datum::max } else { Datum::min },
+    ))
+}

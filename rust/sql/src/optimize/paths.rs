@@ -1,0 +1,287 @@
+//! The trees through which a scan can read its table: which ranges of each cover its rows, and in which order.
+
+use std::sync::Arc;
+
+use aurora_datum::Type;
+use aurora_engine::{Index, IndexSource};
+use aurora_page::DataType;
+use aurora_scan::expr::{ColumnName, Expr as Stored, Function};
+
+use crate::catalog::{SqlTable, TextPart};
+use crate::optimize::facts::{Fact, Subject, is_own, subject_of};
+use crate::plan::{Comparison, Expr, ExprKind, Range, Reordered, Restriction, Scan, SortKey};
+
+/// A part of a tree's key.
+struct Part {
+    subject: Subject,
+    /// If it holds only the first characters of a text, the whole text or its collation key.
+    whole: Option<Subject>,
+    stored: DataType,
+    /// Whether its stored values sort as SQL's do.
+    is_ordered: bool,
+    descending: bool,
+    nullable: bool,
+}
+
+/// The primary key or an index.
+pub(super) struct Path {
+    pub index: Option<Arc<Index>>,
+    /// The first parts of its key, as far as they can be searched. The primary key follows the parts of an index.
+    parts: Vec<Part>,
+    /// Whether those are all.
+    is_whole: bool,
+    /// The number of parts whose values leave at most one row.
+    unique_parts: usize,
+}
+
+/// A range, and the facts that it comes from: one for each point, then one for each bound.
+pub(super) struct Found<'f> {
+    pub range: Range,
+    pub facts: Vec<&'f Fact>,
+}
+
+/// How a path gives the order of some keys.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Order {
+    /// The number of keys that it gives.
+    pub sorted: usize,
+    /// `None` if they are constant, and else whether the tree must be read backwards.
+    pub reverse: Option<bool>,
+    pub reordered: Option<Reordered>,
+}
+
+/// For each part of a tree's key, the position of the table's column that it holds as it is, if it does.
+pub(super) fn key_columns(table: &SqlTable, index: Option<&Index>) -> Vec<Option<usize>> {
+    let own = index
+        .into_iter()
+        .flat_map(Index::parts)
+        .map(|(source, _)| match source {
+            IndexSource::Column(position) => Some(usize::from(*position)),
+            IndexSource::Expr(_) => None,
+        });
+    let mut columns: Vec<_> = own.collect();
+    for position in table.key() {
+        if !columns.contains(&Some(position)) {
+            columns.push(Some(position));
+        }
+    }
+    columns
+}
+
+impl Part {
+    /// Whether the stored values are equal where the values of an expression of this type are.
+    fn holds(&self, subject: &Subject, ty: Type) -> bool {
+        let is_number =
+            self.stored.int_range().is_some() || matches!(self.stored, DataType::Decimal { .. });
+        self.subject == *subject
+            && match (subject, ty, self.stored) {
+                (Subject::Column(_), ..) => true,
+                (_, Type::Int2 | Type::Int4 | Type::Int8 | Type::Numeric, _) => is_number,
+                (_, Type::Text | Type::Varchar, DataType::Text)
+                | (_, Type::Bytea, DataType::Bytes)
+                | (_, Type::Bool, DataType::Bool)
+                | (_, Type::Date, DataType::Date)
+                | (_, Type::Uuid, DataType::Uuid)
+                | (_, Type::Float8, DataType::Float64)
+                | (_, Type::Timestamp, DataType::Timestamp { zoned: false })
+                | (_, Type::TimestampTz, DataType::Timestamp { zoned: true }) => true,
+                _ => false,
+            }
+    }
+
+    fn has(&self, fact: &Fact) -> bool {
+        self.holds(&fact.subject, fact.expr.ty)
+    }
+
+    fn point<'f>(&self, facts: &[&'f Fact]) -> Option<(&'f Fact, Restriction)> {
+        let own = || facts.iter().copied().filter(|fact| self.has(fact));
+        let single = own().find(|fact| fact.restriction.is_single());
+        let list = || own().find(|fact| matches!(fact.restriction, Restriction::Any(_)));
+        if let Some(fact) = single.or_else(list) {
+            return Some((fact, fact.restriction.clone()));
+        }
+        let whole = self.whole.as_ref()?;
+        let mut others = facts.iter().filter(|fact| fact.subject == *whole);
+        others.find_map(|fact| Some((*fact, point_for_prefix(fact)?)))
+    }
+
+    fn is_bounded_by(&self, fact: &Fact) -> bool {
+        match fact.restriction {
+            Restriction::Compare(..) => self.is_ordered && self.has(fact),
+            Restriction::NotNull => self.nullable && self.has(fact),
+            Restriction::Like(_) | Restriction::StartsWith(_) => {
+                let is_text = match &self.subject {
+                    Subject::Computed(Stored::Call(Function::CollationKey, text)) => {
+                        self.whole.is_some() || matches!(**text, [Stored::Column(_)])
+                    }
+                    _ => self.stored == DataType::Text && self.is_ordered,
+                };
+                is_text && (self.has(fact) || self.whole.as_ref() == Some(&fact.subject))
+            }
+            _ => false,
+        }
+    }
+}
+
+/// What a fact about a whole text says about its first characters.
+fn point_for_prefix(fact: &Fact) -> Option<Restriction> {
+    let text = |value: &Expr| match fact.subject {
+        Subject::Column(_) => Some(value.clone()),
+        Subject::Computed(_) => value.collated().cloned(),
+    };
+    let texts = match &fact.restriction {
+        Restriction::Same(null) if *null == Expr::null(null.ty) => {
+            return Some(fact.restriction.clone());
+        }
+        Restriction::Compare(Comparison::Eq, value) => text(value)?,
+        Restriction::Any(array) => match &array.kind {
+            ExprKind::Array(items) => {
+                let texts = items.iter().map(text).collect::<Option<_>>()?;
+                Expr::new(ExprKind::Array(texts), Type::Array(&Type::Text))
+            }
+            _ => text(array)?,
+        },
+        _ => return None,
+    };
+    Some(Restriction::Whole(texts))
+}
+
+impl Path {
+    pub fn new(table: &SqlTable, index: Option<&Arc<Index>>) -> Path {
+        let schema = &index.map_or(table.table(), |index| &index.tree).schema;
+        let part = |(place, position): (usize, Option<usize>)| {
+            let key = schema.key()[place];
+            let (subject, whole, is_ordered) = match position {
+                Some(position) => {
+                    let column =
+                        Some(&table.columns[position]).filter(|column| column.is_searchable())?;
+                    (Subject::Column(position), None, column.is_native())
+                }
+                None => {
+                    let source = index?.parts().nth(place)?.0;
+                    let IndexSource::Expr(bound) = source else {
+                        return None;
+                    };
+                    let cut = TextPart::of(source).filter(|part| part.chars.is_some());
+                    let whole = cut.and_then(|part| whole_text(table, part));
+                    (Subject::Computed(bound.expr().clone()), whole, true)
+                }
+            };
+            Some(Part {
+                subject,
+                whole,
+                stored: schema.key_column(key).data_type,
+                is_ordered,
+                descending: key.descending,
+                nullable: schema.key_column(key).nullable,
+            })
+        };
+        let columns = key_columns(table, index.map(Arc::as_ref));
+        let parts: Vec<_> = columns.into_iter().enumerate().map_while(part).collect();
+        Path {
+            is_whole: parts.len() == schema.key().len(),
+            unique_parts: match index {
+                Some(index) if index.def.unique => index.def.parts.len(),
+                _ => schema.key().len(),
+            },
+            index: index.cloned(),
+            parts,
+        }
+    }
+
+    /// The narrowest range that covers the rows for which all facts hold.
+    pub fn range<'f>(&self, facts: &[&'f Fact]) -> Found<'f> {
+        let (mut range, mut used) = (Range::default(), Vec::new());
+        for part in &self.parts {
+            if let Some((fact, point)) = part.point(facts) {
+                range.points.push(point);
+                used.push(fact);
+                continue;
+            }
+            for fact in facts.iter().filter(|fact| part.is_bounded_by(fact)) {
+                range.bounds.push(fact.restriction.clone());
+                used.push(*fact);
+            }
+            break;
+        }
+        Found { range, facts: used }
+    }
+
+    /// Whether a range has at most one row for each of its combinations of values. A unique index can have many nulls.
+    pub fn is_unique(&self, range: &Range) -> bool {
+        let may_find_many = |(point, part): (&Restriction, &Part)| match point {
+            Restriction::Same(value) => part.nullable && !value.is_non_null_constant(),
+            _ => false,
+        };
+        range.points.len() >= self.unique_parts
+            && !range.points.iter().zip(&self.parts).any(may_find_many)
+    }
+
+    /// How far the rows for which all facts hold come in the order of some keys.
+    pub fn order(&self, scan: &Scan, facts: &[Fact], keys: &[SortKey]) -> Order {
+        let constants = || facts.iter().filter(|fact| fact.restriction.is_single());
+        let parts = self.parts.iter().enumerate();
+        let mut varying = parts.filter(|(_, part)| !constants().any(|fact| part.has(fact)));
+        let mut order = Order::default();
+        for (position, key) in keys.iter().enumerate() {
+            let subject = subject_of(scan, &key.value);
+            if key.value.is_standalone()
+                || constants().any(|fact| Some(&fact.subject) == subject.as_ref())
+            {
+                // A constant key splits no ties, so it counts only with the keys after it.
+                if position + 1 == keys.len() {
+                    order.sorted = keys.len();
+                }
+                continue;
+            }
+            let Some((place, part)) = varying.next() else {
+                // No two rows tie in a whole key.
+                if self.is_whole && keys[position..].iter().all(|key| is_own(scan, &key.value)) {
+                    order.sorted = keys.len();
+                }
+                break;
+            };
+            let backwards = key.descending != part.descending;
+            let is_next = subject.is_some_and(|subject| part.holds(&subject, key.value.ty));
+            let labels = match (&part.subject, key.value.ty) {
+                (Subject::Column(_), Type::Enum(labels)) => Some(labels),
+                _ => None,
+            };
+            if !is_next || !part.is_ordered && labels.is_none() || order.reverse == Some(!backwards)
+            {
+                break;
+            }
+            let excludes_null =
+                |fact: &Fact| part.has(fact) && !matches!(fact.restriction, Restriction::Same(_));
+            // The engine sorts null as the smallest value.
+            let moves_nulls = part.nullable
+                && key.nulls_first == key.descending
+                && !facts.iter().any(excludes_null);
+            if moves_nulls || labels.is_some() {
+                // Only in the first part that varies do equal values lie together.
+                if order.reverse.is_some() {
+                    break;
+                }
+                order.reordered = Some(Reordered {
+                    place,
+                    moves_nulls,
+                    labels,
+                });
+            }
+            (order.sorted, order.reverse) = (position + 1, Some(backwards));
+        }
+        order
+    }
+}
+
+/// What a query compares in place of a part that has only the first characters of a column.
+fn whole_text(table: &SqlTable, part: TextPart) -> Option<Subject> {
+    let id = table.table().schema.columns()[part.column].id;
+    let column = Stored::Column(ColumnName::Id(id));
+    table.columns[part.column]
+        .is_native()
+        .then(|| match part.is_collated {
+            true => Subject::Computed(Stored::Call(Function::CollationKey, [column].into())),
+            false => Subject::Column(part.column),
+        })
+}

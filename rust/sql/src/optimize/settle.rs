@@ -1,0 +1,62 @@
+//! Decides the parts of conditions that read no row. `$1 IS NULL OR email = $1` then becomes `email = $1`, or nothing.
+
+use aurora_datum::Datum;
+
+use crate::catalog::AccessPaths;
+use crate::optimize::Optimizer;
+use crate::optimize::assumptions::{Assumption, is_immutable};
+use crate::optimize::conditions::split;
+use crate::plan::{Expr, ExprKind};
+use crate::recurse;
+
+fn is_constant(condition: &Expr, truth: bool) -> bool {
+    matches!(condition.kind, ExprKind::Constant(Datum::Bool(value)) if value == truth)
+}
+
+impl Optimizer<'_> {
+    pub(super) fn settled(&mut self, conditions: Vec<Expr>) -> Vec<Expr> {
+        let mut parts = Vec::with_capacity(conditions.len());
+        for mut condition in conditions {
+            match self.access_paths != AccessPaths::Off && self.settle(&mut condition) {
+                true => split(condition, &mut parts),
+                false => parts.push(condition),
+            }
+        }
+        parts
+    }
+
+    /// Only true lets a row pass, so null may become false. Returns whether the condition has changed.
+    fn settle(&mut self, condition: &mut Expr) -> bool {
+        if self.can_compute(condition) {
+            let Some(truth) = self.values.is_true(condition) else {
+                return false;
+            };
+            let decided = std::mem::replace(condition, Expr::boolean(truth));
+            if !is_immutable(&decided) {
+                self.assumptions
+                    .list
+                    .push(Assumption::Truth(decided, truth));
+            }
+            return true;
+        }
+        let is_or = matches!(condition.kind, ExprKind::Or(_));
+        let (ExprKind::And(operands) | ExprKind::Or(operands)) = &mut condition.kind else {
+            return false;
+        };
+        let mut has_changed = false;
+        for operand in operands.iter_mut() {
+            has_changed |= recurse(|| self.settle(operand));
+        }
+        if has_changed {
+            operands.retain(|operand| !is_constant(operand, !is_or));
+            *condition = match std::mem::take(operands) {
+                rest if rest.iter().any(|operand| is_constant(operand, is_or)) => {
+                    Expr::boolean(is_or)
+                }
+                rest if is_or => Expr::any(rest),
+                rest => Expr::all(rest),
+            };
+        }
+        has_changed
+    }
+}

@@ -1,0 +1,172 @@
+//! The parts of a table's trees that a scan reads.
+//!
+//! `a = 1 AND b > 5 OR a = 2` on an index of `(a, b)` is one [`Search`] with two [`Range`]s. The first has the point
+//! `= 1` and the bound `> 5`.
+
+use std::sync::Arc;
+
+use aurora_datum::EnumType;
+use aurora_engine::{Index, Table};
+
+use crate::catalog::SqlTable;
+use crate::plan::{Comparison, Expr};
+
+/// It only has to cover the rows that pass, because the scan tests its conditions anyway.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Access {
+    /// Several searches are read in turn, and a row that two of them find is given once.
+    pub searches: Vec<Search>,
+    /// The positions of the scan's conditions from which the ranges come.
+    pub conditions: Vec<usize>,
+    /// Whether the rows must come in the order of the tree.
+    pub ordered: bool,
+    pub reverse: bool,
+    pub reordered: Option<Reordered>,
+    /// If the index has all columns that the scan reads, the position of each in its entries.
+    pub entry_columns: Option<Vec<usize>>,
+}
+
+/// A part of the key whose values must come in another order than the tree has them. Each part before it has one value.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Reordered {
+    pub place: usize,
+    /// Whether its nulls must come at the other end.
+    pub moves_nulls: bool,
+    /// Set if it holds an enum, whose labels are stored as text.
+    pub labels: Option<&'static EnumType>,
+}
+
+/// Ranges of one tree. They may overlap, and are read in the order of the tree.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Search {
+    /// `None` stands for the primary key.
+    pub index: Option<Arc<Index>>,
+    pub ranges: Vec<Range>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Range {
+    /// The values of the first parts of the key.
+    pub points: Vec<Restriction>,
+    /// Limits on the next part, whichever way the tree orders it.
+    pub bounds: Vec<Restriction>,
+}
+
+/// What is known about one part of a key. Its expression is computed when the scan starts.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Restriction {
+    /// The value has a type that compares with the part's without a cast.
+    Compare(Comparison, Expr),
+    /// As an equality, but null finds null.
+    Same(Expr),
+    /// An array of values.
+    Any(Expr),
+    /// For a part that holds only the first characters of a column: the column's whole text, or an array of such texts.
+    Whole(Expr),
+    NotNull,
+    /// A pattern of LIKE.
+    Like(Expr),
+    StartsWith(Expr),
+}
+
+impl Restriction {
+    /// Whether it leaves at most one value.
+    pub fn is_single(&self) -> bool {
+        matches!(
+            self,
+            Restriction::Compare(Comparison::Eq, _) | Restriction::Same(_)
+        )
+    }
+}
+
+/// Defines the list of the expressions of a search and an access, by shared or by mutable reference.
+macro_rules! traversal {
+    ($exprs:ident, $iter:ident $(, $mutable:tt)?) => {
+        impl Search {
+            pub fn $exprs(&$($mutable)? self) -> impl Iterator<Item = &$($mutable)? Expr> {
+                let all = self.ranges.$iter().flat_map(|range| range.points.$iter().chain(range.bounds.$iter()));
+                all.filter_map(|restriction| match restriction {
+                    Restriction::Compare(_, value)
+                    | Restriction::Same(value)
+                    | Restriction::Any(value)
+                    | Restriction::Whole(value)
+                    | Restriction::Like(value)
+                    | Restriction::StartsWith(value) => Some(value),
+                    Restriction::NotNull => None,
+                })
+            }
+        }
+
+        impl Access {
+            pub fn $exprs(&$($mutable)? self) -> impl Iterator<Item = &$($mutable)? Expr> {
+                self.searches.$iter().flat_map(Search::$exprs)
+            }
+        }
+    };
+}
+
+traversal!(exprs, iter);
+traversal!(exprs_mut, iter_mut, mut);
+
+impl Range {
+    /// The number of the key's parts that it restricts.
+    pub fn depth(&self) -> usize {
+        self.points.len() + usize::from(!self.bounds.is_empty())
+    }
+}
+
+impl Search {
+    pub fn tree<'t>(&'t self, table: &'t SqlTable) -> &'t Arc<Table> {
+        self.index
+            .as_ref()
+            .map_or(table.table(), |index| &index.tree)
+    }
+}
+
+/// The whole table.
+impl Default for Access {
+    fn default() -> Access {
+        Access::of(vec![Search {
+            index: None,
+            ranges: vec![Range::default()],
+        }])
+    }
+}
+
+impl Access {
+    /// Without searches, it reads nothing.
+    pub fn of(searches: Vec<Search>) -> Access {
+        Access {
+            searches,
+            conditions: Vec::new(),
+            ordered: false,
+            reverse: false,
+            reordered: None,
+            entry_columns: None,
+        }
+    }
+
+    /// Its range, if it reads one unbroken stretch of the primary key.
+    pub fn key_range(&self) -> Option<&Range> {
+        let [
+            Search {
+                index: None,
+                ranges,
+            },
+        ] = &self.searches[..]
+        else {
+            return None;
+        };
+        match &ranges[..] {
+            [range] if range.points.iter().all(Restriction::is_single) => Some(range),
+            _ => None,
+        }
+    }
+
+    /// Whether it reads one row by its whole primary key.
+    pub fn is_key_lookup(&self, table: &SqlTable) -> bool {
+        let parts = table.table().schema.key().len();
+        self.key_range()
+            .is_some_and(|range| range.points.len() == parts)
+    }
+}
