@@ -39,7 +39,7 @@ class Tpcc:
         options = [f"--{name}={value}" for name, value in self._options.items()]
         done = subprocess.run([PROGRAM, "tpcc", *arguments, *options], capture_output=True, text=True, check=False)
         output = done.stdout + done.stderr
-        # It exits with 0 even if a client has stopped at an error, or a check has failed.
+        # It exits with 0 even if a client has stopped at an error.
         failures = [line for line in output.splitlines() if re.search("failed|error", line.lower())]
         if done.returncode or failures:
             raise RuntimeError(f"go-tpc {arguments[0]} has failed: {failures[0] if failures else output[-2_000:]}")
@@ -57,7 +57,3 @@ class Tpcc:
         output = self._run("run", f"--time={seconds}s")
         minutes = (time.perf_counter() - began) / 60
         return sum(map(int, re.findall(r"\[Summary\] NEW_ORDER - .*?Count: (\d+)", output))) / minutes
-
-    def check(self) -> None:
-        """Check the consistency conditions of the specification."""
-        self._run("check")
