@@ -61,6 +61,7 @@ nav:
       - reference/files.md
       - reference/expressions.md
       - reference/sql.md
+      - reference/explain.md
       - reference/server.md
       - reference/mysql.md
       - reference/s3.md

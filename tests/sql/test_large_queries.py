@@ -56,7 +56,7 @@ def run(db: au.Cluster, query: str, **settings: str) -> list[tuple[str, ...]]:
 
 
 def summary(db: au.Cluster, query: str, **settings: str) -> str:
-    return str(run(db, f"EXPLAIN ANALYZE {query}", **settings)[-2:])
+    return str(run(db, f"EXPLAIN (ANALYZE, SUMMARY OFF) {query}", **settings)[-2:])
 
 
 def assert_same(query: str, rows: list[tuple[str, ...]], expected: list[tuple[str, ...]]) -> None:

@@ -75,6 +75,7 @@ mod txn;
 mod write;
 
 pub use analyze::{Analysis, TableSize};
+pub use catalog::list::TableList;
 pub use catalog::naming::{
     INTERNAL_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX, check_new_name,
 };
@@ -104,7 +105,7 @@ pub use locks::remote::{
     DirectRequest, HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks,
 };
 pub use locks::{LockMode, LockWaiting, LockWaker};
-pub use pool::CacheStats;
+pub use pool::{CacheStats, PageReads};
 pub use read::cursor::{Block, Cursor, RangeSpec};
 pub use read::leaf_walk::{LeafPlace, LeafWalk};
 pub use remote::admission::{Admission, FeedStart, LockClaims};

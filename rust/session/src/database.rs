@@ -1,5 +1,6 @@
 //! An open cluster as sessions share it: runs steps outside of transactions, and rejoins a shared one in a fork.
 
+use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -41,6 +42,7 @@ struct Inner {
     opened_by: u32,
     closed: AtomicBool,
     parallel_query: ParallelQuery,
+    attached: OnceLock<Box<dyn Any + Send + Sync>>,
 }
 
 /// The backend of the process that opened the cluster, then that of each fork which has rejoined it.
@@ -75,11 +77,18 @@ impl Database {
             opened_by: std::process::id(),
             closed: AtomicBool::new(false),
             parallel_query: ParallelQuery::default(),
+            attached: OnceLock::new(),
         });
         Database {
             inner,
             only_in: None,
         }
+    }
+
+    /// What the layer above keeps for as long as the cluster is open. `None` if that has another type.
+    pub fn attached<T: Any + Default + Send + Sync>(&self) -> Option<&T> {
+        let attached = self.inner.attached.get_or_init(|| Box::new(T::default()));
+        attached.downcast_ref()
     }
 
     /// The same cluster, for work that a fork must not continue.

@@ -4,27 +4,12 @@ use std::sync::Arc;
 
 use aurora_proto::Volume;
 
-use crate::catalog::naming::is_listed;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::{Table, same_definition, schema_changed};
 use crate::txn::Txn;
 
 impl<V: Volume> Engine<V> {
-    /// All listed tables as a transaction sees them, by name.
-    pub fn tables_in(&self, txn: &Txn) -> Attempt<Vec<Arc<Table>>> {
-        let mut tables = self.tables(txn.snapshot())?;
-        tables.retain(|table| txn.drafted(&table.name).is_none());
-        let drafted = txn
-            .writes
-            .drafts
-            .iter()
-            .filter_map(|draft| draft.table.clone());
-        tables.extend(drafted.filter(|table| is_listed(&table.name)));
-        tables.sort_by(|a, b| a.name.cmp(&b.name));
-        Ok(tables)
-    }
-
     /// The definition by which a transaction writes to the table with this name.
     pub(crate) fn head_for(&self, txn: &Txn, name: &str) -> Attempt<Arc<Table>> {
         match txn.drafted(name) {

@@ -3,6 +3,7 @@
 pub(crate) mod alter_table;
 pub(crate) mod create_table;
 pub(crate) mod drafts;
+pub(crate) mod list;
 pub(crate) mod naming;
 pub(crate) mod reclaim;
 pub(crate) mod sequence;
@@ -17,8 +18,7 @@ use aurora_page::{
 use aurora_proto::Volume;
 
 use crate::catalog::naming::{
-    LOG_PREFIX, LOG_STATE, can_exist, check_name, check_new_name, hidden_name, is_listed,
-    is_replicated,
+    LOG_PREFIX, LOG_STATE, can_exist, check_name, check_new_name, hidden_name, is_replicated,
 };
 use crate::catalog::spec::TableSpec;
 use crate::engine::Engine;
@@ -353,11 +353,6 @@ impl<V: Volume> Engine<V> {
             Ok(rank) => self.table_of_row(&view, &leaf, rank).map(Some),
             Err(_) => Ok(None),
         }
-    }
-
-    /// All tables at a read point, by name.
-    pub fn tables(&self, at: Lsn) -> Attempt<Vec<Arc<Table>>> {
-        self.tables_named(at, is_listed)
     }
 
     fn tables_named(&self, at: Lsn, is_wanted: fn(&str) -> bool) -> Attempt<Vec<Arc<Table>>> {

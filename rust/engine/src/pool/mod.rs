@@ -21,6 +21,7 @@ mod tail;
 #[cfg(test)]
 mod tests;
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, Page, PageId};
@@ -53,6 +54,37 @@ pub struct CacheStats {
     pub pages: u64,
     /// The budget.
     pub bytes_max: u64,
+}
+
+/// The pages that one thread has asked for at a read point, in any pool.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct PageReads {
+    /// Lookups that were answered from memory. One that missed is repeated once the page is here, and then counts too.
+    pub hits: u64,
+    /// Lookups that had to ask storage.
+    pub misses: u64,
+}
+
+thread_local! {
+    static READS: Cell<PageReads> = const { Cell::new(PageReads { hits: 0, misses: 0 }) };
+}
+
+impl PageReads {
+    /// Those of the calling thread so far.
+    pub fn of_this_thread() -> PageReads {
+        READS.get()
+    }
+
+    #[inline]
+    fn note(is_miss: bool) {
+        READS.with(|reads| {
+            let PageReads { hits, misses } = reads.get();
+            reads.set(PageReads {
+                hits: hits + u64::from(!is_miss),
+                misses: misses + u64::from(is_miss),
+            });
+        });
+    }
 }
 
 /// Page versions, by page and read point.
@@ -107,6 +139,7 @@ impl Pool {
             shard.check(at)?;
             shard.lookup(page, at)
         };
+        PageReads::note(matches!(found, Lookup::Miss));
         match found {
             Lookup::Hit(version) => {
                 slot.hits.fetch_add(1, Ordering::Relaxed);

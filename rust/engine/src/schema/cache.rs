@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use aurora_page::{Lsn, ObjectId};
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use crate::catalog::list::LastList;
 use crate::schema::table::{DropMark, Table};
 
 /// What this engine knows of tables, so that it need not ask the catalogue.
@@ -17,6 +18,7 @@ pub(crate) struct Names {
     pub(crate) dropped: FxHashSet<ObjectId>,
     /// Every table that was looked up, by the version of its definition.
     pub(crate) known: FxHashMap<(ObjectId, u64), Arc<Table>>,
+    pub(crate) last_list: LastList,
     /// The definitions that this engine has given to tables that had other columns or another name, oldest first. A table
     /// that was emptied goes on under another number, which is that of its next definition.
     altered: FxHashMap<ObjectId, Vec<Arc<Table>>>,
@@ -80,6 +82,7 @@ impl Names {
     /// The volume goes over to another branch: a row of the catalogue may say something else from now on.
     pub fn forget_known(&mut self) {
         self.known.clear();
+        self.last_list = None;
     }
 
     /// The volume has gone over to a branch that has what was before `at`: a table that was dropped after it is back. Up to

@@ -453,6 +453,7 @@ impl Binder<'_> {
                 function,
                 arguments: self.arguments(&resolved, arguments)?,
                 slots,
+                lookup: None,
             });
         }
         let ordinality =

@@ -406,6 +406,7 @@ impl Binder<'_> {
                     function,
                     arguments,
                     slots: slots.clone(),
+                    lookup: None,
                 });
                 slots
             }

@@ -413,6 +413,7 @@ impl<'a> Binder<'a> {
             function,
             arguments,
             slots: columns.iter().map(|column| column.slot).collect(),
+            lookup: None,
         };
         Rows {
             plan: Plan::Functions {

@@ -27,7 +27,7 @@ impl Objects {
     }
 
     pub fn roles(&self) -> impl Iterator<Item = (&Arc<Object>, &Role)> {
-        self.all()
+        self.non_relations()
             .filter_map(|object| Some((object, object.as_role()?)))
     }
 

@@ -6,8 +6,10 @@ mod guarded;
 mod identity;
 mod members;
 mod membership;
+mod multimap;
 pub mod mysql;
 mod names;
+mod object_reads;
 mod objects;
 mod rights;
 mod role;
@@ -18,7 +20,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use aurora_datum::Result;
-use aurora_engine::{Attempt, Table};
+use aurora_engine::{Attempt, Table, TableList};
 use aurora_page::Lsn;
 use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
@@ -30,11 +32,13 @@ pub use members::{
     Serial, TextPart, collated_column, column_subject, has_key, hashed_oid, is_unique_constraint,
     key_name, member_relations, note, visible_indexes,
 };
+pub use multimap::{Multimap, hash_of};
 pub use names::{
     ADMIN, AccessPaths, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE,
     MYSQL_DATABASE, PG_CATALOG, PUBLIC, SearchPath, USER, User, generated_name, is_system_schema,
     short_name,
 };
+pub use object_reads::{CHANGES_NOTE, changes_with};
 pub use objects::{
     OBJECTS_TABLE, Object, ObjectBody, Objects, PUBLIC_COMMENT, Use, Used, UsedColumn, View,
     ViewColumn, denied, internal_name, missing, no_relation,
@@ -110,7 +114,14 @@ pub trait Catalog {
     fn table(&self, name: &str) -> Result<Option<Arc<SqlTable>>>;
 
     /// All tables, in all databases.
-    fn tables(&self) -> Result<Vec<Arc<Table>>>;
+    fn table_list(&self) -> Result<TableList>;
+
+    /// The same, by name.
+    fn tables(&self) -> Result<Vec<Arc<Table>>> {
+        Ok(self.table_list()?.to_vec())
+    }
+
+    fn cluster(&self) -> &Database;
 
     /// All other objects, and the definition of the table that holds them.
     fn objects(&self) -> Result<(Arc<Objects>, Option<Arc<Table>>)>;
@@ -185,11 +196,19 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
             .transpose()
     }
 
-    fn tables(&self) -> Result<Vec<Arc<Table>>> {
+    fn table_list(&self) -> Result<TableList> {
+        let list = |txn: &Transaction| {
+            txn.step(self.waiter, |engine, txn| engine.table_list_in(txn))
+                .or_sql()
+        };
         match self.txn {
-            Some(txn) => txn.schema(self.waiter).tables().or_sql(),
-            None => self.view()?.schema(self.waiter).tables().or_sql(),
+            Some(txn) => list(txn),
+            None => list(&self.view()?),
         }
+    }
+
+    fn cluster(&self) -> &Database {
+        self.db
     }
 
     fn objects(&self) -> Result<(Arc<Objects>, Option<Arc<Table>>)> {
@@ -199,9 +218,9 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
         else {
             return Ok((Objects::initial(), None));
         };
-        let objects = match (Objects::decoded(&table), self.txn) {
+        let objects = match (object_reads::decoded(&table), self.txn) {
             (Some(objects), _) => objects,
-            (None, Some(txn)) => Objects::read(txn, self.waiter, &table)?,
+            (None, Some(txn)) => object_reads::read(txn, self.waiter, &table)?,
             (None, None) => return EngineCatalog::of(&self.view()?, self.waiter)?.objects(),
         };
         Ok((objects, Some(table)))

@@ -4,16 +4,14 @@
 //! decoded once, and plans depend on it as they do on any table.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock, Weak};
+use std::sync::{Arc, LazyLock};
 
 use aurora_datum::{EnumType, Error, Result, SqlState, Type};
-use aurora_engine::{INTERNAL_PREFIX, RowScan, Table};
+use aurora_engine::INTERNAL_PREFIX;
 use aurora_page::Value;
-use aurora_session::{LongValues, Transaction, Waiter};
-use parking_lot::Mutex;
-use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
+use super::multimap::{Multimap, hash_of};
 use super::mysql::{Collation, MySqlType};
 use super::names::{
     ADMIN, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE, MYSQL_DATABASE,
@@ -22,7 +20,6 @@ use super::names::{
 use super::rights::Rights;
 use super::role::Role;
 use super::sequence::Sequence;
-use crate::error::OrSql;
 use crate::syntax::{Dialect, ObjectKind, Privileges, Securable};
 
 /// Its columns are the OID and the object as JSON. It is created with the first object.
@@ -165,6 +162,10 @@ impl Object {
         )))
     }
 
+    fn name_parts(&self) -> [&str; 3] {
+        [&self.name.database, &self.name.schema, &self.name.name]
+    }
+
     pub fn row(&self) -> Vec<Value> {
         let json =
             serde_json::to_string(self).expect("an object has no maps, so it is always JSON");
@@ -178,11 +179,12 @@ pub fn internal_name(oid: u32) -> String {
 }
 
 /// All objects of a cluster in one state.
-#[derive(Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Objects {
     by_oid: BTreeMap<u32, Arc<Object>>,
-    /// Types have their own names.
-    by_name: [FxHashMap<FullName, u32>; 2],
+    by_name: Multimap<Arc<Object>>,
+    /// All but the views and sequences, which can be as many as the tables.
+    others: BTreeMap<u32, Arc<Object>>,
 }
 
 /// PostgreSQL's comment on a new schema `public`. `pg_dump` takes any other for a change.
@@ -207,16 +209,9 @@ static INITIAL: LazyLock<Arc<Objects>> = LazyLock::new(|| {
     ]))
 });
 
-/// The objects that were decoded last, each with the definition that they belong to.
-static DECODED: Mutex<Vec<(Weak<Table>, Arc<Objects>)>> = Mutex::new(Vec::new());
-const DECODED_MAX: usize = 16;
-
 impl Objects {
-    fn new(objects: Vec<Object>) -> Objects {
-        let mut all = Objects {
-            by_oid: BTreeMap::new(),
-            by_name: Default::default(),
-        };
+    pub(super) fn new(objects: Vec<Object>) -> Objects {
+        let mut all = Objects::default();
         // It is stored only once it has been changed, and then replaces this one.
         let admin = Object {
             oid: ADMIN,
@@ -226,79 +221,64 @@ impl Objects {
             rights: Rights::default(),
             collation: None,
         };
-        for mut object in [admin].into_iter().chain(objects) {
-            if object.is_plain_public() {
-                object.rights = object.rights.shared(Securable::Schema, Privileges::USAGE);
-            }
-            all.by_name[usize::from(object.kind() == ObjectKind::Type)]
-                .insert(object.name.clone(), object.oid);
-            all.by_oid.insert(object.oid, Arc::new(object));
+        for object in [admin].into_iter().chain(objects) {
+            all.replace(object.oid, Some(object));
         }
         all
+    }
+
+    /// Stores or removes the object with an OID.
+    pub(super) fn replace(&mut self, oid: u32, object: Option<Object>) {
+        if let Some(old) = self.by_oid.remove(&oid) {
+            self.by_name
+                .remove(hash_of(old.name_parts()), |of| of.oid == oid);
+            self.others.remove(&oid);
+        }
+        let Some(mut object) = object else { return };
+        if object.is_plain_public() {
+            object.rights = object.rights.shared(Securable::Schema, Privileges::USAGE);
+        }
+        let object = Arc::new(object);
+        if !matches!(object.kind(), ObjectKind::View | ObjectKind::Sequence) {
+            self.others.insert(oid, object.clone());
+        }
+        self.by_name
+            .insert(hash_of(object.name_parts()), object.clone());
+        self.by_oid.insert(oid, object);
     }
 
     pub fn initial() -> Arc<Objects> {
         INITIAL.clone()
     }
 
-    /// The objects of a definition, if they are decoded. A fork may inherit the mutex locked, so this never waits.
-    pub(super) fn decoded(table: &Arc<Table>) -> Option<Arc<Objects>> {
-        let decoded = DECODED.try_lock()?;
-        decoded
-            .iter()
-            .find(|(of, _)| of.as_ptr() == Arc::as_ptr(table))
-            .map(|(_, objects)| objects.clone())
-    }
-
-    /// Reads the objects. `table` is the definition that the transaction sees.
-    pub(super) fn read(
-        txn: &Transaction,
-        waiter: impl Waiter,
-        table: &Arc<Table>,
-    ) -> Result<Arc<Objects>> {
-        let (mut scan, mut long, mut rows) = (
-            RowScan::new(table.clone()),
-            LongValues::default(),
-            Vec::new(),
-        );
-        let mut step = |engine: &aurora_session::Engine, txn: &mut aurora_engine::Txn| {
-            scan.step(engine, txn, |row| {
-                rows.push(long.row(engine, txn.snapshot(), table, row)?);
-                long.clear();
-                Ok(())
-            })
-        };
-        while txn.step(waiter, &mut step).or_sql()? {}
-        let decode = |row: &Vec<Value>| {
-            let object = if let [_, Value::Text(json)] = &row[..] {
-                serde_json::from_str(json).ok()
-            } else {
-                None
-            };
-            let fault = "a stored SQL object cannot be read; open the cluster with the release that wrote it";
-            object.ok_or_else(|| Error::new(SqlState::DATA_CORRUPTED, fault))
-        };
-        let objects = Arc::new(Objects::new(
-            rows.iter().map(decode).collect::<Result<_>>()?,
-        ));
-        // Another thread may have moved the transaction on meanwhile.
-        let seen = txn
-            .step(waiter, |engine, txn| engine.table_in(txn, OBJECTS_TABLE))
-            .or_sql()?;
-        if seen.is_some_and(|seen| {
-            (seen.id, seen.version, seen.since) == (table.id, table.version, table.since)
-        }) && let Some(mut decoded) = DECODED.try_lock()
-        {
-            decoded.retain(|(of, _)| of.strong_count() > 0);
-            decoded.insert(0, (Arc::downgrade(table), objects.clone()));
-            decoded.truncate(DECODED_MAX);
-        }
-        Ok(objects)
-    }
-
     /// In the order of their creation.
     pub fn all(&self) -> impl Iterator<Item = &Arc<Object>> {
         self.by_oid.values()
+    }
+
+    /// The same without views and sequences.
+    pub fn non_relations(&self) -> impl Iterator<Item = &Arc<Object>> {
+        self.others.values()
+    }
+
+    /// The OIDs of the objects that may differ in the other state.
+    pub fn differences(&self, other: &Objects) -> Vec<u32> {
+        let mut oids = Vec::new();
+        if std::ptr::eq(self, other) {
+            return oids;
+        }
+        let mut others = other.by_oid.iter().peekable();
+        for (oid, object) in &self.by_oid {
+            while let Some((gone, _)) = others.next_if(|(other, _)| *other < oid) {
+                oids.push(*gone);
+            }
+            let same = others.next_if(|(other, _)| *other == oid);
+            if !same.is_some_and(|(_, other)| Arc::ptr_eq(other, object)) {
+                oids.push(*oid);
+            }
+        }
+        oids.extend(others.map(|(oid, _)| oid));
+        oids
     }
 
     pub fn get(&self, oid: u32) -> Option<&Arc<Object>> {
@@ -307,11 +287,21 @@ impl Objects {
 
     /// The database, schema, view or sequence with this name.
     pub fn named(&self, name: &FullName) -> Option<&Arc<Object>> {
-        self.get(*self.by_name[0].get(name)?)
+        self.find([&name.database, &name.schema, &name.name], false)
     }
 
     pub fn named_type(&self, name: &FullName) -> Option<&Arc<Object>> {
-        self.get(*self.by_name[1].get(name)?)
+        self.find([&name.database, &name.schema, &name.name], true)
+    }
+
+    pub fn schema(&self, database: &str, schema: &str) -> Option<&Arc<Object>> {
+        self.find([database, schema, ""], false)
+    }
+
+    /// Types have their own names.
+    fn find(&self, name: [&str; 3], is_type: bool) -> Option<&Arc<Object>> {
+        let mut found = self.by_name.get(hash_of(name));
+        found.find(|of| of.name_parts() == name && (of.kind() == ObjectKind::Type) == is_type)
     }
 
     /// Refuses a path whose database does not exist. Each dialect has some that are not stored.
@@ -331,7 +321,7 @@ impl Objects {
 
     pub fn has_schema(&self, path: &SearchPath, schema: &str) -> bool {
         is_system_schema(schema)
-            || !schema.is_empty() && self.named(&path.name(schema, "")).is_some()
+            || !schema.is_empty() && self.schema(&path.database, schema).is_some()
     }
 
     fn may_use(&self, path: &SearchPath, schema: &str) -> bool {

@@ -13,6 +13,7 @@ use aurora_scan::each_row;
 use aurora_session::{Answer, ForkSafe, Scan};
 
 use super::env::Env;
+use super::work::Report;
 use crate::catalog::SqlColumn;
 
 /// Rows that are prepared at a time, so that converted values stay in the CPU cache.
@@ -22,6 +23,7 @@ const DATA_EXCEPTION_CLASS: &str = "22";
 pub(super) struct Batches {
     /// `None` after its end, and in a fork, which reads only the morsels that it is fed.
     answer: Option<ForkSafe<Answer>>,
+    report: Option<Report>,
     columns: Arc<[SqlColumn]>,
     /// The rows of the last batch that follow the window.
     waiting: Option<RecordBatch>,
@@ -48,10 +50,12 @@ impl Batches {
         env: &Env<'_, '_>,
         scan: &Scan,
         columns: Vec<SqlColumn>,
+        report: Option<Report>,
     ) -> Result<Option<Batches>> {
         let start = || {
             let answer = env.waiter.finish(scan.run_in_statement(env.waiter))?;
             let mut batches = Batches::new(Some(ForkSafe::new(answer)), columns.into());
+            batches.report = report;
             batches.waiting = batches.take_morsel(env, usize::MAX)?;
             Ok::<_, Error>(batches)
         };
@@ -64,6 +68,7 @@ impl Batches {
     fn new(answer: Option<ForkSafe<Answer>>, columns: Arc<[SqlColumn]>) -> Batches {
         Batches {
             answer,
+            report: None,
             columns,
             waiting: None,
             window: Vec::new(),
@@ -84,6 +89,9 @@ impl Batches {
     ) -> Result<Option<RecordBatch>> {
         if let (None, Some(answer)) = (&self.waiting, &mut self.answer) {
             self.waiting = env.waiter.finish(answer.get_mut().next_batch(env.waiter))?;
+            if let Some(report) = &self.report {
+                report.lock().clone_from(answer.get_mut().report());
+            }
         }
         let Some(batch) = self.waiting.take() else {
             self.answer = None;

@@ -11,6 +11,7 @@
 //! The rows come in the same order as from one thread, so the sums of floats and the ties of a sort do not vary.
 
 use std::collections::VecDeque;
+use std::sync::atomic::Ordering;
 
 use aurora_datum::{Datum, Result};
 
@@ -18,6 +19,7 @@ use super::env::{Caches, Env, internal};
 use super::operator::{Node, is_shareable};
 use super::rows::bytes_of;
 use super::threads::{in_parallel, threads};
+use super::work::{Cost, Meter};
 use crate::plan::{Expr, Slot};
 
 const MORSEL_ROWS: usize = 4096;
@@ -154,12 +156,15 @@ fn read_in_lanes<'p>(
     let (run, lanes_max) = (env.run, threads() * LANES_PER_THREAD);
     let bytes_max = (bytes_max / lanes_max).min(LANE_BYTES_MAX);
     let (mut busy, mut idle) = (VecDeque::<Lane<'p>>::new(), Vec::new());
-    let mut morsel_rows = MORSEL_ROWS;
+    let (mut morsel_rows, mut fetching) = (MORSEL_ROWS, Cost::default());
     let no_source = || internal("an input has lost its scan");
     loop {
         while busy.len() < lanes_max {
             let source = input.source().ok_or_else(no_source)?;
-            let Some(morsel) = source.take_morsel(env, morsel_rows)? else {
+            let meter = run.analyze.then(|| Meter::start(run.is_timed));
+            let morsel = source.take_morsel(env, morsel_rows)?;
+            fetching.add(meter.map(Meter::stop).unwrap_or_default());
+            let Some(morsel) = morsel else {
                 break;
             };
             let mut lane = match idle.pop() {
@@ -171,7 +176,9 @@ fn read_in_lanes<'p>(
             busy.push_back(lane);
         }
         if busy.is_empty() {
-            idle.into_iter().for_each(|lane| lane.hand_in_counts(env));
+            for lane in idle {
+                lane.hand_in_counts(env, std::mem::take(&mut fetching));
+            }
             return Ok(());
         }
         let has_room = |lane: &&mut Lane<'p>| lane.is_running && lane.chunk.bytes < bytes_max;
@@ -208,9 +215,13 @@ impl<'p> Lane<'p> {
         }
     }
 
-    fn hand_in_counts(self, env: &mut Env<'_, 'p>) {
+    /// `fetching` is the cost of morsels, which the reader has taken from below all these operators.
+    fn hand_in_counts(self, env: &mut Env<'_, 'p>, fetching: Cost) {
+        let threads = env.run.usage.threads.load(Ordering::Relaxed);
         for (plan, counts) in self.caches.counts {
-            env.caches.counts.entry(plan).or_default().rows += counts.rows;
+            let all = env.caches.counts.entry(plan).or_default();
+            all.add_share(&counts, threads);
+            all.cost.add(fetching);
         }
     }
 }

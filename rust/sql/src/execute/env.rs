@@ -12,16 +12,17 @@ use rustc_hash::FxHashMap;
 
 use super::Inputs;
 use super::host::Timed;
-use super::operator::{Counts, Spool, Usage};
+use super::operator::Spool;
 use super::read_locks::ReadLocks;
 use super::rows::{KeySet, Memory, Rows};
 use super::subquery::SubqueryState;
+use super::work::{Counts, Usage};
 use crate::catalog::{Objects, Sequence, SqlColumn, SqlTable};
 use crate::error::{OrSql, mysql_code};
 use crate::plan::{Scan, Slot};
 use crate::recurse;
 use crate::syntax::Privileges;
-use crate::system::{self, Directory};
+use crate::system::{Directory, Kept};
 
 /// Units of work between two checks for interrupts and timeouts.
 const TICKS_PER_CHECK: u32 = 256;
@@ -100,6 +101,8 @@ pub(super) struct Caches<'p> {
     pub work_tables: FxHashMap<usize, Arc<Rows<'p>>>,
     /// By the address of the operator.
     pub counts: FxHashMap<usize, Counts>,
+    /// The rows that have failed conditions. [`Env::counting`] assigns them to operators.
+    pub removed: u64,
     pub catalog: CatalogCaches,
     ticks: u32,
 }
@@ -110,7 +113,9 @@ pub(super) struct CatalogCaches {
     pub objects: Option<Arc<Objects>>,
     pub directory: Option<Arc<Directory>>,
     /// The rows of the catalog's own relations, by their number.
-    pub relations: FxHashMap<usize, Arc<system::Rows>>,
+    pub relations: FxHashMap<usize, Arc<Kept>>,
+    /// How many values it has looked up in each of them.
+    pub lookups: FxHashMap<usize, usize>,
     /// The sequences that it has locked, with the tables of their counters, by their argument and the check that passed.
     pub sequences: FxHashMap<(Datum, Privileges), (Sequence, Arc<Table>)>,
 }

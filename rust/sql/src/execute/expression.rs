@@ -106,6 +106,7 @@ impl<'p> Env<'_, 'p> {
     pub fn passes(&mut self, conditions: impl IntoIterator<Item = &'p Expr>) -> Result<bool> {
         for condition in conditions {
             if self.test(condition)? != Some(true) {
+                self.caches.removed += 1;
                 return Ok(false);
             }
         }

@@ -14,7 +14,7 @@
 //! | `push_down`, `push_groups`, `key_filter`, `batches`, `pushed` | reads through parallel query |
 //! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `frame`, `set`, `lock` | the other operators |
 //! | `change`, `write`, `read_locks` | INSERT, UPDATE and DELETE |
-//! | `display`, `explain` | expressions and plans as text |
+//! | `display`, `work`, `explain` | expressions as text, the work of operators, and EXPLAIN |
 
 mod aggregate;
 mod batches;
@@ -49,6 +49,7 @@ mod streaming;
 mod subquery;
 mod threads;
 mod window;
+mod work;
 mod write;
 
 use std::sync::Arc;
@@ -57,6 +58,7 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Context, Datum, Result};
 use aurora_session::{Thread, Transaction};
 
+pub use explain::{Explain, Explained};
 pub use external::{resolve_external, target_of};
 pub use host::{Host, Timed, Via};
 pub use key_ranges::{intervals, items};
@@ -70,6 +72,7 @@ use crate::settings::Settings;
 use env::{Caches, Env, Run};
 use operator::Node;
 use rows::Rows;
+use work::Meter;
 
 /// What one execution of a statement is given.
 pub struct Inputs {
@@ -81,6 +84,8 @@ pub struct Inputs {
     pub settings: Arc<Settings>,
     /// Whether to count the rows of each operator, for EXPLAIN ANALYZE.
     pub analyze: bool,
+    /// Whether to measure their time too.
+    pub is_timed: bool,
 }
 
 /// A running statement.
@@ -145,23 +150,24 @@ impl Execution {
     pub fn changed_rows(&self) -> u64 {
         self.state.changed_rows
     }
-
-    /// The plan with the rows and loops of each operator. Call it after the last row was fetched.
-    pub fn explain(&mut self, host: &dyn Host) -> Result<Vec<String>> {
-        self.state.enter(host, |env, _| explain::statement(env))
-    }
 }
 
-/// The plan as lines of text. The statement does not run.
-pub fn explain(inputs: Inputs, host: &dyn Host) -> Result<Vec<String>> {
-    let run = Run::new(Inputs {
-        analyze: false,
-        ..inputs
-    });
-    State::new(&run).enter(host, |env, _| {
-        env.check_privileges()?;
-        explain::statement(env)
-    })
+/// The rows that EXPLAIN gives. The statement runs only if its work is counted.
+pub fn explain(inputs: Inputs, explained: &Explained, host: &dyn Host) -> Result<Vec<String>> {
+    const ROWS: usize = 1000;
+    if !inputs.analyze {
+        let run = Run::new(inputs);
+        return State::new(&run).enter(host, |env, _| {
+            env.check_privileges()?;
+            explain::statement(env, explained, None)
+        });
+    }
+    let meter = Meter::start(true);
+    let mut execution = Execution::start(inputs, host)?;
+    while execution.fetch(host, ROWS, &mut Vec::new())? == ROWS {}
+    let ran = Some((meter.stop(), execution.changed_rows()));
+    let state = &mut execution.state;
+    state.enter(host, |env, _| explain::statement(env, explained, ran))
 }
 
 /// The value of an expression without tables, parameters or subqueries.
@@ -201,6 +207,7 @@ pub fn evaluating<'e, T>(
         context: context.clone(),
         settings: within.map_or_else(Arc::default, |(_, settings, _)| settings.clone()),
         analyze: false,
+        is_timed: false,
     });
     let mut state = State::new(&run);
     state.slots.resize(slot_count, Datum::Null);

@@ -1,7 +1,5 @@
 //! The interface of operators, and the tree of them that mirrors a plan.
 
-use std::sync::atomic::{AtomicU64, AtomicUsize};
-
 use aurora_datum::Result;
 
 use super::aggregate::HashAggregate;
@@ -18,6 +16,7 @@ use super::sort::Sort;
 use super::sources::{FunctionScan, SharedScan, ValuesScan, WorkTableScan};
 use super::streaming::{Compute, Filter, Limit};
 use super::window::WindowScan;
+use super::work::Call;
 use crate::plan::{Expr, JoinKind, Plan, SetKind, Slot};
 use crate::recurse;
 
@@ -43,25 +42,6 @@ pub(super) trait Operator<'p>: Send {
     fn source(&mut self) -> Option<&mut Batches> {
         None
     }
-}
-
-/// The work of an operator, for EXPLAIN ANALYZE.
-#[derive(Clone, Default)]
-pub(super) struct Counts {
-    pub rows: u64,
-    pub loops: u64,
-    /// Whether parallel query computed its groups.
-    pub is_pushed: bool,
-    /// The keys of joins that have filtered a scan.
-    pub key_filters: Vec<KeyFilter>,
-}
-
-/// The work of a statement, for EXPLAIN ANALYZE.
-#[derive(Default)]
-pub(super) struct Usage {
-    /// The most threads that ran operators at a time; zero if there were no helpers.
-    pub threads: AtomicUsize,
-    pub spilled_bytes: AtomicU64,
 }
 
 /// An operator, and what is done around every call of one.
@@ -91,21 +71,27 @@ impl<'p> Node<'p> {
     }
 
     pub fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
-        if let Some(plan) = self.counted {
-            env.caches.counts.entry(plan).or_default().loops += 1;
-        }
         self.is_open = true;
-        env.deeper(|env| self.operator.open_filtered(env, filters))
+        let mut open =
+            |env: &mut Env<'_, 'p>| env.deeper(|env| self.operator.open_filtered(env, filters));
+        match self.counted {
+            None => open(env),
+            Some(plan) => env
+                .counting(plan, Call::Open, |env| open(env).map(|()| false))
+                .map(drop),
+        }
     }
 
     /// Writes the next row to the slots. At the end it stays false.
     #[inline]
     pub fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
         env.tick()?;
-        self.is_open = self.is_open && env.deeper(|env| self.operator.next(env))?;
-        if let Some(plan) = self.counted {
-            env.caches.counts.entry(plan).or_default().rows += u64::from(self.is_open);
-        }
+        let mut next = |env: &mut Env<'_, 'p>| env.deeper(|env| self.operator.next(env));
+        self.is_open = self.is_open
+            && match self.counted {
+                None => next(env)?,
+                Some(plan) => env.counting(plan, Call::Next, next)?,
+            };
         Ok(self.is_open)
     }
 

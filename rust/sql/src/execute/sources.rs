@@ -64,6 +64,10 @@ impl<'p> FunctionScan<'p> {
 }
 
 fn start<'p>(env: &mut Env<'_, 'p>, call: &'p SetCall) -> Result<Option<RowIter>> {
+    if let (Some(lookup), Body::ExternalSet(number)) = (call.lookup, call.function.body) {
+        let relation = (call.function, number);
+        return external::look_up(env, relation, lookup, &call.arguments[0]).map(Some);
+    }
     let (arguments, context) = (env.list(&call.arguments)?, &env.run.context);
     let is_null = call.function.strict && arguments.iter().any(Datum::is_null);
     let one_row = |value| Some(Box::new(std::iter::once(Ok(vec![value]))) as RowIter);

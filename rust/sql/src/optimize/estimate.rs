@@ -73,7 +73,7 @@ pub(super) struct Memo {
     searches: Vec<(ObjectId, Search, Option<(f64, f64)>)>,
 }
 
-fn written_length(array: &Expr) -> f64 {
+pub(super) fn written_length(array: &Expr) -> f64 {
     match &array.kind {
         ExprKind::Constant(Datum::Array(array)) => array.items().len() as f64,
         ExprKind::Array(items) => items.len() as f64,

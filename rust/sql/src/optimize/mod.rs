@@ -12,6 +12,8 @@
 //! | `unnest`, `join`, `join_method` | subqueries as joins, the order of joins and the method of each |
 //! | `order`, `groups`, `union` | sorts and limits; aggregates and DISTINCT; set operations |
 //! | `cost`, `estimate`, `statistics`, `sample` | the numbers on which the choices rest |
+//! | `system_lookup` | joins and lookups where only the catalog is read |
+//! | `record` | the estimates that EXPLAIN shows |
 //! | `assumptions` | when a cached plan is replaced |
 
 mod access;
@@ -29,11 +31,13 @@ mod partial;
 mod paths;
 mod prune;
 mod pushdown;
+mod record;
 mod sample;
 mod settle;
 mod shared;
 mod statistics;
 mod subplans;
+mod system_lookup;
 mod union;
 mod unnest;
 
@@ -41,6 +45,7 @@ use aurora_datum::Result;
 use rustc_hash::FxHashMap;
 
 pub use assumptions::{Assumptions, Values};
+pub use record::{Estimates, Record};
 pub use statistics::{SampleCache, Statistics};
 
 use crate::catalog::AccessPaths;
@@ -72,13 +77,16 @@ struct Optimizer<'a> {
     memo: Memo,
     shared_rows: Vec<f64>,
     second_plans_left: usize,
+    record: Option<&'a mut Record>,
 }
 
+/// A `record` gets the estimates of all operators. They hold as long as the statement does not move.
 pub fn optimize(
     statement: &mut Statement,
     statistics: Statistics<'_>,
     values: Values<'_>,
     access_paths: AccessPaths,
+    record: Option<&mut Record>,
 ) -> Result<Assumptions> {
     shared::inline(statement);
     let (is_simple, read) = (is_simple(statement), prune::read_slots(statement));
@@ -100,6 +108,7 @@ pub fn optimize(
         columns: FxHashMap::default(),
         memo: Memo::default(),
         shared_rows: Vec::new(),
+        record,
         second_plans_left: SECOND_PLANS_MAX * usize::from(access_paths != AccessPaths::Off),
     };
     let mut cost = 0.0;
@@ -150,9 +159,9 @@ struct Source {
 
 impl Optimizer<'_> {
     fn query(&mut self, query: &mut Query, goal: &Goal) -> Result<Estimate> {
-        let Planned { mut plan, estimate } = self.plan(take(&mut query.plan), Vec::new(), goal)?;
-        self.prune(&mut plan, query.slots.iter().copied().collect())?;
+        let Planned { plan, estimate } = self.plan(take(&mut query.plan), Vec::new(), goal)?;
         query.plan = plan;
+        self.prune(&mut query.plan, query.slots.iter().copied().collect())?;
         Ok(estimate)
     }
 

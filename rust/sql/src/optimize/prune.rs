@@ -184,6 +184,7 @@ impl Optimizer<'_> {
         {
             *plan = simpler;
         }
+        self.keep_rows(plan);
         match plan {
             Plan::Compute { columns, .. } => columns.retain(|(slot, _)| needed.contains(slot)),
             Plan::Aggregate(aggregate) => {

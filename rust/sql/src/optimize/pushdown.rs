@@ -8,6 +8,7 @@ use crate::optimize::conditions::{
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST, SEEK_COST, subquery_cost};
 use crate::optimize::estimate::LIST_LENGTH;
 use crate::optimize::order::compute_after_sort;
+use crate::optimize::system_lookup::reads_only_catalog;
 use crate::optimize::{Optimizer, take};
 use crate::plan::{Expr, Plan, SlotSet};
 use crate::recurse;
@@ -20,18 +21,24 @@ impl Optimizer<'_> {
         conditions: Vec<Expr>,
         goal: &Goal,
     ) -> Result<Planned> {
+        if reads_only_catalog(&plan) {
+            return recurse(|| self.catalog_joins(plan, conditions, goal));
+        }
         recurse(|| self.inner_joins(plan, conditions, goal))
     }
 
     pub(super) fn filter(&self, planned: Planned, conditions: Vec<Expr>) -> Planned {
         let cost = conditions.len() as f64 * ROW_COST + subquery_cost(&conditions);
-        Planned {
+        self.note_rows(&planned);
+        let filtered = Planned {
             estimate: Estimate {
                 rows: (planned.estimate.rows * self.share(&conditions)).max(1.0),
                 ..planned.estimate.streamed(cost)
             },
             plan: planned.plan.filtered(conditions),
-        }
+        };
+        self.note_rows(&filtered);
+        filtered
     }
 
     /// The goal for the input of a filter.
@@ -49,6 +56,9 @@ impl Optimizer<'_> {
         mut conditions: Vec<Expr>,
         goal: &Goal,
     ) -> Result<Planned> {
+        if let Some(planned) = self.catalog_relation(&mut plan, &mut conditions) {
+            return Ok(planned);
+        }
         if goal.is_limited() {
             compute_after_sort(&mut plan);
         }

@@ -20,8 +20,8 @@ pub use access::{Access, Range, Reordered, Restriction, Search};
 pub use change::{Change, ChangeKind, ConflictAction, InTurn, OnConflict, Target, UniqueKey};
 pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind};
 pub use operator::{
-    Aggregate, AggregateCall, Frame, FrameBound, FrameUnit, Join, JoinFilters, JoinKind, Plan,
-    RowLock, Scan, SetCall, SetKind, SortKey, Window, WindowCall, WindowFunction,
+    Aggregate, AggregateCall, Frame, FrameBound, FrameUnit, Join, JoinFilters, JoinKind, Lookup,
+    LookupTest, Plan, RowLock, Scan, SetCall, SetKind, SortKey, Window, WindowCall, WindowFunction,
 };
 pub use shape::{FieldType, Firmness, MySqlField, Shape};
 pub use slots::{Slot, SlotSet};

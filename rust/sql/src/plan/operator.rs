@@ -119,6 +119,24 @@ pub struct SetCall {
     pub function: &'static Function,
     pub arguments: Vec<Expr>,
     pub slots: Vec<Slot>,
+    /// Set for a relation of the catalog that may leave out the rows that fail a test. The only argument is the value.
+    pub lookup: Option<Lookup>,
+}
+
+/// A test of one column of a relation of the catalog.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lookup {
+    pub column: usize,
+    pub test: LookupTest,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LookupTest {
+    Equal,
+    /// The value is an array.
+    Any,
+    Like,
+    Regex,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -122,7 +122,14 @@ impl Ddl<'_> {
             parameters: Some(&[]),
             context: self.context,
         };
-        optimize(statement, statistics, values, self.path().access_paths).map(drop)
+        optimize(
+            statement,
+            statistics,
+            values,
+            self.path().access_paths,
+            None,
+        )
+        .map(drop)
     }
 
     /// Starts a query, which checks its privileges. Returns it with the number of its columns.
@@ -135,6 +142,7 @@ impl Ddl<'_> {
             context: self.context.clone(),
             settings: self.settings.clone(),
             analyze: false,
+            is_timed: false,
         };
         Ok((Execution::start(inputs, self.waiter.0)?, width))
     }

@@ -47,7 +47,7 @@ use crate::error::OrSql;
 use crate::execute::{Evaluate, Via, evaluating};
 use crate::plan::Expr;
 use crate::settings::Settings;
-use crate::system::{self, Directory};
+use crate::system::{Directory, Inventory};
 
 /// Whether [`Ddl::run`] takes the statement.
 pub fn is_schema_change(tree: &Statement) -> bool {
@@ -121,7 +121,11 @@ impl<'a> Ddl<'a> {
     }
 
     fn directory(&self) -> Result<Directory> {
-        system::directory(&self.catalog()?, self.settings)
+        Directory::new(&self.catalog()?, self.settings)
+    }
+
+    fn inventory(&self) -> Result<Arc<Inventory>> {
+        Inventory::of(&self.catalog()?)
     }
 
     /// Binds something with the names that the session sees now.
@@ -230,10 +234,18 @@ impl<'a> Ddl<'a> {
 
     /// Locks the tables that `is_wanted` selects, and returns them as they are then.
     fn lock_all(&self, is_wanted: impl Fn(&Table) -> bool) -> Result<Vec<Arc<Table>>> {
-        let mut locked = Vec::new();
-        loop {
+        self.lock_found(|| {
             let mut tables = self.tables()?;
             tables.retain(|table| is_wanted(table));
+            Ok(tables)
+        })
+    }
+
+    /// The same for the tables that a search finds.
+    fn lock_found(&self, find: impl Fn() -> Result<Vec<Arc<Table>>>) -> Result<Vec<Arc<Table>>> {
+        let mut locked = Vec::new();
+        loop {
+            let tables = find()?;
             let new: Vec<String> = tables
                 .iter()
                 .map(|table| table.name.clone())

@@ -1,5 +1,7 @@
 //! The names of tables, indexes, constraints and columns.
 
+use std::sync::Arc;
+
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use aurora_engine::{Annotations, IndexSpec, Subject, Table};
 use rustc_hash::FxHashSet;
@@ -7,14 +9,14 @@ use sqlparser::ast;
 
 use super::{Ddl, reject};
 use crate::catalog::{
-    Catalog, FullName, SqlColumn, generated_name, has_key, is_system_schema, key_name,
-    member_relations, missing, no_relation, note, short_name, visible_column, visible_indexes,
+    Catalog, FullName, SqlColumn, generated_name, has_key, is_system_schema, key_name, missing,
+    no_relation, note, short_name, visible_column, visible_indexes,
 };
 use crate::error::fail;
 use crate::syntax::{
     self, ObjectKind, is_reserved, name_of, name_parts, position, split_names, with_relations,
 };
-use crate::system::{self, RelationKind};
+use crate::system::{self, Inventory, RelationKind};
 
 /// The names that are taken, as a statement on one table sees them.
 pub(super) struct Names<'a> {
@@ -22,6 +24,8 @@ pub(super) struct Names<'a> {
     /// The table's name in the engine.
     stored: String,
     /// Tables, indexes, views and sequences share one namespace.
+    inventory: Arc<Inventory>,
+    /// The names that the statement has taken in that namespace.
     relations: FxHashSet<String>,
     /// The constraints and indexes of the table itself.
     own: FxHashSet<String>,
@@ -33,54 +37,36 @@ pub(super) struct Names<'a> {
 impl<'a> Names<'a> {
     /// `table` is a name in the engine.
     fn new(ddl: Ddl<'a>, table: &str) -> Result<Names<'a>> {
-        let (tables, objects) = (ddl.tables()?, ddl.objects()?);
-        let own = FullName::of_stored(table);
-        let is_sibling =
-            |name: &FullName| name.database == own.database && name.schema == own.schema;
-        let relations = objects
-            .all()
-            .filter(|object| object.kind() != ObjectKind::Type && is_sibling(&object.name));
-        let mut names = Names {
+        let inventory = ddl.inventory()?;
+        let mut own = FxHashSet::default();
+        if let Some(table) = inventory.tables.get(table) {
+            let indexes = table.indexes.iter().map(|index| index.name().to_owned());
+            let checks = table.definition.checks.iter().map(|of| of.name.clone());
+            let key = has_key(table).then(|| key_name(table));
+            own.extend(indexes.chain(checks).chain(key));
+        }
+        Ok(Names {
             ddl,
             stored: table.to_owned(),
-            relations: relations.map(|object| object.name.name.clone()).collect(),
-            own: FxHashSet::default(),
-            table: own.name.clone(),
+            inventory,
+            relations: FxHashSet::default(),
+            own,
+            table: short_name(table).to_owned(),
             notes: Annotations::new(),
-        };
-        for other in tables
-            .iter()
-            .filter(|other| is_sibling(&FullName::of_stored(&other.name)))
-        {
-            let key = has_key(other).then(|| key_name(other));
-            names
-                .relations
-                .extend(member_relations(other).chain([short_name(&other.name).to_owned()]));
-            if other.name == table {
-                let indexes = other.indexes.iter().map(|index| index.name().to_owned());
-                let checks = other
-                    .definition
-                    .checks
-                    .iter()
-                    .map(|check| check.name.clone());
-                names.own.extend(indexes.chain(checks).chain(key));
-            }
-        }
-        Ok(names)
+        })
     }
 
     /// Whether no relation has a name. It waits for a transaction that is giving the name to one, and keeps others from that.
     fn reserve(&mut self, name: &str) -> Result<bool> {
-        if !self.relations.contains(name) {
+        if !self.has_relation(name) {
             let before = self.ddl.catalog()?.at;
             self.ddl
                 .try_lock(&FullName::of_stored(&self.stored).sibling(name).stored())?;
             if self.ddl.catalog()?.at != before {
-                self.relations
-                    .extend(Names::new(self.ddl, &self.stored)?.relations);
+                self.inventory = self.ddl.inventory()?;
             }
         }
-        Ok(!self.relations.contains(name))
+        Ok(!self.has_relation(name))
     }
 
     pub fn note(&mut self, member: &str, label: &str, text: String) {
@@ -103,7 +89,8 @@ impl<'a> Names<'a> {
     }
 
     pub fn has_relation(&self, name: &str) -> bool {
-        self.relations.contains(name)
+        let full = FullName::of_stored(&self.stored).sibling(name);
+        self.relations.contains(name) || self.inventory.named(&full).next().is_some()
     }
 
     pub fn claim_relation(&mut self, name: &str) -> Result<()> {
@@ -135,7 +122,7 @@ impl<'a> Names<'a> {
         );
         while !is_given
             && (self.own.contains(&name)
-                || self.relations.contains(&name)
+                || self.has_relation(&name)
                 || is_relation && !self.reserve(&name)?)
         {
             number += 1;

@@ -10,10 +10,10 @@ use aurora_session::{Database, Transaction};
 use super::Ddl;
 use super::create::row_id;
 use super::objects::{self, Item};
-use crate::catalog::{Catalog, EngineCatalog, FullName};
+use crate::catalog::{EngineCatalog, FullName};
 use crate::execute::{Host, Via};
 use crate::settings::Settings;
-use crate::system;
+use crate::system::Directory;
 
 /// A table with these columns and a hidden key after them. `auto` is the position of its auto-increment column.
 pub fn keyless_spec(schema: &Schema, auto: Option<u16>) -> Result<TableSpec> {
@@ -64,21 +64,13 @@ pub fn has_dependents(
     column: Option<&str>,
 ) -> Result<bool> {
     let catalog = EngineCatalog::seen_by(db, txn, Via(host))?;
-    // Without objects, only a default can name another table's sequence.
-    let has_expression = |table: &Arc<aurora_engine::Table>| {
-        let mut declarations = table.definition.declarations.values();
-        declarations.any(|declaration| declaration.default.is_some())
-    };
-    if catalog.objects()?.1.is_none() && !catalog.tables()?.iter().any(has_expression) {
-        return Ok(false);
-    }
     let settings = Arc::new(Settings::in_database(&FullName::of_stored(table).database));
     let item = match column {
         Some(column) => Item::Column(table.to_owned(), column.to_owned()),
         None => Item::Table(table.to_owned()),
     };
     Ok(objects::has_dependents(
-        &system::directory(&catalog, &settings)?,
+        &Directory::new(&catalog, &settings)?,
         &item,
     ))
 }

@@ -29,6 +29,7 @@ mod connection;
 mod control;
 mod cursor;
 mod database;
+mod explain;
 mod login;
 mod mysql;
 mod outcome;

@@ -327,8 +327,12 @@ impl Session {
             Named::Prepare { name, types, text } => self
                 .add_statement(&name, text, types, request.host)
                 .map(|()| "PREPARE")?,
-            Named::Execute { name, arguments } => {
-                return self.execute_statement(request, &name, arguments.as_deref());
+            Named::Execute {
+                explain,
+                name,
+                arguments,
+            } => {
+                return self.execute_statement(request, &name, arguments.as_deref(), explain);
             }
             Named::Deallocate(name) => self.deallocate(name.as_deref())?,
         };

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::time::Instant;
 
 use aurora_datum::{Context, Result, Type};
 use aurora_engine::{Attempt, Txn};
@@ -9,11 +10,13 @@ use aurora_page::Lsn;
 use aurora_session::{Engine, Transaction};
 use sqlparser::ast;
 
-use super::request::{Explain, Request, data_statement};
+use super::explain;
+use super::request::{Request, data_statement};
 use crate::bind::{Namespace, bind};
 use crate::catalog::{EngineCatalog, SearchPath};
 use crate::error::OrSql;
-use crate::optimize::{Assumptions, Statistics, Values, optimize};
+use crate::execute::Explained;
+use crate::optimize::{Assumptions, Record, Statistics, Values, optimize};
 use crate::plan::{Action, OutputColumn, Plan, Statement};
 
 /// Row estimates are compared at most this often.
@@ -22,7 +25,8 @@ const ESTIMATE_INTERVAL_US: u64 = 10_000;
 /// An optimized statement. Sessions share it.
 pub(super) struct Prepared {
     pub statement: Arc<Statement>,
-    pub explain: Option<Explain>,
+    /// With the column of its result.
+    pub explain: Option<Box<(Explained, OutputColumn)>>,
     /// Whether no value of a parameter could have a better plan.
     pub fits_all_values: bool,
     /// Table ids and versions are reused on another branch.
@@ -43,7 +47,8 @@ impl Prepared {
         path: &SearchPath,
         context: &Context,
     ) -> Result<Prepared> {
-        let (tree, explain) = data_statement(tree)?;
+        let (tree, options) = data_statement(tree, path.dialect)?;
+        let mut explained = options.map(|options| (options, Instant::now(), Record::default()));
         let Statistics { db, waiter, .. } = statistics;
         let cluster = db.cluster().or_sql()?;
         let branch = cluster.engine().branch();
@@ -54,7 +59,12 @@ impl Prepared {
             txn: seen_by.map(|(txn, _)| txn),
         };
         let types: Vec<Type> = request.types().collect();
-        let mut statement = bind(request.text, tree, &Namespace::new(&catalog, path)?, &types)?;
+        let mut statement = Arc::new(bind(
+            request.text,
+            tree,
+            &Namespace::new(&catalog, path)?,
+            &types,
+        )?);
         if !statement.parameters.is_empty() {
             request.check_count(path.dialect.parameter_count(request.text))?;
         }
@@ -63,10 +73,25 @@ impl Prepared {
             parameters: parameters.as_deref(),
             context,
         };
-        let assumptions = optimize(&mut statement, statistics, values, path.access_paths)?;
+        let record = explained.as_mut().map(|(.., record)| record);
+        let assumptions = optimize(
+            Arc::make_mut(&mut statement),
+            statistics,
+            values,
+            path.access_paths,
+            record,
+        )?;
+        let explain = explained.map(|(options, began, record)| {
+            let explained = Explained {
+                options,
+                estimates: record.estimates,
+                planning: began.elapsed(),
+            };
+            Box::new((explained, explain::column(options, path.dialect)))
+        });
         Ok(Prepared {
             fits_all_values: reads_only_keys(&statement),
-            statement: Arc::new(statement),
+            statement,
             explain,
             branch,
             valid_at: AtomicU64::new(u64::MAX),
@@ -77,15 +102,15 @@ impl Prepared {
 
     /// The columns of its result.
     pub fn columns(&self) -> Option<Vec<OutputColumn>> {
-        match self.explain {
-            Some(_) => Some(vec![OutputColumn::text("QUERY PLAN")]),
+        match self.explain.as_deref() {
+            Some((_, column)) => Some(vec![column.clone()]),
             None => self.statement.columns.clone(),
         }
     }
 
     /// Whether running it changes or locks rows.
     pub fn writes(&self) -> bool {
-        self.statement.writes && self.explain != Some(Explain::Plan)
+        self.statement.writes && self.explain.as_ref().is_none_or(|of| of.0.options.analyze)
     }
 
     /// Whether every table name still stands for the same definition in a transaction.

@@ -3,8 +3,9 @@
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
 use sqlparser::ast;
 
+use super::explain::explained;
 use crate::client::Client;
-use crate::execute::Host;
+use crate::execute::{Explain, Host};
 use crate::plan::OutputColumn;
 use crate::syntax::{Dialect, first_word, with_large_stack};
 
@@ -163,79 +164,22 @@ impl Drop for Tree {
     }
 }
 
-/// What `EXPLAIN` asks for.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Explain {
-    Plan,
-    Analyze,
-}
-
-/// The query or data change within a statement, and whether it is explained. Refuses any other statement.
-pub(super) fn data_statement(tree: &ast::Statement) -> Result<(&ast::Statement, Option<Explain>)> {
+/// The query or data change within a statement, and how it is explained. Refuses any other statement.
+pub(super) fn data_statement(
+    tree: &ast::Statement,
+    dialect: Dialect,
+) -> Result<(&ast::Statement, Option<Explain>)> {
     use ast::Statement as S;
-    let is_data = |tree: &S| {
-        matches!(
-            tree,
-            S::Query(_) | S::Insert(_) | S::Update { .. } | S::Delete(_)
-        )
-    };
-    let S::Explain {
-        describe_alias,
-        analyze,
-        verbose,
-        query_plan,
-        estimate,
-        statement,
-        format,
-        options,
-    } = tree
-    else {
-        return if is_data(tree) {
-            Ok((tree, None))
-        } else {
-            Err(Error::unsupported(command_name(tree)))
-        };
-    };
-    crate::syntax::refuse(&[
-        (*describe_alias != ast::DescribeAlias::Explain, "DESCRIBE"),
-        (*verbose, "EXPLAIN VERBOSE"),
-        (
-            *query_plan || *estimate || format.is_some(),
-            "this form of EXPLAIN",
-        ),
-    ])?;
-    if !is_data(statement) {
-        return Err(Error::unsupported(format!(
+    let (tree, explain) =
+        explained(tree, dialect)?.map_or((tree, None), |(inner, how)| (inner, Some(how)));
+    match (tree, explain) {
+        (S::Query(_) | S::Insert(_) | S::Update { .. } | S::Delete(_), _) => Ok((tree, explain)),
+        (_, None) => Err(Error::unsupported(command_name(tree))),
+        (_, Some(_)) => Err(Error::unsupported(format!(
             "EXPLAIN of {}",
-            command_name(statement)
-        )));
+            command_name(tree)
+        ))),
     }
-    let mut analyze = *analyze;
-    for option in options.iter().flatten() {
-        let name = option.name.value.to_ascii_lowercase();
-        let argument = option
-            .arg
-            .as_ref()
-            .map(|argument| argument.to_string().to_ascii_lowercase());
-        match (name.as_str(), argument.as_deref().unwrap_or("on")) {
-            ("analyze", "on" | "true" | "1") => analyze = true,
-            ("analyze", "off" | "false" | "0") => analyze = false,
-            ("format", "text")
-            | (
-                "costs" | "timing" | "summary" | "verbose" | "buffers" | "settings" | "wal",
-                "off" | "false" | "0",
-            ) => {}
-            _ => return Err(Error::unsupported(format!("EXPLAIN option {option}"))),
-        }
-    }
-    Ok((
-        statement,
-        Some(if analyze {
-            Explain::Analyze
-        } else {
-            Explain::Plan
-        }),
-    ))
 }
 
 /// The keywords that name a statement, such as `CREATE VIEW`.

@@ -11,7 +11,7 @@ use super::database::{SqlDatabase, commit, read_only};
 use super::outcome::Outcome;
 use super::planning::{Command, Data};
 use super::prepared::Prepared;
-use super::request::{Explain, Reading, Request};
+use super::request::{Reading, Request};
 use super::retry::{RETRIES_MAX, retrying};
 use super::schema_change::change_schema;
 use crate::error::{OrSql, cluster_cause};
@@ -282,34 +282,32 @@ impl SqlDatabase {
         if prepared.explain.is_none() {
             request.check_columns(statement.columns.as_deref())?;
         }
+        let options = prepared
+            .explain
+            .as_ref()
+            .map(|of| of.0.options)
+            .unwrap_or_default();
         let inputs = Inputs {
             statement: statement.clone(),
             txn: Some(txn.clone()),
             parameters: request.values(&statement.parameters, &context)?,
             context: context.clone(),
             settings: settings.clone(),
-            analyze: prepared.explain == Some(Explain::Analyze),
+            analyze: options.analyze,
+            is_timed: options.timing,
         };
-        let lines = match prepared.explain {
-            None => {
-                let execution = Execution::start(inputs, host)?;
-                return Outcome::start(
-                    statement.clone(),
-                    execution,
-                    context,
-                    settings.memory_bytes,
-                    host,
-                );
-            }
-            Some(Explain::Plan) => execute::explain(inputs, host)?,
-            Some(Explain::Analyze) => {
-                const ROWS: usize = 1000;
-                let mut execution = Execution::start(inputs, host)?;
-                while execution.fetch(host, ROWS, &mut Vec::new())? == ROWS {}
-                execution.explain(host)?
-            }
-        };
-        Ok(Outcome::text("EXPLAIN", &["QUERY PLAN"], lines))
+        if let Some((explained, column)) = prepared.explain.as_deref() {
+            let rows = execute::explain(inputs, explained, host)?;
+            return Ok(super::explain::outcome(column.clone(), rows));
+        }
+        let execution = Execution::start(inputs, host)?;
+        Outcome::start(
+            statement.clone(),
+            execution,
+            context,
+            settings.memory_bytes,
+            host,
+        )
     }
 }
 

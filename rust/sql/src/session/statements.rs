@@ -278,11 +278,18 @@ impl Session {
                     .columns
                     .clone_from(&self.portal(&name)?.statement.columns);
             }
-            Command::Control(Control::Named(Named::Execute { name, .. })) => {
+            Command::Control(Control::Named(Named::Execute { explain, name, .. })) => {
                 statement.is_execute = true;
                 statement
                     .columns
                     .clone_from(&self.statement(&name)?.columns);
+                if let Some(explain) = explain {
+                    // The options alone decide the column.
+                    let text = explain + "VALUES (1)";
+                    statement.columns = self
+                        .describe(Request::new(&text, &[], request.host))?
+                        .columns;
+                }
             }
             Command::SchemaChange(change) => {
                 (statement.is_copy, statement.runs_alone) =
@@ -294,12 +301,13 @@ impl Session {
         Ok(statement)
     }
 
-    /// Runs `EXECUTE`.
+    /// Runs `EXECUTE`, or with the text of an `EXPLAIN` and its options explains it.
     pub(super) fn execute_statement(
         &mut self,
         request: Request<'_>,
         name: &str,
         arguments: Option<&str>,
+        explain: Option<String>,
     ) -> Result<Outcome> {
         let statement = self.statement(name)?.clone();
         // Two of these could name each other.
@@ -317,8 +325,9 @@ impl Session {
                 .map(|()| Vec::new())?,
         };
         parameters.truncate(statement.used);
+        let explained = explain.map(|explain| explain + &statement.text);
         self.dispatch(Request {
-            text: &statement.text,
+            text: explained.as_ref().unwrap_or(&statement.text),
             parameters: &parameters,
             ..request
         })

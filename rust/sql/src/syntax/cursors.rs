@@ -5,6 +5,7 @@ use sqlparser::ast;
 use sqlparser::tokenizer::Token;
 
 use super::reader::Reader;
+use super::tokens::is_word;
 use super::{parse_all, position, type_of};
 
 /// A statement about something that a session keeps by name. Without a name, all are meant.
@@ -29,8 +30,9 @@ pub enum Named {
         types: Vec<Type>,
         text: String,
     },
-    /// The arguments are a `VALUES` list.
+    /// The arguments are a `VALUES` list. `explain` is the text before `EXECUTE`, if that is an `EXPLAIN`.
     Execute {
+        explain: Option<String>,
         name: String,
         arguments: Option<String>,
     },
@@ -48,6 +50,7 @@ pub enum Direction {
 
 impl Reader<'_> {
     pub(super) fn named(&mut self) -> Result<Option<Named>> {
+        let explain = self.explain_of_execute();
         Ok(Some(if self.take("declare") {
             self.declare()?
         } else if self.take("fetch") {
@@ -67,7 +70,11 @@ impl Reader<'_> {
             let arguments = has_arguments
                 .then(|| self.remainder("VALUES"))
                 .transpose()?;
-            Named::Execute { name, arguments }
+            Named::Execute {
+                explain,
+                name,
+                arguments,
+            }
         } else if self.take("deallocate") {
             if self.rest.len() > 1 {
                 self.take("prepare");
@@ -76,6 +83,29 @@ impl Reader<'_> {
         } else {
             return Ok(None);
         }))
+    }
+
+    /// Takes `EXPLAIN` and its options if `EXECUTE` follows, and returns their text.
+    fn explain_of_execute(&mut self) -> Option<String> {
+        let mut ahead = Reader {
+            text: self.text,
+            rest: self.rest,
+        };
+        ahead.take("explain").then_some(())?;
+        if ahead.take_token(&Token::LParen) {
+            let end = ahead
+                .rest
+                .iter()
+                .position(|next| next.token == Token::RParen)?;
+            ahead.rest = &ahead.rest[end + 1..];
+        } else {
+            ahead.take("analyze");
+            ahead.take("verbose");
+        }
+        let execute = ahead.rest.first().filter(|next| is_word(next, "execute"))?;
+        let width = position(self.text, execute.span)? - 1;
+        self.rest = ahead.rest;
+        Some(self.text.chars().take(width).chain([' ']).collect())
     }
 
     fn name_or_all(&mut self) -> Result<Option<String>> {

@@ -228,11 +228,27 @@ fn join_strings(next: &mut TokenWithSpan, before: &mut TokenWithSpan) -> bool {
     }
 }
 
+/// The parser reads the value of an option of EXPLAIN as an expression, and `ON` is none.
+fn respell_explain_options(tokens: &mut [TokenWithSpan]) {
+    if let [first, open, rest @ ..] = tokens
+        && is_word(first, "explain")
+        && open.token == Token::LParen
+    {
+        let options = rest
+            .iter_mut()
+            .take_while(|next| next.token != Token::RParen);
+        for option in options.filter(|next| is_word(next, "on")) {
+            option.token = Token::make_keyword("TRUE");
+        }
+    }
+}
+
 /// Replaces the forms that the parser lacks with equivalent ones.
 pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     type_result_columns(&mut tokens);
     respell_fetch(&mut tokens);
     respell_copy_options(&mut tokens);
+    respell_explain_options(&mut tokens);
     let replacement = |tokens: &[TokenWithSpan], index: usize| -> Option<(usize, Vec<Token>)> {
         let (before, rest) = (
             index.checked_sub(1).map(|before| &tokens[before]),

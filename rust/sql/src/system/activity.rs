@@ -13,7 +13,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "datid:oid datname:name pid:int4 leader_pid:int4 usesysid:oid usename:name application_name:text client_addr:text \
          client_hostname:text client_port:int4 backend_start:timestamptz xact_start:timestamptz query_start:timestamptz \
          state_change:timestamptz wait_event_type:text wait_event:text state:text query_id:int8 query:text backend_type:text",
-        rows),
+        rows).live(),
 ];
 
 fn rows(d: &Directory) -> Rows {
@@ -28,7 +28,7 @@ fn rows(d: &Directory) -> Rows {
 #[rustfmt::skip]
 fn row_of(d: &Directory, activity: &Activity) -> Vec<Datum> {
     let of = activity.progress.lock().clone();
-    let database = d.objects.all().find(|object| matches!(object.body, ObjectBody::Database) && object.name.database == of.database);
+    let database = d.objects.non_relations().find(|object| matches!(object.body, ObjectBody::Database) && object.name.database == of.database);
     let reader = d.settings.identity.current().oid;
     // In the past, a role may have been a superuser that is none now.
     let is_superuser = d.settings.read_at.is_empty() && d.objects.role(reader).is_some_and(|role| role.is_superuser);

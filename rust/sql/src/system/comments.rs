@@ -16,7 +16,7 @@ pub struct Described<'d> {
 
 /// All comments.
 pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
-    let objects = d.objects.all().filter_map(|of| match of.body {
+    let objects = d.objects.non_relations().filter_map(|of| match of.body {
         ObjectBody::Database => Some((of.oid, PG_DATABASE, 0, &of.comment)),
         ObjectBody::Role(_) => Some((of.oid, PG_AUTHID, 0, &of.comment)),
         _ if of.name.database != d.database() => None,
@@ -24,16 +24,12 @@ pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
         ObjectBody::Enum(_) => Some((of.oid, PG_TYPE, 0, &of.comment)),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => None,
     });
-    let relations = d
-        .relations
-        .iter()
-        .map(|of| (of.oid, PG_CLASS, 0, &of.comment));
+    let relations = d.relations().map(|of| (of.oid, PG_CLASS, 0, &of.comment));
     let columns = d
         .all_attributes()
         .map(|(of, number, attribute)| (of.oid, PG_CLASS, number, &attribute.comment));
     let constraints = d
-        .constraints
-        .iter()
+        .constraints()
         .map(|of| (of.oid, PG_CONSTRAINT, 0, &of.comment));
     let all = objects.chain(relations).chain(columns).chain(constraints);
     all.filter_map(|(oid, class, column, text)| {

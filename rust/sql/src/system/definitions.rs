@@ -1,9 +1,9 @@
 //! Objects and their names as SQL text.
 
-use aurora_datum::{Modifier, Type, format_type, quoted};
+use aurora_datum::{EnumType, Modifier, Type, format_type, quoted};
 use aurora_engine::{ReferenceAction, Timing};
 
-use super::directory::{Constraint, ConstraintKind, Directory, IndexPart, Relation, RelationKind};
+use super::directory::{Attribute, ConstraintKind, Directory, IndexPart, Relation, RelationKind};
 use crate::catalog::{FullName, PG_CATALOG};
 use crate::syntax::{called_function, parenthesized, type_of, with_relations, with_types};
 
@@ -66,6 +66,35 @@ impl Directory {
         })
     }
 
+    /// The default of a column, with the OIDs of sequences.
+    pub(super) fn default_text(&self, of: &Attribute) -> Option<String> {
+        let text = of.default.as_ref()?;
+        Some(match of.lacks_type {
+            true => format!("{text}::{}", self.type_text(of.ty, Modifier::None)),
+            false => text.clone(),
+        })
+    }
+
+    /// An expression of a table's check or index, with the present names of enums.
+    pub(super) fn member_text(&self, table: u32, text: &str) -> String {
+        let Some(table) = self.relation(table).filter(|table| table.has_enums()) else {
+            return text.to_owned();
+        };
+        // Such an expression can use only the enums of its table's columns. One that was renamed is known by its label.
+        self.with_type_names(text, &|parts, literal| {
+            let mut enums = table.attributes.iter().filter_map(|of| of.ty.as_enum());
+            let is_named = |of: &&'static EnumType| {
+                let name = self.type_name(Type::Enum(of));
+                let mut pairs = parts.iter().rev().zip([&name.name, &name.schema]);
+                pairs.all(|(written, own)| written == own)
+            };
+            let has_label =
+                |of: &&'static EnumType| of.texts().any(|of| Some(of.as_str()) == literal);
+            let found = enums.clone().find(is_named);
+            found.or_else(|| enums.find(has_label)).map(Type::Enum)
+        })
+    }
+
     /// The statement that creates the rule of a view.
     pub fn rule_definition(&self, view: &Relation) -> Option<String> {
         let (name, query) = (qualified(&view.name), self.view_definition(view)?);
@@ -76,7 +105,8 @@ impl Directory {
 
     /// The name of the sequence that a column owns.
     pub fn serial_sequence(&self, table: u32, column: usize) -> Option<String> {
-        self.counters()
+        self.around(table)
+            .counters()
             .find(|(_, counter)| counter.owner == Some((table, column)))
             .map(|(relation, _)| qualified(&relation.name))
     }
@@ -103,27 +133,27 @@ pub(super) fn action_names(action: ReferenceAction) -> (&'static str, &'static s
 
 /// What follows the name of a constraint in its declaration.
 pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -> Option<String> {
-    let Constraint {
-        table,
-        kind,
-        columns,
-        timing,
-        ..
-    } = directory.constraints.iter().find(|of| of.oid == oid)?;
-    let columns = directory.column_list(*table, columns);
-    let text = match kind {
+    let of = directory.constraints_near(oid).find(|of| of.oid == oid)?;
+    let columns = directory.column_list(of.table, &of.columns);
+    let text = match &of.kind {
         ConstraintKind::PrimaryKey => format!("PRIMARY KEY ({columns})"),
         ConstraintKind::Unique => format!("UNIQUE ({columns})"),
-        ConstraintKind::Check(text) if is_pretty => format!("CHECK ({text})"),
-        ConstraintKind::Check(text) => format!("CHECK ({})", parenthesized(text)),
-        ConstraintKind::ForeignKey(key, parent, referred) => {
+        ConstraintKind::Check(text) if is_pretty => {
+            format!("CHECK ({})", directory.member_text(of.table, text))
+        }
+        ConstraintKind::Check(text) => format!(
+            "CHECK ({})",
+            parenthesized(&directory.member_text(of.table, text))
+        ),
+        ConstraintKind::ForeignKey(key) => {
+            let parent = directory.referred(of)?;
             let action = |event: &str, action| match action {
                 ReferenceAction::NoAction => String::new(),
                 _ => format!(" ON {event} {}", action_names(action).1),
             };
             let (name, referred) = (
-                directory.relation_text(*parent),
-                directory.column_list(*parent, referred),
+                directory.relation_text(parent.table),
+                directory.column_list(parent.table, &parent.columns),
             );
             format!(
                 "FOREIGN KEY ({columns}) REFERENCES {name}({referred}){}{}",
@@ -133,7 +163,7 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
         }
     };
     Some(
-        text + match timing {
+        text + match of.timing {
             Timing::Immediate => "",
             Timing::Deferrable => " DEFERRABLE",
             Timing::Deferred => " DEFERRABLE INITIALLY DEFERRED",
@@ -142,11 +172,15 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
 }
 
 /// An expression other than a call needs parentheses in an index.
-fn part_text(part: &IndexPart, is_pretty: bool) -> String {
-    match part.column > 0 || called_function(&part.text).is_some() {
-        true => part.text.clone(),
-        false if is_pretty => format!("({})", part.text),
-        false => format!("(({}))", part.text),
+fn part_text(directory: &Directory, table: u32, part: &IndexPart, is_pretty: bool) -> String {
+    if part.column > 0 {
+        return part.text.clone();
+    }
+    let text = directory.member_text(table, &part.text);
+    match called_function(&text) {
+        Some(_) => text,
+        None if is_pretty => format!("({text})"),
+        None => format!("(({text}))"),
     }
 }
 
@@ -165,14 +199,9 @@ pub fn index_definition(
     else {
         return None;
     };
+    let text_of = |part: &IndexPart| part_text(directory, index.table, part, is_pretty);
     if part > 0 {
-        return Some(
-            index
-                .parts
-                .get(part - 1)
-                .map(|part| part_text(part, is_pretty))
-                .unwrap_or_default(),
-        );
+        return Some(index.parts.get(part - 1).map(text_of).unwrap_or_default());
     }
     let whole = |part: &IndexPart| {
         let order = match (part.descending, part.nulls_first) {
@@ -183,7 +212,7 @@ pub fn index_definition(
         };
         format!(
             "{}{}{order}",
-            part_text(part, is_pretty),
+            text_of(part),
             part.class
                 .as_ref()
                 .map(|class| format!(" {class}"))
@@ -196,6 +225,7 @@ pub fn index_definition(
         qualified(&directory.relation(index.table)?.name)
     };
     let condition = index.condition.as_ref().map(|text| {
+        let text = &directory.member_text(index.table, text);
         if is_pretty {
             format!(" WHERE {text}")
         } else {

@@ -41,8 +41,7 @@ pub(super) fn dependencies(directory: &Directory) -> Rows {
         all.add((PG_TYPE, ty.array().map_or(0, Type::oid), 0), own, INTERNAL);
     }
     directory
-        .relations
-        .iter()
+        .relations()
         .for_each(|relation| all.add_relation(relation));
     all.add_constraints();
     all.found.sort_unstable();
@@ -75,10 +74,8 @@ impl Dependencies<'_> {
         match &relation.kind {
             RelationKind::BuiltIn => return,
             RelationKind::Index(index) => {
-                let mut keys = directory.constraints.iter();
-                match keys.find(|of| {
-                    of.index == relation.oid && !matches!(of.kind, ConstraintKind::ForeignKey(..))
-                }) {
+                let mut keys = directory.constraints_near(relation.oid);
+                match keys.find(|of| of.index == relation.oid) {
                     Some(key) => self.add(own, (PG_CONSTRAINT, key.oid, 0), INTERNAL),
                     None => {
                         let columns: Vec<_> = index.parts.iter().map(|part| part.column).collect();
@@ -148,7 +145,7 @@ impl Dependencies<'_> {
             let read: Vec<usize> = read.collect();
             self.add_columns(own, relation.oid, &read, NORMAL);
             // A view that groups by a key may read the other columns too, so the key must be restored first.
-            let key = directory.constraints.iter().find(|of| {
+            let key = directory.constraints_near(relation.oid).find(|of| {
                 of.table == relation.oid && matches!(of.kind, ConstraintKind::PrimaryKey)
             });
             if let Some(key) = key.filter(|key| {
@@ -162,12 +159,12 @@ impl Dependencies<'_> {
     }
 
     fn add_constraints(&mut self) {
-        for of in &self.directory.constraints {
+        for of in self.directory.constraints() {
             let own = (PG_CONSTRAINT, of.oid, 0);
             self.add_columns(own, of.table, &of.columns, AUTOMATIC);
-            if let ConstraintKind::ForeignKey(_, parent, referred) = &of.kind {
-                self.add_columns(own, *parent, referred, NORMAL);
-                self.add(own, (PG_CLASS, of.index, 0), NORMAL);
+            if let Some(referred) = self.directory.referred(of) {
+                self.add_columns(own, referred.table, &referred.columns, NORMAL);
+                self.add(own, (PG_CLASS, referred.index, 0), NORMAL);
             }
         }
     }

@@ -17,7 +17,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST, "schemata", "catalog_name:name schema_name:name schema_owner:name",
         |d| d.schemas().map(|(oid, name)| row![d.database(), name, d.role_name(d.owner(oid))]).collect()),
     relation(FIRST + 1, "tables", "table_catalog:name table_schema:name table_name:name table_type:varchar is_insertable_into:varchar is_typed:varchar",
-        |d| d.relations.iter().filter(|of| has_rows(of)).map(|of| named(&of.name, row![
+        |d| d.relations().filter(|of| has_rows(of)).map(|of| of_relation(d, of, row![
             if of.letter() == "r" { "BASE TABLE" } else { "VIEW" }, yes(is_stored(of)), yes(false),
         ])).collect()),
     relation(FIRST + 2, "columns",
@@ -30,8 +30,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST + 3, "views",
         "table_catalog:name table_schema:name table_name:name view_definition:varchar check_option:varchar \
          is_updatable:varchar is_insertable_into:varchar",
-        |d| d.relations.iter().filter(|of| of.letter() == "v")
-            .map(|of| named(&of.name, row![d.view_definition(of), "NONE", yes(false), yes(false)])).collect()),
+        |d| d.relations().filter(|of| of.letter() == "v")
+            .map(|of| of_relation(d, of, row![d.view_definition(of), "NONE", yes(false), yes(false)])).collect()),
     relation(FIRST + 4, "sequences",
         "sequence_catalog:name sequence_schema:name sequence_name:name data_type:varchar numeric_precision:int4 \
          numeric_precision_radix:int4 numeric_scale:int4 start_value:varchar minimum_value:varchar maximum_value:varchar \
@@ -57,15 +57,15 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST + 8, "referential_constraints",
         "constraint_catalog:name constraint_schema:name constraint_name:name unique_constraint_catalog:name \
          unique_constraint_schema:name unique_constraint_name:name match_option:varchar update_rule:varchar delete_rule:varchar",
-        |d| constraints(d).filter_map(|(name, _, of)| match &of.kind {
-            ConstraintKind::ForeignKey(key, ..) => Some(named(&name, named(&d.relation(of.index)?.name, row![
-                "NONE", action_names(key.on_update).1, action_names(key.on_delete).1,
-            ]))),
-            _ => None,
+        |d| constraints(d).filter_map(|(name, _, of)| {
+            let referred = d.referred(of)?;
+            Some(named(&name, named(&d.relation(referred.index)?.name, row![
+                "NONE", action_names(referred.key.on_update).1, action_names(referred.key.on_delete).1,
+            ])))
         }).collect()),
     relation(FIRST + 9, "check_constraints", "constraint_catalog:name constraint_schema:name constraint_name:name check_clause:varchar",
         |d| constraints(d).filter_map(|(name, _, of)| match &of.kind {
-            ConstraintKind::Check(text) => Some(named(&name, row![format!("(({text}))")])),
+            ConstraintKind::Check(text) => Some(named(&name, row![format!("(({}))", d.member_text(of.table, text))])),
             _ => None,
         }).collect()),
 ];
@@ -75,6 +75,13 @@ type Row = Vec<aurora_datum::Datum>;
 /// A row that begins with the three parts of a name.
 fn named(name: &FullName, rest: Row) -> Row {
     [row![name.database, name.schema, name.name], rest].concat()
+}
+
+/// The same for a relation, which may be one of those that all databases share.
+fn of_relation(d: &Directory, of: &Relation, rest: Row) -> Row {
+    let mut row = row![d.database(), of.name.schema, of.name.name];
+    row.extend(rest);
+    row
 }
 
 fn yes(holds: bool) -> &'static str {
@@ -134,12 +141,13 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
             RelationKind::Sequence(counter) => Some(counter.sequence),
             _ => None,
         });
-    named(
-        &of.name,
+    of_relation(
+        d,
+        of,
         row![
             name,
             number,
-            attribute.default.as_ref().map(|text| d.readable(text)),
+            d.default_text(attribute).map(|text| d.readable(&text)),
             yes(!attribute.not_null),
             data_type,
             length,
@@ -169,7 +177,7 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
 
 /// Each constraint with its full name and its table.
 fn constraints(d: &Directory) -> impl Iterator<Item = (FullName, &Relation, &Constraint)> {
-    d.constraints.iter().filter_map(|of| {
+    d.constraints().filter_map(|of| {
         d.relation(of.table)
             .map(|table| (table.name.sibling(&of.name), table, of))
     })
@@ -211,11 +219,12 @@ fn key_columns(d: &Directory) -> Rows {
 fn used_columns(d: &Directory) -> Rows {
     let mut rows = Rows::new();
     for (name, table, of) in constraints(d) {
-        let (table, columns) = match &of.kind {
-            ConstraintKind::ForeignKey(_, parent, referred) => {
-                (d.relation(*parent).unwrap_or(table), referred)
-            }
-            _ => (table, &of.columns),
+        let (table, columns) = match d.referred(of) {
+            Some(referred) => (
+                d.relation(referred.table).unwrap_or(table),
+                referred.columns,
+            ),
+            None => (table, of.columns.clone()),
         };
         rows.extend(columns.iter().map(|number| {
             named(

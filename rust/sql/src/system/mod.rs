@@ -1,4 +1,4 @@
-//! `pg_catalog` and `information_schema`. Their rows are computed from the catalog when a statement reads them.
+//! `pg_catalog` and `information_schema`. Their rows are computed from the directory when a statement reads them.
 //!
 //! | module | contents |
 //! |---|---|
@@ -6,6 +6,7 @@
 //! | `directory` | all objects of a database with their OIDs |
 //! | `definitions`, `view_text` | objects as SQL text |
 //! | `rows` | how a relation is declared |
+//! | `lookup`, `kept` | the rows with a key, and all rows between statements |
 //! | `roles` | roles, owners and privileges |
 //! | `comments`, `dependencies`, `procedures`, `types` | the rows of some relations |
 //! | `pg_catalog`, `activity`, `empty`, `information_schema` | the relations |
@@ -18,6 +19,8 @@ mod dependencies;
 mod directory;
 mod empty;
 mod information_schema;
+mod kept;
+mod lookup;
 pub mod mysql;
 mod oids;
 mod pg_catalog;
@@ -27,20 +30,21 @@ mod rows;
 mod types;
 mod view_text;
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use aurora_datum::{Body, Datum, Function, Modifier, Result};
 
 pub use comments::descriptions;
 pub use definitions::{constraint_definition, index_definition};
-pub use directory::{Counter, Directory, Relation, RelationKind};
+pub use directory::{Counter, Directory, Family, Inventory, Relation, RelationKind};
+pub use kept::Kept;
+pub use lookup::{KeyKind, Sought, key_kind, relation_number, rows_per_table};
 pub use oids::HANDLERS;
 pub use procedures::{Procedure, procedures};
 pub use roles::PASSWORDS;
 pub use rows::Rows;
 
-use crate::catalog::{Catalog, INFORMATION_SCHEMA, PG_CATALOG};
-use crate::settings::Settings;
+use crate::catalog::{INFORMATION_SCHEMA, PG_CATALOG};
 use directory::{Attribute, BuiltIn};
 use rows::Declaration;
 
@@ -114,7 +118,23 @@ pub fn rows_of(
     Ok(rows)
 }
 
-/// The objects of a session's database.
-pub fn directory(catalog: &dyn Catalog, settings: &std::sync::Arc<Settings>) -> Result<Directory> {
-    Directory::new(catalog, settings.clone(), &RELATIONS)
+/// All rows of the relation with this number: those of an earlier statement if they still hold, or else `compute`'s.
+pub fn kept_rows(
+    number: usize,
+    directory: &Directory,
+    compute: impl FnOnce() -> Result<Rows>,
+) -> Result<Arc<Kept>> {
+    let (all, path) = (&directory.inventory.kept, &directory.settings.path);
+    if let Some(kept) = all.get(number, path) {
+        return Ok(kept);
+    }
+    let kept = Arc::new(Kept::new(compute()?));
+    let is_live = match declarations().nth(number - FIRST_RELATION) {
+        Some((_, of)) => of.is_live,
+        None => mysql::is_live(number),
+    };
+    if !is_live {
+        all.insert(number, path, &kept);
+    }
+    Ok(kept)
 }

@@ -4,12 +4,13 @@
 
 use aurora_datum::{Array, Datum, Type};
 use aurora_engine::Timing;
-use rustc_hash::FxHashSet;
 
 use super::comments::descriptions;
 use super::definitions::{action_names, index_definition};
 use super::dependencies::dependencies;
-use super::directory::{ConstraintKind, Directory, FIRST_VIEW, IndexPart, Relation, RelationKind};
+use super::directory::{
+    ConstraintKind, Directory, FIRST_VIEW, IndexPart, Referred, Relation, RelationKind,
+};
 use super::oids::{
     BTREE, CATALOG_SCHEMA, DEFAULT_TABLESPACE, HEAP, INTERNAL_LANGUAGE, OWNER, PG_ATTRDEF,
     PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_REWRITE, PG_TYPE, handler,
@@ -50,7 +51,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
             a.default.is_some(), false, a.identity, "", false, true, 0, collation(a.ty), (), (), (), (),
         ]).collect()),
     relation(PG_ATTRDEF, "pg_attrdef", "oid:oid adrelid:oid adnum:int2 adbin:text",
-        |d| d.all_attributes().filter_map(|(of, number, a)| Some(row![a.default_oid, of.oid, number, a.default.as_ref()?])).collect()),
+        |d| d.all_attributes().filter_map(|(of, number, a)| Some(row![a.default_oid, of.oid, number, d.default_text(a)?])).collect()),
     relation(PG_TYPE, "pg_type",
         "oid:oid typname:name typnamespace:oid typowner:oid typlen:int2 typbyval:bool typtype:\"char\" typcategory:\"char\" \
          typispreferred:bool typisdefined:bool typdelim:\"char\" typrelid:oid typsubscript:regproc typelem:oid typarray:oid \
@@ -66,7 +67,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     // The rule of a view has the view's OID.
     relation(PG_REWRITE, "pg_rewrite",
         "oid:oid rulename:name ev_class:oid ev_type:\"char\" ev_enabled:\"char\" is_instead:bool ev_qual:text ev_action:text",
-        |d| d.relations.iter().filter_map(|of| Some(row![of.oid, "_RETURN", of.oid, "1", "O", true, "<>", of.as_view()?.query])).collect()),
+        |d| d.relations().filter_map(|of| Some(row![of.oid, "_RETURN", of.oid, "1", "O", true, "<>", of.as_view()?.query])).collect()),
     // The executor has the rows, because it has some of the functions.
     relation(1255, "pg_proc",
         "oid:oid proname:name pronamespace:oid proowner:oid prolang:oid procost:float4 prorows:float4 provariadic:oid \
@@ -104,7 +105,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "oid:oid datname:name datdba:oid encoding:int4 datlocprovider:\"char\" datistemplate:bool datallowconn:bool \
          datconnlimit:int4 datfrozenxid:oid datminmxid:oid dattablespace:oid datcollate:text datctype:text daticulocale:text \
          datcollversion:text datacl:text[]",
-        |d| d.objects.all().filter(|of| matches!(of.body, ObjectBody::Database))
+        |d| d.objects.non_relations().filter(|of| matches!(of.body, ObjectBody::Database))
             .map(|of| row![of.oid, of.name.database, of.rights.owner, UTF8, "c", false, true, -1, 0, 0, DEFAULT_TABLESPACE, "C", "C", (), (), d.acl(of.oid)]).collect()),
     relation(2601, "pg_am", "oid:oid amname:name amhandler:regproc amtype:\"char\"",
         |_| vec![row![HEAP, "heap", handler("heap_tableam_handler"), "t"], row![BTREE, "btree", handler("bthandler"), "i"]]),
@@ -125,12 +126,11 @@ pub(super) const RELATIONS: &[Declaration] = &[
 
     relation(FIRST_VIEW + 1, "pg_tables",
         "schemaname:name tablename:name tableowner:name tablespace:name hasindexes:bool hasrules:bool hastriggers:bool rowsecurity:bool", |d| {
-        let indexed = indexed_tables(d);
-        let tables = d.relations.iter().filter(|of| of.letter() == "r");
-        tables.map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), (), indexed.contains(&of.oid), false, is_linked(of), false]).collect()
+        let tables = d.relations().filter(|of| of.letter() == "r");
+        tables.map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), (), of.is_indexed(), false, is_linked(of), false]).collect()
     }),
     relation(FIRST_VIEW + 2, "pg_views", "schemaname:name viewname:name viewowner:name definition:text",
-        |d| d.relations.iter().filter(|of| of.letter() == "v").map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), d.view_definition(of)]).collect()),
+        |d| d.relations().filter(|of| of.letter() == "v").map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), d.view_definition(of)]).collect()),
     relation(FIRST_VIEW + 3, "pg_indexes", "schemaname:name tablename:name indexname:name tablespace:name indexdef:text",
         |d| d.indexes().map(|(of, index)| row![
             of.name.schema, d.relation(index.table).map(|table| &table.name.name), of.name.name, (), index_definition(d, of.oid, 0, false),
@@ -142,18 +142,14 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| d.counters().map(|(of, counter)| (of, counter.sequence)).map(|(of, s)| row![
             of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), Datum::label(s.ty().oid().into(), s.ty().to_string()), s.start, s.min, s.max,
             s.increment, s.cycles, s.cache,
-        ]).collect()),
+        ]).collect()).live(),
     relation(FIRST_VIEW + 5, "pg_settings",
         "name:text setting:text unit:text category:text short_desc:text extra_desc:text context:text vartype:text source:text \
          min_val:text max_val:text enumvals:text[] boot_val:text reset_val:text sourcefile:text sourceline:int4 pending_restart:bool",
         |d| d.settings.show_all().unwrap_or_default().iter().map(|(name, value)| row![
             name, value, (), (), (), (), (), (), (), (), (), (), Settings::default().show(name).ok(), (), (), (), false,
-        ]).collect()),
+        ]).collect()).live(),
 ];
-
-fn indexed_tables(d: &Directory) -> FxHashSet<u32> {
-    d.indexes().map(|(_, index)| index.table).collect()
-}
 
 /// Whether a foreign key leads from or to it. PostgreSQL enforces those with triggers, so clients look for them only
 /// in tables that have triggers.
@@ -162,7 +158,6 @@ fn is_linked(relation: &Relation) -> bool {
 }
 
 fn classes(d: &Directory) -> Rows {
-    let indexed = indexed_tables(d);
     let class = |of: &Relation| {
         let (rows, checks) = match &of.kind {
             RelationKind::Table(table) => (
@@ -194,7 +189,7 @@ fn classes(d: &Directory) -> Rows {
             rows.unwrap_or(-1.0),
             0,
             0,
-            indexed.contains(&of.oid),
+            of.is_indexed(),
             false,
             "p",
             of.letter(),
@@ -216,7 +211,7 @@ fn classes(d: &Directory) -> Rows {
             (),
         ]
     };
-    d.relations.iter().map(class).collect()
+    d.relations().map(class).collect()
 }
 
 fn indexes(d: &Directory) -> Rows {
@@ -229,11 +224,11 @@ fn indexes(d: &Directory) -> Rows {
                 .map(|(part, attribute)| item(part, attribute.ty).to_string());
             items.collect::<Vec<_>>().join(" ")
         };
-        let expressions: Vec<&str> = index
+        let expressions: Vec<String> = index
             .parts
             .iter()
             .filter(|part| part.column == 0)
-            .map(|part| part.text.as_str())
+            .map(|part| d.member_text(index.table, &part.text))
             .collect();
         row![
             of.oid,
@@ -256,7 +251,10 @@ fn indexes(d: &Directory) -> Rows {
             vector(&|part, ty| operator_class(part.class.as_deref(), ty)),
             vector(&|part, _| u32::from(part.descending) | u32::from(part.nulls_first) << 1),
             (!expressions.is_empty()).then(|| expressions.join(", ")),
-            index.condition.as_deref().map(parenthesized),
+            index
+                .condition
+                .as_deref()
+                .map(|text| parenthesized(&d.member_text(index.table, text))),
         ]
     });
     entries.collect()
@@ -267,24 +265,32 @@ fn constraints(d: &Directory) -> Rows {
         (!numbers.is_empty())
             .then(|| Datum::from(Array::new(numbers.iter().map(Cell::datum).collect())))
     };
-    let entries = d.constraints.iter().map(|of| {
+    let entries = d.constraints().map(|of| {
         let (letter, check) = match &of.kind {
             ConstraintKind::PrimaryKey => ("p", None),
             ConstraintKind::Unique => ("u", None),
             ConstraintKind::ForeignKey(..) => ("f", None),
-            ConstraintKind::Check(text) => ("c", Some(parenthesized(text))),
+            ConstraintKind::Check(text) => {
+                ("c", Some(parenthesized(&d.member_text(of.table, text))))
+            }
         };
-        let (parent, referred, [on_update, on_delete, matching]) = match &of.kind {
-            ConstraintKind::ForeignKey(key, parent, referred) => (
-                *parent,
-                &referred[..],
+        let (parent, index, referred, [on_update, on_delete, matching]) = match d.referred(of) {
+            Some(Referred {
+                key,
+                table,
+                index,
+                columns,
+            }) => (
+                table,
+                index,
+                columns,
                 [
                     action_names(key.on_update).0,
                     action_names(key.on_delete).0,
                     "s",
                 ],
             ),
-            _ => (0, &[][..], [" "; 3]),
+            None => (0, of.index, Vec::new(), [" "; 3]),
         };
         row![
             of.oid,
@@ -296,7 +302,7 @@ fn constraints(d: &Directory) -> Rows {
             true,
             of.table,
             0,
-            of.index,
+            index,
             0,
             parent,
             on_update,
@@ -306,7 +312,7 @@ fn constraints(d: &Directory) -> Rows {
             0,
             check.is_none(),
             list(&of.columns),
-            list(referred),
+            list(&referred),
             (),
             (),
             (),

@@ -13,6 +13,17 @@ pub(super) struct Declaration {
     /// As `name:type name:type`.
     pub columns: &'static str,
     pub rows: fn(&Directory) -> Rows,
+    /// Whether its rows depend on more than the schema and the search path.
+    pub is_live: bool,
+}
+
+impl Declaration {
+    pub const fn live(self) -> Declaration {
+        Declaration {
+            is_live: true,
+            ..self
+        }
+    }
 }
 
 pub(super) const fn relation(
@@ -26,6 +37,7 @@ pub(super) const fn relation(
         name,
         columns,
         rows,
+        is_live: false,
     }
 }
 

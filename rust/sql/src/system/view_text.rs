@@ -43,13 +43,7 @@ impl Directory {
     /// The relation that a view uses.
     pub(super) fn used_relation(&self, used: &Use) -> Option<&Relation> {
         match used.target {
-            Used::Table(id) => {
-                let is_it = |of: &&Relation| matches!(&of.kind, RelationKind::Table(table) if table.stable_id().0 == id);
-                self.relations
-                    .iter()
-                    .find(is_it)
-                    .or_else(|| self.named(&used.name))
-            }
+            Used::Table(id) => self.table_with(id).or_else(|| self.named(&used.name)),
             Used::Relation(oid) => self.relation(oid),
             Used::System => self.named(&used.name),
             Used::Type(_) => None,

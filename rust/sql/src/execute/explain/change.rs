@@ -2,11 +2,14 @@
 
 use aurora_datum::Result;
 
-use super::{Details, Tree};
+use super::report::{Actual, Entry};
+use super::{Details, Tree, identity};
+use crate::execute::work::Cost;
 use crate::plan::{Change, ChangeKind, ConflictAction, Expr};
 
 impl<'p> Tree<'_, '_, 'p> {
-    pub(super) fn change(&mut self, change: &'p Change) -> Result<()> {
+    /// `ran` has the cost of the whole statement, and the rows that it has changed.
+    pub(super) fn change(&mut self, change: &'p Change, ran: Option<(Cost, u64)>) -> Result<Entry> {
         let (verb, mut details) = match &change.kind {
             ChangeKind::Delete { .. } => ("Delete", Details::new()),
             ChangeKind::Update { assignments, .. } => (
@@ -36,13 +39,25 @@ impl<'p> Tree<'_, '_, 'p> {
             ),
         };
         details.push(("Returning", self.printer.join(&change.returning, ", ")));
-        let inner = self.entry(
-            0,
-            &format!("{verb} on {}", change.target.table.name()),
-            details,
-            0,
-        )?;
-        self.plan(&change.source.plan, inner, None)
+        let table = change.target.table.name();
+        let mut entry = self.entry(format!("{verb} on {table}"), details, 0)?;
+        entry.identity = vec![
+            ("Node Type", "ModifyTable".to_owned()),
+            ("Operation", verb.to_owned()),
+        ];
+        entry
+            .identity
+            .extend(identity::of_table(table, self.explained.options.verbose));
+        entry.estimated_rows = self.explained.estimates.of(&change.source.plan);
+        entry.actual = ran.map(|(cost, rows)| Actual {
+            rows,
+            loops: 1,
+            startup: cost.time,
+            cost,
+            ..Actual::default()
+        });
+        entry.inputs.push(self.plan(&change.source.plan, None)?);
+        Ok(entry)
     }
 
     fn assignments(&mut self, change: &Change, assignments: &'p [(usize, Expr)]) -> String {

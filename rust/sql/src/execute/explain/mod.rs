@@ -1,56 +1,104 @@
-//! Plans as indented trees, in PostgreSQL's manner.
+//! EXPLAIN.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `scan`, `operators`, `change`, `identity` | what each operator does |
+//! | `report`, `json` | the described plan, as text and as JSON |
 
 mod change;
+mod identity;
+mod json;
 mod operators;
+mod report;
 mod scan;
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use aurora_datum::Result;
+use aurora_runtime::{NodeReport, ScanReport};
 
 use super::display::Printer;
 use super::env::{Env, address};
-use super::operator::Counts;
+use super::operator::output_slots;
+use super::work::{Cost, Counts};
+use crate::optimize::Estimates;
 use crate::plan::{Action, Expr, Plan, Slot};
 use crate::recurse;
+use report::{Actual, Entry, Report, Subplan};
 
-/// The lines of the running statement's plan.
-pub(super) fn statement(env: &mut Env<'_, '_>) -> Result<Vec<String>> {
-    let run = env.run;
+/// The options of `EXPLAIN`.
+#[derive(Clone, Copy, Default)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is an option of its own"
+)]
+pub struct Explain {
+    pub analyze: bool,
+    pub verbose: bool,
+    /// Whether estimates are shown.
+    pub costs: bool,
+    pub timing: bool,
+    pub summary: bool,
+    pub buffers: bool,
+    pub is_json: bool,
+}
+
+/// What is known about a statement that is to be explained, before it runs.
+pub struct Explained {
+    pub options: Explain,
+    pub estimates: Estimates,
+    pub planning: Duration,
+}
+
+/// The rows that describe the running statement. `ran` has the cost of its execution and the rows that it has changed.
+pub(super) fn statement(
+    env: &mut Env<'_, '_>,
+    explained: &Explained,
+    ran: Option<(Cost, u64)>,
+) -> Result<Vec<String>> {
+    let (run, options) = (env.run, explained.options);
     let mut tree = Tree {
         env,
+        explained,
         printer: Printer {
             run,
             subqueries: Vec::new(),
         },
-        lines: Vec::new(),
+        lists: Vec::new(),
         having: &[],
     };
-    match &run.statement.action {
-        Action::Query(query) => tree.plan(&query.plan, 0, None)?,
-        Action::Change(change) => tree.change(change)?,
-    }
+    let root = match &run.statement.action {
+        Action::Query(query) => tree.plan(&query.plan, None)?,
+        Action::Change(change) => tree.change(change, ran)?,
+    };
+    let mut shared = Vec::new();
     for (index, query) in run.statement.shared.iter().enumerate() {
         // The optimizer leaves this in place of a query that it has moved into its only reader.
-        if query.plan == Plan::one_row() {
-            continue;
+        if query.plan != Plan::one_row() {
+            shared.push((format!("CTE {}", index + 1), tree.plan(&query.plan, None)?));
         }
-        tree.line(0, &format!("CTE {}", index + 1));
-        tree.plan(&query.plan, 2, None)?;
     }
-    if let threads @ 2.. = run.usage.threads.load(Ordering::Relaxed) {
-        tree.line(0, &format!("Threads: {threads}"));
-    }
-    if let bytes @ 1.. = run.usage.spilled_bytes.load(Ordering::Relaxed) {
-        tree.line(0, &format!("Temporary files: {} kB", bytes.div_ceil(1024)));
-    }
-    Ok(tree.lines)
+    let report = Report {
+        root,
+        shared,
+        threads: run.usage.threads.load(Ordering::Relaxed),
+        spilled_bytes: run.usage.spilled_bytes.load(Ordering::Relaxed),
+        planning: explained.planning,
+        execution: ran.map(|(cost, _)| cost.time),
+    };
+    Ok(match options.is_json {
+        true => vec![report.json(options)],
+        false => report.lines(options),
+    })
 }
 
 struct Tree<'e, 'a, 'p> {
     env: &'e mut Env<'a, 'p>,
+    explained: &'e Explained,
     printer: Printer<'p>,
-    lines: Vec<String>,
+    /// The properties of the operator that is being described which have several items.
+    lists: Vec<(&'static str, Vec<String>)>,
     /// The conditions of the filter directly above the next operator.
     having: &'p [Expr],
 }
@@ -59,52 +107,33 @@ struct Tree<'e, 'a, 'p> {
 type Details = Vec<(&'static str, String)>;
 
 impl<'p> Tree<'_, '_, 'p> {
-    fn line(&mut self, indent: usize, text: &str) {
-        self.lines.push(format!("{:indent$}{text}", ""));
-    }
-
-    /// Writes an operator, and the subqueries that were named since there were `known`. Returns the indent of its inputs.
-    fn entry(
-        &mut self,
-        indent: usize,
-        title: &str,
-        details: Details,
-        known: usize,
-    ) -> Result<usize> {
-        let arrow = if indent == 0 { "" } else { "->  " };
-        self.line(indent, &format!("{arrow}{title}"));
-        let inner = indent + arrow.len() + 2;
-        for (label, text) in details.iter().filter(|(_, text)| !text.is_empty()) {
-            let mut lines = text.lines();
-            self.line(
-                inner,
-                &format!("{label}: {}", lines.next().unwrap_or_default()),
-            );
-            lines.for_each(|line| self.line(inner, line));
-        }
+    /// An operator without its inputs, with the subqueries that were named since there were `known`.
+    fn entry(&mut self, title: String, details: Details, known: usize) -> Result<Entry> {
+        let mut entry = Entry::default();
+        (entry.title, entry.details) = (title, details);
+        entry.lists = std::mem::take(&mut self.lists);
         for index in known..self.printer.subqueries.len() {
             let subquery = self.printer.subqueries[index];
-            let once = if subquery.outer.is_empty() {
-                " (runs once)"
-            } else {
-                ""
-            };
-            self.line(inner, &format!("SubPlan {}{once}", index + 1));
-            self.plan(&subquery.query.plan, inner + 2, None)?;
+            entry.subplans.push(Subplan {
+                name: format!("SubPlan {}", index + 1),
+                runs_once: subquery.outer.is_empty(),
+                root: recurse(|| self.plan(&subquery.query.plan, None))?,
+            });
         }
-        Ok(inner)
+        Ok(entry)
     }
 
     fn conditions(&mut self, conditions: impl IntoIterator<Item = &'p Expr>) -> String {
         self.printer.join(conditions, " AND ")
     }
 
+    fn slot_names(&self, slots: &[Slot]) -> Vec<String> {
+        let names = slots.iter().map(|slot| self.printer.slot(*slot).to_owned());
+        names.collect()
+    }
+
     fn slots(&self, slots: &[Slot]) -> String {
-        slots
-            .iter()
-            .map(|slot| self.printer.slot(*slot))
-            .collect::<Vec<_>>()
-            .join(", ")
+        self.slot_names(slots).join(", ")
     }
 
     fn counts(&self, address: usize) -> Counts {
@@ -113,23 +142,24 @@ impl<'p> Tree<'_, '_, 'p> {
     }
 
     /// `grouped` describes the parallel query of a scan that also computes the aggregate above it.
-    fn plan(&mut self, plan: &'p Plan, indent: usize, grouped: Option<String>) -> Result<()> {
+    fn plan(&mut self, plan: &'p Plan, grouped: Option<String>) -> Result<Entry> {
         let (known, is_grouped) = (self.printer.subqueries.len(), grouped.is_some());
         let (counts, having) = (self.counts(address(plan)), std::mem::take(&mut self.having));
-        let (mut title, details) = match plan {
+        let options = self.explained.options;
+        if options.verbose && !matches!(plan, Plan::Compute { .. }) {
+            self.lists
+                .push(("Output", self.slot_names(&output_slots(plan))));
+        }
+        let (title, details) = match plan {
             Plan::Scan(scan) => self.scan(scan, grouped)?,
             _ => self.describe(plan),
         };
-        if self.env.run.analyze && !is_grouped {
-            title += &match counts {
-                Counts { loops: 0, .. } => " (never executed)".to_owned(),
-                Counts { rows, loops, .. } => format!(
-                    " (actual rows={} loops={loops})",
-                    (rows + loops / 2) / loops
-                ),
-            };
-        }
-        let inner = self.entry(indent, &title, details, known)?;
+        let mut entry = self.entry(title, details, known)?;
+        entry.identity = identity::of_operator(plan, &entry.title, options.verbose);
+        entry.estimated_rows = self.explained.estimates.of(plan);
+        entry.actual = options
+            .analyze
+            .then(|| self.actual(plan, &counts, is_grouped));
         let mut grouped = match plan {
             Plan::Aggregate(aggregate) if counts.is_pushed || counts.loops == 0 => {
                 self.pushed_groups(aggregate, having)?
@@ -139,8 +169,75 @@ impl<'p> Tree<'_, '_, 'p> {
         if let Plan::Filter { conditions, .. } = plan {
             self.having = conditions;
         }
-        plan.inputs()
-            .into_iter()
-            .try_for_each(|input| recurse(|| self.plan(input, inner, grouped.take())))
+        for input in plan.inputs() {
+            entry
+                .inputs
+                .push(recurse(|| self.plan(input, grouped.take()))?);
+        }
+        // The scan and the groups were one query.
+        if let [
+            Entry {
+                actual: Some(scan), ..
+            },
+        ] = &mut entry.inputs[..]
+            && counts.is_pushed
+        {
+            (scan.startup, scan.cost) = (counts.startup, counts.cost);
+        }
+        Ok(entry)
     }
+
+    fn actual(&self, plan: &Plan, counts: &Counts, is_grouped: bool) -> Actual {
+        let label = match plan {
+            Plan::Join(join) if !join.conditions.is_empty() => Some("Rows Removed by Join Filter"),
+            Plan::Scan(scan) if !scan.conditions.is_empty() => Some("Rows Removed by Filter"),
+            Plan::Filter { .. } => Some("Rows Removed by Filter"),
+            _ => None,
+        };
+        let (mut actual, mut removed) = (Actual::default(), counts.removed);
+        (actual.rows, actual.loops) = (counts.rows, counts.loops);
+        (actual.startup, actual.cost) = (counts.startup, counts.cost);
+        if let Plan::Scan(scan) = plan
+            && let reports = self.env.run.reports_of(scan)
+            && !reports.is_empty()
+        {
+            let sum = sum_of(&reports);
+            removed += sum
+                .counters
+                .rows_scanned
+                .saturating_sub(sum.counters.rows_passed);
+            // Its rows went into the groups without passing an operator.
+            if is_grouped {
+                (actual.rows, actual.loops) = (sum.counters.rows_passed, reports.len() as u64);
+            }
+            actual.scanned = Some(sum);
+        }
+        actual.removed = label.map(|label| (label, removed));
+        actual
+    }
+}
+
+fn sum_of(reports: &[ScanReport]) -> ScanReport {
+    let add_nodes = |sum: &mut Vec<NodeReport>, nodes: &[NodeReport]| {
+        for node in nodes {
+            match sum.iter_mut().find(|known| known.node == node.node) {
+                Some(known) => {
+                    known.pages += node.pages;
+                    known.took_us += node.took_us;
+                }
+                None => sum.push(node.clone()),
+            }
+        }
+    };
+    let mut sum = ScanReport::default();
+    for report in reports {
+        sum.counters.add(&report.counters);
+        sum.pages_cached += report.pages_cached;
+        sum.bytes_scanned += report.bytes_scanned;
+        sum.bytes_returned += report.bytes_returned;
+        sum.took_us += report.took_us;
+        add_nodes(&mut sum.nodes, &report.nodes);
+        add_nodes(&mut sum.replicas, &report.replicas);
+    }
+    sum
 }

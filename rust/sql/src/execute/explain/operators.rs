@@ -1,7 +1,9 @@
 //! Describes the operators other than scans.
 
 use super::{Details, Tree};
-use crate::plan::{Aggregate, Join, JoinKind, Plan, SetKind, Slot};
+use crate::plan::{
+    Aggregate, Expr, Join, JoinKind, Lookup, LookupTest, Plan, SetCall, SetKind, Slot, SortKey,
+};
 
 impl<'p> Tree<'_, '_, 'p> {
     pub(super) fn describe(&mut self, plan: &'p Plan) -> (String, Details) {
@@ -25,52 +27,38 @@ impl<'p> Tree<'_, '_, 'p> {
                     vec![("Subqueries", subqueries)],
                 )
             }
-            Plan::Functions { calls, .. } => {
-                let calls: Vec<_> = calls
-                    .iter()
-                    .map(|call| self.printer.call(call.function, &call.arguments))
-                    .collect();
-                ("Function Scan", vec![("Function Call", calls.join(", "))])
-            }
+            Plan::Functions { calls, .. } => ("Function Scan", self.functions(calls)),
             Plan::Filter { conditions, .. } => {
                 ("Filter", vec![("Condition", self.conditions(conditions))])
             }
-            Plan::Compute { columns, .. } => (
-                "Compute",
-                vec![(
-                    "Output",
-                    self.printer
-                        .join(columns.iter().map(|(_, value)| value), ", "),
-                )],
-            ),
+            Plan::Compute { columns, .. } => {
+                self.list("Output", columns.iter().map(|(_, value)| value));
+                ("Compute", Details::new())
+            }
             Plan::Window(window) => {
-                let partition = self.printer.join(&window.partition, ", ");
-                (
-                    "WindowAgg",
-                    vec![
-                        ("Partition Key", partition),
-                        ("Sort Key", self.printer.sort_keys(&window.order)),
-                    ],
-                )
+                self.list("Partition Key", &window.partition);
+                self.list_sort_keys("Sort Key", &window.order);
+                ("WindowAgg", Details::new())
             }
             Plan::Sort {
                 keys,
                 first,
                 presorted,
                 ..
-            } => (
-                if *presorted > 0 {
+            } => {
+                self.list_sort_keys("Sort Key", keys);
+                self.list_sort_keys("Presorted Key", &keys[..*presorted]);
+                let title = if *presorted > 0 {
                     "Incremental Sort"
                 } else {
                     "Sort"
-                },
-                vec![
-                    ("Sort Key", self.printer.sort_keys(keys)),
-                    ("Presorted Key", self.printer.sort_keys(&keys[..*presorted])),
-                    ("First Rows", self.printer.join(first, "")),
-                ],
-            ),
-            Plan::Distinct { keys, .. } => ("Unique", vec![("Key", self.slots(keys))]),
+                };
+                (title, vec![("First Rows", self.printer.join(first, ""))])
+            }
+            Plan::Distinct { keys, .. } => {
+                self.lists.push(("Key", self.slot_names(keys)));
+                ("Unique", Details::new())
+            }
             Plan::Limit {
                 offset,
                 count,
@@ -87,10 +75,10 @@ impl<'p> Tree<'_, '_, 'p> {
                     ],
                 )
             }
-            Plan::Set { order, .. } if !order.is_empty() => (
-                "Merge Append",
-                vec![("Sort Key", self.printer.sort_keys(order))],
-            ),
+            Plan::Set { order, .. } if !order.is_empty() => {
+                self.list_sort_keys("Sort Key", order);
+                ("Merge Append", Details::new())
+            }
             Plan::Set { kind, all, .. } => {
                 let title = match (kind, all) {
                     (SetKind::Union, _) => "Append",
@@ -107,6 +95,47 @@ impl<'p> Tree<'_, '_, 'p> {
             Plan::Scan(_) => ("Scan", Details::new()),
         };
         (title.to_owned(), details)
+    }
+
+    fn list(&mut self, label: &'static str, items: impl IntoIterator<Item = &'p Expr>) {
+        let items = items
+            .into_iter()
+            .map(|item| self.printer.expr(item))
+            .collect();
+        self.lists.push((label, items));
+    }
+
+    fn list_sort_keys(&mut self, label: &'static str, keys: &'p [SortKey]) {
+        let items = keys
+            .chunks(1)
+            .map(|key| self.printer.sort_keys(key))
+            .collect();
+        self.lists.push((label, items));
+    }
+
+    fn functions(&mut self, calls: &'p [SetCall]) -> Details {
+        if let [call] = calls
+            && let Some(Lookup { column, test }) = call.lookup
+        {
+            let (column, value) = (
+                self.printer.slot(call.slots[column]),
+                self.printer.join(&call.arguments, ""),
+            );
+            let condition = match test {
+                LookupTest::Equal => format!("({column} = {value})"),
+                LookupTest::Any => format!("({column} = ANY ({value}))"),
+                LookupTest::Like => format!("({column} ~~ {value})"),
+                LookupTest::Regex => format!("({column} ~ {value})"),
+            };
+            return vec![
+                ("Function Call", format!("{}()", call.function.name)),
+                ("Index Cond", condition),
+            ];
+        }
+        let calls = calls
+            .iter()
+            .map(|call| self.printer.call(call.function, &call.arguments));
+        vec![("Function Call", Vec::from_iter(calls).join(", "))]
     }
 
     fn join(&mut self, join: &'p Join) -> (String, Details) {
@@ -150,20 +179,10 @@ impl<'p> Tree<'_, '_, 'p> {
             .iter()
             .map(|(_, key)| self.printer.expr(key))
             .collect();
-        let mut details = Details::new();
         for set in plan.sets.iter().filter(|_| !keys.is_empty()) {
-            let names: Vec<_> = set
-                .iter()
-                .map(|position| keys[*position].as_str())
-                .collect();
-            details.push((
-                "Group Key",
-                if names.is_empty() {
-                    "()".to_owned()
-                } else {
-                    names.join(", ")
-                },
-            ));
+            let mut names: Vec<_> = set.iter().map(|position| keys[*position].clone()).collect();
+            names.extend(set.is_empty().then(|| "()".to_owned()));
+            self.lists.push(("Group Key", names));
         }
         let mut calls = Vec::new();
         for call in &plan.calls {
@@ -188,7 +207,7 @@ impl<'p> Tree<'_, '_, 'p> {
                 filter.unwrap_or_default()
             ));
         }
-        details.push(("Aggregates", calls.join(", ")));
+        let details = vec![("Aggregates", calls.join(", "))];
         (
             if keys.is_empty() {
                 "Aggregate"

@@ -7,7 +7,7 @@ use aurora_datum::{Datum, Error, Result, SqlState};
 use crate::catalog::{Catalog, EngineCatalog, Objects};
 use crate::execute::env::Env;
 use crate::execute::host::Timed;
-use crate::system::{self, Directory, Rows};
+use crate::system::{Directory, Rows};
 
 pub(super) type Scalar = fn(&mut Env<'_, '_>, &[Datum]) -> Result<Datum>;
 pub(super) type Set = fn(&mut Env<'_, '_>, &[Datum]) -> Result<Rows>;
@@ -58,12 +58,11 @@ impl<'a, 'p: 'a> Env<'a, 'p> {
         Ok(self.caches.catalog.objects.insert(objects).clone())
     }
 
-    /// It takes time in proportion to the number of tables, once for a statement.
     pub(super) fn directory(&mut self) -> Result<Arc<Directory>> {
         if let Some(directory) = &self.caches.catalog.directory {
             return Ok(directory.clone());
         }
-        let directory = Arc::new(system::directory(&self.catalog()?, &self.run.settings)?);
+        let directory = Arc::new(Directory::new(&self.catalog()?, &self.run.settings)?);
         Ok(self.caches.catalog.directory.insert(directory).clone())
     }
 

@@ -5,6 +5,7 @@
 //! | `call` | what the functions share |
 //! | `procedures` | names and definitions of functions |
 //! | `reflection` | names and definitions of objects |
+//! | `relations` | the rows of the catalog's relations |
 //! | `introspection` | sizes, default privileges, and the objects that cannot exist here |
 //! | `privileges` | what a role may do |
 //! | `sequences` | `nextval` and its relatives |
@@ -19,19 +20,19 @@ mod mysql;
 mod privileges;
 mod procedures;
 mod reflection;
+mod relations;
 mod sequences;
 mod session;
 
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 use aurora_datum::{Body, Datum, Function, Resolved, Result, RowIter, Type, resolve_among};
 
 pub use cluster::target_of;
+pub(super) use relations::look_up;
 
 use super::env::{Env, internal};
-use crate::error::OrSql;
-use crate::system::mysql::{FIRST_MYSQL_RELATION, Listing};
-use crate::system::{self, FIRST_RELATION};
+use crate::system::FIRST_RELATION;
 use call::{Scalar, Set};
 
 const SCALARS: [&[(&str, Scalar)]; 8] = [
@@ -82,54 +83,5 @@ pub(super) fn rows(env: &mut Env<'_, '_>, number: usize, arguments: &[Datum]) ->
     if number < FIRST_RELATION {
         return Err(internal("a function has no code"));
     }
-    if !arguments.is_empty() {
-        return Ok(Box::new(
-            mysql_rows(env, number, arguments)?.into_iter().map(Ok),
-        ));
-    }
-    // A subquery may read a relation once for each row.
-    let rows = match env.caches.catalog.relations.get(&number) {
-        Some(rows) => rows.clone(),
-        None => {
-            let rows = Arc::new(match number < FIRST_MYSQL_RELATION {
-                true => system::rows_of(number, &*env.directory()?, |name, rows| {
-                    complete(env, name, rows)
-                })?,
-                false => mysql_rows(env, number, &[])?,
-            });
-            env.caches.catalog.relations.insert(number, rows.clone());
-            rows
-        }
-    };
-    Ok(Box::new(
-        (0..rows.len()).map(move |at| Ok(rows[at].clone())),
-    ))
-}
-
-/// The rows of a relation of MySQL's `information_schema`, or with arguments those of a SHOW.
-fn mysql_rows(env: &mut Env<'_, '_>, number: usize, arguments: &[Datum]) -> Result<system::Rows> {
-    let (objects, txn, waiter) = (env.objects()?, env.run.transaction()?, env.waiter);
-    let given = |at: usize| arguments.get(at).filter(|argument| !argument.is_null());
-    let listing = Listing {
-        catalog: &env.catalog()?,
-        objects,
-        settings: &env.run.settings,
-        database: given(0).map(call::text),
-        name: given(1).map(call::text),
-        next_number: &|table| {
-            txn.step(waiter, |engine, _| engine.peek_number(table))
-                .or_sql()
-        },
-    };
-    system::mysql::rows_of(number, &listing, given(2))
-}
-
-/// Adds to the rows of a relation of the catalog what only a running statement can know.
-fn complete(env: &mut Env<'_, '_>, relation: &str, rows: &mut system::Rows) -> Result<()> {
-    match relation {
-        "pg_proc" => rows.extend(procedures::ALL.iter().map(system::Procedure::row)),
-        "pg_sequences" => sequences::add_last_values(env, rows)?,
-        _ => {}
-    }
-    Ok(())
+    relations::all(env, number, arguments)
 }

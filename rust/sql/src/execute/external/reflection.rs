@@ -224,7 +224,8 @@ fn description(
                 .is_some_and(|of| of.name.name == class)
         })
     };
-    let found = descriptions(&directory)
+    let about = directory.about(oid(object));
+    let found = descriptions(&about)
         .find(|of| of.oid == oid(object) && of.column as i64 == column && is_listed(of.class));
     Ok(found.map_or(Datum::Null, |of| Datum::text(of.text)))
 }

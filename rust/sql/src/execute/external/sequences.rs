@@ -8,15 +8,13 @@ use aurora_session::Transaction;
 
 use super::call::{Scalar, Set, flag, integer, oid, text};
 use super::reflection::relation_oid;
-use crate::catalog::{
-    Catalog, EngineCatalog, FullName, Objects, PG_CATALOG, Sequence, Serial, SqlColumn, no_relation,
-};
+use crate::catalog::{Catalog, EngineCatalog, Objects, Sequence, no_relation};
 use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
-use crate::syntax::{Privileges, split_names};
+use crate::syntax::Privileges;
 use crate::system::{self, Counter, Directory, Relation, RelationKind};
 
-/// A name is taken as text, because making a `regclass` of it needs the names of all relations.
+/// A name is taken as text, which spares making a `regclass` of it for each row.
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("nextval(T) int8 volatile for regclass text", next_value),
     ("currval(T) int8 volatile for regclass text", current_value),
@@ -42,8 +40,11 @@ pub(super) const SETS: &[(&str, Set)] = &[(
 )];
 
 /// Completes the rows of `pg_sequences`.
-pub(super) fn add_last_values(env: &mut Env<'_, '_>, rows: &mut system::Rows) -> Result<()> {
-    let directory = env.directory()?;
+pub(super) fn add_last_values(
+    env: &mut Env<'_, '_>,
+    directory: &Directory,
+    rows: &mut system::Rows,
+) -> Result<()> {
     for ((relation, counter), row) in directory.counters().zip(rows) {
         match env.require_on_sequence(relation.oid, Privileges::USAGE | Privileges::SELECT) {
             Err(error) if error.state() == SqlState::INSUFFICIENT_PRIVILEGE => {
@@ -92,50 +93,6 @@ fn with_table(catalog: &dyn Catalog, counter: &Counter) -> Result<(Sequence, Arc
     Ok((counter.sequence, table.table().clone()))
 }
 
-/// The sequence of a serial or identity column, if it can be found without the directory.
-fn serial(env: &mut Env<'_, '_>, argument: &Datum) -> Result<Option<(u32, Counter)>> {
-    let (objects, path) = (env.objects()?, &env.run.settings.path);
-    let (oid, name) = match argument {
-        Datum::Text(_) => (
-            text(argument).parse().ok(),
-            split_names(text(argument), '.'),
-        ),
-        _ => (Some(oid(argument)), None),
-    };
-    let parts = name.filter(|parts| oid.is_none() && !parts.is_empty());
-    let candidates = parts.map(|parts| objects.candidates(path, &parts));
-    // In a later schema, an index of an earlier one could hide it.
-    let name = candidates.transpose()?.into_iter().flatten().find(|name| {
-        name.schema != PG_CATALOG || system::relation(&name.schema, &name.name).is_some()
-    });
-    if oid.and_then(|oid| objects.get(oid)).is_some()
-        || name.as_ref().and_then(|name| objects.named(name)).is_some()
-    {
-        return Ok(None);
-    }
-    let mut tables = env.catalog()?.tables()?;
-    tables.retain(|table| {
-        let is_it = match oid {
-            Some(oid) => Serial::oid(table) == oid,
-            None => Serial::full_name(table) == name,
-        };
-        is_it && FullName::of_stored(&table.name).database == path.database
-    });
-    let [table] = &tables[..] else {
-        return Ok(None);
-    };
-    let Some(serial) = Serial::of(table) else {
-        return Ok(None);
-    };
-    let counter = Counter {
-        sequence: Sequence::counting(SqlColumn::of(table, serial.position)?.ty, serial.start),
-        table: table.name.clone(),
-        owner: None,
-        is_identity: serial.is_identity,
-    };
-    Ok(Some((Serial::oid(table), counter)))
-}
-
 /// A sequence in the newest state. Its counter at the statement's snapshot would repeat the values of a later one.
 fn newest(env: &Env<'_, '_>, oid: u32) -> Result<(Sequence, Arc<Table>)> {
     let db = env.run.transaction()?.database();
@@ -145,7 +102,7 @@ fn newest(env: &Env<'_, '_>, oid: u32) -> Result<(Sequence, Arc<Table>)> {
         .waiter
         .finish(Transaction::view(db.clone(), env.waiter, None, None))?;
     let catalog = EngineCatalog::of(&view, env.waiter)?;
-    let directory = || system::directory(&catalog, &env.run.settings).map(Arc::new);
+    let directory = || Directory::new(&catalog, &env.run.settings).map(Arc::new);
     with_table(
         &catalog,
         &counter_of(oid, &catalog.objects()?.0, directory)?,
@@ -167,16 +124,11 @@ fn find(
     if let Some(known) = env.caches.catalog.sequences.get(&key) {
         return Ok(known.clone());
     }
-    let (oid, counter) = match serial(env, argument)? {
-        Some(serial) => serial,
-        None => {
-            let oid = match argument {
-                Datum::Text(_) => relation_oid(env, text(argument))?,
-                _ => oid(argument),
-            };
-            (oid, counter_of(oid, &*env.objects()?, || env.directory())?)
-        }
+    let oid = match argument {
+        Datum::Text(_) => relation_oid(env, text(argument))?,
+        _ => oid(argument),
     };
+    let counter = counter_of(oid, &*env.objects()?, || env.directory())?;
     env.require_on_sequence(oid, any_of)?;
     let mut found = with_table(&env.catalog()?, &counter)?;
     if changes {
@@ -277,7 +229,10 @@ fn last_value(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
 
 /// The OID of the sequence whose counter is in the table with this stable id, unless it was dropped.
 fn sequence_with(env: &mut Env<'_, '_>, id: u64) -> Result<Option<u32>> {
-    let directory = env.directory()?;
+    let mut directory = env.directory()?;
+    if let Some(table) = directory.table_with(id) {
+        directory = Arc::new(directory.about(table.oid));
+    }
     for (relation, counter) in directory.counters() {
         if with_table(&env.catalog()?, counter)?.1.stable_id().0 == id {
             return Ok(Some(relation.oid));

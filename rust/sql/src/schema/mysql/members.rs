@@ -1,5 +1,7 @@
 //! The indexes, checks, foreign keys and annotations that the engine needs for a design.
 
+use std::sync::Arc;
+
 use aurora_datum::Result;
 use aurora_engine::{
     Annotations, CheckSpec, IndexOn, IndexSpec, ReferenceSpec, Subject, Table, TableSpec,
@@ -13,8 +15,9 @@ use super::references::Link;
 use super::types::limit;
 use crate::catalog::mysql::notes::{self, CheckNote, TableNote};
 use crate::catalog::mysql::{KeyKind, MySqlForeignKey, MySqlKey, MySqlKeyPart};
-use crate::catalog::{FullName, member_relations, note, short_name};
+use crate::catalog::{FullName, note};
 use crate::schema::Ddl;
+use crate::system::Inventory;
 
 /// It leaves room for a number in the engine's limit.
 const NAME_BYTES_MAX: usize = 90;
@@ -76,7 +79,8 @@ impl Members {
 /// MySQL has a namespace for each kind of member in each table. The engine has one for a table, and PostgreSQL's clients
 /// need an index to differ from all relations of its schema. So a member gets its MySQL name only if that is free.
 pub(super) struct MemberNames {
-    table: String,
+    table: FullName,
+    inventory: Arc<Inventory>,
     taken: FxHashSet<String>,
 }
 
@@ -89,13 +93,15 @@ impl MemberNames {
 
     pub fn claim(&mut self, wanted: &str) -> String {
         let short = |name: &str| aurora_datum::truncated(name, NAME_BYTES_MAX).to_owned();
-        let qualified = short(&format!("{}_{wanted}", self.table));
+        let qualified = short(&format!("{}_{wanted}", self.table.name));
         let numbered = (2..).map(|number| format!("{qualified}_{number}"));
         let mut names = [short(wanted), qualified.clone()]
             .into_iter()
             .chain(numbered);
+        let stored = self.table.stored();
+        let is_free = |name: &String| !self.inventory.has_other(&self.table.sibling(name), &stored);
         names
-            .find(|name| self.taken.insert(name.clone()))
+            .find(|name| is_free(name) && self.taken.insert(name.clone()))
             .unwrap_or_default()
     }
 }
@@ -127,20 +133,11 @@ impl Ddl<'_> {
         current: Option<&Table>,
     ) -> Result<MemberNames> {
         let (own, mut taken) = (FullName::of_stored(stored), FxHashSet::default());
-        for table in self.tables()?.iter().filter(|table| table.name != stored) {
-            if FullName::of_stored(&table.name).sibling("") == own.sibling("") {
-                taken.extend(member_relations(table).chain([short_name(&table.name).to_owned()]));
-            }
-        }
-        let objects = self.objects()?;
-        let siblings = objects
-            .all()
-            .filter(|of| of.name.sibling("") == own.sibling(""));
-        taken.extend(siblings.map(|object| object.name.name.clone()));
         taken.extend([format!("{}_pkey", own.name), own.name.clone()]);
         taken.extend(current.and_then(|table| table.definition.key_name.clone()));
         Ok(MemberNames {
-            table: own.name,
+            table: own,
+            inventory: self.inventory()?,
             taken,
         })
     }

@@ -308,7 +308,14 @@ impl Ddl<'_> {
                     .is_some_and(|(name, _)| name == parent)
             })
         };
-        self.lock_all(waits)?.iter().try_for_each(|child| {
+        let find = || {
+            let inventory = self.inventory()?;
+            let children = inventory.tables_awaiting(parent).filter(|of| waits(of));
+            let mut children: Vec<_> = children.cloned().collect();
+            children.sort_by(|a, b| a.name.cmp(&b.name));
+            Ok(children)
+        };
+        self.lock_found(find)?.iter().try_for_each(|child| {
             let design = self.design_of(child)?;
             ignoring_foreign_keys(self.txn, self.waiter, || self.change_to(design))
         })

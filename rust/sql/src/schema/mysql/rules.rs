@@ -252,15 +252,20 @@ impl Ddl<'_> {
         if keys.iter().chain(&checks).all(|(is_new, _)| !is_new) {
             return Ok(());
         }
-        for table in self.tables()? {
+        let inventory = self.inventory()?;
+        let new = keys.iter().chain(&checks).filter(|(is_new, _)| *is_new);
+        let tables: Vec<_> = new
+            .flat_map(|(_, name)| inventory.tables_with_rule(name))
+            .collect();
+        for table in tables {
             let name = FullName::of_stored(&table.name);
             if name != design.name && name.sibling("") == design.name.sibling("") {
-                let named = |member: &String| (false, member_name(&table, member));
+                let named = |member: &String| (false, member_name(table, member));
                 keys.extend(table.references.iter().map(|of| named(&of.def.name)));
                 let declared = table
                     .checks
                     .iter()
-                    .filter(|of| notes::has(&table, &of.name, notes::CHECK));
+                    .filter(|of| notes::has(table, &of.name, notes::CHECK));
                 checks.extend(declared.map(|of| named(&of.name)));
             }
         }

@@ -68,17 +68,23 @@ impl Item {
 
 fn tables(directory: &Directory) -> impl Iterator<Item = (&Relation, &Arc<Table>)> {
     directory
-        .relations
-        .iter()
+        .relations()
         .filter_map(|relation| match &relation.kind {
             RelationKind::Table(table) => Some((relation, table)),
             _ => None,
         })
 }
 
+/// The views and the stored sequences that a directory lists.
+fn objects(directory: &Directory) -> impl Iterator<Item = &Arc<Object>> {
+    directory
+        .relations()
+        .filter_map(|of| directory.objects.get(of.oid))
+}
+
 /// A view of MySQL's dialect depends on nothing: it fails when it is used.
 fn views_that(directory: &Directory, uses: impl Fn(&Use) -> bool) -> Vec<Item> {
-    let views = directory.own_objects().filter(|object| {
+    let views = objects(directory).filter(|object| {
         object
             .as_view()
             .is_some_and(|view| !view.is_mysql && view.uses.iter().any(&uses))
@@ -88,7 +94,8 @@ fn views_that(directory: &Directory, uses: impl Fn(&Use) -> bool) -> Vec<Item> {
 
 /// The views that read the column with this id.
 fn views_reading(directory: &Directory, table: &Table, id: u16) -> Vec<Item> {
-    views_that(directory, |used| {
+    let oid = directory.table(&table.name).map_or(0, |(of, _)| of.oid);
+    views_that(&directory.around(oid), |used| {
         used.target == Used::Table(table.stable_id().0)
             && used
                 .columns
@@ -99,9 +106,9 @@ fn views_reading(directory: &Directory, table: &Table, id: u16) -> Vec<Item> {
 
 /// The views that read a sequence or a view, and the views and defaults that have a relation's OID in their text.
 fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
+    let directory = &directory.around(oid);
     let names_it = |text: &str| relation_oids(text).contains(&oid);
-    let views = directory
-        .own_objects()
+    let views = objects(directory)
         .filter(|object| object.as_view().is_some_and(|view| names_it(&view.query)));
     let defaults = tables(directory).flat_map(|(relation, table)| {
         let columns = relation
@@ -120,21 +127,22 @@ fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
 }
 
 /// What a table or a column owns, and what else depends on an item.
-fn dependents(directory: &Directory, all: &[Arc<Table>], item: &Item) -> (Vec<Item>, Vec<Item>) {
+fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
     let (name, column) = match item {
         Item::Object(oid) => {
             return directory
                 .objects
                 .get(*oid)
-                .map(|object| of_object(directory, all, object))
+                .map(|object| of_object(directory, object))
                 .unwrap_or_default();
         }
         Item::Table(table) => (table, None),
         Item::Default(table, column) | Item::Column(table, column) => (table, Some(column)),
     };
-    let Some((relation, table)) = tables(directory).find(|(_, table)| table.name == *name) else {
+    let Some((relation, table)) = directory.table(name) else {
         return Default::default();
     };
+    let directory = &directory.around(relation.oid);
     let serials = relation
         .attributes
         .iter()
@@ -159,8 +167,7 @@ fn dependents(directory: &Directory, all: &[Arc<Table>], item: &Item) -> (Vec<It
     }
     let is_owned = |object: &&Arc<Object>| matches!(object.body, ObjectBody::Sequence(_, Some((owner, own))) if owner == table.stable_id().0 && id.is_none_or(|id| id == own));
     (
-        directory
-            .own_objects()
+        objects(directory)
             .filter(is_owned)
             .map(|sequence| Item::Object(sequence.oid))
             .collect(),
@@ -168,12 +175,13 @@ fn dependents(directory: &Directory, all: &[Arc<Table>], item: &Item) -> (Vec<It
     )
 }
 
-fn of_object(directory: &Directory, all: &[Arc<Table>], object: &Object) -> (Vec<Item>, Vec<Item>) {
+fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
     let contents = || {
         let is_within = |name: &FullName| {
             name.database == object.name.database
                 && (object.name.schema.is_empty() || name.schema == object.name.schema)
         };
+        let all = directory.inventory.tables.to_vec();
         let tables = all
             .iter()
             .filter(|table| is_within(&FullName::of_stored(&table.name)))
@@ -208,8 +216,7 @@ fn of_object(directory: &Directory, all: &[Arc<Table>], object: &Object) -> (Vec
                     .iter()
                     .any(|column| declared_type(&column.ty).is_some_and(|(ty, _)| is_it(ty)))
             };
-            let views = directory
-                .own_objects()
+            let views = objects(directory)
                 .filter(|of| of.as_view().is_some_and(has_it))
                 .map(|view| Item::Object(view.oid));
             columns
@@ -225,7 +232,7 @@ fn of_object(directory: &Directory, all: &[Arc<Table>], object: &Object) -> (Vec
 
 /// Whether a view, a sequence or a default depends on an item.
 pub(in crate::schema) fn has_dependents(directory: &Directory, item: &Item) -> bool {
-    let (owned, others) = dependents(directory, &[], item);
+    let (owned, others) = dependents(directory, item);
     !owned.is_empty() || others.iter().any(|other| !other.is_part_of(item))
 }
 
@@ -366,10 +373,10 @@ impl Ddl<'_> {
 
     /// The items with all that goes with them, sorted.
     fn closure(&self, items: &[Item], cascade: bool) -> Result<Vec<Item>> {
-        let (directory, tables) = (self.directory()?, self.tables()?);
+        let directory = self.directory()?;
         let (mut all, mut needed, mut next) = (items.to_vec(), Vec::new(), 0);
         while let Some(item) = all.get(next).cloned() {
-            let (owned, others) = dependents(&directory, &tables, &item);
+            let (owned, others) = dependents(&directory, &item);
             for dependent in owned
                 .into_iter()
                 .chain(others.iter().filter(|_| cascade).cloned())

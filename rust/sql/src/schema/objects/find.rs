@@ -43,13 +43,7 @@ impl Found {
             (_, Some(object)) => Ok(Found::Object(object.clone())),
             (RelationKind::Index(index), _) => {
                 // The Python API names indexes within each table.
-                if directory
-                    .relations
-                    .iter()
-                    .filter(|other| other.name == relation.name)
-                    .count()
-                    > 1
-                {
+                if directory.inventory.named(&relation.name).count() > 1 {
                     let message = format!(
                         "several tables have an index \"{}\"; drop it with db.drop_index(table, name)",
                         relation.name.name

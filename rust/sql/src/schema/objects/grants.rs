@@ -97,7 +97,7 @@ impl Ddl<'_> {
         let (directory, mut names) = (self.directory()?, Vec::new());
         for schema in target.names.iter().flatten() {
             self.container(&self.path().name(schema, ""))?;
-            let relations = directory.relations.iter().filter(|of| {
+            let relations = directory.relations().filter(|of| {
                 of.name.schema == *schema
                     && directory
                         .guarded(of.oid)

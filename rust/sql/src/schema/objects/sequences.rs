@@ -142,6 +142,7 @@ impl Ddl<'_> {
         match is_owned
             && self
                 .directory()?
+                .about(object.oid)
                 .counters()
                 .any(|(relation, counter)| relation.oid == object.oid && counter.is_identity)
         {

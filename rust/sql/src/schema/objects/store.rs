@@ -8,8 +8,8 @@ use aurora_page::Value;
 use aurora_session::Engine;
 
 use crate::catalog::{
-    ADMIN, Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody, Objects, Rights,
-    SqlColumn, internal_name, missing,
+    ADMIN, CHANGES_NOTE, Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody,
+    Objects, Rights, SqlColumn, changes_with, internal_name, missing,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
@@ -162,7 +162,7 @@ impl Ddl<'_> {
                 engine.upsert(txn, &table, object.row())
             })
             .or_sql()?;
-        self.note_change()
+        self.note_change(&table, object.oid)
     }
 
     pub(super) fn remove(&self, object: &Object) -> Result<()> {
@@ -174,16 +174,16 @@ impl Ddl<'_> {
         self.txn
             .step(self.waiter, |engine, txn| engine.delete(txn, &table, &key))
             .or_sql()?;
-        self.note_change()
+        self.note_change(&table, object.oid)
     }
 
     /// Any annotation gives the table a new definition, which tells all sessions that the objects have changed.
-    fn note_change(&self) -> Result<()> {
+    fn note_change(&self, table: &Table, oid: u32) -> Result<()> {
         self.annotate(
             OBJECTS_TABLE,
             Subject::Table,
-            "changed",
-            Some(String::new()),
+            CHANGES_NOTE,
+            Some(changes_with(table, oid)),
         )
     }
 }

@@ -96,6 +96,15 @@ fn index_hint_length(rest: &[TokenWithSpan]) -> Option<usize> {
     Some(is_hint.then(close)?? + 1)
 }
 
+/// The words that ask the parser for a format of EXPLAIN. A plan in text is always shown as a tree.
+fn explain_format(name: Option<&TokenWithSpan>) -> Result<&'static [&'static str]> {
+    refuse(&[(!is_among(name, "tree json"), "this format of EXPLAIN")])?;
+    match is_among(name, "json") {
+        true => Ok(&["FORMAT", "JSON"]),
+        false => Ok(&[]),
+    }
+}
+
 /// Replaces the forms that the parser lacks with equivalent ones.
 fn rewritten(tokens: &[TokenWithSpan]) -> Result<Vec<TokenWithSpan>> {
     use Keyword as K;
@@ -123,10 +132,10 @@ fn rewritten(tokens: &[TokenWithSpan]) -> Result<Vec<TokenWithSpan>> {
             }
             (Token::Word(_), _) if is_first && is_among(Some(token), OPTIONS) => (1, &[]),
             (Token::Word(_), _) if is_word(token, "distinctrow") => (1, &["DISTINCT"]),
-            // A plan is always shown as a tree.
-            (Token::Word(_), _) if before == K::EXPLAIN && is_word(token, "format") => {
-                refuse(&[(!is_among(rest.get(2), "tree"), "this format of EXPLAIN")])?;
-                (3, &[])
+            (Token::Word(_), _)
+                if matches!(before, K::EXPLAIN | K::ANALYZE) && is_word(token, "format") =>
+            {
+                (3, explain_format(rest.get(2))?)
             }
             (_, K::STRAIGHT_JOIN) => (1, &["JOIN"]),
             (_, K::FROM) if is_among(rest.get(1), "dual") => (2, &[]),

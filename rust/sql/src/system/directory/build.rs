@@ -1,4 +1,4 @@
-//! Collects the tables, views and sequences of a database.
+//! Builds the families of tables, views and sequences.
 //!
 //! The engine's ids are wider than an OID, and constraints have none. So the OID of a table or of a part of one is a hash
 //! of the table's stable id and the part's name. The rare collision is resolved in the order of the tables' creation.
@@ -6,18 +6,16 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use aurora_datum::{Context, Datum, Modifier, Result, Type};
+use aurora_datum::{Context, Datum, Modifier, Type, format_type};
 use aurora_engine::{Subject, Table};
-use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::Directory;
 use super::entries::{Attribute, BuiltIn, Counter, Relation, RelationKind};
+use super::family::{Claim, Family, Moves, Origin};
 use crate::catalog::{
-    Catalog, ColumnDefault, FullName, Object, ObjectBody, Sequence, Serial, SqlColumn,
-    column_subject, declared_type, note,
+    ColumnDefault, FullName, Object, ObjectBody, Sequence, Serial, SqlColumn, column_subject,
+    declared_type, hashed_oid, note,
 };
-use crate::settings::Settings;
-use crate::syntax::relation_oids;
+use crate::syntax::{relation_oids, type_of, with_types};
 
 /// The number of the column at a position. That of a hidden column is 0.
 pub(super) fn number_of(table: &Table, position: impl Into<usize>) -> usize {
@@ -38,8 +36,16 @@ pub(super) fn noted(table: &Table, subject: Subject, label: &str) -> Option<Stri
         .map(str::to_owned)
 }
 
-/// A constant default, as PostgreSQL shows it.
-fn literal(directory: &Directory, value: &Datum, column: &SqlColumn) -> String {
+/// A stored text whose built-in types have their usual names.
+pub(super) fn with_usual_types(stored: &str) -> String {
+    with_types(stored, &|data_type, _| {
+        let (ty, modifier) = type_of(data_type, &|_| Ok(None)).ok()?;
+        Some(format_type(ty, modifier))
+    })
+}
+
+/// A constant default, as PostgreSQL shows it. That of an enum lacks its type.
+fn literal(value: &Datum, column: &SqlColumn) -> String {
     let text = value.to_text(&Context::default()).unwrap_or_default();
     let is_number = text
         .bytes()
@@ -49,80 +55,97 @@ fn literal(directory: &Directory, value: &Datum, column: &SqlColumn) -> String {
         Datum::Int(_) | Datum::Numeric(_) | Datum::Float4(_) | Datum::Float8(_) if is_number => {
             text
         }
+        _ if column.ty.as_enum().is_some() => format!("'{}'", text.replace('\'', "''")),
         _ => format!(
             "'{}'::{}",
             text.replace('\'', "''"),
-            directory.type_text(column.ty, Modifier::None)
+            format_type(column.ty, Modifier::None)
         ),
     }
 }
 
-impl Directory {
-    pub(in crate::system) fn new(
-        catalog: &dyn Catalog,
-        settings: Arc<Settings>,
-        built_in: &'static [BuiltIn],
-    ) -> Result<Directory> {
-        let (objects, path) = (catalog.objects()?.0, settings.path.clone());
-        let mut directory = Directory {
-            searched: objects.schemas(&path, true),
-            settings,
-            objects: objects.clone(),
-            relations: Vec::new(),
-            constraints: Vec::new(),
-            by_oid: FxHashMap::default(),
-            by_name: FxHashMap::default(),
-            hashed: FxHashMap::default(),
-            taken: FxHashSet::default(),
-        };
-        for of in built_in {
-            let name = path.name(of.schema, of.function.name);
-            directory.add(
-                of.oid,
-                name,
-                RelationKind::BuiltIn,
-                &of.attributes[..],
-                None,
-            );
-        }
-        let mut tables = catalog.tables()?;
-        tables.retain(|table| {
-            let name = FullName::of_stored(&table.name);
-            name.database == path.database && objects.has_schema(&path, &name.schema)
-        });
-        tables.sort_by_key(|table| table.stable_id());
-        // The names of tables come first, because the Python API does not keep them apart from others.
-        let names = tables
-            .iter()
-            .map(|table| directory.add_table(table))
-            .collect::<Result<Vec<_>>>()?;
-        for object in objects
-            .all()
-            .filter(|object| object.name.database == path.database)
-        {
-            directory.add_object(object, &tables);
-        }
-        for (table, name) in tables.iter().zip(&names) {
-            directory.add_serial(table, name);
-            directory.add_indexes(table, name);
-            directory.add_rules(table, &tables);
-        }
-        Ok(directory)
+/// The family of a table while its parts are added.
+pub(super) struct Builder<'t> {
+    pub table: &'t Table,
+    pub name: FullName,
+    pub family: Family,
+    moves: &'t Moves,
+}
+
+impl Family {
+    pub(super) fn of_built_in(of: &'static BuiltIn, position: u64) -> Family {
+        let (mut family, kind) = (
+            Family::new((Origin::BuiltIn, position)),
+            RelationKind::BuiltIn,
+        );
+        let name = FullName::new("", of.schema, of.function.name);
+        family.add(of.oid, name, kind, &of.attributes[..], None);
+        family.with_keys(None)
     }
 
-    /// The OID of a table, or of its part of one kind and name.
-    pub(super) fn oid(&mut self, table: &Table, kind: &'static str, name: &str) -> u32 {
-        let id = table.stable_id().0;
-        *self
-            .hashed
-            .entry((id, kind, name.to_owned()))
-            .or_insert_with(|| {
-                let mut oid = crate::catalog::hashed_oid(table, kind, name);
-                while !self.taken.insert(oid) {
-                    oid += 1;
+    pub(super) fn of_table(table: &Arc<Table>, moves: &Moves) -> Family {
+        let mut builder = Builder {
+            table,
+            name: FullName::of_stored(&table.name),
+            family: Family::new((Origin::Table, table.stable_id().0)),
+            moves,
+        };
+        let oid = builder.oid("table", "");
+        let attributes: Vec<_> = (0..table.schema.columns().len())
+            .filter_map(|position| builder.attribute(position))
+            .collect();
+        builder.family.add(
+            oid,
+            builder.name.clone(),
+            RelationKind::Table(table.clone()),
+            attributes,
+            noted(table, Subject::Table, note::COMMENT),
+        );
+        builder.add_serial();
+        builder.add_indexes();
+        builder.add_rules();
+        builder.family.with_keys(None)
+    }
+
+    /// `None` unless it is a view or a sequence. `table_of` gives the family of the table with a stable id.
+    pub(super) fn of_object<'f>(
+        object: &Arc<Object>,
+        table_of: &dyn Fn(u64) -> Option<&'f Family>,
+    ) -> Option<Family> {
+        let mut family = Family::new((Origin::Object, object.oid.into()));
+        let (name, comment) = (object.name.clone(), object.comment.clone());
+        if let ObjectBody::Sequence(_, owner) = &object.body {
+            let mut counter = Counter::of(object)?;
+            let owner = owner.and_then(|(id, column)| {
+                let owner = table_of(id)?;
+                let table = owner.table()?;
+                let position = table
+                    .schema
+                    .columns()
+                    .iter()
+                    .position(|of| of.id == column)?;
+                Some((owner.head(), number_of(table, position)))
+            });
+            if let Some((table, number)) = owner {
+                counter.owner = Some((table.oid, number));
+                counter.is_identity = table
+                    .attribute(number)
+                    .is_some_and(|of| of.sequence == Some(object.oid));
+            }
+            family.add_sequence(object.oid, name, counter, comment);
+        } else {
+            let attributes = object.as_view()?.columns.iter().map(|column| {
+                let (ty, modifier) =
+                    declared_type(&column.ty).unwrap_or((Type::Unknown, Modifier::None));
+                Attribute {
+                    comment: column.comment.clone(),
+                    ..Attribute::new(&column.name, ty, modifier)
                 }
-                oid
-            })
+            });
+            let kind = RelationKind::View(object.clone());
+            family.add(object.oid, name, kind, Vec::from_iter(attributes), comment);
+        }
+        Some(family.with_keys(Some(object)))
     }
 
     pub(super) fn add(
@@ -133,10 +156,6 @@ impl Directory {
         attributes: impl Into<Cow<'static, [Attribute]>>,
         comment: Option<String>,
     ) {
-        self.by_oid.insert(oid, self.relations.len());
-        self.by_name
-            .entry(name.clone())
-            .or_insert(self.relations.len());
         self.relations.push(Relation {
             oid,
             name,
@@ -144,108 +163,6 @@ impl Directory {
             attributes: attributes.into(),
             comment,
         });
-    }
-
-    fn add_table(&mut self, table: &Arc<Table>) -> Result<FullName> {
-        let (oid, mut attributes) = (self.oid(table, "table", ""), Vec::new());
-        let is_identity = Serial::of(table).is_some_and(|serial| serial.is_identity);
-        for position in 0..table.schema.columns().len() {
-            let column = SqlColumn::of(table, position)?;
-            if column.hidden {
-                continue;
-            }
-            let sequence = match &column.default {
-                ColumnDefault::Auto { .. } => Some(self.oid(table, "sequence", "")),
-                ColumnDefault::Expression(text) if column.generated.is_some() => {
-                    relation_oids(text).pop()
-                }
-                _ => None,
-            };
-            let (default, identity) = match &column.default {
-                ColumnDefault::None => (None, ""),
-                ColumnDefault::Value(value) => (Some(literal(self, value, &column)), ""),
-                ColumnDefault::Expression(_) if column.generated == Some(true) => (None, "a"),
-                ColumnDefault::Expression(_) if column.generated.is_some() => (None, "d"),
-                ColumnDefault::Expression(text) => {
-                    (Some(self.with_type_names(text, &|_, _| None)), "")
-                }
-                ColumnDefault::Auto { always: true } => (None, "a"),
-                ColumnDefault::Auto { .. } if is_identity => (None, "d"),
-                ColumnDefault::Auto { .. } => (
-                    sequence.map(|oid| format!("nextval('{oid}'::regclass)")),
-                    "",
-                ),
-            };
-            attributes.push(Attribute {
-                not_null: !column.nullable,
-                default_oid: if default.is_some() {
-                    self.oid(table, "default", &column.name)
-                } else {
-                    0
-                },
-                default,
-                identity,
-                sequence,
-                comment: noted(table, column_subject(table, position), note::COMMENT),
-                ..Attribute::new(&column.name, column.ty, column.modifier)
-            });
-        }
-        let name = FullName::of_stored(&table.name);
-        self.add(
-            oid,
-            name.clone(),
-            RelationKind::Table(table.clone()),
-            attributes,
-            noted(table, Subject::Table, note::COMMENT),
-        );
-        Ok(name)
-    }
-
-    fn add_object(&mut self, object: &Arc<Object>, tables: &[Arc<Table>]) {
-        let (name, comment) = (object.name.clone(), object.comment.clone());
-        if let Some(view) = object.as_view() {
-            let attributes = view.columns.iter().map(|column| {
-                let (ty, modifier) =
-                    declared_type(&column.ty).unwrap_or((Type::Unknown, Modifier::None));
-                Attribute {
-                    comment: column.comment.clone(),
-                    ..Attribute::new(&column.name, ty, modifier)
-                }
-            });
-            self.add(
-                object.oid,
-                name,
-                RelationKind::View(object.clone()),
-                attributes.collect::<Vec<_>>(),
-                comment,
-            );
-        } else if let (Some(counter), ObjectBody::Sequence(_, owner)) =
-            (Counter::of(object), &object.body)
-        {
-            let owner = owner.and_then(|(id, column)| {
-                let table = tables.iter().find(|table| table.stable_id().0 == id)?;
-                let position = table
-                    .schema
-                    .columns()
-                    .iter()
-                    .position(|own| own.id == column)?;
-                Some((self.oid(table, "table", ""), number_of(table, position)))
-            });
-            let is_identity = owner.is_some_and(|(table, number)| {
-                self.attribute(table, number)
-                    .is_some_and(|of| of.sequence == Some(object.oid))
-            });
-            self.add_sequence(
-                object.oid,
-                name,
-                Counter {
-                    owner,
-                    is_identity,
-                    ..counter
-                },
-                comment,
-            );
-        }
     }
 
     fn add_sequence(
@@ -272,29 +189,91 @@ impl Directory {
             comment,
         );
     }
+}
 
-    fn add_serial(&mut self, table: &Table, name: &FullName) {
+impl Builder<'_> {
+    /// The OID of the table, or of its part of one kind and name.
+    pub fn oid(&mut self, kind: &'static str, name: &str) -> u32 {
+        let claims = &mut self.family.claims;
+        if let Some(claim) = claims.iter().find(|of| of.kind == kind && of.name == name) {
+            return claim.oid;
+        }
+        let hashed = hashed_oid(self.table, kind, name);
+        let oid = self.moves.get(&claims.len()).copied().unwrap_or(hashed);
+        claims.push(Claim {
+            kind,
+            name: name.to_owned(),
+            hashed,
+            oid,
+            is_member: !self.family.relations.is_empty(),
+        });
+        oid
+    }
+
+    /// `None` for a hidden column.
+    fn attribute(&mut self, position: usize) -> Option<Attribute> {
+        let table = self.table;
+        if table.declaration(position).is_some_and(|of| of.hidden) {
+            return None;
+        }
+        // A column that SQL cannot read must fail only the statements on its table.
+        let Ok(column) = SqlColumn::of(table, position) else {
+            let name = &table.schema.columns()[position].name;
+            return Some(Attribute::new(name, Type::Unknown, Modifier::None));
+        };
+        let sequence = match &column.default {
+            ColumnDefault::Auto { .. } => Some(self.oid("sequence", "")),
+            ColumnDefault::Expression(text) if column.generated.is_some() => {
+                relation_oids(text).pop()
+            }
+            _ => None,
+        };
+        let is_identity = || Serial::of(table).is_some_and(|serial| serial.is_identity);
+        let (default, identity) = match &column.default {
+            ColumnDefault::None => (None, ""),
+            ColumnDefault::Value(value) => (Some(literal(value, &column)), ""),
+            ColumnDefault::Expression(_) if column.generated == Some(true) => (None, "a"),
+            ColumnDefault::Expression(_) if column.generated.is_some() => (None, "d"),
+            ColumnDefault::Expression(text) => (Some(with_usual_types(text)), ""),
+            ColumnDefault::Auto { always: true } => (None, "a"),
+            ColumnDefault::Auto { .. } if is_identity() => (None, "d"),
+            ColumnDefault::Auto { .. } => (
+                sequence.map(|oid| format!("nextval('{oid}'::regclass)")),
+                "",
+            ),
+        };
+        Some(Attribute {
+            not_null: !column.nullable,
+            default_oid: if default.is_some() {
+                self.oid("default", &column.name)
+            } else {
+                0
+            },
+            default,
+            lacks_type: matches!(column.default, ColumnDefault::Value(_))
+                && column.ty.as_enum().is_some(),
+            identity,
+            sequence,
+            comment: noted(table, column_subject(table, position), note::COMMENT),
+            ..Attribute::new(&column.name, column.ty, column.modifier)
+        })
+    }
+
+    fn add_serial(&mut self) {
+        let table = self.table;
         let Some(serial) = Serial::of(table) else {
             return;
         };
-        let (owner, number) = (
-            self.oid(table, "table", ""),
-            number_of(table, serial.position),
-        );
+        let (owner, number) = (self.family.head(), number_of(table, serial.position));
         let counter = Counter {
-            sequence: Sequence::counting(self.attributes(owner)[number - 1].ty, serial.start),
+            sequence: Sequence::counting(owner.attributes[number - 1].ty, serial.start),
             table: table.name.clone(),
-            owner: Some((owner, number)),
+            owner: Some((owner.oid, number)),
             is_identity: serial.is_identity,
         };
-        let (oid, comment) = (
-            self.oid(table, "sequence", ""),
-            noted(
-                table,
-                column_subject(table, serial.position),
-                note::SEQUENCE_COMMENT,
-            ),
-        );
-        self.add_sequence(oid, name.sibling(&serial.name), counter, comment);
+        let subject = column_subject(table, serial.position);
+        let comment = noted(table, subject, note::SEQUENCE_COMMENT);
+        let (oid, name) = (self.oid("sequence", ""), self.name.sibling(&serial.name));
+        self.family.add_sequence(oid, name, counter, comment);
     }
 }

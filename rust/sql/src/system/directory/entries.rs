@@ -6,7 +6,9 @@ use std::sync::Arc;
 use aurora_datum::{Function, Modifier, Type};
 use aurora_engine::{ReferenceDef, Table, Timing};
 
-use crate::catalog::{FullName, Object, ObjectBody, Sequence, View, internal_name};
+use crate::catalog::{
+    FullName, Object, ObjectBody, Sequence, View, has_key, internal_name, visible_indexes,
+};
 
 /// The OID of the first view of the catalog itself.
 pub const FIRST_VIEW: u32 = 12_000;
@@ -89,6 +91,8 @@ pub struct Attribute {
     pub not_null: bool,
     /// As it is stored, with the OIDs of sequences.
     pub default: Option<String>,
+    /// Whether the default is a literal that still lacks the name of its enum, which depends on the search path.
+    pub lacks_type: bool,
     /// `a` for ALWAYS, `d` for BY DEFAULT, or empty.
     pub identity: &'static str,
     /// The OID of its identity's sequence, or of the table's counter.
@@ -106,6 +110,7 @@ impl Attribute {
             modifier,
             not_null: false,
             default: None,
+            lacks_type: false,
             identity: "",
             sequence: None,
             default_oid: 0,
@@ -120,7 +125,7 @@ pub struct Constraint {
     pub table: u32,
     pub kind: ConstraintKind,
     pub columns: Vec<usize>,
-    /// Its own index, or the one that a foreign key refers to; 0 for a check.
+    /// Its own index; 0 for a check and a foreign key.
     pub index: u32,
     pub timing: Timing,
     pub comment: Option<String>,
@@ -130,11 +135,35 @@ pub enum ConstraintKind {
     PrimaryKey,
     Unique,
     Check(String),
-    /// With the OID of the parent, and the numbers of its columns.
-    ForeignKey(ReferenceDef, u32, Vec<usize>),
+    ForeignKey(ReferenceDef),
+}
+
+/// What a foreign key refers to.
+pub struct Referred<'d> {
+    pub key: &'d ReferenceDef,
+    /// The OIDs of the parent and of its index.
+    pub table: u32,
+    pub index: u32,
+    /// The numbers of the parent's columns.
+    pub columns: Vec<usize>,
 }
 
 impl Relation {
+    /// The column with this number. The Python API can also constrain a hidden one, which has none.
+    pub fn attribute(&self, number: usize) -> Option<&Attribute> {
+        self.attributes.get(number.checked_sub(1)?)
+    }
+
+    /// Whether it is a table with an index.
+    pub fn is_indexed(&self) -> bool {
+        matches!(&self.kind, RelationKind::Table(table) if has_key(table) || visible_indexes(table).next().is_some())
+    }
+
+    /// Whether one of its columns has an enum or an array of one.
+    pub fn has_enums(&self) -> bool {
+        self.attributes.iter().any(|of| of.ty.as_enum().is_some())
+    }
+
     pub fn as_view(&self) -> Option<&View> {
         match &self.kind {
             RelationKind::View(object) => object.as_view(),

@@ -1,22 +1,21 @@
 //! Collects the indexes and constraints of a table.
 
-use std::sync::Arc;
-
-use aurora_datum::{EnumType, Modifier, Type, quoted};
+use aurora_datum::{Modifier, Type, quoted};
 use aurora_engine::{Index, IndexSource, Subject, Table, Timing};
 
-use super::Directory;
-use super::build::{noted, number_of};
-use super::entries::{Attribute, Constraint, ConstraintKind, IndexEntry, IndexPart, RelationKind};
+use super::build::{Builder, noted, number_of, with_usual_types};
+use super::entries::{
+    Attribute, Constraint, ConstraintKind, IndexEntry, IndexPart, Relation, RelationKind,
+};
 use super::row_expressions::sql_text;
 use crate::catalog::{
     FullName, SqlColumn, has_key, is_unique_constraint, key_name, note, visible_indexes,
 };
 use crate::syntax::{called_function, with_column_names};
 
-impl Directory {
-    pub(super) fn add_indexes(&mut self, table: &Table, name: &FullName) {
-        let owner = self.oid(table, "table", "");
+impl Builder<'_> {
+    pub(super) fn add_indexes(&mut self) {
+        let (table, name, owner) = (self.table, self.name.clone(), self.family.head().oid);
         if has_key(table) {
             let parts = table
                 .schema
@@ -34,11 +33,11 @@ impl Directory {
             };
             let key = key_name(table);
             let (index, columns) = (
-                self.oid(table, "index", ""),
+                self.oid("index", ""),
                 entry.parts.iter().map(|part| part.column).collect(),
             );
             let (oid, comment) = (
-                self.oid(table, "constraint", ""),
+                self.oid("constraint", ""),
                 noted(table, Subject::Table, note::KEY_COMMENT),
             );
             self.add_index(
@@ -47,7 +46,7 @@ impl Directory {
                 (entry, table),
                 noted(table, Subject::Table, note::INDEX_COMMENT),
             );
-            self.constraints.push(Constraint {
+            self.family.constraints.push(Constraint {
                 oid,
                 name: key,
                 table: owner,
@@ -60,14 +59,14 @@ impl Directory {
         }
         for index in visible_indexes(table) {
             let (oid, entry) = (
-                self.oid(table, "index", index.name()),
-                index_entry(self, table, owner, index),
+                self.oid("index", index.name()),
+                index_entry(self.family.head(), table, index),
             );
             let noted = |label| noted(table, Subject::Member(index.name().to_owned()), label);
             if is_unique_constraint(table, index.name()) {
                 let columns = entry.parts.iter().map(|part| part.column).collect();
                 self.add_constraint(
-                    (table, index.name()),
+                    index.name(),
                     ConstraintKind::Unique,
                     columns,
                     oid,
@@ -92,7 +91,7 @@ impl Directory {
         comment: Option<String>,
     ) {
         let attribute =
-            |(at, part): (usize, &IndexPart)| match self.attribute(entry.table, part.column) {
+            |(at, part): (usize, &IndexPart)| match self.family.head().attribute(part.column) {
                 Some(column) => Attribute::new(&column.name, column.ty, column.modifier),
                 None => Attribute::new(
                     called_function(&part.text).as_deref().unwrap_or("expr"),
@@ -101,13 +100,15 @@ impl Directory {
                 ),
             };
         let attributes: Vec<_> = entry.parts.iter().enumerate().map(attribute).collect();
-        self.add(oid, name, RelationKind::Index(entry), attributes, comment);
+        self.family
+            .add(oid, name, RelationKind::Index(entry), attributes, comment);
     }
 
-    pub(super) fn add_rules(&mut self, table: &Table, tables: &[Arc<Table>]) {
+    pub(super) fn add_rules(&mut self) {
+        let table = self.table;
         for check in table.checks.iter().filter(|check| !check.is_implied) {
             let kind = ConstraintKind::Check(
-                member_text(self, table, &check.name, note::CONDITION)
+                member_text(self.family.head(), table, &check.name, note::CONDITION)
                     .unwrap_or_else(|| sql_text(&check.condition, &table.schema)),
             );
             let columns = check
@@ -116,47 +117,30 @@ impl Directory {
                 .iter()
                 .map(|position| number_of(table, *position))
                 .collect();
-            self.add_constraint((table, &check.name), kind, columns, 0, Timing::Immediate);
+            self.add_constraint(&check.name, kind, columns, 0, Timing::Immediate);
         }
         for key in &table.references {
-            let Some(parent) = tables.iter().find(|parent| parent.name == key.def.parent) else {
-                continue;
-            };
-            let index = key.def.parent_index.as_deref();
-            let referred = parent
-                .referred_columns(index)
-                .unwrap_or_default()
-                .into_iter()
-                .map(|position| number_of(parent, position));
-            let kind = ConstraintKind::ForeignKey(
-                key.def.clone(),
-                self.oid(parent, "table", ""),
-                referred.collect(),
-            );
+            let kind = ConstraintKind::ForeignKey(key.def.clone());
             let columns = key
                 .columns
                 .iter()
                 .map(|position| number_of(table, *position))
                 .collect();
-            let index = self.oid(parent, "index", index.unwrap_or_default());
-            self.add_constraint((table, &key.def.name), kind, columns, index, key.def.timing);
+            self.add_constraint(&key.def.name, kind, columns, 0, key.def.timing);
         }
     }
 
     fn add_constraint(
         &mut self,
-        (table, name): (&Table, &str),
+        name: &str,
         kind: ConstraintKind,
         columns: Vec<usize>,
         index: u32,
         timing: Timing,
     ) {
-        let (oid, owner) = (
-            self.oid(table, "constraint", name),
-            self.oid(table, "table", ""),
-        );
-        let comment = noted(table, Subject::Member(name.to_owned()), note::COMMENT);
-        self.constraints.push(Constraint {
+        let (oid, owner) = (self.oid("constraint", name), self.family.head().oid);
+        let comment = noted(self.table, Subject::Member(name.to_owned()), note::COMMENT);
+        self.family.constraints.push(Constraint {
             oid,
             name: name.to_owned(),
             table: owner,
@@ -170,7 +154,7 @@ impl Directory {
 }
 
 /// The text of a member's expression, if SQL has declared it.
-fn member_text(directory: &Directory, table: &Table, member: &str, label: &str) -> Option<String> {
+fn member_text(owner: &Relation, table: &Table, member: &str, label: &str) -> Option<String> {
     let name_of = |id| {
         table
             .schema
@@ -179,26 +163,14 @@ fn member_text(directory: &Directory, table: &Table, member: &str, label: &str) 
             .find(|column| column.id == id)
             .map(|column| quoted(&column.name))
     };
-    // Such an expression can use only the enums of its table's columns. One that was renamed is known by its label.
-    let enum_of = |parts: &[String], literal: Option<&str>| {
-        let columns = directory.attributes(directory.table_oid(table)?).iter();
-        let mut enums = columns.filter_map(|column| column.ty.as_enum());
-        let is_named = |of: &&'static EnumType| {
-            let name = directory.type_name(Type::Enum(of));
-            parts
-                .iter()
-                .rev()
-                .zip([&name.name, &name.schema])
-                .all(|(written, own)| written == own)
-        };
-        let found = enums
-            .clone()
-            .find(is_named)
-            .or_else(|| enums.find(|of| of.texts().any(|label| Some(label.as_str()) == literal)));
-        found.map(Type::Enum)
-    };
     let text = noted(table, Subject::Member(member.to_owned()), label)?;
-    Some(directory.with_type_names(&with_column_names(&text, &name_of), &enum_of))
+    let text = with_column_names(&text, &name_of);
+    // The names of enums depend on the search path, so `Directory::member_text` writes the types of such a table.
+    Some(if owner.has_enums() {
+        text
+    } else {
+        with_usual_types(&text)
+    })
 }
 
 fn column_part(table: &Table, position: u16, descending: bool) -> IndexPart {
@@ -212,7 +184,7 @@ fn column_part(table: &Table, position: u16, descending: bool) -> IndexPart {
     }
 }
 
-fn index_entry(directory: &Directory, table: &Table, owner: u32, index: &Index) -> IndexEntry {
+fn index_entry(owner: &Relation, table: &Table, index: &Index) -> IndexEntry {
     let part = |(at, (source, descending)): (usize, (&IndexSource, bool))| {
         let noted = |label: String| noted(table, Subject::Member(index.name().to_owned()), &label);
         let (nulls_first, class) = (
@@ -226,7 +198,7 @@ fn index_entry(directory: &Directory, table: &Table, owner: u32, index: &Index) 
                 ..column_part(table, *position, descending)
             },
             IndexSource::Expr(expr) => {
-                let text = member_text(directory, table, index.name(), &note::expression(at))
+                let text = member_text(owner, table, index.name(), &note::expression(at))
                     .unwrap_or_else(|| sql_text(expr, &table.schema));
                 IndexPart {
                     column: 0,
@@ -239,14 +211,14 @@ fn index_entry(directory: &Directory, table: &Table, owner: u32, index: &Index) 
         }
     };
     IndexEntry {
-        table: owner,
+        table: owner.oid,
         is_unique: index.def.unique,
         is_primary: false,
         is_immediate: index.def.timing == Timing::Immediate,
         is_ready: index.is_ready(),
         parts: index.parts().enumerate().map(part).collect(),
         condition: index.filter().map(|filter| {
-            member_text(directory, table, index.name(), note::CONDITION)
+            member_text(owner, table, index.name(), note::CONDITION)
                 .unwrap_or_else(|| sql_text(filter, &table.schema))
         }),
     }

@@ -3,12 +3,16 @@
 //! | module | contents |
 //! |---|---|
 //! | `entries` | relations, their columns and their constraints |
-//! | `build` | collects tables, views and sequences |
+//! | `family` | a relation with its parts, and the keys that it is found by |
+//! | `inventory` | the families of a cluster, which follow its schema changes |
+//! | `build` | the families of tables, views and sequences |
 //! | `row_expressions` | the Python API's expressions as SQL text |
 //! | `members` | collects indexes and constraints |
 
 mod build;
 mod entries;
+mod family;
+mod inventory;
 mod members;
 mod row_expressions;
 
@@ -16,38 +20,132 @@ use std::sync::Arc;
 
 use aurora_datum::{Result, Type};
 use aurora_engine::Table;
-use rustc_hash::{FxHashMap, FxHashSet};
 
 pub use entries::{
-    Attribute, Constraint, ConstraintKind, Counter, IndexEntry, IndexPart, Relation, RelationKind,
+    Attribute, Constraint, ConstraintKind, Counter, IndexEntry, IndexPart, Referred, Relation,
+    RelationKind,
 };
 pub(super) use entries::{BuiltIn, FIRST_VIEW};
+pub use family::Family;
+pub(super) use family::Key;
+pub use inventory::Inventory;
 
-use crate::catalog::{FullName, INFORMATION_SCHEMA, Object, ObjectBody, Objects, PG_CATALOG};
+use crate::catalog::{
+    Catalog, FullName, INFORMATION_SCHEMA, Object, ObjectBody, Objects, PG_CATALOG,
+};
 use crate::settings::Settings;
 
 const SYSTEM_SCHEMAS: [(u32, &str); 2] = [(11, PG_CATALOG), (13_000, INFORMATION_SCHEMA)];
 
+/// A session's view of the inventory.
+#[derive(Clone)]
 pub struct Directory {
     pub settings: Arc<Settings>,
     pub objects: Arc<Objects>,
-    pub relations: Vec<Relation>,
-    pub(super) constraints: Vec<Constraint>,
+    pub inventory: Arc<Inventory>,
     /// The schemas that are searched, in order.
-    searched: Vec<String>,
-    by_oid: FxHashMap<u32, usize>,
-    by_name: FxHashMap<FullName, usize>,
-    hashed: FxHashMap<(u64, &'static str, String), u32>,
-    taken: FxHashSet<u32>,
+    searched: Arc<[String]>,
+    /// If it is set, lists have only these families. Searches by a name or an OID still find all.
+    listed: Option<Vec<Arc<Family>>>,
 }
 
 impl Directory {
+    pub fn new(catalog: &dyn Catalog, settings: &Arc<Settings>) -> Result<Directory> {
+        let inventory = Inventory::of(catalog)?;
+        Ok(Directory {
+            searched: inventory.objects.schemas(&settings.path, true).into(),
+            settings: settings.clone(),
+            objects: inventory.objects.clone(),
+            inventory,
+            listed: None,
+        })
+    }
+
     pub fn database(&self) -> &str {
         &self.settings.path.database
     }
 
+    /// The same directory, whose lists have only these families.
+    pub fn among(&self, families: Vec<Arc<Family>>) -> Directory {
+        Directory {
+            settings: self.settings.clone(),
+            objects: self.objects.clone(),
+            inventory: self.inventory.clone(),
+            searched: self.searched.clone(),
+            listed: Some(families),
+        }
+    }
+
+    /// The same for the family that has a part with this OID.
+    pub fn about(&self, oid: u32) -> Directory {
+        self.among(Family::in_order(self.found(Key::Oid(oid)).collect()))
+    }
+
+    /// The same with the families that may refer to that one, or depend on it.
+    pub fn around(&self, oid: u32) -> Directory {
+        let own = self.found(Key::Oid(oid));
+        let all = own.flat_map(|family| self.inventory.referring(family).chain([family]));
+        self.among(Family::in_order(all.collect()))
+    }
+
+    /// Whether a relation is in this database.
+    fn has(&self, of: &Relation) -> bool {
+        matches!(of.kind, RelationKind::BuiltIn)
+            || of.name.database == self.database()
+                && self
+                    .objects
+                    .has_schema(&self.settings.path, &of.name.schema)
+    }
+
+    fn found(&self, key: Key<'_>) -> impl Iterator<Item = &Arc<Family>> + use<'_> {
+        self.inventory.find(key).filter(|of| self.has(of.head()))
+    }
+
+    pub(super) fn families(&self) -> impl Iterator<Item = &Arc<Family>> {
+        let listed = self.listed.as_deref();
+        let listed = listed.unwrap_or_else(|| self.inventory.ordered());
+        listed.iter().filter(|family| self.has(family.head()))
+    }
+
+    /// The tables, views and stored sequences, then the parts of the tables.
+    pub fn relations(&self) -> impl Iterator<Item = &Relation> {
+        let parts = self.families().flat_map(|family| &family.relations[1..]);
+        self.families().map(|family| family.head()).chain(parts)
+    }
+
+    /// A foreign key whose parent is not in this database is left out.
+    pub(super) fn constraints(&self) -> impl Iterator<Item = &Constraint> {
+        let all = self.families().flat_map(|family| &family.constraints);
+        all.filter(|of| match &of.kind {
+            ConstraintKind::ForeignKey(key) => self.table_family(&key.parent).is_some(),
+            _ => true,
+        })
+    }
+
     pub fn relation(&self, oid: u32) -> Option<&Relation> {
-        self.by_oid.get(&oid).map(|at| &self.relations[*at])
+        let mut relations = self.found(Key::Oid(oid)).flat_map(|of| &of.relations);
+        relations.find(|relation| relation.oid == oid)
+    }
+
+    /// The constraints of the family that has a part with this OID.
+    pub(super) fn constraints_near(&self, oid: u32) -> impl Iterator<Item = &Constraint> {
+        self.found(Key::Oid(oid)).flat_map(|of| &of.constraints)
+    }
+
+    /// `None` unless the constraint is a foreign key.
+    pub(super) fn referred<'d>(&self, of: &'d Constraint) -> Option<Referred<'d>> {
+        let ConstraintKind::ForeignKey(key) = &of.kind else {
+            return None;
+        };
+        let (family, index) = (self.table_family(&key.parent)?, key.parent_index.as_deref());
+        let parent = family.table()?;
+        let positions = parent.referred_columns(index).unwrap_or_default();
+        Some(Referred {
+            key,
+            table: family.head().oid,
+            index: family.oid_of(parent, "index", index.unwrap_or_default()),
+            columns: Vec::from_iter(positions.into_iter().map(|at| build::number_of(parent, at))),
+        })
     }
 
     pub fn attributes(&self, oid: u32) -> &[Attribute] {
@@ -57,44 +155,64 @@ impl Directory {
 
     /// Each column of each relation, with its number.
     pub(super) fn all_attributes(&self) -> impl Iterator<Item = (&Relation, usize, &Attribute)> {
-        self.relations.iter().flat_map(|of| {
+        self.relations().flat_map(|of| {
             (1..)
                 .zip(of.attributes.iter())
                 .map(move |(number, attribute)| (of, number, attribute))
         })
     }
 
-    /// The column of a relation with this number. The Python API can also constrain a hidden one, which has none.
     pub(super) fn attribute(&self, oid: u32, number: usize) -> Option<&Attribute> {
-        self.attributes(oid).get(number.checked_sub(1)?)
+        self.relation(oid)?.attribute(number)
     }
 
+    /// The Python API does not keep the names of tables apart from others, so tables come first.
     pub fn named(&self, name: &FullName) -> Option<&Relation> {
-        self.by_name.get(name).map(|at| &self.relations[*at])
+        let all = self.inventory.named(name).filter(|of| self.has(of));
+        all.min_by_key(|of| match &of.kind {
+            RelationKind::BuiltIn | RelationKind::Table(_) => (0, 0),
+            _ if self.objects.get(of.oid).is_some() => (1, 0),
+            _ => (
+                2,
+                self.found(Key::Oid(of.oid))
+                    .next()
+                    .map_or(0, |of| of.rank.1),
+            ),
+        })
+    }
+
+    fn table_family(&self, stored: &str) -> Option<&Arc<Family>> {
+        let family = self.inventory.of_table(stored);
+        family.filter(|family| self.has(family.head()))
+    }
+
+    /// The table with this name in the engine.
+    pub fn table(&self, stored: &str) -> Option<(&Relation, &Arc<Table>)> {
+        let family = self.table_family(stored)?;
+        Some((family.head(), family.table()?))
+    }
+
+    /// The table with this stable id.
+    pub fn table_with(&self, id: u64) -> Option<&Relation> {
+        Some(self.inventory.of_stable(id)?.head()).filter(|table| self.has(table))
     }
 
     pub fn constraint_oid(&self, table: &Table, name: &str) -> Option<u32> {
-        let table = self.table_oid(table)?;
-        self.constraints
-            .iter()
-            .find(|of| of.table == table && of.name == name)
-            .map(|of| of.oid)
+        let mut constraints = self.table_family(&table.name)?.constraints.iter();
+        Some(constraints.find(|of| of.name == name)?.oid)
     }
 
     /// The Python API names indexes within each table, so another relation may have the same name.
     pub fn index_oid(&self, table: &Table, name: &str) -> Option<u32> {
-        let table = self.table_oid(table)?;
-        let is_it = |of: &&Relation| {
-            of.name.name == name
-                && matches!(&of.kind, RelationKind::Index(index) if index.table == table)
-        };
-        Some(self.relations.iter().find(is_it)?.oid)
-    }
-
-    fn table_oid(&self, table: &Table) -> Option<u32> {
         let is_it =
-            |of: &&Relation| matches!(&of.kind, RelationKind::Table(own) if own.name == table.name);
-        Some(self.relations.iter().find(is_it)?.oid)
+            |of: &&Relation| of.name.name == name && matches!(of.kind, RelationKind::Index(_));
+        Some(
+            self.table_family(&table.name)?
+                .relations
+                .iter()
+                .find(is_it)?
+                .oid,
+        )
     }
 
     /// The relation that a name stands for.
@@ -114,10 +232,10 @@ impl Directory {
         }) == Some(&name.schema)
     }
 
-    /// The stored objects of this database.
+    /// The schemas and the enums of this database.
     pub fn own_objects(&self) -> impl Iterator<Item = &Arc<Object>> {
         self.objects
-            .all()
+            .non_relations()
             .filter(|object| object.name.database == self.database())
     }
 
@@ -134,7 +252,7 @@ impl Directory {
     pub(super) fn schema_oid(&self, name: &FullName) -> u32 {
         let stored = self
             .objects
-            .named(&name.sibling(""))
+            .schema(self.database(), &name.schema)
             .map(|schema| schema.oid);
         stored
             .or(SYSTEM_SCHEMAS
@@ -154,7 +272,7 @@ impl Directory {
     pub fn type_with(&self, oid: u32) -> Option<Type> {
         match self.objects.get(oid) {
             Some(object) => object.as_type(),
-            None => self.types().find(|ty| ty.oid() == oid),
+            None => Type::with_oid(oid).or_else(|| self.types().find(|ty| ty.oid() == oid)),
         }
     }
 
@@ -173,8 +291,7 @@ impl Directory {
 
     /// All sequences.
     pub fn counters(&self) -> impl Iterator<Item = (&Relation, &Counter)> {
-        self.relations
-            .iter()
+        self.relations()
             .filter_map(|relation| match &relation.kind {
                 RelationKind::Sequence(counter) => Some((relation, counter)),
                 _ => None,
@@ -182,8 +299,7 @@ impl Directory {
     }
 
     pub(super) fn indexes(&self) -> impl Iterator<Item = (&Relation, &IndexEntry)> {
-        self.relations
-            .iter()
+        self.relations()
             .filter_map(|relation| match &relation.kind {
                 RelationKind::Index(index) => Some((relation, index)),
                 _ => None,

@@ -15,6 +15,7 @@ use crate::catalog::{
 };
 use crate::settings::Settings;
 use crate::syntax::Privileges;
+use crate::system::{Family, Sought};
 
 /// What the rows of a relation are made from.
 pub struct Listing<'a> {
@@ -24,6 +25,8 @@ pub struct Listing<'a> {
     /// The database and the name that a SHOW gives.
     pub database: Option<&'a str>,
     pub name: Option<&'a str>,
+    /// The only families that matter, and the names that have led to them.
+    pub among: Option<(&'a [Arc<Family>], &'a Sought)>,
     /// Gives the next value of a table's auto-increment column.
     pub next_number: &'a dyn Fn(&Table) -> Result<i64>,
 }
@@ -161,7 +164,7 @@ impl Listing<'_> {
             let mut parts = tables.iter().cloned().map(Guarded::Table).chain(views);
             parts.any(|on| on.schema().database == *name && self.may_see(&on))
         };
-        let visible = self.objects.all().filter(|object| {
+        let visible = self.objects.non_relations().filter(|object| {
             let name = &object.name.database;
             matches!(object.body, ObjectBody::Database)
                 && (self.objects.has_privileges_of(role, object.rights.owner)
@@ -197,7 +200,21 @@ impl Listing<'_> {
 
     /// The tables and views of one database or of all, in the order of their names.
     pub(super) fn relations(&self, database: Option<&str>) -> Result<Vec<Listed>> {
-        let (tables, mut all) = (self.catalog.tables()?, Vec::new());
+        let (list, mut all) = (self.catalog.table_list()?, Vec::new());
+        let (tables, objects): (Vec<_>, Vec<_>) = match self.among {
+            Some((families, _)) => (
+                families
+                    .iter()
+                    .filter_map(|of| of.table().cloned())
+                    .collect(),
+                Vec::from_iter(
+                    families
+                        .iter()
+                        .filter_map(|of| self.objects.get(of.head().oid)),
+                ),
+            ),
+            None => (list.to_vec(), self.objects.all().collect()),
+        };
         let is_wanted = |on: Guarded| {
             database.is_none_or(|name| on.schema().database == name) && self.may_see(&on)
         };
@@ -208,18 +225,17 @@ impl Listing<'_> {
             all.push(Listed {
                 name: FullName::of_stored(&table.name),
                 source: Some(Guarded::Table(table.clone())),
-                shape: MySqlTable::of(table, &|name| {
-                    tables.iter().find(|of| of.name == name).cloned()
-                })?,
+                shape: MySqlTable::of(table, &|name| list.get(name).cloned())?,
             });
         }
-        let views = self
-            .objects
-            .all()
+        let views = objects
+            .into_iter()
             .filter(|of| of.as_view().is_some() && is_wanted(Guarded::Object(Arc::clone(of))));
         all.extend(views.filter_map(listed_view));
         if database.is_none_or(|name| name == INFORMATION_SCHEMA) {
-            all.extend(RELATIONS.iter().filter_map(|of| listed_system(of.name)));
+            let names = RELATIONS.iter().map(|of| of.name);
+            let names = names.filter(|name| self.among.is_none_or(|(_, of)| of.admits_name(name)));
+            all.extend(names.filter_map(listed_system));
         }
         all.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(all)

@@ -82,6 +82,23 @@ pub fn show_relation(name: &str) -> Option<&'static Function> {
     function_among(|own| own.starts_with("show ") && own == name)
 }
 
+/// Whether the rows of the relation with this number depend on more than the schema and the user: on counters.
+pub(super) fn is_live(number: usize) -> bool {
+    let of = declarations().nth(number - FIRST_MYSQL_RELATION);
+    of.is_none_or(|of| of.name == "TABLES")
+}
+
+/// Whether the relation with this number is a SHOW whose pattern is for the names of tables.
+pub fn lists_tables(number: usize) -> bool {
+    let of = declarations().nth(number - FIRST_MYSQL_RELATION);
+    of.is_some_and(|of| {
+        matches!(
+            of.name,
+            "show tables" | "show full tables" | "show table status"
+        )
+    })
+}
+
 /// The rows of the relation with this number.
 pub fn rows_of(number: usize, listing: &Listing<'_>, pattern: Option<&Datum>) -> Result<Rows> {
     let Some(of) = declarations().nth(number - FIRST_MYSQL_RELATION) else {

@@ -1,0 +1,151 @@
+//! Reads the objects of a definition of their table.
+//!
+//! The definition notes which objects were changed last, each with a random name for the state after that change. Whoever
+//! has decoded one of those states reads only the objects that have changed since.
+
+use std::sync::{Arc, Weak};
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::{RowScan, Subject, Table, Txn};
+use aurora_page::Value;
+use aurora_session::{Engine, LongValues, Transaction, Waiter};
+use parking_lot::Mutex;
+use ring::rand::SystemRandom;
+
+use super::objects::{OBJECTS_TABLE, Object, Objects};
+use crate::error::OrSql;
+
+/// The label of the note. Its text has words of the form `state:oid`, the newest last.
+pub const CHANGES_NOTE: &str = "changed";
+const CHANGES_MAX: usize = 12;
+
+struct Decoded {
+    table: Weak<Table>,
+    state: Option<String>,
+    objects: Arc<Objects>,
+}
+
+/// The objects that were decoded last. A fork may inherit the mutex locked, so nobody waits for it.
+static DECODED: Mutex<Vec<Decoded>> = Mutex::new(Vec::new());
+const DECODED_MAX: usize = 16;
+
+fn changes(table: &Table) -> Vec<(&str, u32)> {
+    let text = table.definition.annotation(Subject::Table, CHANGES_NOTE);
+    let words = text.unwrap_or_default().split(' ').map(|word| {
+        let (state, oid) = word.split_once(':')?;
+        Some((state, oid.parse().ok()?))
+    });
+    words.collect::<Option<_>>().unwrap_or_default()
+}
+
+/// The text of the note once another object has changed.
+pub fn changes_with(table: &Table, oid: u32) -> String {
+    let Ok(random) = ring::rand::generate(&SystemRandom::new()) else {
+        return String::new();
+    };
+    let state = format!("{:x}", u64::from_le_bytes(random.expose()));
+    let mut all = changes(table);
+    all.push((&state, oid));
+    let last = all[all.len().saturating_sub(CHANGES_MAX)..].iter();
+    Vec::from_iter(last.map(|(state, oid)| format!("{state}:{oid}"))).join(" ")
+}
+
+/// The objects of a definition, if they are decoded.
+pub(super) fn decoded(table: &Arc<Table>) -> Option<Arc<Objects>> {
+    let decoded = DECODED.try_lock()?;
+    let mut all = decoded.iter();
+    let found = all.find(|of| of.table.as_ptr() == Arc::as_ptr(table))?;
+    Some(found.objects.clone())
+}
+
+/// The newest decoded state among the changes, and how many of them it has.
+fn earlier(changes: &[(&str, u32)]) -> Option<(Arc<Objects>, usize)> {
+    let decoded = DECODED.try_lock()?;
+    (0..changes.len()).rev().find_map(|at| {
+        let mut all = decoded.iter();
+        let found = all.find(|of| of.state.as_deref() == Some(changes[at].0))?;
+        Some((found.objects.clone(), at + 1))
+    })
+}
+
+/// Reads the objects. `table` is the definition that the transaction sees.
+pub(super) fn read(
+    txn: &Transaction,
+    waiter: impl Waiter,
+    table: &Arc<Table>,
+) -> Result<Arc<Objects>> {
+    let changes = changes(table);
+    let objects = match earlier(&changes) {
+        Some((mut objects, known)) => {
+            for (_, oid) in &changes[known..] {
+                let object = read_one(txn, waiter, table, *oid)?;
+                Arc::make_mut(&mut objects).replace(*oid, object);
+            }
+            objects
+        }
+        None => Arc::new(Objects::new(read_all(txn, waiter, table)?)),
+    };
+    // Another thread may have moved the transaction on meanwhile.
+    let seen = txn
+        .step(waiter, |engine, txn| engine.table_in(txn, OBJECTS_TABLE))
+        .or_sql()?;
+    if seen.is_some_and(|seen| {
+        (seen.id, seen.version, seen.since) == (table.id, table.version, table.since)
+    }) && let Some(mut decoded) = DECODED.try_lock()
+    {
+        decoded.retain(|of| of.table.strong_count() > 0);
+        let entry = Decoded {
+            table: Arc::downgrade(table),
+            state: changes.last().map(|(state, _)| (*state).to_owned()),
+            objects: objects.clone(),
+        };
+        decoded.insert(0, entry);
+        decoded.truncate(DECODED_MAX);
+    }
+    Ok(objects)
+}
+
+fn read_one(
+    txn: &Transaction,
+    waiter: impl Waiter,
+    table: &Arc<Table>,
+    oid: u32,
+) -> Result<Option<Object>> {
+    let key = table.key(&[Value::Int(oid.into())]).or_sql()?;
+    let mut long = LongValues::default();
+    let step = |engine: &Engine, txn: &mut Txn| {
+        let row = engine.get(txn, table, &key)?;
+        row.map(|row| long.row(engine, txn.snapshot(), table, &row))
+            .transpose()
+    };
+    let row = txn.step(waiter, step).or_sql()?;
+    row.as_deref().map(decode).transpose()
+}
+
+fn read_all(txn: &Transaction, waiter: impl Waiter, table: &Arc<Table>) -> Result<Vec<Object>> {
+    let (mut scan, mut long, mut rows) = (
+        RowScan::new(table.clone()),
+        LongValues::default(),
+        Vec::new(),
+    );
+    let mut step = |engine: &Engine, txn: &mut Txn| {
+        scan.step(engine, txn, |row| {
+            rows.push(long.row(engine, txn.snapshot(), table, row)?);
+            long.clear();
+            Ok(())
+        })
+    };
+    while txn.step(waiter, &mut step).or_sql()? {}
+    rows.iter().map(|row| decode(row)).collect()
+}
+
+fn decode(row: &[Value]) -> Result<Object> {
+    let object = if let [_, Value::Text(json)] = row {
+        serde_json::from_str(json).ok()
+    } else {
+        None
+    };
+    let fault =
+        "a stored SQL object cannot be read; open the cluster with the release that wrote it";
+    object.ok_or_else(|| Error::new(SqlState::DATA_CORRUPTED, fault))
+}

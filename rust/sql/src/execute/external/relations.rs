@@ -1,0 +1,135 @@
+//! Reads the relations of the catalog.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Function, Result, RowIter};
+
+use super::{call, procedures, sequences};
+use crate::error::OrSql;
+use crate::execute::env::Env;
+use crate::plan::{Expr, Lookup, LookupTest};
+use crate::system::mysql::{FIRST_MYSQL_RELATION, Listing};
+use crate::system::{self, Directory, Family, Kept, Rows, Sought};
+
+/// A statement looks up this many values in a relation, and one more for this many tables and views. After that it is
+/// cheaper to compute all rows once.
+const LOOKUPS_MIN: usize = 64;
+const FAMILIES_PER_LOOKUP: usize = 8;
+
+/// The classes of errors about a subquery's rows, a value, a schema's name and another object's.
+const VALUE_FAULTS: [&str; 4] = ["21", "22", "3F", "42"];
+
+fn owned(rows: Rows) -> RowIter {
+    Box::new(rows.into_iter().map(Ok))
+}
+
+/// All rows of a relation, or with arguments those of a SHOW.
+pub(super) fn all(env: &mut Env<'_, '_>, number: usize, arguments: &[Datum]) -> Result<RowIter> {
+    if !arguments.is_empty() {
+        return shown(env, number, arguments).map(owned);
+    }
+    let kept = kept(env, number)?;
+    Ok(Box::new(
+        (0..kept.rows.len()).map(move |at| Ok(kept.rows[at].clone())),
+    ))
+}
+
+/// The rows of a relation that may pass a test.
+pub(in crate::execute) fn look_up<'p>(
+    env: &mut Env<'_, 'p>,
+    (function, number): (&Function, usize),
+    Lookup { column, test }: Lookup,
+    value: &'p Expr,
+) -> Result<RowIter> {
+    let sought = match env.value(value) {
+        // Another condition may guard the one that has this value, and the error is then never raised.
+        Err(error) if VALUE_FAULTS.contains(&&error.state().0[..2]) => None,
+        value => Sought::new(test, &value?),
+    };
+    let Some(sought) = sought else {
+        return all(env, number, &[]);
+    };
+    let directory = env.directory()?;
+    let inventory = &directory.inventory;
+    let lookups = env.caches.catalog.lookups.entry(number).or_default();
+    *lookups += sought.weight(inventory);
+    if *lookups <= LOOKUPS_MIN + inventory.count() / FAMILIES_PER_LOOKUP
+        && let Some(kind) = system::key_kind(function, column)
+        && let Some(families) = sought.families(inventory, kind)
+    {
+        let mut rows = match number < FIRST_MYSQL_RELATION {
+            true => computed(env, number, &directory.among(families))?,
+            false => mysql_rows(env, number, &[], Some((&families, &sought)))?,
+        };
+        rows.retain(|row| sought.admits(&row[column]));
+        return Ok(owned(rows));
+    }
+    let kept = kept(env, number)?;
+    let found = kept.find(column, &sought).into_iter();
+    Ok(Box::new(found.map(move |at| Ok(kept.rows[at].clone()))))
+}
+
+/// A subquery may read a relation once for each row.
+fn kept(env: &mut Env<'_, '_>, number: usize) -> Result<Arc<Kept>> {
+    if let Some(kept) = env.caches.catalog.relations.get(&number) {
+        return Ok(kept.clone());
+    }
+    let directory = env.directory()?;
+    let kept = system::kept_rows(number, &directory, || match number < FIRST_MYSQL_RELATION {
+        true => computed(env, number, &directory),
+        false => mysql_rows(env, number, &[], None),
+    })?;
+    env.caches.catalog.relations.insert(number, kept.clone());
+    Ok(kept)
+}
+
+/// The rows about the families that a directory lists, with what only a running statement can know.
+fn computed(env: &mut Env<'_, '_>, number: usize, directory: &Directory) -> Result<Rows> {
+    system::rows_of(number, directory, |relation, rows| {
+        match relation {
+            "pg_proc" => rows.extend(procedures::ALL.iter().map(system::Procedure::row)),
+            "pg_sequences" => sequences::add_last_values(env, directory, rows)?,
+            _ => {}
+        }
+        Ok(())
+    })
+}
+
+fn shown(env: &mut Env<'_, '_>, number: usize, arguments: &[Datum]) -> Result<Rows> {
+    let pattern = arguments.get(2).filter(|of| !of.is_null());
+    let pattern = pattern.filter(|_| system::mysql::lists_tables(number));
+    let Some(sought) = pattern.and_then(|pattern| Sought::new(LookupTest::Like, pattern)) else {
+        return mysql_rows(env, number, arguments, None);
+    };
+    let families = sought.families(&env.directory()?.inventory, system::KeyKind::Own);
+    mysql_rows(
+        env,
+        number,
+        arguments,
+        families.as_deref().zip(Some(&sought)),
+    )
+}
+
+/// The rows of a relation of MySQL's `information_schema`, or with arguments those of a SHOW.
+fn mysql_rows(
+    env: &mut Env<'_, '_>,
+    number: usize,
+    arguments: &[Datum],
+    among: Option<(&[Arc<Family>], &Sought)>,
+) -> Result<Rows> {
+    let (objects, txn, waiter) = (env.objects()?, env.run.transaction()?, env.waiter);
+    let given = |at: usize| arguments.get(at).filter(|argument| !argument.is_null());
+    let listing = Listing {
+        catalog: &env.catalog()?,
+        objects,
+        settings: &env.run.settings,
+        database: given(0).map(call::text),
+        name: given(1).map(call::text),
+        among,
+        next_number: &|table| {
+            txn.step(waiter, |engine, _| engine.peek_number(table))
+                .or_sql()
+        },
+    };
+    system::mysql::rows_of(number, &listing, given(2))
+}

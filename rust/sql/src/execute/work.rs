@@ -1,0 +1,144 @@
+//! Measures the work of a statement and of its operators, for EXPLAIN ANALYZE.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::time::{Duration, Instant};
+
+use aurora_engine::PageReads;
+use aurora_runtime::ScanReport;
+use parking_lot::Mutex;
+
+use super::env::{Env, Run, address};
+use super::key_filter::KeyFilter;
+use crate::plan::Scan;
+
+/// What some work on one thread has taken.
+#[derive(Clone, Copy, Default)]
+pub struct Cost {
+    pub time: Duration,
+    /// The pages that were found in this instance's cache, and those that storage had to send.
+    pub pages_hit: u64,
+    pub pages_read: u64,
+}
+
+impl Cost {
+    pub fn add(&mut self, other: Cost) {
+        self.time += other.time;
+        self.pages_hit += other.pages_hit;
+        self.pages_read += other.pages_read;
+    }
+}
+
+/// The start of some work on this thread.
+pub struct Meter(Option<Instant>, PageReads);
+
+impl Meter {
+    pub fn start(is_timed: bool) -> Meter {
+        Meter(is_timed.then(Instant::now), PageReads::of_this_thread())
+    }
+
+    pub fn stop(self) -> Cost {
+        let now = PageReads::of_this_thread();
+        let pages_read = now.misses - self.1.misses;
+        Cost {
+            time: self.0.map(|start| start.elapsed()).unwrap_or_default(),
+            // A page that was missed is asked for again.
+            pages_hit: (now.hits - self.1.hits).saturating_sub(pages_read),
+            pages_read,
+        }
+    }
+}
+
+/// The work of an operator in all its runs.
+#[derive(Clone, Default)]
+pub(super) struct Counts {
+    pub rows: u64,
+    pub loops: u64,
+    /// The rows that have failed its own conditions.
+    pub removed: u64,
+    /// It includes the cost of its inputs.
+    pub cost: Cost,
+    /// The time until the first row of each run.
+    pub startup: Duration,
+    /// Whether the present run has not been asked for a row yet.
+    is_starting: bool,
+    /// Whether parallel query computed its groups.
+    pub is_pushed: bool,
+    /// The keys of joins that have filtered a scan.
+    pub key_filters: Vec<KeyFilter>,
+}
+
+impl Counts {
+    /// Adds the work of a copy on one of several threads. The other threads have worked meanwhile.
+    pub fn add_share(&mut self, share: &Counts, threads: usize) {
+        self.rows += share.rows;
+        self.removed += share.removed;
+        self.cost.add(Cost {
+            time: share.cost.time / threads.max(1) as u32,
+            ..share.cost
+        });
+    }
+}
+
+/// The latest account of one run of a parallel query.
+pub(super) type Report = Arc<Mutex<ScanReport>>;
+
+/// The work of a statement.
+#[derive(Default)]
+pub(super) struct Usage {
+    /// The most threads that ran operators at a time; zero if there were no helpers.
+    pub threads: AtomicUsize,
+    pub spilled_bytes: AtomicU64,
+    /// By the address of the scan.
+    reports: Mutex<Vec<(usize, Report)>>,
+}
+
+impl Run {
+    /// Where a run of a scan through parallel query keeps its account, if one is wanted.
+    pub fn new_report(&self, scan: &Scan) -> Option<Report> {
+        let report = self.analyze.then(Report::default)?;
+        self.usage
+            .reports
+            .lock()
+            .push((address(scan), report.clone()));
+        Some(report)
+    }
+
+    pub fn reports_of(&self, scan: &Scan) -> Vec<ScanReport> {
+        let all = self.usage.reports.lock();
+        let own = all.iter().filter(|(of, _)| *of == address(scan));
+        own.map(|(_, report)| report.lock().clone()).collect()
+    }
+}
+
+/// What an operator is called for.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Call {
+    Open,
+    Next,
+}
+
+impl Env<'_, '_> {
+    /// Counts a call of the operator with this address. The call returns whether it has given a row.
+    #[cold]
+    pub fn counting(
+        &mut self,
+        plan: usize,
+        kind: Call,
+        call: impl FnOnce(&mut Self) -> aurora_datum::Result<bool>,
+    ) -> aurora_datum::Result<bool> {
+        let removed_above = std::mem::take(&mut self.caches.removed);
+        let meter = Meter::start(self.run.is_timed);
+        let has_row = call(self)?;
+        let cost = meter.stop();
+        let counts = self.caches.counts.entry(plan).or_default();
+        counts.rows += u64::from(has_row);
+        counts.loops += u64::from(kind == Call::Open);
+        counts.removed += std::mem::replace(&mut self.caches.removed, removed_above);
+        counts.cost.add(cost);
+        if std::mem::replace(&mut counts.is_starting, kind == Call::Open) || kind == Call::Open {
+            counts.startup += cost.time;
+        }
+        Ok(has_row)
+    }
+}

@@ -1,0 +1,125 @@
+//! Reads the options of `EXPLAIN`, and gives its result.
+
+use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
+use sqlparser::ast;
+
+use super::outcome::Outcome;
+use crate::error::fail;
+use crate::execute::Explain;
+use crate::plan::OutputColumn;
+use crate::syntax::{Dialect, refuse};
+
+/// The statement that is explained and the options, or `None` for any other statement.
+pub(super) fn explained(
+    tree: &ast::Statement,
+    dialect: Dialect,
+) -> Result<Option<(&ast::Statement, Explain)>> {
+    let ast::Statement::Explain {
+        describe_alias,
+        analyze,
+        verbose,
+        query_plan,
+        estimate,
+        statement,
+        format,
+        options,
+    } = tree
+    else {
+        return Ok(None);
+    };
+    let is_json = dialect == Dialect::MySql
+        && format
+            .as_ref()
+            .is_some_and(|of| of.to_string() == "FORMAT JSON");
+    refuse(&[
+        (*describe_alias != ast::DescribeAlias::Explain, "DESCRIBE"),
+        (
+            *query_plan || *estimate || format.is_some() && !is_json,
+            "this form of EXPLAIN",
+        ),
+    ])?;
+    let mut explain = Explain {
+        analyze: *analyze,
+        verbose: *verbose,
+        costs: true,
+        is_json,
+        ..Explain::default()
+    };
+    let (mut timing, mut summary) = (None, None);
+    for option in options.iter().flatten() {
+        let name = option.name.value.to_ascii_lowercase();
+        let argument = option
+            .arg
+            .as_ref()
+            .map_or("on".to_owned(), ToString::to_string);
+        let argument = argument.trim_matches(['\'', '"']).to_ascii_lowercase();
+        let flag = || match argument.as_str() {
+            "on" | "true" | "1" => Ok(true),
+            "off" | "false" | "0" => Ok(false),
+            _ => fail(
+                SqlState::SYNTAX_ERROR,
+                format!("{name} requires a Boolean value"),
+            ),
+        };
+        let unsupported = || Err(Error::unsupported(format!("EXPLAIN option {option}")));
+        match name.as_str() {
+            "analyze" | "analyse" => explain.analyze = flag()?,
+            "verbose" => explain.verbose = flag()?,
+            "costs" => explain.costs = flag()?,
+            "buffers" => explain.buffers = flag()?,
+            "timing" => timing = Some(flag()?),
+            "summary" => summary = Some(flag()?),
+            "settings" | "wal" if flag()? => return unsupported(),
+            "settings" | "wal" => {}
+            "format" => match argument.as_str() {
+                "text" | "json" => explain.is_json = argument == "json",
+                "xml" | "yaml" => return unsupported(),
+                _ => {
+                    let fault = format!("EXPLAIN has no format \"{argument}\"; use TEXT or JSON");
+                    return fail(SqlState::INVALID_PARAMETER_VALUE, fault);
+                }
+            },
+            _ => {
+                return fail(
+                    SqlState::SYNTAX_ERROR,
+                    format!("unrecognized EXPLAIN option \"{name}\""),
+                );
+            }
+        }
+    }
+    if timing == Some(true) && !explain.analyze {
+        return fail(
+            SqlState::INVALID_PARAMETER_VALUE,
+            "EXPLAIN option TIMING requires ANALYZE",
+        );
+    }
+    explain.timing = timing.unwrap_or(explain.analyze);
+    explain.summary = summary.unwrap_or(explain.analyze);
+    Ok(Some((&**statement, explain)))
+}
+
+/// The only column of the result.
+pub(super) fn column(options: Explain, dialect: Dialect) -> OutputColumn {
+    match (options.is_json, dialect) {
+        (false, _) => OutputColumn::text("QUERY PLAN"),
+        (true, Dialect::MySql) => OutputColumn::text("EXPLAIN"),
+        (true, Dialect::Postgres) => OutputColumn {
+            ty: Type::Json,
+            ..OutputColumn::text("QUERY PLAN")
+        },
+    }
+}
+
+pub(super) fn outcome(column: OutputColumn, rows: Vec<String>) -> Outcome {
+    let value = |text: String| match column.ty {
+        Type::Json => Datum::Json(text.into()),
+        _ => Datum::text(text),
+    };
+    let (count, values) = (rows.len(), rows.into_iter().map(value).collect());
+    Outcome::rows(
+        "EXPLAIN".into(),
+        vec![column],
+        (values, count),
+        Context::default(),
+    )
+}

@@ -1,0 +1,154 @@
+"""The figures and the formats of EXPLAIN."""
+
+import json
+import re
+
+import pytest
+
+import aurora_engine as au
+
+ROWS = 5000
+
+
+@pytest.fixture(scope="module")
+def db():
+    with au.open(memory=True) as db:
+        db.sql("CREATE TABLE t (id int PRIMARY KEY, n int NOT NULL, v int, note text)")
+        db.sql(f"INSERT INTO t SELECT g, g % 500, g % 10, repeat('x', 100) FROM generate_series(1, {ROWS}) g")
+        db.sql("CREATE INDEX by_n ON t (n)")
+        yield db
+
+
+def text(source, statement, **options):
+    return "\n".join(line for (line,) in source.sql(statement, **options))
+
+
+def document(source, statement, **options):
+    [(value,)] = source.sql(statement, **options)
+    [whole] = json.loads(value) if isinstance(value, str) else value
+    return whole
+
+
+def nodes(node):
+    return [node, *(below for child in node.get("Plans", ()) for below in nodes(child))]
+
+
+def analyzed(source, query, options=""):
+    return nodes(document(source, f"EXPLAIN (ANALYZE, FORMAT JSON{options}) {query}")["Plan"])
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT v, count(*) FROM t WHERE n < 100 GROUP BY ROLLUP (v) HAVING count(*) > 1 ORDER BY 2 LIMIT 3",
+        "SELECT DISTINCT a.v, rank() OVER (ORDER BY b.id) FROM t a LEFT JOIN t b ON b.n = a.id WHERE a.id < 9",
+        "WITH w AS (SELECT n FROM t) SELECT (SELECT max(n) FROM w WHERE n < t.id) FROM t WHERE id < 3 EXCEPT TABLE w",
+        "WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 3) SELECT '\"{', n FROM r",
+        "UPDATE t SET v = v WHERE id = 7",
+        "SELECT relname FROM pg_class JOIN pg_index ON indexrelid = oid WHERE indrelid = 't'::regclass",
+    ],
+)
+def test_every_operator_has_its_figures_in_both_formats(db, query):
+    operators = analyzed(db, query, ", VERBOSE, BUFFERS")
+    for node in operators:
+        assert node["Plan Rows"] >= 1
+        assert {"Node Type", "Actual Startup Time", "Actual Total Time", "Actual Loops", "Shared Hit Blocks"} <= set(
+            node
+        )
+    plan = text(db, f"EXPLAIN ANALYZE {query}")
+    figures = re.findall(r"\(estimated rows=(\d+)\) \(actual time=[\d.]+\.\.[\d.]+ rows=(\d+) loops=(\d+)\)", plan)
+    expected = [(node["Plan Rows"], node["Actual Rows"], node["Actual Loops"]) for node in operators]
+    assert sorted(tuple(map(int, own)) for own in figures) == sorted(expected)
+    assert re.search(r"\nPlanning Time: [\d.]+ ms\nExecution Time: [\d.]+ ms$", plan)
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT * FROM t",
+        "SELECT * FROM t WHERE v = 3",
+        "SELECT v, count(*) FROM t GROUP BY v",
+        "SELECT * FROM t a JOIN t b ON b.id = a.v WHERE a.n = 7",
+    ],
+)
+def test_estimates_are_near_the_actual_rows_of_even_data(db, query):
+    for node in analyzed(db, query):
+        assert node["Actual Rows"] / 2 <= node["Plan Rows"] <= node["Actual Rows"] * 2, node
+
+
+@pytest.mark.parametrize("mode", ["off", "force"])
+@pytest.mark.parametrize("output", ["id", "count(*)", "count(DISTINCT id + 1)"])
+def test_a_scan_counts_the_rows_that_its_filter_removes(db, mode, output):
+    with db.sql_session() as session:
+        session.sql(f"SET aurora_parallel_query = {mode}")
+        scan = analyzed(session, f"SELECT {output} FROM t WHERE v = 3")[-1]
+    assert (scan["Node Type"], scan["Relation Name"]) == ("Seq Scan", "t")
+    assert (scan["Actual Rows"], scan["Rows Removed by Filter"]) == (ROWS * 0.1, ROWS * 0.9)
+    assert ("Pages Scanned" in scan) == (mode == "force")
+
+
+def test_a_join_counts_only_the_rows_that_it_removes_itself(db):
+    query = "SELECT FROM generate_series(1, 10) a, generate_series(1, 10) b WHERE a > b AND a > 5"
+    removed = [{key: node[key] for key in node if "Removed" in key} for node in analyzed(db, query)]
+    assert [own for own in removed if own] == [{"Rows Removed by Join Filter": 15}, {"Rows Removed by Filter": 5}]
+
+
+def test_the_storage_nodes_show_their_work(db):
+    with db.sql_session() as session:
+        session.sql("SET aurora_parallel_query = force")
+        plan = text(session, "EXPLAIN ANALYZE SELECT v, sum(n) FROM t GROUP BY v")
+    pages = re.findall(r"Storage Node az\d/\w+: (\d+) pages? in [\d.]+ ms", plan)
+    assert sum(map(int, pages)) >= int(re.search(r"Pages Scanned: (\d+)", plan)[1]) > 1
+
+
+def test_buffers_tell_a_lookup_from_a_scan(db):
+    def pages(query):
+        with db.sql_session() as session:
+            session.sql("SET aurora_parallel_query = off")
+            root = analyzed(session, query, ", BUFFERS")[0]
+        return root["Shared Hit Blocks"] + root["Shared Read Blocks"]
+
+    assert 0 < pages("SELECT * FROM t WHERE id = 7") < 5 < pages("SELECT * FROM t WHERE note = 'y'")
+    assert "Buffers: shared hit=" in text(db, "EXPLAIN (ANALYZE, BUFFERS) SELECT * FROM t WHERE id = 7")
+
+
+def test_options_switch_figures_on_and_off(db):
+    query, condition = "SELECT v FROM t WHERE id = 7", "\n  Index Cond: (t.id = 7)"
+    assert text(db, f"EXPLAIN {query}") == "Key Lookup on t  (estimated rows=1)" + condition
+    assert text(db, f"EXPLAIN (COSTS OFF) {query}") == "Key Lookup on t" + condition
+    plain = text(db, f"EXPLAIN (ANALYZE on, COSTS false, TIMING 0, SUMMARY OFF) {query}")
+    assert plain == "Key Lookup on t (actual rows=1 loops=1)" + condition
+    assert "\n  Output: t.id, t.v\n" in text(db, f"EXPLAIN VERBOSE {query}")
+    assert set(document(db, f"EXPLAIN (SUMMARY, FORMAT 'json') {query}")) == {"Plan", "Planning Time"}
+
+
+@pytest.mark.parametrize(
+    ("options", "state"),
+    [("TIMING", "22023"), ("FORMAT x", "22023"), ("FAST", "42601"), ("COSTS 7", "42601"), ("FORMAT XML", "0A000")],
+)
+def test_a_bad_option_is_refused(db, options, state):
+    with pytest.raises(au.exceptions.SqlError) as raised:
+        db.sql(f"EXPLAIN ({options}) SELECT 1")
+    assert raised.value.sqlstate == state
+
+
+def test_explain_execute_shows_a_prepared_statement(db):
+    with db.sql_session() as session:
+        session.sql("PREPARE q(int) AS SELECT id FROM t WHERE n = $1")
+        session.sql("PREPARE gone AS DELETE FROM t")
+        assert "Delete on t" in text(session, "EXPLAIN EXECUTE gone")
+        assert "rows=10 loops=1" in text(session, "EXPLAIN ANALYZE VERBOSE EXECUTE q(7)")
+        scan = analyzed(session, "EXECUTE q(3 + 4)")[-1]
+        assert (scan["Index Name"], scan["Actual Rows"]) == ("by_n", 10)
+        with pytest.raises(au.exceptions.SqlError, match="does not exist"):
+            session.sql("EXPLAIN EXECUTE other")
+
+
+def test_mysql_gets_the_same_figures(db):
+    query = "SELECT id FROM t WHERE n = 7"
+    for options in ("ANALYZE", "ANALYZE FORMAT=TREE"):
+        assert re.search(
+            r"estimated rows=\d+\) \(actual time=.* rows=10 ", text(db, f"EXPLAIN {options} {query}", dialect="mysql")
+        )
+    assert db.sql(f"EXPLAIN FORMAT=JSON {query}", dialect="mysql").columns == ["EXPLAIN"]
+    assert document(db, f"EXPLAIN ANALYZE FORMAT=JSON {query}", dialect="mysql")["Plan"]["Actual Rows"] == 10
