@@ -58,7 +58,7 @@ impl<V: Volume> Engine<V> {
             }
         }
         let mut writes = EntryWrites::new();
-        for index in &table.indexes {
+        for index in table.indexes.iter().filter(|index| write.may_change(index)) {
             let leaving = before
                 .as_ref()
                 .map(|row| self.entry_of(txn, table, index, row));

@@ -19,9 +19,10 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::Reference;
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
-use crate::storage::btree::{Found, Pages, column_map, descend_above};
+use crate::storage::btree::{Found, Pages, column_map, descend_to};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::read_chain;
+use crate::txn::Probes;
 
 /// What a row is to indexes and foreign keys.
 #[derive(Default)]
@@ -113,14 +114,47 @@ impl<'t> Derived<'t> {
         self.gone.clear();
     }
 
+    /// The keys that [`Derived::apply`] looks up. Those of a table whose definition is not at hand are left out.
+    pub fn probes(&self, edit: &Edit<'_>, heads: &Heads<'_>) -> Probes {
+        let entries = self.leaving.iter().chain(&self.coming);
+        let of_entry =
+            |(_, index, entry): &(_, &Index, Entry)| (index.tree.clone(), entry.key.clone());
+        let mut probes: Probes = entries.map(of_entry).collect();
+        let mut probe = |tree: &Arc<Table>, values: &[Value]| {
+            probes.extend(tree.key(values).ok().map(|key| (tree.clone(), key)));
+        };
+        for (reference, values) in &self.parents {
+            if let Ok(parent) = heads(edit, &reference.def.parent)
+                && let Ok(tree) = reference.target(&parent)
+            {
+                probe(tree, values);
+            }
+        }
+        for (parent, index, values) in &self.gone {
+            let names = parent.definition.referenced.iter();
+            for child in names.filter_map(|name| heads(edit, name).ok()) {
+                for reference in references_to(&child, parent, *index) {
+                    probe(&child.indexes[reference.index].tree, values);
+                }
+            }
+        }
+        probes
+    }
+
     /// Changes the indexes, and checks foreign keys at the head. `noted` gets the entries' keys.
     pub fn apply(
-        self,
+        &mut self,
         edit: &mut Edit<'_>,
         snapshot: Lsn,
         noted: &mut Vec<(ObjectId, KeyBuf)>,
         heads: &Heads<'_>,
     ) -> Attempt<()> {
+        // In key order, the changes of a leaf follow each other.
+        for entries in [&mut self.leaving, &mut self.coming] {
+            entries.sort_unstable_by(|(_, of_a, a), (_, of_b, b)| {
+                (of_a.def.id, &a.key[..]).cmp(&(of_b.def.id, &b.key[..]))
+            });
+        }
         for (_, index, entry) in &self.leaving {
             edit.remove_entry(index, entry)?;
             noted.push((index.tree.id, entry.key.clone()));
@@ -194,10 +228,7 @@ impl Edit<'_> {
     ) -> Attempt<()> {
         for name in &parent.definition.referenced {
             let child = heads(self, name)?;
-            let is_to_it = |of: &&Reference| {
-                (&of.def.parent, of.def.parent_index.as_deref()) == (&parent.name, index)
-            };
-            for reference in child.references.iter().filter(is_to_it) {
+            for reference in references_to(&child, parent, index) {
                 let tree = &child.indexes[reference.index].tree;
                 if let Some((found, seen)) = first_with(self, tree, values)?
                     // Another row may have taken the values of a unique index.
@@ -292,7 +323,7 @@ impl Edit<'_> {
         let Some((key, seen)) = first_from(self, &index.tree, prefix)? else {
             return Ok(());
         };
-        if !key.starts_with(prefix) || key == entry.key {
+        if key == entry.key {
             return Ok(());
         }
         if index.is_readable(snapshot) && seen > snapshot {
@@ -315,13 +346,34 @@ impl Edit<'_> {
     }
 }
 
-/// The key of the first row of a tree from `key` on, and the newest change of its leaf before the MTR.
-fn first_from(edit: &Edit<'_>, tree: &Table, key: &[u8]) -> Attempt<Option<(KeyBuf, Lsn)>> {
-    let Some((page, rank)) = descend_above(edit, tree, key)? else {
-        return Ok(None);
-    };
-    let found = LeafRef::new(&page)?.key_at(rank);
-    Ok(Some((found, edit.work.seen(page.id(), &page))))
+/// The foreign keys of `child` to a unique index of `parent`, or to its primary key.
+fn references_to<'t>(
+    child: &'t Table,
+    parent: &'t Table,
+    index: Option<&'t str>,
+) -> impl Iterator<Item = &'t Reference> {
+    let references = child.references.iter();
+    references
+        .filter(move |of| (&of.def.parent, of.def.parent_index.as_deref()) == (&parent.name, index))
+}
+
+/// The first key of a tree that begins with `prefix`, and the newest change of its leaf before the MTR.
+fn first_from(edit: &Edit<'_>, tree: &Table, prefix: &[u8]) -> Attempt<Option<(KeyBuf, Lsn)>> {
+    let mut from = KeyBuf::from_slice(prefix);
+    loop {
+        let (page, fences) = descend_to(edit, tree, &from)?;
+        let leaf = LeafRef::new(&page)?;
+        let rank = leaf.lower_bound(prefix);
+        if rank < leaf.len() {
+            let (found, seen) = (leaf.key_at(rank), edit.work.seen(page.id(), &page));
+            return Ok(found.starts_with(prefix).then_some((found, seen)));
+        }
+        // The next leaf may not be in memory, and its separator nearly always shows that it has no such key.
+        match fences.upper.filter(|upper| upper.starts_with(prefix)) {
+            Some(upper) => from = upper,
+            None => return Ok(None),
+        }
+    }
 }
 
 /// As [`first_from`], for a row whose key begins with these values. Values that the tree's types cannot hold find none.
@@ -329,7 +381,7 @@ fn first_with(edit: &Edit<'_>, tree: &Table, values: &[Value]) -> Attempt<Option
     let Ok(prefix) = tree.key(values) else {
         return Ok(None);
     };
-    Ok(first_from(edit, tree, &prefix)?.filter(|(found, _)| found.starts_with(&prefix)))
+    first_from(edit, tree, &prefix)
 }
 
 /// A value for a key, also where the row keeps it in overflow pages.

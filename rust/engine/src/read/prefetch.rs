@@ -9,11 +9,12 @@
 //! hint: the reader asks for each page all the same, and is right whether it was fetched or not.
 //!
 //! A commit looks ahead without its lock and waits there for what is missing, so that it is not begun anew for each page. What
-//! cannot be known by then, such as a neighbour to merge with, stops it under the lock.
+//! cannot be known by then, such as a neighbour to merge with, stops it under the lock. Its keys in indexes and in the tables
+//! of foreign keys follow from the rows, so the attempt that misses one of their pages lists them all ([`Probes`]).
 
 use std::sync::Arc;
 
-use aurora_page::{InnerRef, KeyBuf, LeafRef, Lsn, OverflowView, Page, PageId, PageKind};
+use aurora_page::{InnerRef, KeyBuf, LeafRef, Lsn, ObjectId, OverflowView, Page, PageId, PageKind};
 use aurora_proto::Volume;
 use smallvec::SmallVec;
 
@@ -21,10 +22,10 @@ use crate::engine::{Engine, Prefetch};
 use crate::error::{Attempt, Stop};
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
-use crate::storage::btree::{LEVELS_MAX, Pages, descend, tree_page};
+use crate::storage::btree::{Fences, LEVELS_MAX, Pages, descend_within, tree_page};
 use crate::storage::edit::View;
 use crate::storage::overflow::outside;
-use crate::txn::{Gathering, Txn, Write, Writes};
+use crate::txn::{Gathering, Probes, Txn, Write, Writes};
 
 /// Leaves that a cursor looks ahead.
 pub(crate) const LEAVES_AHEAD: usize = 8;
@@ -95,6 +96,24 @@ impl<V: Volume> Engine<V> {
 struct Search<'v> {
     heads: View<'v>,
     missing: Vec<PageId>,
+    /// Where the last way ended. Keys come in order, so the next one often ends there too.
+    last: Option<Reached>,
+}
+
+/// A leaf, or a page that is missing, and the keys that lead to it.
+struct Reached {
+    tree: ObjectId,
+    keys: Fences,
+    leaf: Option<Arc<Page>>,
+}
+
+impl Reached {
+    fn has(&self, tree: &Table, key: &[u8]) -> bool {
+        let Fences { lower, upper } = &self.keys;
+        self.tree == tree.id
+            && lower.as_deref().is_none_or(|lower| lower <= key)
+            && upper.as_deref().is_none_or(|upper| key < upper)
+    }
 }
 
 impl Search<'_> {
@@ -112,8 +131,14 @@ impl Search<'_> {
 
     /// Goes the way to where a key is, or would be.
     fn look(&mut self, tree: &Table, key: &[u8]) -> Option<Arc<Page>> {
-        let leaf = descend(&self.heads, tree, key, &mut Lsn::default());
-        self.note(leaf)
+        if !self.last.as_ref().is_some_and(|last| last.has(tree, key)) {
+            let mut keys = Fences::default();
+            let choose = |inner: &InnerRef<'_>| inner.child_for(key).0;
+            let leaf = descend_within(&self.heads, tree, choose, &mut Lsn::default(), &mut keys);
+            let (tree, leaf) = (tree.id, self.note(leaf));
+            self.last = Some(Reached { tree, keys, leaf });
+        }
+        self.last.as_ref()?.leaf.clone()
     }
 
     /// The same for a key that is changed, and on to the long values that the row loses.
@@ -177,9 +202,10 @@ impl<V: Volume> Engine<V> {
         }
         while let Some(gathering) = &mut txn.gathering {
             self.await_next(gathering)?;
-            let missing = self.missing_for(&txn.writes);
+            let missing = self.missing_for(&txn.writes, &txn.probes.lock());
             if missing.is_empty() {
                 txn.gathering = None;
+                txn.probes.lock().clear();
                 break;
             }
             let pins = txn.pins.of(&self.pool);
@@ -213,18 +239,20 @@ impl<V: Volume> Engine<V> {
 
     /// The pages that are missing on the ways to what a commit of these changes looks at. Of what is below them nothing is known
     /// yet.
-    fn missing_for(&self, writes: &Writes) -> Vec<PageId> {
+    fn missing_for(&self, writes: &Writes, probes: &Probes) -> Vec<PageId> {
         let mut search = Search {
             heads: self.view(Lsn::MAX),
             missing: Vec::new(),
+            last: None,
         };
-        // The entries that follow from the rows are among the changes, as the transaction has seen them.
-        for table in writes.tables() {
+        // An attempt that has listed probes has had the pages of the rows.
+        for table in writes.applied_tables().filter(|_| probes.is_empty()) {
             for (key, write) in writes.of(table.id) {
                 search.look_at_change(table, key, write);
             }
-            self.look_for_parents(&mut search, writes, table);
-            self.look_for_children(&mut search, writes, table);
+        }
+        for (tree, key) in probes {
+            search.look(tree, key);
         }
         let mut missing = search.missing;
         missing.sort_unstable();
@@ -232,57 +260,6 @@ impl<V: Volume> Engine<V> {
         // What another reader has fetched since is not waited for.
         missing.retain(|page| !self.pool.has(*page, Lsn::MAX));
         missing
-    }
-
-    /// Looks where the parents of rows are that refer to them anew.
-    fn look_for_parents(&self, search: &mut Search<'_>, writes: &Writes, table: &Table) {
-        for reference in &table.references {
-            let entries = &table.indexes[reference.index].tree;
-            if writes.table(entries.id).is_none() {
-                continue;
-            }
-            let Some(parent) = search.note(self.head_named(&reference.def.parent)) else {
-                continue;
-            };
-            for (entry, write) in writes.of(entries.id) {
-                if matches!(write, Write::Put { .. })
-                    && let Ok(values) = entries.key_values(entry)
-                    && let Ok(tree) = reference.target(&parent)
-                    && let Ok(key) = tree.key(&values[..reference.columns.len()])
-                {
-                    search.look(tree, &key);
-                }
-            }
-        }
-    }
-
-    /// Looks where rows would be that refer to deleted ones.
-    fn look_for_children(&self, search: &mut Search<'_>, writes: &Writes, table: &Table) {
-        if table.definition.referenced.is_empty() {
-            return;
-        }
-        let changes = writes.of(table.id);
-        let deleted: Vec<_> = changes
-            .filter(|(_, write)| matches!(write, Write::Delete))
-            .filter_map(|(key, _)| table.key_values(key).ok())
-            .collect();
-        if deleted.is_empty() {
-            return;
-        }
-        for name in &table.definition.referenced {
-            let Some(child) = search.note(self.head_named(name)) else {
-                continue;
-            };
-            let references = child.references.iter();
-            for reference in references.filter(|reference| reference.def.parent == table.name) {
-                let entries = &child.indexes[reference.index].tree;
-                for values in &deleted {
-                    if let Ok(prefix) = entries.key(values) {
-                        search.look(entries, &prefix);
-                    }
-                }
-            }
-        }
     }
 }
 

@@ -288,6 +288,11 @@ impl<'p> Work<'p> {
         self.records.is_empty()
     }
 
+    /// The number of records so far.
+    pub fn records(&self) -> usize {
+        self.records.len()
+    }
+
     /// The page of each record.
     pub fn pages(&self) -> impl Iterator<Item = PageId> {
         self.records.iter().map(|record| record.page)

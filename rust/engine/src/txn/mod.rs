@@ -20,6 +20,7 @@ use crate::lock_wait::TxnId;
 use crate::locks::Held;
 use crate::pool::Pins;
 use crate::pool::read_points::ReadPoint;
+use crate::schema::index::Index;
 use crate::schema::table::Table;
 use crate::storage::overflow::{Chains, Spill};
 use crate::sync::Mutex;
@@ -166,6 +167,8 @@ pub struct Txn {
     pub(crate) pins: Pins,
     /// There while its commit was stopped for a page, and looks for all that it needs before it is tried again.
     pub(crate) gathering: Option<Box<Gathering>>,
+    /// Left for that by an attempt that missed a page after it had changed the rows.
+    pub(crate) probes: Mutex<Probes>,
     /// Set by a batch write.
     pub(crate) spares: Option<SpareKeeper>,
     pub(crate) locks: Held,
@@ -208,6 +211,7 @@ impl Txn {
             chains: Chains::default(),
             pins,
             gathering: None,
+            probes: Mutex::default(),
             spares: None,
             branch,
             locks,
@@ -375,7 +379,7 @@ impl Row {
     }
 }
 
-fn value_weight(value: &Value) -> usize {
+pub(crate) fn value_weight(value: &Value) -> usize {
     let outside = match value {
         Value::Text(text) | Value::Json(text) => text.len(),
         Value::Bytes(bytes) => bytes.len(),
@@ -385,6 +389,15 @@ fn value_weight(value: &Value) -> usize {
 }
 
 impl Write {
+    /// Whether the row's entry in an index has to be looked at. That also finds a value that an unfinished index cannot take.
+    pub(crate) fn may_change(&self, index: &Index) -> bool {
+        let Write::Update { changes, .. } = self else {
+            return true;
+        };
+        let is_read = |(column, _): &(u16, Value)| index.reads(usize::from(*column));
+        !index.is_ready() || changes.iter().any(is_read)
+    }
+
     fn weight(&self) -> usize {
         match self {
             Write::Put { row, .. } => row.weight(),
@@ -638,6 +651,9 @@ impl Writes {
         changes.map(own).collect()
     }
 }
+
+/// The keys that a commit changes in indexes or looks up for foreign keys, each with its tree.
+pub(crate) type Probes = Vec<(Arc<Table>, KeyBuf)>;
 
 /// Heads that a commit waits for before it takes its lock again.
 #[derive(Default)]

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use aurora_page::{
     KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageError, Value, ValueRef, encode_changes,
-    encode_row, read_row, skip_if_bug,
+    encode_row, inject_bug, read_row,
 };
 use aurora_proto::Volume;
 use rustc_hash::FxHashMap;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, Stop};
-use crate::index::maintain::Derived;
+use crate::index::maintain::{Derived, Seen};
 use crate::schema::table::Table;
 use crate::storage::btree::{Found, Pages};
 use crate::storage::edit::Edit;
@@ -63,7 +63,10 @@ impl<V: Volume> Engine<V> {
                     continue;
                 }
             }
-            let before = edit.seen_at(head, &found, false)?;
+            let is_followed = !matches!(write, Write::Update { .. })
+                || head.indexes.iter().any(|index| write.may_change(index));
+            let before = is_followed.then(|| edit.seen_at(head, &found, false));
+            let before = before.transpose()?;
             let old = is_logged.then(|| edit.image(table, &found, Some(chains)));
             let old = old.transpose()?;
             let mut change = Change {
@@ -84,7 +87,13 @@ impl<V: Volume> Engine<V> {
                 edit.log_row(head, (old.as_deref(), new.as_deref()), log_bytes_max)?;
             }
             noted.push((object, key.clone()));
-            derived.note(head, key, before, edit.seen(head, key, true)?)?;
+            if let Some(before) = before {
+                let after = match write {
+                    Write::Delete => Seen::default(),
+                    _ => edit.seen(head, key, true)?,
+                };
+                derived.note(head, key, before, after)?;
+            }
         }
         if txn.deferred.has_ignored_foreign_keys {
             derived.ignore_foreign_keys();
@@ -98,11 +107,13 @@ impl<V: Volume> Engine<V> {
             let new = published.tables().find(|table| table.name == name);
             new.map_or_else(|| self.head_in(edit, name), |new| Ok(new.clone()))
         };
-        skip_if_bug!(
-            IndexNotKept,
-            derived.apply(edit, seen, &mut noted, &head_of)?
-        );
-        Ok(noted)
+        inject_bug!(IndexNotKept => return Ok(noted));
+        let applied = derived.apply(edit, seen, &mut noted, &head_of);
+        if let Err(Stop::NeedPage { .. }) = applied {
+            let probes = derived.probes(edit, &head_of);
+            *txn.probes.lock() = probes;
+        }
+        applied.map(|()| noted)
     }
 }
 

@@ -99,14 +99,27 @@ pub(crate) fn descend_with<'a, P: Pages>(
     choose: impl Fn(&InnerRef<'_>) -> usize,
     newest: &mut Lsn,
 ) -> Attempt<(P::Ref<'a>, Fences)> {
-    table.check_kept(pages.at())?;
     let mut fences = Fences::default();
+    let leaf = descend_within(pages, table, choose, newest, &mut fences)?;
+    Ok((leaf, fences))
+}
+
+/// The same with fences of the caller. After a stop they are those of the page that is missing.
+#[inline]
+pub(crate) fn descend_within<'a, P: Pages>(
+    pages: &'a P,
+    table: &Table,
+    choose: impl Fn(&InnerRef<'_>) -> usize,
+    newest: &mut Lsn,
+    fences: &mut Fences,
+) -> Attempt<P::Ref<'a>> {
+    table.check_kept(pages.at())?;
     let mut id = table.root;
     for _ in 0..LEVELS_MAX {
         let page = tree_page(pages, table, id)?;
         *newest = (*newest).max(page.lsn());
         if page.kind() == PageKind::Leaf {
-            return Ok((page, fences));
+            return Ok(page);
         }
         let inner = InnerRef::new(&page)?;
         let pos = choose(&inner);

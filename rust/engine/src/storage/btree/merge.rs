@@ -9,10 +9,13 @@ use super::root::Root;
 use super::rows::{Rows, format_op, is_empty_leaf};
 use super::split::entries_of;
 use super::upgrade::{column_map, dropped_values, rows_of};
-use crate::error::Attempt;
+use crate::error::{Attempt, Stop};
 use crate::schema::table::Table;
 use crate::storage::btree::Pages;
 use crate::storage::edit::Edit;
+
+/// An MTR with more records does not stop to fetch a leaf's sibling.
+const RESTART_RECORDS_MAX: usize = 1024;
 
 /// Two siblings side by side, and where they hang.
 struct Pair {
@@ -31,6 +34,13 @@ impl Edit<'_> {
             return self.remove_child(table, path);
         }
         for pair in self.siblings(path)? {
+            // A leaf that stays underfull costs less than starting a long MTR again.
+            let is_missing = |page| matches!(self.page(page), Err(Stop::NeedPage { .. }));
+            if self.work.records() > RESTART_RECORDS_MAX
+                && (is_missing(pair.left) || is_missing(pair.right))
+            {
+                continue;
+            }
             if self.merge_leaves(table, &pair)? {
                 return self.remove_right(table, path, &pair);
             }
