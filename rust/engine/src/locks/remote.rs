@@ -43,6 +43,13 @@ pub struct LockRequest {
     pub(crate) action: LockAction,
 }
 
+impl LockRequest {
+    /// The transaction that asks.
+    pub fn txn(&self) -> TxnId {
+        self.txn
+    }
+}
+
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum LockAction {
     Take(Take),
@@ -206,8 +213,10 @@ impl RemoteLocks {
             return Ok(Some(Taken::Before));
         }
         locks.requests += 1;
-        if locks.open.is_none() && locks.expected.iter().all(|place| *place == want.place) {
-            let wants = table.into_iter().chain([want]).collect();
+        let is_next = |first: &Place| *first == want.place;
+        if locks.open.is_none() && locks.expected.first().is_none_or(is_next) {
+            let ahead = locks.expected.iter().skip(1).copied().map(Want::exclusive);
+            let wants = table.into_iter().chain([want]).chain(ahead).collect();
             let direct = DirectRequest { txn, wants };
             if self.channel.take_directly(&direct) {
                 direct

@@ -13,7 +13,7 @@ use crate::error::{Attempt, EngineError};
 use crate::lock_wait::TxnId;
 use crate::schema::table::{Table, schema_changed};
 use crate::txn::drafts::Draft;
-use crate::txn::{Applied, Isolation, Row, Txn, Write};
+use crate::txn::{Applied, Isolation, Row, Txn, Write, value_weight};
 
 /// A follower's name for one of its commits [17].
 ///
@@ -116,6 +116,25 @@ pub(crate) enum RowChange {
 }
 
 impl WriteSet {
+    /// The follower's transaction.
+    pub fn txn(&self) -> TxnId {
+        self.txn
+    }
+
+    /// Whether it changes the definition of a table.
+    pub fn has_drafts(&self) -> bool {
+        !self.drafts.is_empty()
+    }
+
+    /// Whether it has this many rows, or as many KiB.
+    pub fn reaches(&self, size: usize) -> bool {
+        let (mut rows, mut bytes) = (0, 0);
+        self.tables.iter().flat_map(|(_, of)| of).any(|row| {
+            (rows, bytes) = (rows + 1, bytes + row.change.bytes());
+            rows.max(bytes >> 10) >= size
+        })
+    }
+
     /// Index entries stay behind: the sequencer derives them from the rows.
     pub(crate) fn of(txn: &Txn, validated: Lsn) -> WriteSet {
         let rows_of = |table: &Arc<Table>| {
@@ -156,6 +175,17 @@ impl WriteSet {
 }
 
 impl RowChange {
+    fn bytes(&self) -> usize {
+        match self {
+            RowChange::PutEncoded { row, .. } => row.len(),
+            RowChange::Put { values, .. } => values.iter().map(value_weight).sum(),
+            RowChange::Update { changes, .. } => {
+                changes.iter().map(|(_, value)| value_weight(value)).sum()
+            }
+            RowChange::Delete => 0,
+        }
+    }
+
     fn of(write: &Write) -> RowChange {
         match write.clone() {
             Write::Put {

@@ -1,11 +1,12 @@
 //! Serves one member's link: lock requests, commits and reports.
 //!
-//! The link's thread numbers all commits that have arrived, and [`Replies`] answers them once they are durable.
+//! The link's thread numbers the commits that have arrived, and [`Replies`] answers them once they are durable. It leaves
+//! those that take long to [`SlowCommits`].
 
 use std::sync::atomic::Ordering;
 use std::{io, thread};
 
-use aurora_engine::{Commit, CommitId, CommitRequest, Stop, WriteSet};
+use aurora_engine::{Commit, CommitId, CommitRequest};
 use aurora_proto::Volume;
 
 use crate::error::Error;
@@ -14,33 +15,44 @@ use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::replies::{Batch, Replies};
+use crate::shared::owner::slow::{Forwarded, SlowCommits, is_long_wait};
 use crate::shared::socket::{Inbox, POLL, malformed};
 use crate::util::clock::wall_us;
+
+/// The other threads of a link. They start when they are needed.
+struct Helpers<'scope, 'env> {
+    replies: Replies<'scope, 'env>,
+    slow: SlowCommits<'scope, 'env>,
+}
 
 impl Server {
     /// Returns when the link ends, the member breaks the protocol, or its lease runs out.
     pub(super) fn serve_link(&self, peer: &Peer, inbox: &mut Inbox) -> io::Result<()> {
         self.gate.pass();
         *peer.takes_locks.write() = true;
-        thread::scope(|scope| self.read_link(peer, inbox, Replies::new(self, peer, scope)))
+        thread::scope(|scope| {
+            let helpers = Helpers {
+                replies: Replies::new(self, peer, scope),
+                slow: SlowCommits::new(self, peer, scope),
+            };
+            self.read_link(peer, inbox, helpers)
+        })
     }
 
     fn read_link(
         &self,
         peer: &Peer,
         inbox: &mut Inbox,
-        mut replies: Replies<'_, '_>,
+        mut helpers: Helpers<'_, '_>,
     ) -> io::Result<()> {
         // Counted in reads, so that a pause of this process does not end the lease of others.
         let mut silent_reads = 0;
         while POLL * silent_reads < self.settings.lease() {
             let mut batch = Batch::default();
             while let Some(message) = inbox.next()? {
-                let is_ordered = matches!(message, ToOwner::Lock(_) | ToOwner::Commit(_));
-                self.serve_message(peer, message, &mut batch)?;
-                peer.served.fetch_add(is_ordered.into(), Ordering::AcqRel);
+                self.dispatch(peer, message, &mut batch, &mut helpers)?;
             }
-            replies.send(batch);
+            helpers.replies.send(batch);
             let has_read = inbox.fill(&peer.outbox.socket)?;
             silent_reads = if has_read { 0 } else { silent_reads + 1 };
         }
@@ -52,6 +64,43 @@ impl Server {
             .parts()
             .storage
             .note_event("lease expired", &peer.name, detail);
+        Ok(())
+    }
+
+    /// Serves a message on the link's thread, or queues it as a slow commit. That counts as served once it has its outcome.
+    fn dispatch(
+        &self,
+        peer: &Peer,
+        message: ToOwner,
+        batch: &mut Batch,
+        Helpers { replies, slow }: &mut Helpers<'_, '_>,
+    ) -> io::Result<()> {
+        match &message {
+            // A member that gives a commit up releases its locks, and the commit still rests on them [16].
+            ToOwner::Lock(request) if slow.has(request.txn()) => slow.finish(),
+            ToOwner::Commit(CommitRequest::Resolve(_)) => slow.finish(),
+            _ => {}
+        }
+        let is_ordered = matches!(message, ToOwner::Lock(_) | ToOwner::Commit(_));
+        match message {
+            ToOwner::Commit(CommitRequest::Commit {
+                id,
+                branch,
+                token,
+                set,
+            }) if peer.role != MemberRole::Reader => {
+                let named = (id, self.hub.engine_branch(branch));
+                let commit = Forwarded { named, token, set };
+                if slow.takes(&commit.set) || !self.commit(peer, &commit, false, batch)? {
+                    let Some(commit) = slow.add(commit, replies) else {
+                        return Ok(());
+                    };
+                    self.commit(peer, &commit, true, batch)?;
+                }
+            }
+            message => self.serve_message(peer, message, batch)?,
+        }
+        peer.served.fetch_add(is_ordered.into(), Ordering::AcqRel);
         Ok(())
     }
 
@@ -90,14 +139,7 @@ impl Server {
                 set,
             }) => {
                 let named = (id, self.hub.engine_branch(branch));
-                let parts = self.cluster.parts();
-                let remote = parts.storage.remote.as_ref();
-                let remote = remote.map(|remote| (remote, parts.volume.numbered()));
-                let outcome = self.commit(peer, named, &set, token.as_deref())?;
-                if let (Some((remote, before)), Ok(commit)) = (remote, &outcome) {
-                    (remote.couriers).note_commit(peer.session, (before, commit.lsn));
-                }
-                batch.commits.push((id.slot, outcome.map(Some)));
+                self.commit(peer, &Forwarded { named, token, set }, true, batch)?;
             }
             ToOwner::Commit(CommitRequest::Resolve(id)) => {
                 // A failed lookup says nothing about the commit.
@@ -111,24 +153,44 @@ impl Server {
         Ok(())
     }
 
-    fn commit(
+    /// Adds the outcome of a commit to `batch`. Unless it `may_wait`, it returns false instead of making a long wait.
+    pub(super) fn commit(
         &self,
         peer: &Peer,
-        named: (CommitId, u64),
-        set: &WriteSet,
-        token: Option<&str>,
-    ) -> io::Result<Result<Commit, Error>> {
+        Forwarded { named, token, set }: &Forwarded,
+        may_wait: bool,
+        batch: &mut Batch,
+    ) -> io::Result<bool> {
         let (cluster, gives_up) = (&self.cluster, || self.is_overdue());
-        let receive = || cluster.run(&gives_up, |engine| engine.receive(&peer.guest, named, set));
-        let mut received = match cluster.check_writable().and_then(|()| receive()) {
-            Ok(received) => received.map_err(malformed)?,
-            Err(error) => return Ok(Err(error)),
+        let parts = cluster.parts();
+        let remote = parts.storage.remote.as_ref();
+        let remote = remote.map(|remote| (remote, parts.volume.numbered()));
+        let receive = || cluster.run(&gives_up, |engine| engine.receive(&peer.guest, *named, set));
+        let outcome = match cluster.check_writable().and_then(|()| receive()) {
+            Ok(received) => {
+                let mut received = received.map_err(malformed)?;
+                cluster.run(&gives_up, |engine| {
+                    let commit = cluster.committing(engine, |engine| {
+                        let token = token.as_deref();
+                        engine.commit_received(&peer.guest, &mut received, wall_us(), token)
+                    });
+                    match commit {
+                        Err(stop) if !may_wait && is_long_wait(&stop, set) => Ok(None),
+                        commit => commit.map(Some),
+                    }
+                })
+            }
+            Err(error) => Err(error),
         };
-        Ok(cluster.run(&gives_up, |engine| -> Result<_, Stop> {
-            cluster.committing(engine, |engine| {
-                engine.commit_received(&peer.guest, &mut received, wall_us(), token)
-            })
-        }))
+        match (&outcome, remote) {
+            (Ok(None), _) => return Ok(false),
+            (Ok(Some(commit)), Some((remote, before))) => {
+                (remote.couriers).note_commit(peer.session, (before, commit.lsn));
+            }
+            _ => {}
+        }
+        batch.commits.push((named.0.slot, outcome));
+        Ok(true)
     }
 
     fn resolve(&self, id: CommitId) -> Result<Option<Commit>, Error> {

@@ -9,6 +9,7 @@ mod replies;
 mod roster;
 mod scans;
 mod shares;
+mod slow;
 
 use std::io;
 use std::net::Shutdown;

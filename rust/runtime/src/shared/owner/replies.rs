@@ -55,6 +55,20 @@ impl Waiting {
     }
 }
 
+/// Lets another thread than the link's have commits answered.
+pub(super) struct Replier {
+    wake: SyncSender<()>,
+    waiting: Arc<Waiting>,
+}
+
+impl Replier {
+    pub fn send(&self, batch: Batch) {
+        self.waiting.add(batch);
+        // It fails if the thread is to wake anyway, or has closed the link.
+        let _ = self.wake.try_send(());
+    }
+}
+
 /// The replies of one link. Dropping it lets the second thread end, after the batches that it has.
 pub(super) struct Replies<'scope, 'env> {
     server: &'env Server,
@@ -101,18 +115,22 @@ impl<'scope, 'env> Replies<'scope, 'env> {
         if batch.commits.is_empty() && batch.sync.is_none() {
             return;
         }
-        if is_shared && self.wake.is_none() {
-            self.wake = self.start_thread();
-        }
-        match self.wake.as_ref().filter(|_| is_shared) {
-            Some(wake) => {
+        match is_shared.then(|| self.replier()).flatten() {
+            Some(replier) => {
                 self.is_confirming |= batch.confirms;
-                self.waiting.add(batch);
-                // It fails if the thread is to wake anyway, or has closed the link.
-                let _ = wake.try_send(());
+                replier.send(batch);
             }
             None => server.reply(peer, batch),
         }
+    }
+
+    /// The way to the second thread; `None` if that cannot be started.
+    pub fn replier(&mut self) -> Option<Replier> {
+        if self.wake.is_none() {
+            self.wake = self.start_thread();
+        }
+        let (wake, waiting) = (self.wake.clone()?, self.waiting.clone());
+        Some(Replier { wake, waiting })
     }
 
     fn start_thread(&self) -> Option<SyncSender<()>> {

@@ -1,0 +1,127 @@
+//! Runs a member's slow commits on a thread of their own, in the order of their arrival.
+//!
+//! All transactions of a member share its link. A slow commit on the link's thread would stall their locks and commits.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::{self, Scope, ScopedJoinHandle};
+
+use aurora_engine::{CommitId, Stop, TxnId, WriteSet};
+use parking_lot::Mutex;
+use rustc_hash::FxHashSet;
+
+use crate::shared::owner::Server;
+use crate::shared::owner::hub::Peer;
+use crate::shared::owner::replies::{Batch, Replier, Replies};
+
+/// A commit of this many rows, or as many KiB, is slow.
+const SLOW_SIZE: usize = 1024;
+/// The same for a commit that misses a page. It may miss one for each row.
+const SLOW_COLD_SIZE: usize = 64;
+
+/// A commit that a member has sent.
+pub(super) struct Forwarded {
+    /// Its identity, and the engine's branch on which it ran.
+    pub named: (CommitId, u64),
+    pub token: Option<String>,
+    pub set: WriteSet,
+}
+
+/// Whether a commit that has stopped for this is slow.
+pub(super) fn is_long_wait(stop: &Stop, set: &WriteSet) -> bool {
+    match stop {
+        Stop::WaitCommit => true,
+        Stop::NeedPage { .. } => set.reaches(SLOW_COLD_SIZE),
+        _ => false,
+    }
+}
+
+/// The slow commits of one link. Dropping it lets their thread end, after the commits that it has.
+pub(super) struct SlowCommits<'scope, 'env> {
+    server: &'env Server,
+    peer: &'env Peer,
+    scope: &'scope Scope<'scope, 'env>,
+    thread: Option<(Sender<Forwarded>, ScopedJoinHandle<'scope, ()>)>,
+    /// The transactions whose commits have no outcome yet.
+    open: Arc<Mutex<FxHashSet<TxnId>>>,
+}
+
+impl<'scope, 'env> SlowCommits<'scope, 'env> {
+    pub fn new(server: &'env Server, peer: &'env Peer, scope: &'scope Scope<'scope, 'env>) -> Self {
+        SlowCommits {
+            server,
+            peer,
+            scope,
+            thread: None,
+            open: Arc::default(),
+        }
+    }
+
+    /// Whether a commit belongs here without a first attempt. A schema change that overtook a slow commit would make the
+    /// member send that again.
+    pub fn takes(&self, set: &WriteSet) -> bool {
+        set.reaches(SLOW_SIZE) || set.has_drafts() && !self.open.lock().is_empty()
+    }
+
+    /// Whether the commit of this transaction is under way.
+    pub fn has(&self, txn: TxnId) -> bool {
+        self.open.lock().contains(&txn)
+    }
+
+    /// Queues a commit. Gives it back if there is no thread for it.
+    pub fn add(&mut self, commit: Forwarded, replies: &mut Replies<'_, '_>) -> Option<Forwarded> {
+        if self.thread.is_none() {
+            self.thread = replies.replier().and_then(|replier| self.start(replier));
+        }
+        let Some((queue, _)) = &self.thread else {
+            return Some(commit);
+        };
+        self.open.lock().insert(commit.set.txn());
+        // It fails if the thread has closed the link. The member then asks what became of the commit.
+        let _ = queue.send(commit);
+        None
+    }
+
+    /// Waits until all commits have their outcome.
+    pub fn finish(&mut self) {
+        if let Some((queue, thread)) = self.thread.take() {
+            drop(queue);
+            // The thread catches its panics.
+            let _ = thread.join();
+        }
+    }
+
+    fn start(&self, replier: Replier) -> Option<(Sender<Forwarded>, ScopedJoinHandle<'scope, ()>)> {
+        let (server, peer, open) = (self.server, self.peer, self.open.clone());
+        let (queue, queued) = channel();
+        let run = move || {
+            let commit_all = || server.commit_all(peer, &queued, &open, &replier);
+            if !matches!(catch_unwind(AssertUnwindSafe(commit_all)), Ok(Ok(()))) {
+                peer.outbox.close();
+            }
+        };
+        let thread = thread::Builder::new().name("aurora-commit".into());
+        Some((queue, thread.spawn_scoped(self.scope, run).ok()?))
+    }
+}
+
+impl Server {
+    fn commit_all(
+        &self,
+        peer: &Peer,
+        queued: &Receiver<Forwarded>,
+        open: &Mutex<FxHashSet<TxnId>>,
+        replier: &Replier,
+    ) -> std::io::Result<()> {
+        for commit in queued {
+            let mut batch = Batch::default();
+            self.commit(peer, &commit, true, &mut batch)?;
+            open.lock().remove(&commit.set.txn());
+            peer.served.fetch_add(1, Ordering::AcqRel);
+            replier.send(batch);
+        }
+        Ok(())
+    }
+}
