@@ -18,8 +18,10 @@ use crate::storage::btree::{Pages, descend};
 use crate::storage::edit::Edit;
 use crate::txn::Commit;
 
-/// The most numbers that one MTR reserves.
+/// The most numbers that one MTR reserves for single rows.
 const RANGE: i64 = 1000;
+/// A reservation waits for the disks, so a statement of many rows reserves an eighth of its rows so far, up to this.
+const BULK_RANGE_MAX: i64 = 100_000;
 
 /// The column of `aurora.sequences` that holds the first free number.
 const NEXT: usize = 1;
@@ -28,6 +30,18 @@ impl<V: Volume> Engine<V> {
     /// Numbers a row: a null in the table's auto-increment column becomes the next number, another value moves the next
     /// number past it. Each attempt that comes to its end takes a number.
     pub fn number_row(&self, table: &Table, row: &mut [Value], now_us: i64) -> Attempt<()> {
+        self.number_later_row(table, row, 0, now_us)
+    }
+
+    /// As [`Engine::number_row`], in a statement that has numbered `earlier` rows.
+    pub fn number_later_row(
+        &self,
+        table: &Table,
+        row: &mut [Value],
+        earlier: u64,
+        now_us: i64,
+    ) -> Attempt<()> {
+        let count = (earlier / 8).cast_signed().max(RANGE);
         let Some(auto) = table.auto else {
             return Ok(());
         };
@@ -38,7 +52,7 @@ impl<V: Volume> Engine<V> {
             .map_or(i64::MAX, |(_, max)| max);
         match row.get(usize::from(auto)) {
             Some(Value::Null) => {
-                let number = self.next_number(table.id, RANGE, now_us)?;
+                let number = self.take_number(table.id, count, now_us)?;
                 let number = number.filter(|number| *number <= last);
                 row[usize::from(auto)] =
                     Value::Int(number.ok_or_else(|| EngineError::AutoIncrementEnd {
@@ -48,13 +62,19 @@ impl<V: Volume> Engine<V> {
                     })?);
                 Ok(())
             }
-            Some(Value::Int(number)) => self.pass_number(table.id, *number, now_us),
+            Some(Value::Int(number)) if !self.pass_reserved_number(table.id, *number) => {
+                self.reserve(table.id, (number.saturating_add(1), count), now_us)
+            }
             _ => Ok(()),
         }
     }
 
     /// The next number; `None` if there is none. It reserves up to `count` at a time, and a crash skips those that are left.
     pub fn next_number(&self, id: ObjectId, count: i64, now_us: i64) -> Attempt<Option<i64>> {
+        self.take_number(id, count.min(RANGE), now_us)
+    }
+
+    fn take_number(&self, id: ObjectId, count: i64, now_us: i64) -> Attempt<Option<i64>> {
         loop {
             if let Some(range) = self.sequences.lock().get_mut(&id) {
                 if range.next < range.end {
@@ -90,18 +110,17 @@ impl<V: Volume> Engine<V> {
             .is_some()
     }
 
-    /// A number above all that were given. Outside of a shared cluster it is the next one. Takes none.
+    /// A number above all that were given. It is the next one, unless another instance has reserved later ones. Takes none.
     pub fn peek_number(&self, table: &Table) -> Attempt<i64> {
-        let own = self.sequences.lock().get(&table.id).map(|range| range.next);
-        match own.filter(|_| self.locks.remote.is_none()) {
-            Some(next) => Ok(next),
-            None => Ok(stored_number(
-                &self.view(self.published()),
-                &self.system.sequences,
-                table.id,
-            )?
-            .unwrap_or(1)),
+        let own = (self.sequences.lock().get(&table.id)).map(|range| (range.next, range.end));
+        if let Some((next, _)) = own.filter(|_| self.locks.remote.is_none()) {
+            return Ok(next);
         }
+        let view = self.view(self.published());
+        let stored = stored_number(&view, &self.system.sequences, table.id)?.unwrap_or(1);
+        // If its range is the last one, those of all other followers lie below it.
+        let last = own.filter(|(_, end)| *end >= stored);
+        Ok(last.map_or(stored, |(next, _)| next))
     }
 
     /// Sets the next number, to a lower one too. It is at least 1. No rollback takes it back.
@@ -201,7 +220,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<Range> {
         let reserve = |edit: &mut Edit<'_>, _: &_| {
             let next = edit.sequence(id)?.unwrap_or(1).max(least);
-            let end = next.saturating_add(count.clamp(1, RANGE));
+            let end = next.saturating_add(count.clamp(1, BULK_RANGE_MAX));
             edit.set_sequence(id, end)?;
             Ok((next, end))
         };
