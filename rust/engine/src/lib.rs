@@ -129,6 +129,7 @@ pub use storage::overflow::{OverflowReader, VALUE_BYTES_MAX};
 pub use storage::row::RowView;
 pub use txn::savepoint::Savepoint;
 pub use txn::{Commit, Isolation, Mode, Snapshot, Txn};
+pub use write::actions::Atomic;
 pub use write::batch::NewRows;
 pub use write::for_update::LockingCursor;
 pub use write::tokens::{Purged, TOKEN_BYTES_MAX};

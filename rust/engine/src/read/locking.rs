@@ -202,6 +202,19 @@ impl<V: Volume> Engine<V> {
         locked
     }
 
+    /// Announces the rows that the transaction is about to lock exclusively, in this order. A follower asks for those
+    /// that are free together with the first, which saves a round trip for each.
+    pub fn expect_locks<'k>(
+        &self,
+        txn: &mut Txn,
+        table: &Table,
+        keys: impl Iterator<Item = &'k KeyBuf>,
+    ) {
+        if !txn.has_drafted(table) {
+            txn.locks.expect(keys.map(|key| key_hash(table.id, key)));
+        }
+    }
+
     /// Moves the read point to the newest state.
     pub(crate) fn renew(&self, txn: &mut Txn) {
         let newest = || {

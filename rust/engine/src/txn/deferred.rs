@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::Value;
+use aurora_page::{KeyBuf, Value};
 use rustc_hash::FxHashMap;
 
 use crate::schema::definition::Timing;
@@ -57,12 +57,27 @@ pub(crate) struct Loss {
     pub new: Option<Vec<Value>>,
 }
 
+/// How far the action of a loss has come.
+pub(crate) struct Acting {
+    pub loss: Loss,
+    /// The rows that referred to the lost values.
+    pub keys: Vec<KeyBuf>,
+    /// So many of them are dealt with.
+    pub done: usize,
+    /// Whether it has waited for a lock since it read the keys.
+    pub has_waited: bool,
+}
+
 #[derive(Default)]
 pub(crate) struct Deferred {
     /// The actions of foreign keys wait for the end of the statement, whose later writes still have the old values.
     pub actions_wait: bool,
     /// What they are to deal with, each with the number of savepoints that had been made.
     pub losses: VecDeque<(Loss, u64)>,
+    /// The progress with the first of them. Without it, its rows are looked up again.
+    pub acting: Option<Box<Acting>>,
+    /// The rows that actions have found since `losses` was last empty.
+    pub acted: u64,
     /// Foreign keys and deferrable unique indexes are checked at the end of the present statement.
     pub until_statement_ends: bool,
     /// The transaction's choice for all deferrable constraints, and then for single ones by name.
@@ -129,6 +144,13 @@ impl Txn {
     /// A race with a change of those rows is then a wait, where it would be a conflict at the later commit.
     pub fn wait_for_foreign_keys(&mut self) {
         self.deferred.waits_for_foreign_keys = self.isolation == Isolation::ReadCommitted;
+    }
+
+    /// Whether a write of a single row of the table locks the rows that it refers to.
+    pub fn locks_parents_of(&self, table: &Table) -> bool {
+        self.deferred.waits_for_foreign_keys
+            && !table.references.is_empty()
+            && self.checks_foreign_keys()
     }
 
     /// Whether violations remain to be checked before the commit.

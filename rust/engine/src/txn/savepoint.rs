@@ -79,6 +79,7 @@ impl Txn {
         self.writes.marks.truncate(at + 1);
         let losses = &mut self.deferred.losses;
         losses.truncate(losses.partition_point(|(_, savepoints)| *savepoints < savepoint.0));
+        self.deferred.acting = None;
         Ok(())
     }
 

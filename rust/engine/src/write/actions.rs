@@ -1,49 +1,100 @@
 //! The actions of foreign keys: what becomes of rows whose parent is deleted or changes its key.
 //!
 //! A write and all its actions happen together or not at all. Foreign keys are checked after the last of them.
+//!
+//! Actions run in the order in which they became due, as in PostgreSQL. A step that runs them itself starts again after
+//! a stop. Actions that wait for the end of a statement or of an [`Atomic`] keep their progress, because a cascade may
+//! stop for a page or a lock at every row.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Value};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
-use crate::error::Attempt;
+use crate::error::{Attempt, EngineError, Stop};
 use crate::index::maintain::long_value;
 use crate::locks::LockWaiting;
 use crate::schema::definition::ReferenceAction;
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
-use crate::txn::conflicts::key_hash;
-use crate::txn::deferred::{Cause, Loss};
+use crate::txn::deferred::{Acting, Cause, Loss};
+use crate::txn::savepoint::Savepoint;
 use crate::txn::{Txn, check_limits};
 use crate::write::{apply, check_values_of};
 
-type Losses = VecDeque<Loss>;
+/// An action announces the locks of this many rows at a time.
+const LOCKS_AHEAD: usize = 4096;
+/// An action that misses a leaf has the leaves of this many rows prefetched.
+const ROWS_AHEAD: usize = 32;
+
+/// Writes that happen together or not at all. They may violate foreign keys in between.
+pub struct Atomic {
+    before: Savepoint,
+    pending: usize,
+    is_nested: bool,
+    actions_waited: bool,
+}
+
+impl Txn {
+    /// Begins writes that may take several steps. The actions of their foreign keys wait for [`Engine::finish_atomic`].
+    ///
+    /// Nobody else may use the transaction before [`Txn::end_atomic`].
+    pub fn begin_atomic(&mut self) -> Result<Atomic, EngineError> {
+        let atomic = self.open_atomic()?;
+        self.deferred.actions_wait = true;
+        Ok(atomic)
+    }
+
+    fn open_atomic(&mut self) -> Result<Atomic, EngineError> {
+        let (before, pending) = (self.savepoint(None)?, self.deferred.pending.lock().len());
+        Ok(Atomic {
+            before,
+            pending,
+            is_nested: std::mem::replace(&mut self.deferred.until_statement_ends, true),
+            actions_waited: self.deferred.actions_wait,
+        })
+    }
+
+    /// Keeps the writes, or undoes them if they have failed.
+    pub fn end_atomic(&mut self, atomic: &Atomic, has_failed: bool) -> Result<(), EngineError> {
+        self.deferred.until_statement_ends = atomic.is_nested;
+        self.deferred.actions_wait = atomic.actions_waited;
+        if has_failed {
+            self.rollback_to(atomic.before)?;
+            self.deferred.pending.lock().truncate(atomic.pending);
+        }
+        self.release(atomic.before)
+    }
+}
 
 impl<V: Volume> Engine<V> {
-    /// Runs writes that are undone if they fail or stop. They may violate foreign keys in between.
+    /// Runs the actions of the writes, and checks their constraints. A stop loses no progress.
+    pub fn finish_atomic(&self, txn: &mut Txn, atomic: &Atomic) -> Attempt<()> {
+        if !atomic.actions_waited {
+            self.run_waiting_actions(txn)?;
+        }
+        self.check_atomic(txn, atomic)
+    }
+
+    fn check_atomic(&self, txn: &mut Txn, atomic: &Atomic) -> Attempt<()> {
+        if atomic.is_nested {
+            return Ok(());
+        }
+        self.check_pending(txn, atomic.pending, |txn, of| {
+            !txn.deferred.defers(&of.constraint, of.timing)
+        })
+    }
+
+    /// Runs writes that are undone if they fail or stop.
     pub(crate) fn atomically<T>(
         &self,
         txn: &mut Txn,
         writes: impl FnOnce(&mut Txn) -> Attempt<T>,
     ) -> Attempt<T> {
-        let (before, pending) = (txn.savepoint(None)?, txn.deferred.pending.lock().len());
-        let is_nested = std::mem::replace(&mut txn.deferred.until_statement_ends, true);
-        let mut done = writes(txn);
-        txn.deferred.until_statement_ends = is_nested;
-        if done.is_ok() && !is_nested {
-            let checked = self.check_pending(txn, pending, |txn, of| {
-                !txn.deferred.defers(&of.constraint, of.timing)
-            });
-            done = checked.and(done);
-        }
-        if done.is_err() {
-            txn.rollback_to(before)?;
-            txn.deferred.pending.lock().truncate(pending);
-        }
-        txn.release(before)?;
+        let atomic = txn.open_atomic()?;
+        let done = writes(txn).and_then(|done| self.check_atomic(txn, &atomic).map(|()| done));
+        txn.end_atomic(&atomic, done.is_err())?;
         self.keep_awaited_by(txn, &done);
         done
     }
@@ -55,9 +106,7 @@ impl<V: Volume> Engine<V> {
         table: &Arc<Table>,
         key: &[u8],
     ) -> Attempt<bool> {
-        self.with_actions(txn, |txn, losses| {
-            self.delete_parent(txn, table, key, losses)
-        })
+        self.with_actions(txn, |txn| self.delete_parent(txn, table, key))
     }
 
     /// Changes any columns of a row, and the rows that refer to them.
@@ -68,21 +117,18 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         changes: Vec<(u16, Value)>,
     ) -> Attempt<bool> {
-        self.with_actions(txn, |txn, losses| {
-            self.update_parent(txn, table, (key, changes), losses)
-        })
+        self.with_actions(txn, |txn| self.update_parent(txn, table, key, changes))
     }
 
-    /// Runs the actions that have waited for the statement's other writes.
+    /// Runs the actions that have waited for the statement's other writes. After a failure the caller undoes the statement.
     pub(super) fn run_waiting_actions(&self, txn: &mut Txn) -> Attempt<()> {
         txn.deferred.actions_wait = false;
-        while let Some((loss, _)) = txn.deferred.losses.front().cloned() {
+        while !txn.deferred.losses.is_empty() {
             txn.deferred.until_statement_ends = true;
-            self.with_actions(txn, |_, losses| {
-                losses.push_back(loss);
-                Ok(true)
-            })?;
-            txn.deferred.losses.pop_front();
+            let mut acting = txn.deferred.acting.take();
+            let done = self.atomically(txn, |txn| self.next_action(txn, &mut acting));
+            txn.deferred.acting = acting;
+            done?;
         }
         Ok(())
     }
@@ -90,35 +136,75 @@ impl<V: Volume> Engine<V> {
     fn with_actions(
         &self,
         txn: &mut Txn,
-        first: impl FnOnce(&mut Txn, &mut Losses) -> Attempt<bool>,
+        first: impl FnOnce(&mut Txn) -> Attempt<bool>,
     ) -> Attempt<bool> {
+        if txn.deferred.losses.is_empty() {
+            txn.deferred.acted = 0;
+        }
         self.atomically(txn, |txn| {
-            let (mut losses, mut rows) = (Losses::new(), 0);
-            let is_found = first(txn, &mut losses)?;
-            if txn.deferred.actions_wait {
-                let savepoints = txn.writes.savepoints;
-                txn.deferred
-                    .losses
-                    .extend(losses.drain(..).map(|loss| (loss, savepoints)));
-            }
-            while let Some(loss) = losses.pop_front() {
-                if txn.deferred.waits_for_foreign_keys && loss.only_checks() {
-                    let first =
-                        |txn: &Txn| Ok(self.referring(txn, &loss.link, &loss.old, 1)?.pop());
-                    self.share_found(txn, &loss.link.child, first)?;
-                }
-                let keys = self.affected(txn, &loss)?;
-                // This also ends updates that cascade in a circle.
-                rows += keys.len() as u64;
-                check_limits(0, rows, (u64::MAX, self.config.tx_records_max))?;
-                let child = loss.link.child.id;
-                txn.locks
-                    .expect(keys.iter().map(|key| key_hash(child, key)));
-                keys.iter()
-                    .try_for_each(|key| self.act(txn, &loss, key, &mut losses))?;
+            let (is_found, mut acting) = (first(txn)?, None);
+            while !txn.deferred.actions_wait && !txn.deferred.losses.is_empty() {
+                self.next_action(txn, &mut acting)?;
             }
             Ok(is_found)
         })
+    }
+
+    /// Advances the action of the first loss: finds its rows, changes one of them, or ends it.
+    fn next_action(&self, txn: &mut Txn, acting: &mut Option<Box<Acting>>) -> Attempt<()> {
+        let Some(action) = acting else {
+            *acting = self.begin_action(txn)?;
+            return Ok(());
+        };
+        let (child, rest) = (&action.loss.link.child, &action.keys[action.done..]);
+        let Some(key) = rest.first() else {
+            // Whoever had a lock may have changed which rows refer to the parent, so they are looked up again.
+            if !action.has_waited {
+                txn.deferred.losses.pop_front();
+            }
+            *acting = None;
+            return Ok(());
+        };
+        if action.done.is_multiple_of(LOCKS_AHEAD) {
+            self.expect_locks(txn, child, rest.iter().take(LOCKS_AHEAD));
+        }
+        let acted = self.act(txn, &action.loss, key);
+        match &acted {
+            Ok(()) => action.done += 1,
+            Err(Stop::WaitLock(_)) => action.has_waited = true,
+            Err(Stop::NeedPage { page, .. }) => {
+                let coming = &rest[..rest.len().min(ROWS_AHEAD)];
+                self.want_rows(&txn.point, child, coming, *page);
+            }
+            Err(_) => {}
+        }
+        acted
+    }
+
+    /// Finds the rows of the first loss. Without any, that loss is dealt with.
+    fn begin_action(&self, txn: &mut Txn) -> Attempt<Option<Box<Acting>>> {
+        let Some((loss, _)) = txn.deferred.losses.front().cloned() else {
+            return Ok(None);
+        };
+        if txn.deferred.waits_for_foreign_keys && loss.only_checks() {
+            let first = |txn: &Txn| Ok(self.referring(txn, &loss.link, &loss.old, 1)?.pop());
+            self.share_found(txn, &loss.link.child, first)?;
+        }
+        let keys = self.affected(txn, &loss)?;
+        if keys.is_empty() {
+            txn.deferred.losses.pop_front();
+            return Ok(None);
+        }
+        // This also ends updates that cascade in a circle.
+        txn.deferred.acted += keys.len() as u64;
+        let limits = (u64::MAX, self.config.tx_records_max);
+        check_limits(0, txn.deferred.acted, limits)?;
+        Ok(Some(Box::new(Acting {
+            loss,
+            keys,
+            done: 0,
+            has_waited: false,
+        })))
     }
 
     /// The rows that an action changes. An action that changes none is checked here.
@@ -140,7 +226,7 @@ impl<V: Volume> Engine<V> {
         Ok(if only_checks { Vec::new() } else { keys })
     }
 
-    fn act(&self, txn: &mut Txn, loss: &Loss, key: &[u8], losses: &mut Losses) -> Attempt<()> {
+    fn act(&self, txn: &mut Txn, loss: &Loss, key: &[u8]) -> Attempt<()> {
         let (child, reference) = (&loss.link.child, loss.link.reference());
         self.lock(txn, child, key, LockWaiting::Wait)?;
         // Whoever had its lock may have deleted it, or given it another parent.
@@ -157,7 +243,7 @@ impl<V: Volume> Engine<V> {
         let columns = reference.columns.iter().copied();
         let changes: Vec<(u16, Value)> = match (loss.action().0, &loss.new) {
             (ReferenceAction::Cascade, None) => {
-                return self.delete_parent(txn, child, key, losses).map(drop);
+                return self.delete_parent(txn, child, key).map(drop);
             }
             (ReferenceAction::Cascade, Some(new)) => columns.zip(new.iter().cloned()).collect(),
             (ReferenceAction::SetDefault, _) => columns
@@ -166,21 +252,14 @@ impl<V: Volume> Engine<V> {
             _ => columns.map(|column| (column, Value::Null)).collect(),
         };
         check_values_of(child, &changes)?;
-        self.update_parent(txn, child, (key, changes), losses)
-            .map(drop)
+        self.update_parent(txn, child, key, changes).map(drop)
     }
 
-    fn delete_parent(
-        &self,
-        txn: &mut Txn,
-        table: &Arc<Table>,
-        key: &[u8],
-        losses: &mut Losses,
-    ) -> Attempt<bool> {
+    fn delete_parent(&self, txn: &mut Txn, table: &Arc<Table>, key: &[u8]) -> Attempt<bool> {
         let Some(before) = self.current(txn, table, key)? else {
             return Ok(false);
         };
-        self.note_losses(txn, table, (&before, None), losses)?;
+        self.note_losses(txn, table, (&before, None))?;
         self.delete_row(txn, table, key)
     }
 
@@ -188,8 +267,8 @@ impl<V: Volume> Engine<V> {
         &self,
         txn: &mut Txn,
         table: &Arc<Table>,
-        (key, mut changes): (&[u8], Vec<(u16, Value)>),
-        losses: &mut Losses,
+        key: &[u8],
+        mut changes: Vec<(u16, Value)>,
     ) -> Attempt<bool> {
         self.lock(txn, table, key, LockWaiting::Wait)?;
         let Some(before) = self.current(txn, table, key)? else {
@@ -197,12 +276,7 @@ impl<V: Volume> Engine<V> {
         };
         let mut values = before.values()?;
         apply(&mut values, &changes);
-        self.note_losses(
-            txn,
-            table,
-            (&before, Some(&RowView::own(values.clone()))),
-            losses,
-        )?;
+        self.note_losses(txn, table, (&before, Some(&RowView::own(values.clone()))))?;
         if *table.key_of(&values)? == *key {
             changes.retain(|(column, _)| !table.is_key(*column));
             return self.update_in_place(txn, table, key, changes);
@@ -218,10 +292,9 @@ impl<V: Volume> Engine<V> {
 
     fn note_losses(
         &self,
-        txn: &Txn,
+        txn: &mut Txn,
         parent: &Arc<Table>,
         (before, after): (&RowView, Option<&RowView>),
-        losses: &mut Losses,
     ) -> Attempt<()> {
         if !txn.checks_foreign_keys() {
             return Ok(());
@@ -249,12 +322,13 @@ impl<V: Volume> Engine<V> {
                 .as_ref()
                 .is_none_or(|new| tree.key(new).ok() != tree.key(&old).ok())
             {
-                losses.push_back(Loss {
+                let loss = Loss {
                     parent: parent.clone(),
                     link,
                     old,
                     new,
-                });
+                };
+                txn.deferred.losses.push_back((loss, txn.writes.savepoints));
             }
         }
         Ok(())

@@ -97,10 +97,7 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         write: &Write,
     ) -> Attempt<()> {
-        if !txn.deferred.waits_for_foreign_keys
-            || table.references.is_empty()
-            || !txn.checks_foreign_keys()
-        {
+        if !txn.locks_parents_of(table) {
             return Ok(());
         }
         let before = self.current(txn, table, key)?;

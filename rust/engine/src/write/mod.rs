@@ -27,6 +27,19 @@ use crate::storage::overflow::{VALUE_BYTES_MAX, spill, var_bytes};
 use crate::storage::row::RowView;
 use crate::txn::{Row, Txn, Write};
 
+impl Table {
+    /// Whether an update sets a column of the key, or another one that a foreign key may refer to.
+    pub fn is_referable_change(&self, changes: &[(u16, Value)]) -> bool {
+        changes.iter().any(|(column, _)| {
+            let is_unique = || {
+                let mut indexes = self.indexes.iter();
+                indexes.any(|index| index.def.unique && index.reads(usize::from(*column)))
+            };
+            self.is_key(*column) || !self.definition.referenced.is_empty() && is_unique()
+        })
+    }
+}
+
 impl<V: Volume> Engine<V> {
     /// Inserts a row; a row with its key must not be there.
     pub fn insert(&self, txn: &mut Txn, table: &Arc<Table>, row: Vec<Value>) -> Attempt<()> {
@@ -84,16 +97,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<bool> {
         let table = &self.prepare(txn, table, "update")?;
         check_values_of(table, &changes)?;
-        let is_referable = |(column, _): &(u16, Value)| {
-            let is_unique = || {
-                table
-                    .indexes
-                    .iter()
-                    .any(|index| index.def.unique && index.reads(usize::from(*column)))
-            };
-            table.is_key(*column) || !table.definition.referenced.is_empty() && is_unique()
-        };
-        match changes.iter().any(is_referable) {
+        match table.is_referable_change(&changes) {
             true => self.update_with_actions(txn, table, key, changes),
             false => self.update_in_place(txn, table, key, changes),
         }

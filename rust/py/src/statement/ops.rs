@@ -23,6 +23,11 @@ pub trait Operation: Send + 'static {
     /// See [`Statement::writes`].
     const WRITES: bool = false;
 
+    /// See [`Statement::may_cascade`].
+    fn may_cascade(&self) -> bool {
+        false
+    }
+
     /// See [`Statement::attempt`].
     fn attempt<'py>(
         &mut self,
@@ -143,6 +148,10 @@ impl Written for usize {
 
 impl<S: Statement<Output: Written> + Send + 'static> Operation for Write<S> {
     const WRITES: bool = true;
+
+    fn may_cascade(&self) -> bool {
+        self.statement.may_cascade()
+    }
 
     fn attempt<'py>(
         &mut self,

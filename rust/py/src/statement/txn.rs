@@ -126,6 +126,10 @@ impl<'py, O: Operation> Statement for Attached<'_, 'py, O> {
         O::WRITES
     }
 
+    fn may_cascade(&self) -> bool {
+        self.1.may_cascade()
+    }
+
     #[inline]
     fn attempt(
         &mut self,

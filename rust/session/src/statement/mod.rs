@@ -20,6 +20,11 @@ pub trait Statement {
         true
     }
 
+    /// Whether it takes the key from a row that others may refer to.
+    fn may_cascade(&self) -> bool {
+        false
+    }
+
     /// Tries it once. After a halt it is tried again, so it keeps its progress in `self`.
     fn attempt(&mut self, db: &Database, engine: &Engine, txn: &mut Txn) -> Tried<Self::Output>;
 }

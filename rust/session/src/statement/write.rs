@@ -229,6 +229,10 @@ impl UpdateKey {
 impl Statement for UpdateKey {
     type Output = ();
 
+    fn may_cascade(&self) -> bool {
+        !self.table.definition.referenced.is_empty()
+    }
+
     fn attempt(&mut self, _: &Database, engine: &Engine, txn: &mut Txn) -> Tried<()> {
         match engine.update_row(txn, &self.table, &self.key, self.to.clone())? {
             true => Ok(()),
@@ -259,6 +263,10 @@ impl Delete {
 
 impl Statement for Delete {
     type Output = bool;
+
+    fn may_cascade(&self) -> bool {
+        !self.table.definition.referenced.is_empty()
+    }
 
     fn attempt(&mut self, _: &Database, engine: &Engine, txn: &mut Txn) -> Tried<bool> {
         Ok(engine.delete(txn, &self.table, &self.key)?)

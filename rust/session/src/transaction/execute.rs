@@ -23,6 +23,15 @@ impl Transaction {
         mut statement: S,
     ) -> Result<S::Output> {
         self.admit(&statement)?;
+        if statement.may_cascade() {
+            self.step(waiter, |engine, txn| {
+                engine.begin_statement(txn);
+                Attempt::Ok(())
+            })?;
+            return self.cascading_step(waiter, |engine, txn| {
+                statement.attempt(&self.db, engine, txn)
+            });
+        }
         let mut call = Call::default();
         self.step(waiter, |engine, txn| {
             self.attempt(&mut call, &mut statement, engine, txn)
@@ -99,18 +108,48 @@ impl Transaction {
         self.run_step(waiter, false, step)
     }
 
+    /// As [`Transaction::later_step`], for a write that may set off the actions of foreign keys. It happens whole or not at
+    /// all, and yet a wait for a page or a lock does not start its actions again.
+    pub fn cascading_step<T, H: Into<Halt>>(
+        &self,
+        waiter: impl Waiter,
+        write: impl FnMut(&Engine, &mut Txn) -> Result<T, H>,
+    ) -> Result<T> {
+        let mut state = waiter.lock(&self.state);
+        let txn = state.open(&self.db)?;
+        let atomic = txn.begin_atomic()?;
+        let done = self.complete(waiter, txn, write).and_then(|done| {
+            self.complete(waiter, txn, |engine, txn| {
+                engine.finish_atomic(txn, &atomic)
+            })?;
+            Ok(done)
+        });
+        txn.end_atomic(&atomic, done.is_err())?;
+        done
+    }
+
     #[inline]
     fn run_step<T, H: Into<Halt>>(
         &self,
         waiter: impl Waiter,
         catches_up: bool,
-        mut step: impl FnMut(&Engine, &mut Txn) -> Result<T, H>,
+        step: impl FnMut(&Engine, &mut Txn) -> Result<T, H>,
     ) -> Result<T> {
         let mut state = waiter.lock(&self.state);
         let txn = state.open(&self.db)?;
         if catches_up {
             self.db.catch_up(waiter)?;
         }
+        self.complete(waiter, txn, step)
+    }
+
+    #[inline]
+    fn complete<T, H: Into<Halt>>(
+        &self,
+        waiter: impl Waiter,
+        txn: &mut Txn,
+        mut step: impl FnMut(&Engine, &mut Txn) -> Result<T, H>,
+    ) -> Result<T> {
         loop {
             match self.db.attempt(self.pinned(), |engine| step(engine, txn))? {
                 Ok(done) => return Ok(done),

@@ -1,5 +1,6 @@
 //! What the operators and expressions of a running statement share.
 
+use std::cell::Cell;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Instant;
@@ -136,6 +137,8 @@ pub(super) struct Env<'a, 'p> {
     pub slots: &'a mut [Datum],
     pub caches: &'a mut Caches<'p>,
     pub waiter: Timed<'a>,
+    /// The rows that have got their auto-increment value.
+    pub numbered: Cell<u64>,
     depth: u32,
 }
 
@@ -156,6 +159,7 @@ impl<'a, 'p> Env<'a, 'p> {
                 deadline,
                 lock_timeout: run.settings.lock_timeout,
             },
+            numbered: Cell::new(0),
             depth: 0,
         }
     }

@@ -3,8 +3,9 @@
 //! SQL checks foreign keys and deferrable unique indexes at the end of a statement, so each write postpones them.
 
 use aurora_datum::{Datum, Error, Result, SqlState};
-use aurora_engine::Check;
+use aurora_engine::{Check, Txn};
 use aurora_page::{KeyBuf, Value};
+use aurora_session::Engine;
 
 use super::env::Env;
 use crate::catalog::SqlTable;
@@ -38,7 +39,8 @@ pub(super) fn number_row(env: &Env<'_, '_>, table: &SqlTable, row: &mut [Value])
         .waiter
         .finish(env.run.transaction()?.database().cluster())?
         .now_us();
-    env.step(|engine, _| engine.number_row(table.table(), row, now_us))?;
+    let earlier = env.numbered.replace(env.numbered.get() + 1);
+    env.step(|engine, _| engine.number_later_row(table.table(), row, earlier, now_us))?;
     if let (true, Value::Int(number)) = (is_asked, &row[auto]) {
         env.run
             .settings
@@ -55,7 +57,7 @@ impl Write {
     /// Unless it `postpones` them, all constraints are checked at once. Returns whether the row was there.
     pub fn apply_with(&self, env: &Env<'_, '_>, table: &SqlTable, postpones: bool) -> Result<bool> {
         let stored = table.table();
-        env.step(|engine, txn| {
+        let write = |engine: &Engine, txn: &mut Txn| {
             if postpones {
                 txn.defer_until_statement_ends();
             }
@@ -64,7 +66,18 @@ impl Write {
                 Write::Update(key, changes) => engine.update_row(txn, stored, key, changes.clone()),
                 Write::Delete(key) => engine.delete(txn, stored, key),
             }
-        })
+        };
+        let may_cascade = !stored.definition.referenced.is_empty()
+            && match self {
+                Write::Insert(_) => false,
+                Write::Update(_, changes) => stored.is_referable_change(changes),
+                Write::Delete(_) => true,
+            };
+        if postpones || !may_cascade {
+            return env.step(write);
+        }
+        let written = env.run.transaction()?.cascading_step(env.waiter, write);
+        env.waiter.finish(written)
     }
 }
 

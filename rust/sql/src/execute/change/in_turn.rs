@@ -87,6 +87,10 @@ fn attempt<'p>(
     }
     let mut count = 0;
     for (number, row) in rows.iter().enumerate() {
+        // The locks of several targets alternate.
+        if let [(_, changer, kind)] = &changers[..] {
+            changer.expect_locks(env, kind, &rows, number)?;
+        }
         for (early, changer, kind) in &mut changers {
             env.tick()?;
             restore(env.slots, &source.slots, row);

@@ -23,6 +23,9 @@ use crate::plan::{
 
 const FOR_UPDATE: (LockMode, LockWaiting) = (LockMode::Exclusive, LockWaiting::Wait);
 
+/// A member of a shared cluster asks for this many row locks at a time.
+const LOCKS_AHEAD: usize = 1024;
+
 struct Changer<'p> {
     change: &'p Change,
     table: &'p SqlTable,
@@ -112,6 +115,7 @@ fn attempt<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<Option<(u64,
     let early = changer.assign_early(env, &change.kind, &rows)?;
     for (number, row) in rows.iter().enumerate() {
         env.tick()?;
+        changer.expect_locks(env, &change.kind, &rows, number)?;
         restore(env.slots, &source.slots, row);
         match &change.kind {
             ChangeKind::Insert {
@@ -255,6 +259,32 @@ impl<'p> Changer<'p> {
         self.reserved.grow(size_of::<Write>() + bytes)?;
         self.writes.push(write);
         self.report(env)
+    }
+
+    /// Before a group of source rows, announces the locks of their target rows. It overwrites the source's slots.
+    fn expect_locks(
+        &self,
+        env: &mut Env<'_, 'p>,
+        kind: &ChangeKind,
+        rows: &Rows<'p>,
+        number: usize,
+    ) -> Result<()> {
+        if !number.is_multiple_of(LOCKS_AHEAD)
+            || rows.len() == 1
+            || matches!(kind, ChangeKind::Insert { .. })
+            || !env.run.transaction()?.database().is_member()
+        {
+            return Ok(());
+        }
+        let mut keys = Vec::new();
+        for next in number..rows.len().min(number + LOCKS_AHEAD) {
+            restore(env.slots, &self.change.source.slots, rows.row(next));
+            keys.extend(key_in_slots(env, self.table, self.slots)?);
+        }
+        env.step(|engine, txn| {
+            engine.expect_locks(txn, self.table.table(), keys.iter());
+            Ok(())
+        })
     }
 
     /// Locks the target row of a source row, and reads it. Returns its key if it is to be changed.
