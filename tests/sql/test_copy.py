@@ -1,5 +1,7 @@
 """COPY from and to files, and statements whose rows exceed the size of a transaction."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 import aurora_engine as au
@@ -85,3 +87,69 @@ def test_an_insert_is_not_bound_by_the_size_of_a_transaction(db):
         tx.sql(f"INSERT INTO big (b) SELECT repeat('x', 1000000) FROM generate_series(1, {count})")
         assert tx.sql("INSERT INTO big (b) VALUES ('') RETURNING id").to_list() == [(count + 3,)]
     assert db.sql("SELECT count(*), sum(length(b)) FROM big").to_list() == [(count + 3, count * 1_000_000 + 11)]
+
+
+MANY = 20_000
+
+
+@pytest.fixture
+def many(tmp_path):
+    """A COPY of enough rows for a load."""
+    (tmp_path / "many").write_text("".join(f"{n}\n" for n in range(MANY)))
+    return f"COPY t (s) FROM '{tmp_path}/many'"
+
+
+def test_many_rows_for_an_empty_table_stay_out_of_the_log(db, many):
+    db.sql("CREATE INDEX ON t (s)")
+    with db.transaction() as older:
+        assert older.sql("SELECT count(*) FROM t").to_list() == [(0,)]
+        before = db.status().points.allocated
+        db.sql(many)
+        assert db.status().points.allocated - before < MANY // 50
+        assert older.sql("SELECT count(*) FROM t").to_list() == [(0,)]
+    assert db.sql("SELECT id FROM t WHERE s = '77'").to_list() == [(78,)]
+    assert db.sql("INSERT INTO t DEFAULT VALUES RETURNING id").to_list() == [(MANY + 1,)]
+
+
+def test_many_rows_for_an_empty_table_do_not_wait_for_its_other_writer(db, many):
+    with db.sql_session() as session:
+        session.sql("BEGIN")
+        session.sql("INSERT INTO t (id) VALUES (-1)")
+        db.sql(many)
+        session.sql("COMMIT")
+    assert db.sql("SELECT count(*) FROM t").to_list() == [(MANY + 1,)]
+
+
+def test_concurrent_copies_into_an_empty_table_all_succeed(db, many):
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(db.sql, [many] * 4))
+    assert db.sql("SELECT count(DISTINCT id), count(DISTINCT s) FROM t").to_list() == [(4 * MANY, MANY)]
+
+
+@pytest.mark.parametrize(("bad", "sqlstate"), [("-1\tab", "23514"), ("1\tabcd", "22001")])
+def test_a_load_checks_every_row(db, tmp_path, bad, sqlstate):
+    db.sql("CREATE TABLE checked (n int CHECK (n >= 0), code char(3))")
+    lines = [f"{n}\tab " for n in range(MANY)]
+    (tmp_path / "good").write_text("\n".join(lines))
+    (tmp_path / "bad").write_text("\n".join([*lines[:777], bad, *lines[777:]]))
+    with pytest.raises(au.AuroraError) as caught:
+        db.sql(f"COPY checked FROM '{tmp_path}/bad'")
+    assert caught.value.sqlstate == sqlstate
+    db.sql(f"COPY checked FROM '{tmp_path}/good'")
+    assert db.sql("SELECT count(*), max(code) FROM checked WHERE code = 'ab'").to_list() == [(MANY, "ab ")]
+
+
+@pytest.mark.parametrize("shared", [False, True])
+def test_a_new_primary_key_sorts_rows_that_only_begin_in_order(cluster_dir, shared):
+    ordered = 60_000
+    with au.open(cluster_dir, shared=shared) as db:
+        db.sql(f"CREATE TABLE late AS SELECT generate_series(1, {ordered}) AS id")
+        db.sql(f"INSERT INTO late SELECT -generate_series(0, {MANY})")
+        db.sql("INSERT INTO late VALUES (7)")
+        with pytest.raises(au.AuroraError) as caught:
+            db.sql("ALTER TABLE late ADD PRIMARY KEY (id)")
+        assert caught.value.sqlstate == "23505"
+        db.sql("DELETE FROM late WHERE id = 7")
+        db.sql("ALTER TABLE late ADD PRIMARY KEY (id)")
+        assert db.sql("SELECT count(*), min(id) FROM late").to_list() == [(ordered + MANY, -MANY)]
+    assert au.verify(cluster_dir).ok

@@ -12,7 +12,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::index::maintain::long_value;
 use crate::load::LoadEntry;
 use crate::read::cursor::{Cursor, RangeSpec};
-use crate::schema::constraints::{Check, check_values};
+use crate::schema::constraints::{Check, Reference, check_values};
 use crate::schema::evolve::NewRule;
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
@@ -29,6 +29,8 @@ pub struct RowScan {
     rows: VecDeque<RowView>,
     /// The unique values of the last entry.
     last: Option<KeyBuf>,
+    /// The values of the last parent that was found.
+    parent: Vec<Value>,
 }
 
 impl RowScan {
@@ -39,6 +41,7 @@ impl RowScan {
             cursor: None,
             rows: VecDeque::new(),
             last: None,
+            parent: Vec::new(),
         }
     }
 
@@ -112,6 +115,41 @@ impl RowScan {
             Ok(())
         });
         self.last = last;
+        step
+    }
+
+    /// In the index of a foreign key of `table`, looks up each parent once. It clears `holds` unless all are known to exist.
+    pub fn find_parents<V: Volume>(
+        &mut self,
+        engine: &Engine<V>,
+        txn: &Txn,
+        (table, reference): (&Table, &Reference),
+        holds: &mut bool,
+    ) -> Attempt<bool> {
+        let index = &table.indexes[reference.index];
+        if engine.check_readable(txn, table, index).is_err() {
+            *holds = false;
+            return Ok(false);
+        }
+        let parent = engine.head_for(txn, &reference.def.parent)?;
+        let mut found = std::mem::take(&mut self.parent);
+        let step = self.step(engine, txn, |row| {
+            let is_same = |(column, value): (usize, &Value)| {
+                row.value(column)
+                    .is_ok_and(|own| own.is_identical(value.as_ref()))
+            };
+            if !found.is_empty() && found.iter().enumerate().all(is_same) {
+                return Ok(());
+            }
+            let mut values = row.values()?;
+            values.truncate(reference.columns.len());
+            if !values.contains(&Value::Null) {
+                *holds &= engine.has_parent(txn, reference, &parent, &values)?;
+                found = values;
+            }
+            Ok(())
+        });
+        self.parent = found;
         step
     }
 

@@ -26,7 +26,9 @@ mod tree;
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, PageError, Value, decode_row, encode_row, inject_bug};
+use aurora_page::{
+    KeyBuf, Lsn, PageError, Value, ValueRef, decode_row, encode_row, inject_bug, read_row,
+};
 use aurora_proto::Volume;
 use aurora_redo::{BlobId, Op};
 use merge::Over;
@@ -78,6 +80,8 @@ pub struct Load {
     /// Everything up to here must be durable before the pages can be linked.
     referenced: Lsn,
     rows: u64,
+    /// The greatest auto-increment value of the rows that came without the engine. The table's counter has yet to pass it.
+    number: Option<i64>,
     /// The branch of the volume that it was begun on.
     branch: u64,
     state: State,
@@ -106,6 +110,12 @@ impl Load {
     #[must_use]
     pub fn push_within_leaf(&mut self, key: &KeyBuf, row: &[u8]) -> bool {
         let tree = &mut self.trees[0];
+        let value_at = |auto: u16| read_row(&tree.table.schema, row).nth(usize::from(auto));
+        let number = match tree.table.auto.map(value_at) {
+            None => None,
+            Some(Some(Ok(ValueRef::Int(number)))) => Some(number),
+            Some(_) => return false,
+        };
         let is_pushed = self.state == State::Building
             && tree.takes_as_it_is(row)
             && tree.last_key.as_ref().is_some_and(|last| last < key)
@@ -113,6 +123,7 @@ impl Load {
         if is_pushed {
             tree.pass(key);
             self.rows += 1;
+            self.number = self.number.max(number);
         }
         is_pushed
     }
@@ -292,6 +303,7 @@ impl<V: Volume> Engine<V> {
             parts: Parts::new(serial, self.geometry),
             referenced: Lsn::NONE,
             rows: 0,
+            number: None,
             branch,
             state: State::Building,
             seen,
@@ -320,6 +332,14 @@ impl<V: Volume> Engine<V> {
             ..self.geometry.page_range(run.first + run.count - 1).end
     }
 
+    fn pass_loaded_numbers(&self, load: &mut Load, now_us: i64) -> Attempt<()> {
+        if let Some(number) = load.number {
+            self.pass_number(load.table().id, number, now_us)?;
+            load.number = None;
+        }
+        Ok(())
+    }
+
     /// Adds a row. Keys ascend.
     pub fn load_push(&self, load: &mut Load, row: &[Value], now_us: i64) -> Attempt<()> {
         load.check_takes_rows("load_push")?;
@@ -340,6 +360,7 @@ impl<V: Volume> Engine<V> {
             return Ok(());
         }
         if table.auto.is_some() {
+            self.pass_loaded_numbers(load, now_us)?;
             // Moves the next number past that of the row.
             self.number_row(&table, &mut row.to_vec(), now_us)?;
         }
@@ -386,7 +407,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<()> {
         load.check_takes_rows("load_push_encoded")?;
         let table = load.table();
-        if !load.trees[0].takes_as_it_is(row) {
+        if table.auto.is_some() || !load.trees[0].takes_as_it_is(row) {
             let named = |source| PageError::Row {
                 page: table.root,
                 source,
@@ -460,6 +481,7 @@ impl<V: Volume> Engine<V> {
     /// Ends the rows. What [`Load::take_part`] then still gives is to be stored.
     pub fn load_finish(&self, load: &mut Load, now_us: i64) -> Attempt<()> {
         load.check(State::Building, "load_link", "load_finish")?;
+        self.pass_loaded_numbers(load, now_us)?;
         for which in 0..load.trees.len() {
             let pages = load.trees[which].builder.pages_needed() as u64;
             self.load_reserve(load, which, pages, now_us)?;

@@ -71,9 +71,9 @@ impl Tree {
         Ok(())
     }
 
-    /// Whether an encoded row goes into a leaf as it is: no value of it belongs into overflow pages, and none has to be looked at.
+    /// Whether an encoded row goes into a leaf as it is: no value of it belongs into overflow pages, and no check has to look at it.
     pub fn takes_as_it_is(&self, row: &[u8]) -> bool {
-        self.builder.is_short(row) && self.table.checks.is_empty() && self.table.auto.is_none()
+        self.builder.is_short(row) && self.table.checks.is_empty()
     }
 
     /// The next key is to be above this one.

@@ -58,7 +58,7 @@ pub(crate) struct SortedRow {
 /// Where a row lies in the arena.
 struct Place {
     /// The first bytes of the key, in its order: most comparisons need no more.
-    prefix: u64,
+    prefix: u128,
     at: usize,
     row_len: u32,
     key_len: u32,
@@ -237,11 +237,11 @@ impl Sorter {
     }
 }
 
-fn prefix(key: &[u8]) -> u64 {
-    let mut bytes = [0; 8];
-    let len = key.len().min(8);
+fn prefix(key: &[u8]) -> u128 {
+    let mut bytes = [0; 16];
+    let len = key.len().min(16);
     bytes[..len].copy_from_slice(&key[..len]);
-    u64::from_be_bytes(bytes)
+    u128::from_be_bytes(bytes)
 }
 
 /// A sorted run in a file that has no name.

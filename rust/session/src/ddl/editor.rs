@@ -22,6 +22,14 @@ pub struct SchemaEditor<'t, W> {
     pub(super) waiter: W,
 }
 
+fn is_out_of_order(error: &Error) -> bool {
+    let Error::Cluster(aurora_runtime::Error::Engine(EngineError::LoadRow { source, .. })) = error
+    else {
+        return false;
+    };
+    matches!(**source, EngineError::LoadOrder { .. })
+}
+
 impl Transaction {
     /// The way to change tables within this transaction.
     pub fn schema<W: Waiter>(&self, waiter: W) -> SchemaEditor<'_, W> {
@@ -156,17 +164,28 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
 
     /// Replaces a table by one of another shape. `convert` makes each new row from an old one, and leaves a null for
     /// auto-increment. That continues with `first`, or else where the old table was.
+    ///
+    /// If `convert` `is_repeatable` and the first rows are in the new key's order, it tries without a sort first.
     pub fn rewrite(
         self,
         name: &str,
         (spec, first): (TableSpec, Option<i64>),
-        convert: impl FnMut(Vec<Value>) -> Result<Vec<Value>>,
+        is_repeatable: bool,
+        mut convert: impl FnMut(Vec<Value>) -> Result<Vec<Value>>,
     ) -> Result<Arc<Table>> {
         let table = self.existing(name)?;
-        let mut builder = TableBuilder::new(self, name, spec)?;
-        builder.start_numbers(first.map_or_else(|| self.next_number(&table), Ok)?)?;
-        self.copy_rows(&table, &mut builder, convert)?;
-        builder.finish()
+        let first = first.map_or_else(|| self.next_number(&table), Ok)?;
+        let mut build = |sort: Option<bool>| {
+            let mut builder = TableBuilder::new(self, name, spec.clone())?;
+            builder.set_sort(sort);
+            builder.start_numbers(first)?;
+            self.copy_rows(&table, &mut builder, &mut convert)?;
+            builder.finish()
+        };
+        match build((!is_repeatable).then_some(true)) {
+            Err(error) if is_out_of_order(&error) => build(Some(true)),
+            built => built,
+        }
     }
 
     pub(super) fn copy_rows(
@@ -206,9 +225,31 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     }
 
     pub(super) fn check_rows(self, name: &str, rule: &NewRule) -> Result<()> {
-        let mut rows = RowScan::new(self.existing(name)?);
+        let table = self.existing(name)?;
+        if let NewRule::Reference(spec) = rule
+            && self.has_parents(&table, &spec.name)?
+        {
+            return Ok(());
+        }
+        let mut rows = RowScan::new(table);
         while self.scan(|engine, txn| rows.check(engine, txn, rule))? {}
         Ok(())
+    }
+
+    /// Whether the index of a foreign key shows that it holds. That is faster than the rows, but cannot name the first bad one.
+    fn has_parents(self, table: &Table, key: &str) -> Result<bool> {
+        let reference = table.references.iter().find(|of| of.def.name == key);
+        let Some((reference, index)) = reference.zip(table.index(key)) else {
+            return Ok(false);
+        };
+        let mut entries = RowScan::new(index.tree.clone());
+        let mut holds = self.step(|_, txn| Ok(txn.checks_foreign_keys()))?;
+        while holds
+            && self.scan(|engine, txn| {
+                entries.find_parents(engine, txn, (table, reference), &mut holds)
+            })?
+        {}
+        Ok(holds)
     }
 
     /// Runs changes that are undone if one fails.

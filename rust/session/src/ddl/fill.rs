@@ -19,6 +19,8 @@ pub(super) struct Fill<'t, W> {
     /// The table that errors name.
     name: String,
     pub scratch: Arc<Table>,
+    /// See [`LoadOptions::sort`]. Without a sort, pages are built while the rows arrive.
+    pub sort: Option<bool>,
     load: Option<Load<'t>>,
 }
 
@@ -42,6 +44,7 @@ impl<'t, W: Waiter> Fill<'t, W> {
             editor,
             name: name.to_owned(),
             scratch: scratch.map_err(|error| about(name, error))?,
+            sort: Some(true),
             load: None,
         })
     }
@@ -70,7 +73,7 @@ impl<'t, W: Waiter> Fill<'t, W> {
         let (cluster, waiter) = (self.editor.txn.database().cluster()?, self.editor.waiter);
         let (load, scratch) = (&mut self.load, &self.scratch);
         let options = LoadOptions {
-            sort: Some(true),
+            sort: self.sort,
             ..LoadOptions::default()
         };
         let pushed = rows

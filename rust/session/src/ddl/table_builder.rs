@@ -2,21 +2,28 @@
 //!
 //! Nothing changes for the transaction before `finish`, so a query of it can supply the rows.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
-use aurora_engine::{EngineError, NewRule, Table, TableSpec, Timing};
+use aurora_engine::{
+    EngineError, LockMode, LockWaiting, NewRule, RowScan, Stop, Table, TableSpec, Timing, Txn,
+};
 use aurora_page::{KeyBuf, Value, encode_row};
 
 use crate::database::Database;
 use crate::ddl::editor::SchemaEditor;
 use crate::ddl::fill::{Fill, LOAD_ROWS_MIN, about};
 use crate::error::Result;
-use crate::step::Waiter;
+use crate::step::{Engine, Waiter};
 
 /// Long rows are loaded once they have this many bytes, however few they are.
 const LOAD_BYTES_MIN: usize = 4 << 20;
 /// Once a load has begun, it gets rows in small steps, so that the owner works on one while the next is made.
 const LOAD_STEP_ROWS: usize = 128;
+/// Ordinary inserts are made in batches of this many rows.
+const BATCH_ROWS: usize = 1024;
+/// From this many rows on, or `LOAD_BYTES_MIN`, a load into an empty table is worth its new tree.
+const REBUILD_ROWS_MIN: usize = 16_384;
 /// Rows are added to a table that has some as ordinary writes, up to about half of what a transaction may hold.
 const WRITTEN_CHANGES_MAX: usize = 400_000;
 const WRITTEN_BYTES_MAX: usize = 48 << 20;
@@ -30,27 +37,66 @@ fn weight(row: &[Value]) -> usize {
     row.iter().map(bytes).sum()
 }
 
-fn number(db: &Database, waiter: impl Waiter, table: &Table, row: &mut [Value]) -> Result<()> {
+/// Numbers a row that follows `earlier` others, and counts it.
+fn number(
+    db: &Database,
+    waiter: impl Waiter,
+    table: &Table,
+    (row, earlier): (&mut [Value], &mut u64),
+) -> Result<()> {
     if table.auto.is_none() {
         return Ok(());
     }
     let now_us = db.cluster()?.now_us();
-    db.step(waiter, |engine| engine.number_row(table, row, now_us))
+    db.step(waiter, |engine| {
+        engine.number_later_row(table, row, *earlier, now_us)
+    })?;
+    *earlier += 1;
+    Ok(())
 }
 
 impl<W: Waiter> SchemaEditor<'_, W> {
     /// Inserts rows, which may refer to each other.
-    fn insert_all(self, table: &Arc<Table>, rows: Vec<Vec<Value>>) -> Result<()> {
+    fn insert_all(self, table: &Arc<Table>, rows: &[Vec<Value>]) -> Result<()> {
         if rows.is_empty() {
             return Ok(());
         }
-        for row in rows {
-            self.scan(|engine, txn| {
-                txn.defer_until_statement_ends();
-                engine.insert(txn, table, row.clone())
-            })?;
+        for batch in rows.chunks(BATCH_ROWS) {
+            if batch.len() > 1 && self.insert_batch(table, batch)? {
+                continue;
+            }
+            for row in batch {
+                self.scan(|engine, txn| {
+                    txn.defer_until_statement_ends();
+                    engine.insert(txn, table, row.clone())
+                })?;
+            }
         }
         self.step(|engine, txn| engine.check_constraints(txn))
+    }
+
+    /// Inserts rows with one request for their locks. Returns false, with none inserted, if they must go one by one. That
+    /// is also how the first bad row is found.
+    fn insert_batch(self, table: &Arc<Table>, rows: &[Vec<Value>]) -> Result<bool> {
+        let mut batch = self.txn.database().cluster()?.engine().new_rows(table);
+        let mut values = Vec::new();
+        for row in rows {
+            values.clear();
+            values.extend(row.iter().map(Value::as_ref));
+            if batch.push_values(&values).is_err() {
+                return Ok(false);
+            }
+        }
+        self.scan(|engine, txn| {
+            if txn.locks_parents_of(table) {
+                return Ok(false);
+            }
+            txn.defer_until_statement_ends();
+            match engine.insert_many(txn, &mut batch) {
+                Err(Stop::Failed(error)) if batch.refused(&error).is_some() => Ok(false),
+                inserted => inserted.map(|()| true),
+            }
+        })
     }
 }
 
@@ -62,6 +108,9 @@ pub struct TableBuilder<'t, W> {
     fill: Fill<'t, W>,
     rows: Vec<Vec<Value>>,
     bytes: usize,
+    numbered: u64,
+    /// Above all auto-increment values of its rows.
+    next_number: Cell<i64>,
 }
 
 impl<'t, W: Waiter> TableBuilder<'t, W> {
@@ -77,11 +126,19 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             spec,
             rows: Vec::new(),
             bytes: 0,
+            numbered: 0,
+            next_number: Cell::new(1),
         })
+    }
+
+    /// See [`Fill::sort`].
+    pub(super) fn set_sort(&mut self, sort: Option<bool>) {
+        self.fill.sort = sort;
     }
 
     /// Makes the auto-increment column begin with a number.
     pub fn start_numbers(&self, first: i64) -> Result<()> {
+        self.next_number.update(|next| next.max(first));
         match first > 1 && self.spec.auto.is_some() {
             true => self.editor.txn.database().restart_numbers(
                 self.editor.waiter,
@@ -95,8 +152,17 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
     /// Adds a row. A null in the auto-increment column asks for the next number.
     pub fn push(&mut self, mut row: Vec<Value>) -> Result<()> {
         let (db, scratch) = (self.editor.txn.database(), &self.fill.scratch);
-        number(db, self.editor.waiter, scratch, &mut row)
-            .map_err(|error| about(&self.name, error))?;
+        number(
+            db,
+            self.editor.waiter,
+            scratch,
+            (&mut row, &mut self.numbered),
+        )
+        .map_err(|error| about(&self.name, error))?;
+        if let Some(Value::Int(number)) = scratch.auto.and_then(|auto| row.get(usize::from(auto))) {
+            self.next_number
+                .update(|next| next.max(number.saturating_add(1)));
+        }
         self.bytes += weight(&row);
         self.rows.push(row);
         let due = if self.fill.is_loading() {
@@ -149,13 +215,19 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
     }
 
     pub(super) fn adopt(mut self) -> Result<Arc<Table>> {
+        let is_numbered = self.fill.is_loading() && self.spec.auto.is_some();
         let encode = self.encoder();
         let scratch = self.fill.finish(&mut self.rows, encode)?;
+        let db = self.editor.txn.database();
+        if is_numbered && db.is_member() {
+            // A member gives up its reserved numbers at a load, and would skip them.
+            db.restart_numbers(self.editor.waiter, scratch.id, self.next_number.get())?;
+        }
         let (name, references) = (&self.name, &self.spec.references);
         let table = self
             .editor
             .step(|engine, txn| engine.adopt_table(txn, name, &scratch.name, references))?;
-        self.editor.insert_all(&table, self.rows)?;
+        self.editor.insert_all(&table, &self.rows)?;
         Ok(table)
     }
 }
@@ -166,6 +238,7 @@ pub struct Appender<'t, W> {
     table: Arc<Table>,
     rows: Vec<Vec<Value>>,
     bytes: usize,
+    numbered: u64,
     builder: Option<TableBuilder<'t, W>>,
 }
 
@@ -176,6 +249,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
             table,
             rows: Vec::new(),
             bytes: 0,
+            numbered: 0,
             builder: None,
         }
     }
@@ -186,7 +260,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
             self.editor.txn.database(),
             self.editor.waiter,
             &self.table,
-            &mut row,
+            (&mut row, &mut self.numbered),
         )?;
         if let Some(builder) = &mut self.builder {
             return builder.push(row);
@@ -198,27 +272,80 @@ impl<'t, W: Waiter> Appender<'t, W> {
             || self.bytes >= WRITTEN_BYTES_MAX
             || self.rows.len() == LOAD_ROWS_MIN && self.is_own_and_empty()?
         {
-            let mut builder =
-                TableBuilder::new(self.editor, &self.table.name, TableSpec::of(&self.table))?;
-            std::mem::take(&mut self.rows)
-                .into_iter()
-                .try_for_each(|row| builder.push(row))?;
-            self.builder = Some(builder);
+            self.begin_load(self.table.is_draft())?;
         }
         Ok(())
     }
 
+    fn begin_load(&mut self, is_locked: bool) -> Result<()> {
+        let mut builder =
+            TableBuilder::new(self.editor, &self.table.name, TableSpec::of(&self.table))?;
+        if is_locked && self.is_in_key_order()? {
+            builder.set_sort(Some(false));
+        }
+        std::mem::take(&mut self.rows)
+            .into_iter()
+            .try_for_each(|row| builder.push(row))?;
+        self.builder = Some(builder);
+        Ok(())
+    }
+
+    /// Whether the key is a hidden number, and no rows with lower ones will follow from the table itself.
+    fn is_in_key_order(&self) -> Result<bool> {
+        let table = &self.table;
+        let is_hidden = |auto: u16| table.declaration(auto.into()).is_some_and(|of| of.hidden);
+        let mut rows = RowScan::new(table.clone());
+        Ok(table.auto.is_some_and(is_hidden)
+            && table
+                .schema
+                .key()
+                .iter()
+                .map(|part| part.column)
+                .eq(table.auto)
+            && !self
+                .editor
+                .step(|engine, txn| rows.step(engine, txn, |_| Ok(())))?)
+    }
+
     /// Whether a load costs nothing more than its rows: no lock, no copy of other rows, and no check that could wait.
     fn is_own_and_empty(&self) -> Result<bool> {
+        Ok(self.table.is_draft() && self.is_plain_and_empty()?)
+    }
+
+    fn is_plain_and_empty(&self) -> Result<bool> {
         let definition = &self.table.definition;
         let mut timings = definition
             .indexes
             .iter()
             .map(|of| of.timing)
             .chain(definition.references.iter().map(|of| of.timing));
-        Ok(self.table.is_draft()
-            && timings.all(|timing| timing == Timing::Immediate)
+        Ok(timings.all(|timing| timing == Timing::Immediate)
             && self.editor.step(|engine, _| engine.is_empty(&self.table))?)
+    }
+
+    /// As [`Appender::finish`], in a transaction that commits next.
+    ///
+    /// It loads many rows into an empty table if no other writer has that. The rows then stay out of the log, where later
+    /// commits would queue behind them. A load would also lock the tables that foreign keys link to this one.
+    pub fn finish_before_commit(mut self) -> Result<()> {
+        let definition = &self.table.definition;
+        let try_lock = |engine: &Engine, txn: &mut Txn| {
+            let (name, mode) = (&self.table.name, LockMode::Exclusive);
+            match engine.lock_table(txn, name, mode, LockWaiting::NoWait) {
+                Err(Stop::Failed(EngineError::LockNotAvailable { .. })) => Ok(false),
+                locked => locked.map(|()| true),
+            }
+        };
+        if self.builder.is_none()
+            && (self.rows.len() >= REBUILD_ROWS_MIN || self.bytes >= LOAD_BYTES_MIN)
+            && definition.references.is_empty()
+            && definition.referenced.is_empty()
+            && self.is_plain_and_empty()?
+            && self.editor.step(try_lock)?
+        {
+            self.begin_load(true)?;
+        }
+        self.finish()
     }
 
     /// Writes the rows.
@@ -231,7 +358,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
             ..
         } = self;
         let Some(mut builder) = builder else {
-            return editor.insert_all(&table, rows);
+            return editor.insert_all(&table, &rows);
         };
         let newest = editor.existing(&table.name)?;
         // The scratch table was made before the lock.

@@ -241,6 +241,8 @@ pub(super) fn copy_rows(
         .fold(table.columns.len(), usize::max);
     let is_read = |position: &usize| computed().any(|(expr, _)| expr.slots().contains(position));
     let read: Vec<usize> = (0..table.columns.len()).filter(is_read).collect();
+    // An expression may draw from a sequence.
+    let is_repeatable = computed().next().is_none();
     // A hidden row id counts from the beginning.
     let start = start.or(spec
         .auto
@@ -271,12 +273,14 @@ pub(super) fn copy_rows(
             values.collect()
         };
         let mut failure: Option<Error> = None;
-        let rewritten = ddl.edit().rewrite(table.name(), (spec, start), |old| {
-            convert(old).map_err(|error| {
-                failure = Some(error);
-                aurora_runtime::Error::Interrupted.into()
-            })
-        });
+        let rewritten = ddl
+            .edit()
+            .rewrite(table.name(), (spec, start), is_repeatable, |old| {
+                convert(old).map_err(|error| {
+                    failure = Some(error);
+                    aurora_runtime::Error::Interrupted.into()
+                })
+            });
         failure.map_or_else(|| rewritten.map(drop).or_sql(), Err)
     })
 }

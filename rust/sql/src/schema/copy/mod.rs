@@ -10,8 +10,9 @@ use std::io::{self, BufRead};
 use aurora_datum::{
     Coercion, Context, Datum, Error, Modifier, Result, SqlState, Type, apply_modifier, decode_text,
 };
+use aurora_engine::{LockMode, LockWaiting, Txn};
 use aurora_page::{DataType, Value};
-use aurora_session::Waiter;
+use aurora_session::{Engine, Waiter};
 use sqlparser::ast::{self, CopySource};
 
 use super::Ddl;
@@ -121,7 +122,16 @@ impl Ddl<'_> {
             CopySource::Table {
                 table_name: name,
                 columns,
-            } => self.copy_from(&self.table_name(name)?, columns, end, &options),
+            } => {
+                // A client sends its rows only once, so nobody may replace the table meanwhile, not even another COPY.
+                let name = self.table_name(name)?;
+                let hold = |engine: &Engine, txn: &mut Txn| {
+                    engine.lock_table(txn, &name, LockMode::Write, LockWaiting::Wait)
+                };
+                self.txn.step(self.waiter, hold).or_sql()?;
+                self.check_copy(tree)?;
+                self.copy_from(&name, columns, end, &options)
+            }
         }
     }
 
@@ -275,7 +285,11 @@ impl Ddl<'_> {
             // The client may still give up after an end marker.
             io::copy(&mut input, &mut io::sink()).map_err(|error| io_error(error, path))?;
         }
-        rows.finish().or_sql().map(|()| count)
+        let written = match self.is_alone {
+            true => rows.finish_before_commit(),
+            false => rows.finish(),
+        };
+        written.or_sql().map(|()| count)
     }
 
     fn read_field(
@@ -311,6 +325,12 @@ fn plain_value(text: &str, column: &SqlColumn, context: &Context) -> Option<Valu
             let fits = !matches!(modifier, Modifier::Length(most) if text.len() > most as usize);
             return fits.then(|| Value::Text(text.to_owned()));
         }
+        (Type::Char, DataType::Text, Modifier::Length(most)) => {
+            // It is stored without its padding.
+            let fits = text.len() <= most as usize;
+            return fits.then(|| Value::Text(text.trim_end_matches(' ').to_owned()));
+        }
+        (Type::Timestamp | Type::TimestampTz, _, Modifier::None) => column.is_native(),
         (Type::Numeric, DataType::Decimal { precision, scale }, modifier) => {
             let (precision, scale) = (precision.into(), scale.into());
             modifier == Modifier::Numeric { precision, scale }
