@@ -84,6 +84,11 @@ impl<F: Clone> Publisher<F> {
         }
     }
 
+    /// Whether it keeps the frames of updates.
+    pub fn keeps_frames(&self) -> bool {
+        self.backlog.is_some()
+    }
+
     /// Takes the next update, with its frame and the size of that. Nobody can continue past an update without a frame.
     pub fn publish(&mut self, update: &Update, frame: Option<(&F, usize)>) {
         if let Some((backlog, (frame, bytes))) = self.backlog.as_mut().zip(frame) {

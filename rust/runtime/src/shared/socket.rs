@@ -15,8 +15,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use aurora_engine::Update;
 use aurora_net::Inlet;
 use parking_lot::Mutex;
+use postcard::ser_flavors::Size;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::net::{
@@ -342,9 +344,26 @@ struct Queue {
 struct Diverted {
     /// What a flush sends in their place.
     notice: Frame,
-    frames: Vec<Frame>,
+    messages: Vec<Kept>,
     bytes: usize,
     largest: usize,
+}
+
+/// A diverted message.
+pub(super) enum Kept {
+    Encoded(Frame),
+    /// A part of the feed that nobody else needs.
+    Feed(Update),
+}
+
+impl Diverted {
+    /// As [`Outbox::push`].
+    fn keep(&mut self, message: Kept, bytes: usize) -> usize {
+        self.bytes += bytes;
+        self.largest = self.largest.max(bytes);
+        self.messages.push(message);
+        self.bytes - self.largest
+    }
 }
 
 thread_local! {
@@ -366,7 +385,7 @@ impl Outbox {
         let mut queue = self.queue.lock();
         queue.diverted = (!queue.is_broken).then_some(Diverted {
             notice,
-            frames: Vec::new(),
+            messages: Vec::new(),
             bytes: 0,
             largest: 0,
         });
@@ -374,12 +393,25 @@ impl Outbox {
         self.flush();
     }
 
-    /// The diverted frames that wait.
-    pub fn take_diverted(&self) -> Vec<Frame> {
+    /// Whether its frames are diverted. That ends only with the connection.
+    pub fn is_diverted(&self) -> bool {
+        self.queue.lock().diverted.is_some()
+    }
+
+    /// As [`Outbox::push`] after [`Outbox::is_diverted`], without encoding the update.
+    pub fn push_diverted(&self, update: Update) -> usize {
+        let size = postcard::serialize_with_flavor(&update, Size::default());
+        let mut queue = self.queue.lock();
+        let keep = |diverted: &mut Diverted| diverted.keep(Kept::Feed(update), size.unwrap_or(0));
+        queue.diverted.as_mut().map_or(0, keep)
+    }
+
+    /// The diverted messages that wait.
+    pub fn take_diverted(&self) -> Vec<Kept> {
         let mut queue = self.queue.lock();
         queue.diverted.as_mut().map_or(Vec::new(), |diverted| {
             (diverted.bytes, diverted.largest) = (0, 0);
-            std::mem::take(&mut diverted.frames)
+            std::mem::take(&mut diverted.messages)
         })
     }
 
@@ -392,10 +424,8 @@ impl Outbox {
     pub fn push(&self, frame: Frame) -> usize {
         let mut queue = self.queue.lock();
         if let Some(diverted) = &mut queue.diverted {
-            diverted.bytes += frame.len();
-            diverted.largest = diverted.largest.max(frame.len());
-            diverted.frames.push(frame);
-            return diverted.bytes - diverted.largest;
+            let bytes = frame.len();
+            return diverted.keep(Kept::Encoded(frame), bytes);
         }
         if !queue.is_broken {
             queue.bytes += frame.len();

@@ -1,13 +1,19 @@
-//! In the owner's process, the messages of the link wait in memory. A thread that has committed applies them itself, in
+//! In the owner's process, the messages of the link wait in memory. A thread that needs them applies them itself, in
 //! their order, and the member's thread applies the others.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
+use aurora_page::Lsn;
+
+use crate::error::Error;
 use crate::shared::member::Core;
 use crate::shared::member::sender::Route;
-use crate::shared::socket::{Outbox, message_of};
+use crate::shared::message::ToMember;
+use crate::shared::socket::{Kept, Outbox, message_of};
+use crate::util::interrupt::Interrupt;
 
 /// Where the messages of the present link are. Whoever applies some of them holds its lock.
 #[derive(Default)]
@@ -44,6 +50,23 @@ impl Core {
         self.take_own_feed();
     }
 
+    /// Waits until `durable` is, and takes the feed so far. Returns false if that needs a request on the link.
+    pub(super) fn sync_own_feed(
+        self: &Arc<Self>,
+        durable: Lsn,
+        interrupt: Interrupt<'_>,
+    ) -> Result<bool, Error> {
+        let route = self.sender.0.read().clone();
+        let Some(own) = route.as_ref().and_then(|route| route.own.as_ref()) else {
+            return Ok(false);
+        };
+        let Some((position, durable)) = own.sync(durable, interrupt)? else {
+            return Ok(false);
+        };
+        self.take_own_feed();
+        Ok(self.position.load(Ordering::Acquire) >= position && self.vdl() >= durable)
+    }
+
     /// Applies the messages that wait.
     pub(super) fn take_own_feed(self: &Arc<Self>) {
         let mut feed = self.own_feed.lock();
@@ -51,8 +74,11 @@ impl Core {
             return;
         };
         let apply = || -> io::Result<()> {
-            let mut frames = queue.take_diverted().into_iter();
-            frames.try_for_each(|frame| self.apply(message_of(&frame)?))
+            let mut messages = queue.take_diverted().into_iter();
+            messages.try_for_each(|message| match message {
+                Kept::Encoded(frame) => self.apply(message_of(&frame)?),
+                Kept::Feed(update) => self.apply(ToMember::Feed(update)),
+            })
         };
         if !matches!(catch_unwind(AssertUnwindSafe(apply)), Ok(Ok(()))) {
             queue.close();

@@ -52,6 +52,9 @@ impl Member {
     }
 
     fn sync_confirming(&self, confirms: bool, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        if !confirms && self.core.sync_own_feed(Lsn::NONE, interrupt)? {
+            return Ok(());
+        }
         let asked = confirms.then(Instant::now);
         self.core
             .wait_synced((Lsn::NONE, confirms), interrupt, |link, ticket| {
@@ -79,6 +82,9 @@ impl Member {
     /// # Errors
     /// [`Error::WriterCrashed`] if it was lost; the volume's failure; as [`Member::sync`].
     pub fn wait_durable(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        if !self.is_there(lsn) {
+            self.core.sync_own_feed(lsn, interrupt)?;
+        }
         self.core.wait_durable(lsn, interrupt)
     }
 
@@ -118,6 +124,8 @@ impl Member {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
         let (core, begun, parker) = (&self.core, Instant::now(), Parker::current());
+        // The reply is there already if the lock was free.
+        core.take_own_feed();
         loop {
             core.lock_waiters
                 .register(wait.txn, Waiter::Thread(parker.clone()));

@@ -117,6 +117,27 @@ impl Hub {
 }
 
 impl Feed {
+    /// The member in this process, if it is the only one and takes its messages from memory.
+    pub fn alone(&self) -> Option<Arc<Peer>> {
+        match &self.peers[..] {
+            [only] if only.outbox.is_diverted() => Some(only.clone()),
+            _ => None,
+        }
+    }
+
+    fn note(&mut self, update: &Update, frame: Option<&Frame>) {
+        (self.publisher).publish(update, frame.map(|frame| (frame, frame.len())));
+        match update {
+            Update::Mtr(mtr) => {
+                if self.times.len() == TIMES_MAX {
+                    self.times.pop_front();
+                }
+                self.times.push_back((mtr.numbered.last, mtr.time_us()));
+            }
+            Update::Branch(_) => self.times.clear(),
+        }
+    }
+
     /// See [`Publisher::before_reply`].
     pub fn before_reply(&mut self, vdl: Lsn, peer: &Peer) {
         let is_only = matches!(&self.peers[..], [only] if std::ptr::eq(&**only, peer));
@@ -159,28 +180,25 @@ impl Subscriber for Hub {
     }
 
     fn publish(&self, update: Update) {
-        let message = ToMember::Feed(update);
-        let frame = frame_of(&message).ok();
-        let ToMember::Feed(update) = &message else {
-            return;
-        };
         let mut feed = self.lock();
+        if let Some(own) = feed.alone().filter(|_| !feed.publisher.keeps_frames()) {
+            feed.note(&update, None);
+            if own.outbox.push_diverted(update) > QUEUE_BYTES_MAX {
+                own.outbox.close();
+            }
+            return;
+        }
+        let message = ToMember::Feed(update);
+        // Replies need the lock, and a large update takes long to encode.
+        let frame = MutexGuard::unlocked(&mut feed, || frame_of(&message).ok());
         for peer in &feed.peers {
             // Nobody may continue without the update.
             if (frame.clone()).is_none_or(|frame| peer.queue(frame) > QUEUE_BYTES_MAX) {
                 peer.outbox.close();
             }
         }
-        let frame = frame.as_ref().map(|frame| (frame, frame.len()));
-        feed.publisher.publish(update, frame);
-        match update {
-            Update::Mtr(mtr) => {
-                if feed.times.len() == TIMES_MAX {
-                    feed.times.pop_front();
-                }
-                feed.times.push_back((mtr.numbered.last, mtr.time_us()));
-            }
-            Update::Branch(_) => feed.times.clear(),
+        if let ToMember::Feed(update) = &message {
+            feed.note(update, frame.as_ref());
         }
     }
 }

@@ -435,7 +435,10 @@ impl Server {
 
     fn tick(&self, is_heartbeat: bool) {
         let mut feed = self.hub.lock();
-        feed.publisher.note_durable(self.cluster.vdl());
+        // It would make a member that is alone ask for the feed, whenever one of its commits is about to be answered.
+        if is_heartbeat || feed.alone().is_none() {
+            feed.publisher.note_durable(self.cluster.vdl());
+        }
         let mut due = feed.peers.clone();
         due.retain(|peer| {
             let is_replica = peer.role == MemberRole::Replica;

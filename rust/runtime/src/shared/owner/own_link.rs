@@ -76,6 +76,36 @@ impl OwnLink {
         }
     }
 
+    /// Answers a request for the feed, once `durable` is. Returns the position and the durable LSN that the member has
+    /// when it has taken its diverted messages, or `None` if it must send the request.
+    ///
+    /// # Errors
+    /// [`Error::Interrupted`].
+    pub fn sync(
+        &self,
+        durable: Lsn,
+        interrupt: Interrupt<'_>,
+    ) -> Result<Option<(u64, Lsn)>, Error> {
+        let both = self.server.upgrade().zip(self.peer.upgrade());
+        let Some((server, peer)) = both.filter(|(_, peer)| peer.outbox.is_diverted()) else {
+            return Ok(None);
+        };
+        let cluster = &server.cluster;
+        match cluster.wait_durable(durable.min(cluster.engine().published()), interrupt) {
+            Ok(()) => {}
+            Err(Error::Interrupted) => return Err(Error::Interrupted),
+            Err(_) => return Ok(None),
+        }
+        // The next owner opens the cluster only after this guard has ended, and may then acknowledge later commits.
+        let Some(_serving) = peer.takes_locks.try_read().filter(|takes| **takes) else {
+            return Ok(None);
+        };
+        let mut feed = server.hub.lock();
+        feed.before_reply(cluster.vdl(), &peer);
+        feed.tell_durable(&peer, 0);
+        Ok(Some((feed.publisher.position(), feed.publisher.durable())))
+    }
+
     /// Serves a commit after [`OwnLink::is_direct`], and answers it once it is durable. `follow` applies the diverted messages.
     ///
     /// # Errors
