@@ -208,14 +208,21 @@ def test_a_query_has_inserted_rows_repacked(cluster_dir: Path, kind: str) -> Non
             assert [tuple(row.values()) for row in items(member, parallel_query="off").to_dicts()] == rows
 
 
-def test_the_owner_has_the_cache_of_an_exclusive_open_and_each_member_a_small_one(tmp_path: Path) -> None:
+def test_the_owner_has_the_cache_of_an_exclusive_open_and_other_processes_a_small_one(tmp_path: Path) -> None:
     with au.open(tmp_path / "exclusive") as exclusive:
-        expected = pytest.approx(exclusive.status().cache.bytes_max, rel=0.5)
+        large = exclusive.status().cache.bytes_max
+    small = min(large, 256 * MIB)
+    # The available memory changes between two opens.
+    expected = pytest.approx([large, max(large / 2, small), small], rel=0.3)
+
+    def sizes(db: au.Cluster) -> list[int]:
+        status = db.status()
+        return [status.cache.bytes_max, *(instance.cache.bytes_max for instance in status.instances)]
+
     with au.open(tmp_path / "shared", **SHARED) as owner, au.open(tmp_path / "shared", **SHARED, name="heir") as heir:
-        assert owner.status().cache.bytes_max == expected
-        assert all(instance.cache.bytes_max <= 256 * MIB for instance in owner.status().instances)
+        assert eventually(lambda: sizes(owner) == expected)
         owner.failover("heir")
-        assert heir.status().cache.bytes_max == expected
+        assert eventually(lambda: sizes(heir) == expected)
 
 
 def test_serve_runs_sql_on_the_nodes(cluster_dir: Path) -> None:

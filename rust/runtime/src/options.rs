@@ -277,11 +277,20 @@ impl OpenOptions {
         self.cache_fits_machine = true;
     }
 
-    /// The buffer pool of a replica of the default class, and of a member.
+    /// The buffer pool of a replica of the default class.
     pub(crate) fn replica_cache_bytes(&self) -> u64 {
         match self.cache_fits_machine {
             true => self.cache_bytes.min(ONE_OF_MANY_CACHE_BYTES),
             false => self.cache_bytes,
+        }
+    }
+
+    /// The buffer pool of a member. That of the owner's own is larger, because it shares most pages with the sequencer's.
+    pub(crate) fn member_cache_bytes(&self, is_owner: bool) -> u64 {
+        let small = self.replica_cache_bytes();
+        match is_owner {
+            true => small.max(self.cache_bytes / 2),
+            false => small,
         }
     }
 

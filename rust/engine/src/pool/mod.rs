@@ -104,8 +104,7 @@ struct Slot {
 impl Pool {
     /// An empty pool. Everything up to `floor` may have been changed by someone else before now.
     pub fn new(cache_bytes: u64, page_bytes: usize, floor: Lsn) -> Pool {
-        let pages = usize::try_from(cache_bytes).unwrap_or(usize::MAX) / page_bytes;
-        let pages = pages.max(PAGES_MIN);
+        let pages = pages_within(cache_bytes, page_bytes);
         let count = (pages / SHARD_PAGES_MIN).clamp(1, SHARDS_MAX);
         let count = if count.is_power_of_two() {
             count
@@ -121,6 +120,14 @@ impl Pool {
         Pool {
             shards: (0..count).map(|_| slot()).collect(),
             page_bytes,
+        }
+    }
+
+    /// Changes the budget, and drops what exceeds it.
+    pub fn resize(&self, cache_bytes: u64, vdl: Lsn) {
+        let pages = pages_within(cache_bytes, self.page_bytes) / self.shards.len();
+        for slot in &self.shards {
+            slot.shard.write().resize(pages * self.page_bytes, vdl);
         }
     }
 
@@ -403,6 +410,10 @@ impl Pool {
             .flat_map(|slot| slot.shard.read().heads())
             .collect()
     }
+}
+
+fn pages_within(cache_bytes: u64, page_bytes: usize) -> usize {
+    (usize::try_from(cache_bytes).unwrap_or(usize::MAX) / page_bytes).max(PAGES_MIN)
 }
 
 /// A copy of the head to change, made of the base before it where that spares copying.

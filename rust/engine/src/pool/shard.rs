@@ -60,6 +60,11 @@ impl Shard {
         }
     }
 
+    pub fn resize(&mut self, bytes_max: usize, vdl: Lsn) {
+        (self.bytes_max, self.swept) = (bytes_max, None);
+        self.sweep(vdl);
+    }
+
     /// Refuses a read point that was left when the pool went over to another branch.
     #[inline]
     pub fn check(&self, at: Lsn) -> Result<(), EngineError> {

@@ -75,6 +75,11 @@ impl<V: Volume> Engine<V> {
         self.pool.adopt(pages, at, self.volume.fetchable(), branch);
     }
 
+    /// Changes the budget of the buffer pool.
+    pub fn resize_cache(&self, cache_bytes: u64) {
+        self.pool.resize(cache_bytes, self.volume.fetchable());
+    }
+
     /// Takes the sequencer's reply to a lock request, and wakes its transaction.
     pub fn receive_lock(&self, reply: LockReply) {
         let txn = reply.txn;

@@ -378,6 +378,8 @@ impl Core {
             false => self.instance.accept_writes(),
         }
         let own_link = self.owner.lock().as_ref().and_then(|it| it.own_link());
+        let cache_bytes = self.seeker.options.member_cache_bytes(own_link.is_some());
+        self.instance.resize_cache(cache_bytes);
         let route = Arc::new(Route::new(joined.socket.clone(), own_link, &self.instance));
         *self.sender.0.write() = Some(route.clone());
         if let Some((remote, (_, held))) = self.instance.remote_locks().zip(told) {

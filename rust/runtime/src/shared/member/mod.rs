@@ -191,7 +191,7 @@ impl Member {
             numbered: AtomicU64::new(at.0),
         });
         let config = EngineConfig {
-            cache_bytes: seeker.options.replica_cache_bytes(),
+            cache_bytes: seeker.options.member_cache_bytes(false),
             conflict_bytes: seeker.options.conflict_bytes,
             replication: true,
             ..EngineConfig::default()
