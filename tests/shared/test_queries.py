@@ -63,6 +63,7 @@ def counter(db: au.Cluster, name: str) -> int:
 QUERIES = {
     "groups": lambda scan: scan.group_by("kind").agg(n=au.count(), ids=col("id").sum()).sort("kind"),
     "groups of a key range": lambda scan: scan.filter(col("id").is_between(999, 150_000)).agg(n=col("kind").sum()),
+    "many groups": lambda scan: scan.group_by(key=col("id") * 3 - 1_000).agg(n=col("kind").sum()).sort("key"),
     "no row passes": lambda scan: scan.filter(col("kind") > 7).agg(n=au.count()),
     "best rows": lambda scan: scan.sort("kind", "id", descending=True).limit(10),
     "all rows": lambda scan: scan,

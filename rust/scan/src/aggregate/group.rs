@@ -116,6 +116,15 @@ impl Groups {
         }
     }
 
+    /// Groups of these integers come.
+    pub(crate) fn expect_numbers(&mut self, numbers: impl Iterator<Item = i64>) {
+        let (mut low, mut high, mut known) = (i64::MAX, i64::MIN, self.keys.len());
+        for number in numbers {
+            (low, high, known) = (low.min(number), high.max(number), known + 1);
+        }
+        self.numbers.expect(low.into(), high.into(), known);
+    }
+
     /// The group of one integer, which needs no bytes to be found.
     #[inline]
     fn of_number(&mut self, number: i64) -> u32 {

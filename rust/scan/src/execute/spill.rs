@@ -59,6 +59,21 @@ impl Partial {
         given.give_rows(with)
     }
 
+    /// These groups will be taken back. If their key is one integer, a dense table may then find them.
+    pub(crate) fn expect_back(&mut self, rows: &[&[u8]]) {
+        let job = self.job.clone();
+        let &[data_type] = job.key_types() else {
+            return;
+        };
+        let number = |row: &&[u8]| match value_of(Reader(row).datum()?, data_type) {
+            Ok(Value::Int(number)) => Some(number),
+            _ => None,
+        };
+        if data_type.int_range().is_some() {
+            self.groups.expect_numbers(rows.iter().filter_map(number));
+        }
+    }
+
     fn give_rows<E>(self, mut with: impl FnMut(&[u8], &[u8]) -> Result<(), E>) -> Result<(), E> {
         let by = self.job.order().map_or(&[][..], |order| &order.by);
         let (mut key, mut bytes) = (KeyBuf::new(), Vec::new());

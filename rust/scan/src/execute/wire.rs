@@ -12,6 +12,9 @@ use crate::execute::spill::decode_row;
 use crate::expr::{Aggregate, AggregateFunction, BoundExpr, Expr};
 use crate::plan::{Output, Plan};
 
+/// Fewer groups are merged faster than a dense table is made for them.
+const DENSE_GROUPS_MIN: usize = 64 << 10;
+
 #[derive(Serialize, Deserialize)]
 struct WireJob {
     schema: Schema,
@@ -103,6 +106,7 @@ impl Partial {
     /// Bytes that are no such result; as [`Partial::merge`].
     pub fn merge_wire(&mut self, other: &WirePartial) -> Result<(), ScanError> {
         let (job, mut rest) = (self.job.clone(), &other.rows[..]);
+        let mut rows = Vec::new();
         while !rest.is_empty() {
             let next = rest.split_first_chunk().and_then(|(length, rest)| {
                 rest.split_at_checked(u32::from_le_bytes(*length) as usize)
@@ -110,6 +114,12 @@ impl Partial {
             let malformed = || ScanError::Long("a storage node sent a malformed result".into());
             let row;
             (row, rest) = next.ok_or_else(malformed)?;
+            rows.push(row);
+        }
+        if job.plan().is_grouped() && rows.len() >= DENSE_GROUPS_MIN {
+            self.expect_back(&rows);
+        }
+        for row in rows {
             match job.plan().is_grouped() {
                 true => self.take_back(row)?,
                 false => self.keep(&job, decode_row(job.types().iter().copied(), row)?),
