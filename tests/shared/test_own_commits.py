@@ -1,0 +1,63 @@
+"""In the owner's process a thread serves its own commit. That stays exact across hand-overs and interrupts."""
+
+from __future__ import annotations
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import aurora_engine as au
+from tests.interrupts import ctrl_c, is_running
+from tests.shared.processes import Account
+from tests.support import PATIENCE_S, eventually, size
+
+THREADS = 4
+HAND_OVERS = size(quick=4, full=20)
+
+
+def test_no_increment_is_lost_or_repeated_while_the_role_moves(cluster_dir: Path) -> None:
+    options = {"shared": True, "lease": PATIENCE_S, "writers": 2}
+    with au.open(cluster_dir, **options, name="a") as a, au.open(cluster_dir, **options, name="b") as b:
+        a.insert_many(a.create_table("accounts", Account), [Account(1, 0)])
+        ends, acknowledged = threading.Event(), []
+
+        def count_up(db: au.Cluster) -> None:
+            accounts = db.table("accounts", Account)
+
+            def add_one(tx: au.Transaction) -> None:
+                tx.update(accounts, 1, balance=tx.get(accounts, 1, for_update=True).balance + 1)
+
+            while not ends.is_set():
+                db.run(add_one)
+                acknowledged.append(db)
+
+        with ThreadPoolExecutor(THREADS) as pool:
+            counters = [pool.submit(count_up, db) for db in [a, b] * (THREADS // 2)]
+            try:
+                for successor in ["b", "a"] * (HAND_OVERS // 2):
+                    goal = len(acknowledged) + 10
+                    assert eventually(lambda goal=goal: len(acknowledged) >= goal)
+                    a.failover(successor)
+            finally:
+                ends.set()
+            for counter in counters:
+                counter.result()
+        assert a.get(a.table("accounts", Account), 1).balance == len(acknowledged)
+
+
+def test_a_commit_whose_wait_is_interrupted_still_ends(cluster_dir: Path) -> None:
+    with au.open(cluster_dir, shared=True, lease=PATIENCE_S) as db:
+        accounts, keys = db.create_table("accounts", Account), []
+
+        def insert_next() -> None:
+            with db.transaction(token=f"key {len(keys)}") as tx:
+                tx.insert(accounts, Account(len(keys), 0))
+                keys.append(len(keys))
+
+        with db.faults.disk_congestion(300, 300), ctrl_c(lambda: bool(keys) and is_running("insert_next")):
+            while True:
+                insert_next()
+        # It waits for as long as the commit is in flight.
+        is_committed = db.committed(f"key {keys[-1]}") is not None
+        assert (db.get(accounts, keys[-1]) is not None) == is_committed
+        db.run(lambda tx: tx.upsert(accounts, Account(keys[-1], 1)))
