@@ -29,6 +29,7 @@ class MySqlStatements(access_generator.PostgresStatements):
     computed = (("a + b", "b"),)
     directions = ("", " DESC")
     same = "<=>"
+    matches = "REGEXP"
     values = access_generator.VALUES | {"s": access_generator.TEXTS + TEXTS}
     patterns = (*access_generator.PATTERNS, "'ss%'", "'ß%'", "'á%'", "'เ%'", "'aเ%'", "'aเก%'", "'и%'", "'王%'")
     odd_values = (("a", "5000000000"), ("a", "1.5"), ("a", "'2'"), ("d", "'2020-10-25 12:00'"))

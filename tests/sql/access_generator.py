@@ -25,6 +25,8 @@ VALUES = {
 NULLABLE = ["b", "n", "s", "e", "f", "ts"]
 PATTERNS = ["'a%'", "'ab%'", "'ab_'", "'a\\\\%%'", "'a'", "''", "'%b'", "'€%'", "'A%c'", "'abcd%'"]
 
+REGEXES = ["'^ab'", "'^ab?'", "'^ab*c'", "'^a|b'", "'^a.c'", "'^(ab)'", "'b'", "'^ab{0}$'"]
+
 
 class PostgresStatements:
     setup = ("SET TimeZone = 'Europe/Berlin'", "CREATE TYPE state AS ENUM ('new', 'busy', 'done')")
@@ -40,6 +42,7 @@ class PostgresStatements:
     computed = (("lower(s)", "s"), ("a + b", "b"), ("substr(s, 1, 2)", "s"))
     directions = ("", "", " DESC", " DESC", " NULLS FIRST", " DESC NULLS LAST")
     same = "IS NOT DISTINCT FROM"
+    matches = "~"
     values = VALUES
     patterns = tuple(pattern.replace("\\\\", "\\") for pattern in PATTERNS)
     odd_values = (
@@ -106,16 +109,20 @@ class PostgresStatements:
             *(f"{subject} IN ({first}, {second}, {third})", f"{subject} BETWEEN {first} AND {second}"),
             *(f"{subject} IS NULL", f"{subject} IS NOT NULL", f"{subject} {self.same} {first}"),
             *(f"NOT ({subject} {comparison} {first})", f"{table}.{odd_column} {comparison} {odd_value}"),
+            f"{self.value('a')} IN ({table}.a, {table}.b)",
             *(f"{row} IN ({', '.join(rows)})", f"{row} {comparison} {rows[0]}"),
             chance.choice([f"{table}.f", f"NOT {table}.f", f"{table}.e = 'new'", f"{table}.b IS NULL", "1 = 0"]),
             "(" + " OR ".join(f"{subject} = {self.value(column)}" for _ in range(10)) + ")",
         ]
         if column == "s":
             tests += [f"{subject} LIKE {chance.choice(self.patterns)}"] * 6
+            tests += [f"{subject} {self.matches} {chance.choice(REGEXES)}"] * 2
         return chance.choice(tests)
 
     def condition(self, table: str) -> str:
         forms = ["{}", "{}", "{} AND {}", "({} OR {})", "({} OR {})", "{} AND ({} OR {})", "({} AND {} OR {} OR {})"]
+        forms.append("(({} OR {}) AND {} OR {})")
+        forms += ["NOT ({} OR {})", "NOT ({} AND {})", "({} OR {}) IS TRUE", "({}) = false", "CASE WHEN {} THEN {} ELSE {} END"]
         return self.chance.choice(forms).format(*(self.test(table) for _ in range(4)))
 
     def where(self, table: str, likelihood: int = 60) -> str:
@@ -210,6 +217,8 @@ class PostgresStatements:
         column = self.chance.choice(["a", "b", "e", "f", "s"])
         ty = {"a": "int", "b": "bigint", "e": "unknown", "f": "bool", "s": "text"}[column]
         tests = [f"{column} = $1", f"({column} = $1 OR $1 IS NULL)", f"{column} > $1", f"{column} {self.same} $1"]
+        tests.append(f"CASE WHEN $2 > 100 THEN true ELSE {column} = $1 END AND {column} >= $1")
+        tests.append(f"{column} = coalesce($1, {column})")
         test = self.chance.choice(tests + ["s LIKE $1 || '%'"] * (column == "s"))
         order = f"ORDER BY {self.keys('t')[0]}, id LIMIT $2"
         yield Statement(f"PREPARE p ({ty}, int) AS SELECT id FROM t WHERE {test} AND {self.test('t')} {order}")

@@ -268,3 +268,10 @@ def test_an_update_follows_a_row_whose_key_changed_during_the_wait(db, holder):
     holder.sql("UPDATE accounts SET id = 20 WHERE id = 2")
     run_across_commit(db, holder, "UPDATE accounts SET balance = balance + 1 RETURNING id")
     assert balances(db) == {1: 101, 20: 101, 3: 101}
+
+
+def test_a_locking_query_reads_its_later_rows_at_its_first_snapshot(db, holder):
+    holder.sql("UPDATE accounts SET balance = 0 WHERE id = 3")
+    holder.sql("INSERT INTO accounts VALUES (7, 100, 'd')")
+    query = "SELECT id, balance FROM accounts WHERE id IN (1, 3, 7) ORDER BY id FOR UPDATE"
+    assert run_across_commit(db, holder, query) == [(1, 100), (3, 0)]

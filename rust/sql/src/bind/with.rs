@@ -14,6 +14,10 @@ use crate::syntax::{name_of, refuse};
 
 /// WITH queries in one statement. Each can make the plan one level deeper.
 const COMMON_TABLES_MAX: usize = 200;
+/// So many readers of a NOT MATERIALIZED query get a copy of their own, which their conditions can reach.
+const COPIES_MAX: usize = 4;
+/// No copies are made in a statement that has so many WITH queries, because copies of nested ones multiply.
+const COPYING_TABLES_MAX: usize = 32;
 
 pub(super) struct CommonTable {
     name: String,
@@ -22,8 +26,8 @@ pub(super) struct CommonTable {
 }
 
 enum Source {
-    /// The position among the statement's shared queries.
-    Shared(usize),
+    /// The positions of its copies among the statement's shared queries. The first serves all remaining readers.
+    Shared(Vec<usize>),
     /// A query that depends on an outer row. It is moved to the place that reads it.
     Correlated(Option<Plan>),
     /// The query follows the one that is being bound.
@@ -137,7 +141,7 @@ impl Binder<'_> {
             alias,
             query,
             from,
-            materialized: _,
+            materialized,
             closing_paren_token: _,
         } = cte;
         refuse(&[(from.is_some(), "FROM after a WITH query")])?;
@@ -172,8 +176,21 @@ impl Binder<'_> {
         let columns = rows.columns.clone();
         let source = match rows.plan.outer_slots().is_empty() && !rows.plan.reads_work_table() {
             true => {
+                let is_copied = *materialized == Some(ast::CteAsMaterialized::NotMaterialized)
+                    && !recursive
+                    && !self.writes
+                    && !rows.plan.is_volatile();
+                let mut copies = vec![self.shared.len()];
                 self.shared.push(rows.into_query());
-                Source::Shared(self.shared.len() - 1)
+                while is_copied
+                    && copies.len() < COPIES_MAX
+                    && self.shared.len() < COPYING_TABLES_MAX
+                {
+                    let copy = self.query(query)?.into_query();
+                    copies.push(self.shared.len());
+                    self.shared.push(copy);
+                }
+                Source::Shared(copies)
             }
             false => Source::Correlated(Some(rows.plan)),
         };
@@ -253,8 +270,11 @@ impl Binder<'_> {
         let columns = self.fresh_columns(&defined);
         let slots = columns.iter().map(|column| column.slot).collect();
         let plan = match &mut self.common_tables[position].source {
-            Source::Shared(index) => Plan::Shared {
-                index: *index,
+            Source::Shared(copies) => Plan::Shared {
+                index: copies
+                    .split_off(1.max(copies.len() - 1))
+                    .pop()
+                    .unwrap_or(copies[0]),
                 slots,
             },
             Source::Correlated(plan) => match plan.take() {

@@ -189,3 +189,8 @@ fn value_state(error: &ValueError) -> SqlState {
 pub fn fail<T>(state: SqlState, message: impl Into<String>) -> Result<T> {
     Err(Error::new(state, message))
 }
+
+/// Whether a value is at fault, as in an invalid cast or a division by zero.
+pub fn is_data_exception(error: &Error) -> bool {
+    error.state().0.starts_with("22")
+}

@@ -15,10 +15,10 @@ use aurora_session::{Answer, ForkSafe, Scan};
 use super::env::Env;
 use super::work::Report;
 use crate::catalog::SqlColumn;
+use crate::error::is_data_exception;
 
 /// Rows that are prepared at a time, so that converted values stay in the CPU cache.
 const WINDOW_ROWS: usize = 1024;
-const DATA_EXCEPTION_CLASS: &str = "22";
 
 pub(super) struct Batches {
     /// `None` after its end, and in a fork, which reads only the morsels that it is fed.
@@ -60,7 +60,7 @@ impl Batches {
             Ok::<_, Error>(batches)
         };
         match start() {
-            Err(error) if error.state().0.starts_with(DATA_EXCEPTION_CLASS) => Ok(None),
+            Err(error) if is_data_exception(&error) => Ok(None),
             started => started.map(Some),
         }
     }

@@ -2,13 +2,14 @@
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
-use aurora_datum::{Datum, Result};
+use aurora_datum::{Coercion, Datum, Modifier, Result, apply_modifier};
 use aurora_engine::{RangeSpec, Table};
 use aurora_page::{DataType, KEY_BYTES_MAX, KeyBuf, Value, encode_part, prefix_end};
 use aurora_scan::collation;
 use smallvec::{SmallVec, smallvec};
 
 use crate::catalog::{SqlTable, TextPart, key_value};
+use crate::error::is_data_exception;
 use crate::plan::{Comparison, Expr, Range, Reordered, Restriction, Search};
 
 /// Lists on several parts of a key are combined up to this many keys. Beyond that, the later lists only filter.
@@ -129,6 +130,15 @@ pub(super) fn reorder<'e>(
     Ok(())
 }
 
+/// A value that cannot be computed restricts nothing. A CASE or another condition may guard it, and else the scan raises
+/// the error when it tests a row.
+fn unless_invalid<T>(computed: Result<T>) -> Result<Option<T>> {
+    match computed {
+        Err(error) if is_data_exception(&error) => Ok(None),
+        computed => computed.map(Some),
+    }
+}
+
 fn joined(prefix: &[u8], next: &[u8]) -> KeyBuf {
     let mut key = KeyBuf::from_slice(prefix);
     key.extend_from_slice(next);
@@ -189,7 +199,10 @@ impl<'t> Tree<'t> {
     ) -> Result<()> {
         let mut prefixes: Keys = smallvec![KeyBuf::new()];
         for (place, point) in range.points.iter().enumerate() {
-            let values = self.values(place, point, compute)?;
+            let Some(values) = unless_invalid(self.values(place, point, compute))? else {
+                all.extend(prefixes.into_iter().map(Interval::beginning_with));
+                return Ok(());
+            };
             match (&values[..], prefixes.len()) {
                 ([], _) => return Ok(()),
                 ([only], _) => prefixes
@@ -208,7 +221,7 @@ impl<'t> Tree<'t> {
         }
         let (place, mut limits) = (range.points.len(), SmallVec::<[Limit; 4]>::new());
         for bound in &range.bounds {
-            if !self.add_limits(place, bound, compute, &mut limits)? {
+            if unless_invalid(self.add_limits(place, bound, compute, &mut limits))? == Some(false) {
                 return Ok(());
             }
         }
@@ -253,7 +266,7 @@ impl<'t> Tree<'t> {
                     keys.extend(values.filter_map(|value| self.encoded(place, &value)));
                 }
             }
-            Restriction::NotNull | Restriction::Like(_) | Restriction::StartsWith(_) => {
+            Restriction::NotNull | Restriction::StartsWith(_) => {
                 unreachable!("a bound is no point")
             }
         }
@@ -287,24 +300,35 @@ impl<'t> Tree<'t> {
         limits.extend(self.not_null(place));
         match bound {
             Restriction::Compare(comparison, value) => {
-                let value = compute(value)?;
-                match self.equal_to(place, &value) {
-                    Some(bytes) => limits.push(self.limit(place, *comparison, bytes)),
-                    None => return Ok(may_hold(self.data_type(place), *comparison, &value)),
+                let (value, stored) = (compute(value)?, self.data_type(place));
+                if let Some(bytes) = self.equal_to(place, &value) {
+                    limits.push(self.limit(place, *comparison, bytes));
+                } else if let Some(bytes) =
+                    rounded(stored, &value).and_then(|near| self.equal_to(place, &near))
+                {
+                    // No stored value lies between the two.
+                    let is_low = matches!(comparison, Comparison::Gt | Comparison::Ge);
+                    limits.push(self.limit(
+                        place,
+                        if is_low {
+                            Comparison::Ge
+                        } else {
+                            Comparison::Le
+                        },
+                        bytes,
+                    ));
+                } else {
+                    return Ok(may_hold(stored, *comparison, &value));
                 }
             }
-            Restriction::Like(text) | Restriction::StartsWith(text) => {
+            Restriction::StartsWith(text) => {
                 let text = compute(text)?;
                 let Some(text) = text_of(&text) else {
                     return Ok(false);
                 };
-                let start = match bound {
-                    Restriction::Like(_) => literal_start(text),
-                    _ => text.to_owned(),
-                };
                 let start = match self.text_part(place) {
-                    Some(part) => entry_start(part, &start),
-                    None => Value::Text(start),
+                    Some(part) => entry_start(part, text),
+                    None => Value::Text(text.to_owned()),
                 };
                 if let Some(mut bytes) = self.encoded(place, &start) {
                     bytes.truncate(bytes.len() - TERMINATOR_BYTES);
@@ -336,6 +360,20 @@ impl Limit {
     }
 }
 
+/// A number with the digits that a decimal column has.
+fn rounded(stored: DataType, value: &Datum) -> Option<Datum> {
+    let (DataType::Decimal { precision, scale }, Datum::Numeric(_)) = (stored, value) else {
+        return None;
+    };
+    let (precision, scale) = (precision.into(), scale.into());
+    apply_modifier(
+        value.clone(),
+        Modifier::Numeric { precision, scale },
+        Coercion::Explicit,
+    )
+    .ok()
+}
+
 /// Whether a stored value may compare so with a value that its type cannot hold.
 fn may_hold(stored: DataType, comparison: Comparison, value: &Datum) -> bool {
     match (value, stored.int_range()) {
@@ -346,7 +384,7 @@ fn may_hold(stored: DataType, comparison: Comparison, value: &Datum) -> bool {
 }
 
 /// The elements of an array, or else the value itself.
-pub fn items(value: &Datum) -> &[Datum] {
+fn items(value: &Datum) -> &[Datum] {
     match value {
         Datum::Array(array) => array.items(),
         value => std::slice::from_ref(value),
@@ -359,17 +397,6 @@ fn text_of(value: &Datum) -> Option<&str> {
         Datum::Char(text) => Some(text.trim_end_matches(' ')),
         _ => None,
     }
-}
-
-/// The characters of a pattern of LIKE before its first wildcard.
-fn literal_start(pattern: &str) -> String {
-    let mut chars = pattern.chars();
-    std::iter::from_fn(|| match chars.next()? {
-        '%' | '_' => None,
-        '\\' => chars.next(),
-        plain => Some(plain),
-    })
-    .collect()
 }
 
 fn first_chars(part: TextPart, text: &str) -> &str {

@@ -61,7 +61,7 @@ use aurora_session::{Thread, Transaction};
 pub use explain::{Explain, Explained};
 pub use external::{resolve_external, target_of};
 pub use host::{Host, Timed, Via};
-pub use key_ranges::{intervals, items};
+pub use key_ranges::intervals;
 pub use scan_method::SMALL_TABLE_ROWS;
 pub use write::stored_value;
 

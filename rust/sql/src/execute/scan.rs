@@ -36,7 +36,9 @@ struct Reader {
     /// Whether it may give the entries of an index in place of their rows.
     may_give_entries: bool,
     gives_entries: bool,
-    /// The read point of the last row.
+    /// The position of the search that has found the last row.
+    search: usize,
+    /// The read point of that row.
     at: Lsn,
 }
 
@@ -102,18 +104,23 @@ impl<'p> Operator<'p> for TableScan<'p> {
                 }
                 _ => env.decode(&scan.table, (&row, reader.at), columns)?,
             }
+            if !env.passes(&scan.conditions)? {
+                continue;
+            }
             if let Some(given) = &mut self.given {
                 let key = env.step(|_, _| key_of(scan.table.table(), &row))?;
-                if !given.insert(&[Datum::Bytes(key[..].into())])?.1 {
+                let key = [Datum::Bytes(key[..].into())];
+                if given.find(&key).is_some() {
                     continue;
                 }
-            }
-            if env.passes(&scan.conditions)? {
-                if let Some(locks) = env.run.read_locks_of(scan) {
-                    env.step(|_, _| locks.note_row(scan, &row))?;
+                if reader.search + 1 < scan.access.searches.len() {
+                    given.insert(&key)?;
                 }
-                return Ok(true);
             }
+            if let Some(locks) = env.run.read_locks_of(scan) {
+                env.step(|_, _| locks.note_row(scan, &row))?;
+            }
+            return Ok(true);
         }
         Ok(false)
     }
@@ -176,7 +183,7 @@ impl Reader {
                 let Some((search, interval)) = self.intervals.last() else {
                     return Ok(None);
                 };
-                self.at = txn.snapshot();
+                (self.search, self.at) = (*search, txn.snapshot());
                 if interval.is_key {
                     let row = engine.get(txn, table, &interval.low)?;
                     self.intervals.pop();

@@ -6,8 +6,9 @@ use aurora_page::DataType;
 
 use crate::catalog::{AccessPaths, SqlTable};
 use crate::execute::SMALL_TABLE_ROWS;
+use crate::lower::lower;
 use crate::optimize::Optimizer;
-use crate::optimize::cost::{Estimate, Goal, SEEK_COST, subquery_cost};
+use crate::optimize::cost::{Estimate, Goal, ROW_COST, SEEK_COST, subquery_cost};
 use crate::optimize::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
 use crate::optimize::facts::{Choice, Fact, Facts};
 use crate::optimize::partial::implied_by;
@@ -19,6 +20,9 @@ const INDEX_ROW_COST: f64 = 10.0;
 const SMALL_INDEX_ROW_COST: f64 = 1.5;
 /// A long range of the primary key is read in batches, and filtered where it is stored.
 const BATCH_ROW_COST: f64 = 0.05;
+/// The costs above include so many comparisons for each row. Each further one adds its own.
+const USUAL_TESTS: usize = 4;
+const TEST_COST: f64 = 0.2;
 /// For a range of so few rows, trying the conditions on a sample takes longer than the scan.
 const FEW_ROWS: f64 = 200.0;
 /// Partial indexes are tried for each branch of an OR with at most so many.
@@ -33,6 +37,29 @@ struct Candidate {
     rows: f64,
     seeks: f64,
     order: Order,
+}
+
+/// What is expected of a scan, whichever candidate it reads.
+struct Expected {
+    /// The rows that pass.
+    rows: f64,
+    /// The shares of the table before the first of them and after the last.
+    skipped: [f64; 2],
+    table_rows: f64,
+    /// The comparisons for each row, beyond the usual ones.
+    tests: f64,
+    /// Whether a scan in batches would have to test all its rows in the executor.
+    is_filtered_here: bool,
+}
+
+fn comparisons(condition: &Expr) -> usize {
+    match &condition.kind {
+        ExprKind::And(parts) | ExprKind::Or(parts) => parts
+            .iter()
+            .map(|part| crate::recurse(|| comparisons(part)))
+            .sum(),
+        _ => 1,
+    }
 }
 
 /// The position in an index's entries of each of some columns, if it has them all.
@@ -163,11 +190,24 @@ impl Optimizer<'_> {
             }
         }
         let (rows, skipped) = self.passing_rows(scan, table_rows, &candidates, goal)?;
+        let table = Expected {
+            rows,
+            skipped,
+            table_rows,
+            tests: scan
+                .conditions
+                .iter()
+                .map(comparisons)
+                .sum::<usize>()
+                .saturating_sub(USUAL_TESTS) as f64,
+            is_filtered_here: candidates.iter().all(|candidate| candidate.rows > FEW_ROWS)
+                && table_rows > SMALL_TABLE_ROWS
+                && !self.filters_in_storage(scan),
+        };
         let mut best: Option<(f64, Estimate, usize, bool)> = None;
         for (position, candidate) in candidates.iter().enumerate() {
             for in_batches in [false, true] {
-                let of = (rows, skipped, table_rows);
-                let Some(estimate) = self.estimate_of(scan, candidate, of, in_batches) else {
+                let Some(estimate) = self.estimate_of(scan, candidate, &table, in_batches) else {
                     continue;
                 };
                 let cost = self.cost_for(goal, &estimate);
@@ -372,9 +412,7 @@ impl Optimizer<'_> {
             bounds
                 .any(|bound| matches!(bound, Restriction::Compare(side, _) if sides.contains(side)))
         };
-        let is_text = |bound: &Restriction| {
-            matches!(bound, Restriction::Like(_) | Restriction::StartsWith(_))
-        };
+        let is_text = |bound: &Restriction| matches!(bound, Restriction::StartsWith(_));
         rows *= match (has([Gt, Ge]), has([Lt, Le])) {
             _ if found.range.bounds.iter().any(is_text) => NARROW_SHARE,
             (true, true) => NARROW_SHARE,
@@ -423,9 +461,16 @@ impl Optimizer<'_> {
         &self,
         scan: &Scan,
         candidate: &Candidate,
-        (rows, skipped, table_rows): (f64, [f64; 2], f64),
+        expected: &Expected,
         in_batches: bool,
     ) -> Option<Estimate> {
+        let &Expected {
+            rows,
+            skipped,
+            table_rows,
+            tests,
+            is_filtered_here,
+        } = expected;
         let (access, order) = (&candidate.access, candidate.order);
         let is_whole = access.key_range().is_some_and(|range| range.depth() == 0);
         let subqueries = subquery_cost(&scan.conditions) * rows;
@@ -433,7 +478,13 @@ impl Optimizer<'_> {
             let is_fixed = access.exprs().all(|value| value.slots().is_empty());
             let is_long =
                 access.key_range().is_some() && is_fixed && candidate.rows > SMALL_TABLE_ROWS;
-            let cost = self.avoidable(batch_cost(candidate.rows));
+            let cost = batch_cost(candidate.rows)
+                + candidate.rows
+                    * match is_filtered_here {
+                        true => ROW_COST + tests * TEST_COST,
+                        false => tests * BATCH_ROW_COST,
+                    };
+            let cost = self.avoidable(cost);
             return is_long.then(|| {
                 Estimate::of(rows, 0.0)
                     .collected(cost)
@@ -449,7 +500,7 @@ impl Optimizer<'_> {
             ] if self.has_read_columns(scan, index) => 1.0,
             _ if table_rows <= SMALL_TABLE_ROWS => SMALL_INDEX_ROW_COST,
             _ => INDEX_ROW_COST,
-        };
+        } + tests * TEST_COST;
         let mut total = candidate.seeks * SEEK_COST + candidate.rows * row_cost;
         if is_whole && order.reverse.is_none() {
             total = self.avoidable(total);
@@ -466,6 +517,18 @@ impl Optimizer<'_> {
             total: total + subqueries,
             sorted: order.sorted,
         })
+    }
+
+    /// Whether the storage nodes can test one of the scan's conditions, if it has any.
+    fn filters_in_storage(&self, scan: &Scan) -> bool {
+        let column = |slot| Some(scan.table.columns[scan.position_of(slot)?].clone());
+        let mut value = |part: &Expr| match part.is_standalone() {
+            true => self.values.of(part),
+            false => Some(Datum::Null),
+        };
+        let mut conditions = scan.conditions.iter();
+        scan.conditions.is_empty()
+            || conditions.any(|condition| lower(condition, &column, &mut value).is_some())
     }
 
     /// Whether an index is likely to have all columns that the statement reads. `prune` has the last word.

@@ -12,7 +12,7 @@ use aurora_scan::expr::BoundExpr;
 
 use super::Statistics;
 use crate::catalog::{SqlTable, key_value};
-use crate::execute::{evaluate_constant, intervals, items};
+use crate::execute::{evaluate_constant, intervals};
 use crate::plan::{Expr, ExprKind, Search};
 
 /// A plan is replaced when a number of rows differs from the assumed one by this factor.
@@ -113,8 +113,9 @@ pub(super) struct FilterTest {
     pub table: Arc<SqlTable>,
     /// It reads one column.
     pub filter: BoundExpr,
-    /// A standalone value of that column, or an array of them.
+    /// A standalone value of that column, or a list of them.
     pub values: Expr,
+    pub is_list: bool,
 }
 
 impl FilterTest {
@@ -126,7 +127,10 @@ impl FilterTest {
             value => key_value(stored, value).is_some_and(|value| passes(Value::as_ref(&value))),
         };
         let values = values.of(&self.values);
-        values.is_some_and(|values| items(&values).iter().all(holds_for))
+        values.is_some_and(|values| match &values {
+            Datum::Array(list) if self.is_list => list.items().iter().all(holds_for),
+            value => holds_for(value),
+        })
     }
 }
 

@@ -65,16 +65,18 @@ fn as_lists(branches: &[Vec<Expr>]) -> Option<Vec<Expr>> {
         .iter()
         .map(|part| Some(equal_to_value(part)?.0.clone()));
     let fields: Vec<Expr> = fields.collect::<Option<_>>()?;
+    if (1..fields.len()).any(|place| fields[..place].contains(&fields[place])) {
+        return None;
+    }
     let row_of = |branch: &Vec<Expr>| {
-        let value = |(part, field): (&Expr, &Expr)| {
-            let (own, value) = equal_to_value(part)?;
-            (own == field && field.ty.element().is_none()).then(|| value.clone())
+        let value = |field: &Expr| {
+            let (_, value) = branch
+                .iter()
+                .filter_map(equal_to_value)
+                .find(|(own, _)| *own == field)?;
+            field.ty.element().is_none().then(|| value.clone())
         };
-        let row = branch
-            .iter()
-            .zip(&fields)
-            .map(value)
-            .collect::<Option<Vec<_>>>();
+        let row = fields.iter().map(value).collect::<Option<Vec<_>>>();
         row.filter(|row| branch.len() == fields.len() && !row.is_empty())
     };
     let rows: Vec<Vec<Expr>> = branches.iter().map(row_of).collect::<Option<_>>()?;

@@ -1,13 +1,11 @@
 //! What a scan's conditions say about single columns and expressions, in the terms of a key.
 
-use std::sync::LazyLock;
-
-use aurora_datum::{Body, Context, Datum, Function, Result, Type, cast};
-use aurora_page::TIME_US_END;
+use aurora_datum::{Array, Datum, Function, Type};
 use aurora_scan::expr::{ColumnName, Expr as Stored};
 
 use crate::bind::stored_form;
 use crate::collation::spelling_function;
+use crate::optimize::bounds::{start_of_like, start_of_regex, time_bound};
 use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Restriction, Scan};
 use crate::recurse;
 
@@ -113,6 +111,9 @@ impl Reader<'_> {
 
     /// Adds the facts of a condition that is true.
     fn add(&mut self, condition: &Expr) {
+        if let Some(plain) = restated(condition) {
+            return recurse(|| self.add(&plain));
+        }
         let equals = |truth| Restriction::Compare(Comparison::Eq, Expr::boolean(truth));
         match &condition.kind {
             ExprKind::And(parts) => parts.iter().for_each(|part| recurse(|| self.add(part))),
@@ -120,10 +121,6 @@ impl Reader<'_> {
             ExprKind::Not(operand) => match &operand.kind {
                 ExprKind::Slot(_) => self.push(operand, equals(false)),
                 ExprKind::IsNull(value) => self.push(value, Restriction::NotNull),
-                ExprKind::Compare(comparison, left, right) => {
-                    self.compare(opposite(*comparison), left, right)
-                }
-                ExprKind::Not(twice) => recurse(|| self.add(twice)),
                 _ => {}
             },
             ExprKind::IsNull(value) => self.push(value, Restriction::Same(Expr::null(value.ty))),
@@ -153,6 +150,14 @@ impl Reader<'_> {
         };
         match (&subject.kind, subject.ty) {
             _ if comparison == Ne => self.push(subject, Restriction::NotNull),
+            // An enum is stored as text, so a range of it is a list of labels.
+            (_, Type::Enum(of)) if comparison != Eq && value.is_non_null_constant() => {
+                let labels = of.labels.iter().cloned().map(Datum::Label);
+                let is_within = |label: &Datum| matches!(&value.kind, ExprKind::Constant(end) if comparison.holds(label.cmp(end)));
+                let list = Array::new(labels.filter(is_within).collect()).into();
+                let ty = subject.ty.array().unwrap_or(subject.ty);
+                self.push(subject, Restriction::Any(Expr::constant(list, ty)));
+            }
             // These casts keep the order, but for the hours around a change of the clocks.
             (ExprKind::Cast(column), Type::Timestamp | Type::TimestampTz)
                 if matches!(column.ty, Type::Date | Type::Timestamp) =>
@@ -176,12 +181,13 @@ impl Reader<'_> {
             ("mysql__like", ExprKind::Call(inner, both)) if *inner == spelling_function() => {
                 self.push(
                     &both[0].clone().collation_key(),
-                    Restriction::Like(both[1].clone()),
+                    Restriction::StartsWith(start_of_like(&both[1])),
                 );
             }
             ("~~" | "like" | "mysql__like", _) => {
-                self.push(text, Restriction::Like(pattern.clone()))
+                self.push(text, Restriction::StartsWith(start_of_like(pattern)))
             }
+            ("~", _) => self.push(text, Restriction::StartsWith(start_of_regex(pattern))),
             ("starts_with" | "^@", _) => self.push(text, Restriction::StartsWith(pattern.clone())),
             _ => {}
         }
@@ -195,16 +201,44 @@ impl Reader<'_> {
     }
 
     fn add_branches(&mut self, condition: &Expr, branches: &mut Vec<Vec<Fact>>) -> Option<()> {
+        if let Some(plain) = restated(condition) {
+            return recurse(|| self.add_branches(&plain, branches));
+        }
         match &condition.kind {
             ExprKind::Or(parts) => parts.iter().try_for_each(|part| {
                 let known = branches.len();
                 recurse(|| self.add_branches(part, branches))?;
-                if branches.len() == known {
+                if let ExprKind::And(operands) = &part.kind
+                    && let Some(inner) = operands
+                        .iter()
+                        .find_map(|operand| recurse(|| self.choice(operand)))
+                {
+                    self.add(part);
+                    let common = std::mem::take(&mut self.found);
+                    branches.extend(
+                        inner
+                            .branches
+                            .into_iter()
+                            .map(|own| [own, common.clone()].concat()),
+                    );
+                } else if branches.len() == known {
                     self.add(part);
                     self.end_branch(branches)?;
                 }
                 Some(())
             }),
+            // `5 IN (a, b)`
+            ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, list)
+                if self.is_known(value) =>
+            {
+                let ExprKind::Array(columns) = &list.kind else {
+                    return Some(());
+                };
+                columns.iter().try_for_each(|column| {
+                    self.compare(Comparison::Eq, column, value);
+                    self.end_branch(branches)
+                })
+            }
             // A list of rows, as `conditions` writes it.
             ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, row, list) => {
                 let (ExprKind::Record(_, fields), ExprKind::Array(rows)) = (&row.kind, &list.kind)
@@ -246,6 +280,34 @@ impl Reader<'_> {
     }
 }
 
+/// A condition without its outermost NOT or `= true`, if it can be written so.
+fn restated(condition: &Expr) -> Option<Expr> {
+    let negated = |parts: &[Expr]| parts.iter().cloned().map(Expr::negated).collect();
+    match &condition.kind {
+        ExprKind::Compare(Comparison::Eq, test, truth) | ExprKind::Same(test, truth)
+            if test.as_slot().is_none() =>
+        {
+            match truth.kind {
+                ExprKind::Constant(Datum::Bool(true)) => Some((**test).clone()),
+                ExprKind::Constant(Datum::Bool(false)) => Some((**test).clone().negated()),
+                _ => None,
+            }
+        }
+        ExprKind::Not(operand) => match &operand.kind {
+            ExprKind::Not(twice) => Some((**twice).clone()),
+            ExprKind::And(parts) => Some(Expr::any(negated(parts))),
+            ExprKind::Or(parts) => Some(Expr::all(negated(parts))),
+            ExprKind::Compare(comparison, left, right) => Some(Expr::compare(
+                opposite(*comparison),
+                (**left).clone(),
+                (**right).clone(),
+            )),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
 fn opposite(comparison: Comparison) -> Comparison {
     use Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
     match comparison {
@@ -267,47 +329,4 @@ fn true_unless(test: &Expr) -> Option<&Expr> {
         ExprKind::Same(value, truth) if **truth == Expr::boolean(true) => Some(value),
         _ => None,
     }
-}
-
-/// The least or the greatest value of a date or timestamp column that its cast may turn into `moment`.
-fn time_bound(moment: &Expr, is_greatest: bool, ty: Type) -> Expr {
-    static LOCAL_TIME: LazyLock<Vec<Function>> = LazyLock::new(|| {
-        let mut functions = Vec::new();
-        let signature = "local_time_bound(timestamptz, bool) timestamp stable";
-        Function::declare(signature, Body::Scalar(local_time_bound), &mut functions);
-        functions
-    });
-    let mut bound = moment.clone();
-    if moment.ty == Type::TimestampTz {
-        let call = ExprKind::Call(&LOCAL_TIME[0], vec![bound, Expr::boolean(is_greatest)]);
-        bound = Expr::new(call, Type::Timestamp);
-    }
-    match ty {
-        Type::Date => Expr::new(ExprKind::Cast(Box::new(bound)), ty),
-        _ => bound,
-    }
-}
-
-/// The local time of an instant, by the least or the greatest offset that the time zone has within a day of it.
-fn local_time_bound(context: &Context, arguments: &[Datum]) -> Result<Datum> {
-    let local = |us| {
-        cast(
-            context,
-            Datum::TimestampTz(us),
-            Type::TimestampTz,
-            Type::Timestamp,
-        )
-    };
-    let &[Datum::TimestampTz(us), Datum::Bool(is_greatest)] = arguments else {
-        return Ok(Datum::Null);
-    };
-    let shifted = |shift: i64| match local(us.checked_add(shift)?) {
-        Ok(Datum::Timestamp(us)) => us.checked_sub(shift).map(Datum::Timestamp),
-        _ => None,
-    };
-    let others = [-TIME_US_END, TIME_US_END].into_iter().filter_map(shifted);
-    Ok(others.fold(
-        local(us)?,
-        if is_greatest { Datum::max } else { Datum::min },
-    ))
 }

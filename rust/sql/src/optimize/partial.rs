@@ -57,6 +57,7 @@ impl Optimizer<'_> {
                 table: scan.table.clone(),
                 filter: filter.clone(),
                 values: values.clone(),
+                is_list: matches!(fact.restriction, Restriction::Any(_)),
             };
             let holds = test.holds(self.values);
             if !is_immutable(values) {

@@ -109,7 +109,7 @@ impl Part {
         match fact.restriction {
             Restriction::Compare(..) => self.is_ordered && self.has(fact),
             Restriction::NotNull => self.nullable && self.has(fact),
-            Restriction::Like(_) | Restriction::StartsWith(_) => {
+            Restriction::StartsWith(_) => {
                 let is_text = match &self.subject {
                     Subject::Computed(Stored::Call(Function::CollationKey, text)) => {
                         self.whole.is_some() || matches!(**text, [Stored::Column(_)])

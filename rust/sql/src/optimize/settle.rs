@@ -39,6 +39,28 @@ impl Optimizer<'_> {
             }
             return true;
         }
+        if let ExprKind::Case(parts) = &mut condition.kind
+            && parts.len() == 3
+            && self.can_compute(&parts[0])
+            && self.settle(&mut parts[0])
+        {
+            *condition = parts.swap_remove(if is_constant(&parts[0], true) { 1 } else { 2 });
+            recurse(|| self.settle(condition));
+            return true;
+        }
+        // In `a = coalesce($1, a)`, one of the two is never used.
+        if let ExprKind::Compare(_, _, value) = &mut condition.kind
+            && let ExprKind::Coalesce(values) = &mut value.kind
+            && let [given, otherwise] = &values[..]
+            && !otherwise.is_standalone()
+            && self.can_compute(given)
+        {
+            let mut is_null = given.clone().tested_for_null();
+            if self.settle(&mut is_null) {
+                **value = values.swap_remove(usize::from(is_constant(&is_null, true)));
+                return true;
+            }
+        }
         let is_or = matches!(condition.kind, ExprKind::Or(_));
         let (ExprKind::And(operands) | ExprKind::Or(operands)) = &mut condition.kind else {
             return false;

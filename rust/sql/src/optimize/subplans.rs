@@ -32,7 +32,10 @@ impl Optimizer<'_> {
         outcome?;
         let hashed = self.as_membership(subquery);
         let goal = match subquery.kind {
-            SubqueryKind::Exists => Goal::first(1.0),
+            SubqueryKind::Exists => {
+                subquery.query.plan = existence(&subquery.query.plan).clone();
+                Goal::first(1.0)
+            }
             _ => Goal::ALL,
         };
         let each = self.subplan(subquery, &goal)?;

@@ -64,8 +64,7 @@ pub enum Restriction {
     /// For a part that holds only the first characters of a column: the column's whole text, or an array of such texts.
     Whole(Expr),
     NotNull,
-    /// A pattern of LIKE.
-    Like(Expr),
+    /// The text with which the value begins.
     StartsWith(Expr),
 }
 
@@ -90,7 +89,6 @@ macro_rules! traversal {
                     | Restriction::Same(value)
                     | Restriction::Any(value)
                     | Restriction::Whole(value)
-                    | Restriction::Like(value)
                     | Restriction::StartsWith(value) => Some(value),
                     Restriction::NotNull => None,
                 })
