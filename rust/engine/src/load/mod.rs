@@ -26,9 +26,7 @@ mod tree;
 
 use std::sync::Arc;
 
-use aurora_page::{
-    KeyBuf, Lsn, PageError, Value, ValueRef, decode_row, encode_row, inject_bug, read_row,
-};
+use aurora_page::{KeyBuf, Lsn, PageError, Value, decode_row, encode_row, inject_bug};
 use aurora_proto::Volume;
 use aurora_redo::{BlobId, Op};
 use merge::Over;
@@ -109,21 +107,15 @@ impl Load {
     /// becomes due by it. Otherwise nothing is done, and the row is for [`Engine::load_push_encoded`].
     #[must_use]
     pub fn push_within_leaf(&mut self, key: &KeyBuf, row: &[u8]) -> bool {
-        let tree = &mut self.trees[0];
-        let value_at = |auto: u16| read_row(&tree.table.schema, row).nth(usize::from(auto));
-        let number = match tree.table.auto.map(value_at) {
-            None => None,
-            Some(Some(Ok(ValueRef::Int(number)))) => Some(number),
-            Some(_) => return false,
-        };
+        let (tree, mut number) = (&mut self.trees[0], self.number);
         let is_pushed = self.state == State::Building
-            && tree.takes_as_it_is(row)
+            && (tree.takes_as_it_is(row) || tree.takes_after_a_look(row, &mut number))
             && tree.last_key.as_ref().is_some_and(|last| last < key)
             && tree.builder.push_within_leaf(&tree.table, key, row);
         if is_pushed {
             tree.pass(key);
             self.rows += 1;
-            self.number = self.number.max(number);
+            self.number = number;
         }
         is_pushed
     }
@@ -407,7 +399,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<()> {
         load.check_takes_rows("load_push_encoded")?;
         let table = load.table();
-        if table.auto.is_some() || !load.trees[0].takes_as_it_is(row) {
+        if !load.trees[0].takes_as_it_is(row) {
             let named = |source| PageError::Row {
                 page: table.root,
                 source,

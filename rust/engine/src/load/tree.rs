@@ -3,14 +3,15 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Page, ValueRef, encode_row};
+use aurora_page::{KeyBuf, Page, ValueRef, encode_row, read_row};
 use aurora_proto::Volume;
+use smallvec::SmallVec;
 
 use super::build::{Builder, Ids, copy_key};
 use super::{Load, State, TAKE_EXTENTS_MAX};
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::schema::constraints::Reference;
+use crate::schema::constraints::{Check, Reference};
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
 use crate::storage::btree::Root;
@@ -71,9 +72,29 @@ impl Tree {
         Ok(())
     }
 
-    /// Whether an encoded row goes into a leaf as it is: no value of it belongs into overflow pages, and no check has to look at it.
+    /// Whether an encoded row goes into a leaf as it is: no value of it belongs into overflow pages, and none has to be looked at.
     pub fn takes_as_it_is(&self, row: &[u8]) -> bool {
-        self.builder.is_short(row) && self.table.checks.is_empty()
+        self.builder.is_short(row) && self.table.checks.is_empty() && self.table.auto.is_none()
+    }
+
+    /// The same for a row whose values have to be looked at: they pass the checks, and have their auto-increment value.
+    /// That raises `number`.
+    pub fn takes_after_a_look(&self, row: &[u8], number: &mut Option<i64>) -> bool {
+        let mut values: SmallVec<[ValueRef<'_>; 16]> = SmallVec::new();
+        for value in read_row(&self.table.schema, row) {
+            let Ok(value) = value else { return false };
+            values.push(value);
+        }
+        match self.table.auto.map(|auto| values[usize::from(auto)]) {
+            Some(ValueRef::Int(own)) => *number = (*number).max(Some(own)),
+            Some(_) => return false,
+            None => {}
+        }
+        let passes = |check: &Check| {
+            let tested = check.condition.test(&|column| values[column]);
+            matches!(tested, Ok(Some(true) | None))
+        };
+        self.builder.is_short(row) && self.table.checks.iter().all(passes)
     }
 
     /// The next key is to be above this one.

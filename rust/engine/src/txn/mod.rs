@@ -7,6 +7,7 @@ pub(crate) mod read_set;
 pub(crate) mod savepoint;
 
 use std::any::Any;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -459,11 +460,22 @@ impl Writes {
         write: Write,
         limits: (u64, u64),
     ) -> Result<(), EngineError> {
-        let place = (table.id, key);
-        let before = self.rows.get(&place).map(|old| weight(&place.1, old));
-        let bytes = self.bytes - before.unwrap_or(0) + weight(&place.1, &write);
-        let count = self.rows.len() as u64 + u64::from(before.is_none());
+        let (place, count) = ((table.id, key), self.rows.len() as u64);
+        let entry = self.rows.entry((table.id, KeyBuf::from_slice(&place.1)));
+        let replaced = match &entry {
+            Entry::Occupied(old) => Some(weight(&place.1, old.get())),
+            Entry::Vacant(_) => None,
+        };
+        let bytes = self.bytes - replaced.unwrap_or(0) + weight(&place.1, &write);
+        let count = count + u64::from(replaced.is_none());
         check_limits(bytes + self.saved, count, limits)?;
+        let before = match entry {
+            Entry::Occupied(mut old) => Some(old.insert(write)),
+            Entry::Vacant(free) => {
+                free.insert(write);
+                None
+            }
+        };
         self.bytes = bytes;
         self.edits += 1;
         self.tables
@@ -477,16 +489,10 @@ impl Writes {
         {
             places.insert(place.clone());
         }
-        match self.marks.last_mut() {
-            None => {
-                self.rows.insert(place, write);
-            }
-            Some(mark) => {
-                let before = self.rows.insert(place.clone(), write);
-                let bytes = weight_of(&place.1, before.as_ref());
-                if mark.keep(&place, before) {
-                    self.saved += bytes;
-                }
+        if let Some(mark) = self.marks.last_mut() {
+            let bytes = weight_of(&place.1, before.as_ref());
+            if mark.keep(&place, before) {
+                self.saved += bytes;
             }
         }
         Ok(())
@@ -528,15 +534,17 @@ impl Writes {
         entries: &[(Arc<Table>, KeyBuf, Write)],
         limits: (u64, u64),
     ) -> Result<(), EngineError> {
-        let replaced = self.get(table, key).map_or(0, |old| weight(key, old));
         let more: u64 = entries
             .iter()
             .map(|(_, key, write)| weight(key, write))
             .sum();
-        let bytes = self.bytes + self.saved - replaced + weight(key, write) + more;
+        let bytes = self.bytes + self.saved + weight(key, write) + more;
         let count = (self.rows.len() + 1 + entries.len()) as u64;
-
-        check_limits(bytes, count, limits)
+        // What it replaces matters only near the limit, and costs a search.
+        check_limits(bytes, count, limits).or_else(|_| {
+            let replaced = self.get(table, key).map_or(0, |old| weight(key, old));
+            check_limits(bytes - replaced, count, limits)
+        })
     }
 
     /// Whether so many more changes of so many bytes are within the limits, whatever keys they have.

@@ -111,6 +111,11 @@ impl Kernel {
         if let (Kernel::Concat, [Datum::Text(left), Datum::Text(right)]) = (self, values) {
             return text::concat(left, right).map(|text| Datum::Text(text.into()));
         }
+        if let (Kernel::Matches(pattern), [Datum::Text(text), ..]) = (self, values)
+            && let Some(is_match) = pattern.matches_one(text)
+        {
+            return Ok(Datum::Bool(is_match));
+        }
         let array = |(of, value): (&Typed, &Datum<'_>)| array_of(of.kind, once(value.borrowed()));
         let arrays: SmallVec<[ArrayRef; 2]> = arguments.iter().zip(values).map(array).collect();
         datum_at(&*self.on_columns(&arrays), 0).ok_or_else(|| match (self, values) {

@@ -79,6 +79,17 @@ impl Pattern {
         &self.0.needles
     }
 
+    /// Whether one text matches, if that is known without the cost of an array.
+    pub(super) fn matches_one(&self, text: &str) -> Option<bool> {
+        let source = self.0.source.as_str();
+        match self.0.function {
+            Function::StartsWith => Some(text.starts_with(source)),
+            Function::EndsWith => Some(text.ends_with(source)),
+            Function::Contains => Some(text.contains(source)),
+            _ => None,
+        }
+    }
+
     /// Which texts match.
     pub(super) fn matches(&self, texts: &LargeStringArray) -> Result<BooleanArray, ArrowError> {
         let texts = &*folded(self.0.function, texts);
