@@ -35,7 +35,18 @@ class PostgresStatements:
     )
     indexes = (
         *("(a)", "(b)", "(b DESC)", "(a, b)", "(a, b DESC)", "(b, a)", "(a DESC, s)", "(s)", "(s DESC, a)", "(n)"),
-        *("(e)", "(e DESC, b)", "(a, e, b)", "(f, a)", "(ts)", "(a, ts DESC)", "(d)", "(lower(s))", "(a, lower(s))"),
+        *(
+            "(e)",
+            "(e DESC, b)",
+            "(a, e, b)",
+            "(b, e, s)",
+            "(f, a)",
+            "(ts)",
+            "(a, ts DESC)",
+            "(d)",
+            "(lower(s))",
+            "(a, lower(s))",
+        ),
         *("((a + b))", "(substr(s, 1, 2))", "(b) WHERE f", "(a) WHERE NOT f", "(s) WHERE b IS NULL"),
         *("(b) WHERE b IS NOT NULL", "(a, b) WHERE e = 'new'", "(s) WHERE a IN (1, 2)", "(n) WHERE b > 1"),
     )
@@ -122,7 +133,13 @@ class PostgresStatements:
     def condition(self, table: str) -> str:
         forms = ["{}", "{}", "{} AND {}", "({} OR {})", "({} OR {})", "{} AND ({} OR {})", "({} AND {} OR {} OR {})"]
         forms.append("(({} OR {}) AND {} OR {})")
-        forms += ["NOT ({} OR {})", "NOT ({} AND {})", "({} OR {}) IS TRUE", "({}) = false", "CASE WHEN {} THEN {} ELSE {} END"]
+        forms += [
+            "NOT ({} OR {})",
+            "NOT ({} AND {})",
+            "({} OR {}) IS TRUE",
+            "({}) = false",
+            "CASE WHEN {} THEN {} ELSE {} END",
+        ]
         return self.chance.choice(forms).format(*(self.test(table) for _ in range(4)))
 
     def where(self, table: str, likelihood: int = 60) -> str:
@@ -135,6 +152,8 @@ class PostgresStatements:
         return f" ORDER BY {', '.join(keys)}{limit}"
 
     def keys(self, table: str) -> list[str]:
+        if self.chance.percent(30):
+            return [f"{table}.{column}" for column in self.chance.choice(["ab", "ba", "as", "sa", "eb", "aeb", "bes"])]
         return list(dict.fromkeys(self.subject(table)[0] for _ in range(self.chance.randint(1, 2))))
 
     def filtered(self) -> str:

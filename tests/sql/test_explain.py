@@ -67,6 +67,7 @@ def test_every_operator_has_its_figures_in_both_formats(db, query):
     [
         "SELECT * FROM t",
         "SELECT * FROM t WHERE n < 50",
+        "SELECT * FROM t WHERE v = 3",
         "SELECT v, count(*) FROM t GROUP BY v",
         "SELECT * FROM t a JOIN t b ON b.id = a.v WHERE a.n = 7",
     ],

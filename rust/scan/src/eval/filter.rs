@@ -1,6 +1,8 @@
 //! Selects the rows of a page that pass a filter. Conditions run on packed columns directly, on
 //! dictionaries once per entry, and otherwise row by row. Zone maps skip whole pages.
 
+use std::cmp::Ordering;
+
 use aurora_page::{SealedColumn, SealedData, ValueRef, VarCell, zone_prefix};
 use memchr::memmem::Finder;
 
@@ -127,10 +129,62 @@ impl Test {
                 Ok(())
             }
             Test::Single { column, condition } => {
+                if let Some(place) = places[*column] {
+                    keep_listed_texts(page, place, listed_texts(condition), mask);
+                }
                 by_column(condition, places[*column], page, places, mask, long)
             }
             Test::Semi(semi) => semi.apply(page, places, mask, long),
             Test::General(condition) => by_rows(condition, page, places, mask, long),
+        }
+    }
+}
+
+/// The ascending texts of a condition that wants a column to equal one of them, and else none.
+fn listed_texts(condition: &Typed) -> &[Datum<'static>] {
+    let list = match &condition.node {
+        Node::Compare(Comparison::Eq, left, right) => match (&left.node, &right.node) {
+            (Node::Column(_), Node::Literal(text)) | (Node::Literal(text), Node::Column(_)) => {
+                std::slice::from_ref(text)
+            }
+            _ => &[],
+        },
+        Node::In { value, list, .. } if matches!(value.node, Node::Column(_)) => &list[..],
+        _ => &[],
+    };
+    match list.first() {
+        Some(Datum::Text(_)) => list,
+        _ => &[],
+    }
+}
+
+/// Takes texts out of the mask whose bytes are not in a list, so that they need not be decoded.
+fn keep_listed_texts(page: &PageView<'_>, place: usize, list: &[Datum<'_>], mask: &mut [u8]) {
+    if list.is_empty() {
+        return;
+    }
+    let is_listed = |text: &[u8]| {
+        let order = |listed: &Datum<'_>| match listed {
+            Datum::Text(listed) => listed.as_bytes().cmp(text),
+            _ => Ordering::Equal,
+        };
+        u8::from(list.binary_search_by(order).is_ok())
+    };
+    let rows = mask.iter_mut().enumerate().filter(|(_, keep)| **keep != 0);
+    if let PageView::Leaf(leaf) = page
+        && let Some(texts) = leaf.var_column(place)
+    {
+        for (at, keep) in rows {
+            if let VarCell::Bytes(text) = texts.get(at as u16) {
+                *keep = is_listed(text);
+            }
+        }
+    } else if let Some(sealed) = page.column(place).sealed
+        && let SealedData::Var { offsets, bytes } = sealed.data
+    {
+        for (at, keep) in rows.filter(|(at, _)| !sealed.is_overflow(*at)) {
+            let text = bytes.get(offsets.get(at) as usize..offsets.get(at + 1) as usize);
+            *keep = text.map_or(1, is_listed);
         }
     }
 }

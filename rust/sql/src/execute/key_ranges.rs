@@ -3,8 +3,8 @@
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use aurora_datum::{Coercion, Datum, Modifier, Result, apply_modifier};
-use aurora_engine::{RangeSpec, Table};
-use aurora_page::{DataType, KEY_BYTES_MAX, KeyBuf, Value, encode_part, prefix_end};
+use aurora_engine::{Attempt, RangeSpec, RowView, Table};
+use aurora_page::{DataType, KEY_BYTES_MAX, KeyBuf, Value, ValueRef, encode_part, prefix_end};
 use aurora_scan::collation;
 use smallvec::{SmallVec, smallvec};
 
@@ -53,6 +53,26 @@ impl Interval {
         self.high = self.high.take().into_iter().chain(to.high).min();
     }
 
+    /// The keys that it shares with another, if it has any.
+    pub(super) fn within(&self, other: &Interval) -> Option<Interval> {
+        let mut shared = self.clone();
+        shared.narrow(other.clone());
+        (!shared.is_empty()).then_some(shared)
+    }
+
+    /// The keys that a scan reads after those of another interval, if it has any.
+    pub(super) fn beyond(&self, other: &Interval, reverse: bool) -> Option<Interval> {
+        let (low, high) = match reverse {
+            true => (KeyBuf::new(), Some(other.low.clone())),
+            false => (other.high.clone()?, None),
+        };
+        self.within(&Interval {
+            low,
+            high,
+            is_key: false,
+        })
+    }
+
     pub fn range(&self, reverse: bool) -> RangeSpec {
         RangeSpec {
             low: match self.low.is_empty() {
@@ -94,19 +114,26 @@ pub fn intervals<'e>(
     Ok(all)
 }
 
-/// Cuts a search's intervals where the value of one part changes, and puts the pieces into the order that is asked for.
-pub(super) fn reorder<'e>(
+/// The keys that have the same values as an entry in all parts before a reordered one.
+pub(super) fn group_of(
     table: &SqlTable,
-    (search, part): (&'e Search, Reordered),
-    compute: &mut Compute<'_, 'e>,
-    all: &mut Intervals,
-) -> Result<()> {
-    let (tree, place, mut prefix) = (Tree::of(table, search), part.place, KeyBuf::new());
-    for (before, point) in search.ranges[0].points[..place].iter().enumerate() {
-        for key in tree.values(before, point, compute)? {
-            prefix.extend_from_slice(&key);
-        }
+    (search, part): (&Search, Reordered),
+    entry: &RowView,
+) -> Attempt<Interval> {
+    let (tree, mut prefix) = (Tree::of(table, search), KeyBuf::new());
+    for (place, key) in tree.tree.schema.key()[..part.place].iter().enumerate() {
+        tree.encode(place, entry.value(key.column.into())?, &mut prefix);
     }
+    Ok(Interval::beginning_with(prefix))
+}
+
+/// Cuts a group where the value of its reordered part changes. The pieces are in the order of a forward scan.
+pub(super) fn pieces_of(
+    table: &SqlTable,
+    (search, part): (&Search, Reordered),
+    group: &Interval,
+) -> Vec<Interval> {
+    let (tree, place) = (Tree::of(table, search), part.place);
     let equal_to = |value: Value| Some(Limit(Comparison::Eq, tree.encoded(place, &value)?));
     let mut pieces: Vec<Limit> = match part.labels {
         Some(of) => Vec::from_iter(
@@ -120,14 +147,8 @@ pub(super) fn reorder<'e>(
     if tree.descends(place) {
         pieces.reverse();
     }
-    let whole = std::mem::take(all);
-    for piece in pieces.iter().filter_map(|piece| piece.after(&prefix)) {
-        for mut interval in whole.iter().cloned() {
-            interval.narrow(piece.clone());
-            all.extend((!interval.is_empty()).then_some(interval));
-        }
-    }
-    Ok(())
+    let pieces = pieces.iter().filter_map(|piece| piece.after(&group.low));
+    pieces.filter_map(|piece| piece.within(group)).collect()
 }
 
 /// A value that cannot be computed restricts nothing. A CASE or another condition may guard it, and else the scan raises
@@ -172,18 +193,26 @@ impl<'t> Tree<'t> {
         TextPart::of(self.search.index.as_ref()?.parts().nth(place)?.0)
     }
 
-    /// `None` if no key can have the value in that part.
-    fn encoded(&self, place: usize, value: &Value) -> Option<KeyBuf> {
-        let (part, mut key) = (self.tree.schema.key()[place], KeyBuf::new());
-        let (column, value) = (self.tree.schema.key_column(part), value.as_ref());
-        column.check(value).ok()?;
+    fn encode(&self, place: usize, value: ValueRef<'_>, key: &mut KeyBuf) {
+        let part = self.tree.schema.key()[place];
+        let column = self.tree.schema.key_column(part);
         encode_part(
-            &mut key,
+            key,
             column.data_type,
             value,
             column.nullable,
             part.descending,
         );
+    }
+
+    /// `None` if no key can have the value in that part.
+    fn encoded(&self, place: usize, value: &Value) -> Option<KeyBuf> {
+        let (schema, mut key) = (&self.tree.schema, KeyBuf::new());
+        schema
+            .key_column(schema.key()[place])
+            .check(value.as_ref())
+            .ok()?;
+        self.encode(place, value.as_ref(), &mut key);
         Some(key)
     }
 

@@ -27,6 +27,11 @@ pub(super) trait Operator<'p>: Send {
     /// Writes the next row to the slots. After false it is not called before the next `open`.
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool>;
 
+    /// As `next`, but nobody reads the row.
+    fn skip(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        self.next(env)
+    }
+
     /// As `open`, but the run may omit the rows that a filter rejects.
     fn open_filtered(&mut self, env: &mut Env<'_, 'p>, _filters: &[KeyFilter]) -> Result<()> {
         self.open(env)
@@ -85,8 +90,22 @@ impl<'p> Node<'p> {
     /// Writes the next row to the slots. At the end it stays false.
     #[inline]
     pub fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        self.advance(env, |operator, env| operator.next(env))
+    }
+
+    /// See [`Operator::skip`].
+    pub fn skip(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        self.advance(env, |operator, env| operator.skip(env))
+    }
+
+    #[inline]
+    fn advance(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        call: impl Fn(&mut (dyn Operator<'p> + 'p), &mut Env<'_, 'p>) -> Result<bool>,
+    ) -> Result<bool> {
         env.tick()?;
-        let mut next = |env: &mut Env<'_, 'p>| env.deeper(|env| self.operator.next(env));
+        let mut next = |env: &mut Env<'_, 'p>| env.deeper(|env| call(&mut *self.operator, env));
         self.is_open = self.is_open
             && match self.counted {
                 None => next(env)?,

@@ -1,7 +1,7 @@
 //! Reads the rows of a table.
 
 use aurora_datum::{Datum, Result};
-use aurora_engine::{Attempt, Cursor, IndexCursor, RowView, Table, Txn};
+use aurora_engine::{Attempt, Cursor, IndexCursor, RangeSpec, RowView, Table, Txn};
 use aurora_page::{KeyBuf, Lsn};
 use aurora_session::{Engine, ForkSafe};
 use smallvec::SmallVec;
@@ -9,12 +9,12 @@ use smallvec::SmallVec;
 use super::batches::Batches;
 use super::env::Env;
 use super::key_filter::KeyFilter;
-use super::key_ranges::{Interval, intervals, reorder};
+use super::key_ranges::{Interval, group_of, intervals, pieces_of};
 use super::operator::Operator;
 use super::pushed::PushedRows;
 use super::rows::KeySet;
 use super::scan_method::starts_pushed;
-use crate::plan::Scan;
+use crate::plan::{Reordered, Scan, SlotSet};
 
 pub(super) struct TableScan<'p> {
     scan: &'p Scan,
@@ -24,13 +24,15 @@ pub(super) struct TableScan<'p> {
     reader: ForkSafe<Reader>,
     /// The keys of the rows that it has given, if it searches several trees.
     given: Option<Box<KeySet<'p>>>,
+    /// For each column, whether a condition reads it. It is empty until a row has been decoded in vain.
+    is_tested: Vec<bool>,
 }
 
 /// Reads through the engine, one leaf or one key at a time.
 #[derive(Default)]
 struct Reader {
-    /// What is still to be read, the last first, each with the position of its search.
-    intervals: SmallVec<[(usize, Interval); 1]>,
+    /// What is still to be read, the last first.
+    intervals: SmallVec<[Unread; 1]>,
     cursor: Option<Box<RangeCursor>>,
     rows: std::vec::IntoIter<RowView>,
     /// Whether it may give the entries of an index in place of their rows.
@@ -40,6 +42,14 @@ struct Reader {
     search: usize,
     /// The read point of that row.
     at: Lsn,
+}
+
+struct Unread {
+    /// The position of its search.
+    search: usize,
+    interval: Interval,
+    /// The number of reordered parts at which it has been cut.
+    cuts: usize,
 }
 
 enum RangeCursor {
@@ -56,8 +66,71 @@ impl<'p> TableScan<'p> {
             pushed: None,
             reader: ForkSafe::new(Reader::default()),
             given: None,
+            is_tested: Vec::new(),
         }
     }
+
+    /// Goes to the next row that passes. Unless it `is_wanted`, only the columns that the conditions read are decoded.
+    #[inline]
+    fn advance(&mut self, env: &mut Env<'_, 'p>, is_wanted: bool) -> Result<bool> {
+        if let Some(rows) = &mut self.pushed {
+            return rows.next(env);
+        }
+        let (scan, reader) = (self.scan, self.reader.get_mut());
+        while let Some(row) = reader.next(env, scan)? {
+            let is_tested = &self.is_tested;
+            reader.decode(env, scan, &row, |at| is_tested.get(at) != Some(&false))?;
+            let passes = env.passes(&scan.conditions)?;
+            if passes && is_wanted && !is_tested.is_empty() {
+                reader.decode(env, scan, &row, |at| !is_tested[at])?;
+            } else if !(passes && is_wanted) && is_tested.is_empty() {
+                self.is_tested = tested_columns(scan);
+            }
+            if !passes {
+                continue;
+            }
+            if let Some(given) = &mut self.given {
+                let key = env.step(|_, _| key_of(scan.table.table(), &row))?;
+                let key = [Datum::Bytes(key[..].into())];
+                if given.find(&key).is_some() {
+                    continue;
+                }
+                if reader.search + 1 < scan.access.searches.len() {
+                    given.insert(&key)?;
+                }
+            }
+            if let Some(locks) = env.run.read_locks_of(scan) {
+                env.step(|_, _| locks.note_row(scan, &row))?;
+            }
+            return Ok(true);
+        }
+        Ok(false)
+    }
+}
+
+fn tested_columns(scan: &Scan) -> Vec<bool> {
+    let mut slots = SlotSet::new();
+    scan.conditions
+        .iter()
+        .for_each(|condition| condition.add_slots(&mut slots));
+    scan.columns
+        .iter()
+        .map(|(_, slot)| slots.contains(slot))
+        .collect()
+}
+
+/// Whether a subquery that is the same for all rows lets none of them pass. The planner puts subqueries last.
+fn is_shut<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<bool> {
+    let conditions = scan.conditions.iter().rev();
+    for condition in conditions.take_while(|condition| condition.has_subquery()) {
+        if condition.slots().is_empty()
+            && !condition.is_volatile()
+            && !env.passes(std::slice::from_ref(condition))?
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// The primary key of a row.
@@ -78,6 +151,10 @@ impl<'p> Operator<'p> for TableScan<'p> {
             None => *self.is_pushed.insert(starts_pushed(env, self.scan)?),
         };
         self.pushed = None;
+        if is_shut(env, self.scan)? {
+            *self.reader.get_mut() = Reader::default();
+            return Ok(());
+        }
         if is_pushed && let Some(rows) = PushedRows::start(env, self.scan, filters)? {
             self.pushed = Some(Box::new(rows));
             return Ok(());
@@ -89,40 +166,11 @@ impl<'p> Operator<'p> for TableScan<'p> {
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        if let Some(rows) = &mut self.pushed {
-            return rows.next(env);
-        }
-        let (scan, reader) = (self.scan, self.reader.get_mut());
-        while let Some(row) = reader.next(env, scan)? {
-            let columns = scan.columns.iter().copied();
-            match &scan.access.entry_columns {
-                Some(places) if reader.gives_entries => {
-                    for ((position, slot), place) in columns.zip(places) {
-                        let column = &scan.table.columns[position];
-                        env.slots[slot] = env.read_value(column, *place, (&row, reader.at))?;
-                    }
-                }
-                _ => env.decode(&scan.table, (&row, reader.at), columns)?,
-            }
-            if !env.passes(&scan.conditions)? {
-                continue;
-            }
-            if let Some(given) = &mut self.given {
-                let key = env.step(|_, _| key_of(scan.table.table(), &row))?;
-                let key = [Datum::Bytes(key[..].into())];
-                if given.find(&key).is_some() {
-                    continue;
-                }
-                if reader.search + 1 < scan.access.searches.len() {
-                    given.insert(&key)?;
-                }
-            }
-            if let Some(locks) = env.run.read_locks_of(scan) {
-                env.step(|_, _| locks.note_row(scan, &row))?;
-            }
-            return Ok(true);
-        }
-        Ok(false)
+        self.advance(env, true)
+    }
+
+    fn skip(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        self.advance(env, false)
     }
 
     fn fork(&self) -> Option<Box<dyn Operator<'p> + 'p>> {
@@ -146,15 +194,40 @@ impl Reader {
         self.intervals.clear();
         let compute = &mut |expr| env.tick().and_then(|()| env.value(expr));
         for (position, search) in access.searches.iter().enumerate() {
-            let mut found = intervals(&scan.table, search, compute)?;
-            if let Some(part) = access.reordered {
-                reorder(&scan.table, (search, part), compute, &mut found)?;
-            }
-            let found = found.into_iter().map(|interval| (position, interval));
+            let found = intervals(&scan.table, search, compute)?;
+            let found = found.into_iter().map(|interval| Unread {
+                search: position,
+                interval,
+                cuts: 0,
+            });
             self.intervals.extend(found);
         }
         if !access.reverse {
             self.intervals.reverse();
+        }
+        Ok(())
+    }
+
+    /// Writes some of the scan's columns of the last row to their slots.
+    #[inline]
+    fn decode(
+        &self,
+        env: &mut Env<'_, '_>,
+        scan: &Scan,
+        row: &RowView,
+        is_chosen: impl Fn(usize) -> bool,
+    ) -> Result<()> {
+        let places = scan
+            .access
+            .entry_columns
+            .as_ref()
+            .filter(|_| self.gives_entries);
+        for (at, &(position, slot)) in scan.columns.iter().enumerate() {
+            if is_chosen(at) {
+                let place = places.map_or(position, |places| places[at]);
+                env.slots[slot] =
+                    env.read_value(&scan.table.columns[position], place, (row, self.at))?;
+            }
         }
         Ok(())
     }
@@ -174,15 +247,85 @@ impl Reader {
         }
     }
 
+    /// Finds the next group of keys that are equal before a reordered part, and puts its pieces into SQL's order.
+    ///
+    /// For `ORDER BY a, b` and an index on `(a, b)`, a group is one value of `a`. Its nulls of `b` are read last.
+    fn cut(&mut self, engine: &Engine, txn: &Txn, scan: &Scan, part: Reordered) -> Attempt<()> {
+        let Some(&Unread {
+            search: position,
+            ref interval,
+            cuts,
+        }) = self.intervals.last()
+        else {
+            return Ok(());
+        };
+        let (search, reverse) = (&scan.access.searches[position], scan.access.reverse);
+        let first = RangeSpec {
+            limit: Some(1),
+            ..interval.range(reverse)
+        };
+        if let Some(index) = &search.index {
+            // It refuses an index that lacks rows of this transaction's snapshot.
+            engine.index_range(txn, scan.table.table(), index, interval.range(reverse))?;
+        }
+        let mut entries = engine.range(txn, search.tree(&scan.table), first)?;
+        let entry = loop {
+            let Some(block) = entries.next_block(engine)? else {
+                self.intervals.pop();
+                return Ok(());
+            };
+            if let Some(entry) = block.rows()?.into_iter().next() {
+                break entry;
+            }
+        };
+        let group = group_of(&scan.table, (search, part), &entry)?;
+        let mut members = Vec::new();
+        while let Some(next) = self.intervals.last_mut()
+            && next.cuts == cuts
+            && let Some(member) = next.interval.within(&group)
+        {
+            members.push(member);
+            match next.interval.beyond(&group, reverse) {
+                Some(rest) => next.interval = rest,
+                None => drop(self.intervals.pop()),
+            }
+        }
+        let mut pieces = pieces_of(&scan.table, (search, part), &group);
+        if !reverse {
+            pieces.reverse();
+        }
+        for piece in &pieces {
+            let found = members
+                .iter()
+                .rev()
+                .filter_map(|member| member.within(piece));
+            let cuts = cuts + 1;
+            self.intervals.extend(found.map(|interval| Unread {
+                search: position,
+                interval,
+                cuts,
+            }));
+        }
+        Ok(())
+    }
+
     /// Reads one key or one block, and returns its first row if it has one. A halt loses no place.
     fn fetch(&mut self, engine: &Engine, txn: &Txn, scan: &Scan) -> Attempt<Option<RowView>> {
         let table = scan.table.table();
         let cursor = match &mut self.cursor {
             Some(cursor) => cursor,
             None => {
-                let Some((search, interval)) = self.intervals.last() else {
+                let Some(Unread {
+                    search,
+                    interval,
+                    cuts,
+                }) = self.intervals.last()
+                else {
                     return Ok(None);
                 };
+                if let Some(part) = scan.access.reordered.get(*cuts) {
+                    return self.cut(engine, txn, scan, *part).map(|()| None);
+                }
                 (self.search, self.at) = (*search, txn.snapshot());
                 if interval.is_key {
                     let row = engine.get(txn, table, &interval.low)?;

@@ -160,7 +160,7 @@ impl<'p> Operator<'p> for Limit<'p> {
                     .map(|slot| &env.slots[*slot])
                     .eq(&self.last));
         }
-        while self.to_skip > 0 && self.input.next(env)? {
+        while self.to_skip > 0 && self.input.skip(env)? {
             self.to_skip -= 1;
         }
         let has_row = self.input.next(env)?;

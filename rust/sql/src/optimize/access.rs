@@ -13,13 +13,18 @@ use crate::optimize::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
 use crate::optimize::facts::{Choice, Fact, Facts};
 use crate::optimize::partial::implied_by;
 use crate::optimize::paths::{Found, Order, Path, key_columns};
-use crate::plan::{Access, Comparison, Expr, ExprKind, Plan, Restriction, Scan, Search, Slot};
+use crate::plan::{
+    Access, Comparison, Expr, ExprKind, Plan, Restriction, Scan, Search, Slot, SortKey,
+};
 
 /// Reading the row of an index's entry. The pages of a small table are in the CPU's cache.
 const INDEX_ROW_COST: f64 = 10.0;
 const SMALL_INDEX_ROW_COST: f64 = 1.5;
 /// A long range of the primary key is read in batches, and filtered where it is stored.
 const BATCH_ROW_COST: f64 = 0.05;
+/// Its first rows cost more, because the storage nodes and the threads are not yet all at work.
+const EARLY_ROWS: f64 = 300_000.0;
+const EARLY_ROW_COST: f64 = 0.15;
 /// The costs above include so many comparisons for each row. Each further one adds its own.
 const USUAL_TESTS: usize = 4;
 const TEST_COST: f64 = 0.2;
@@ -27,6 +32,8 @@ const TEST_COST: f64 = 0.2;
 const FEW_ROWS: f64 = 200.0;
 /// Partial indexes are tried for each branch of an OR with at most so many.
 const PROVEN_BRANCHES_MAX: usize = 16;
+/// Sorting so many equal rows costs more than seeking the pieces of their range.
+const MANY_TIES: f64 = 16.0;
 /// The assumed share of rows between two unknown bounds, or with an unknown beginning.
 const NARROW_SHARE: f64 = 0.01;
 
@@ -130,10 +137,24 @@ impl Optimizer<'_> {
                 scan.access = Access::of(Vec::new());
                 Estimate::of(1.0, 0.0)
             }
+            _ if self.is_simple && self.record.is_some() => self.explained_access(scan, goal)?,
             _ => self.choose_access(scan, goal)?,
         };
         scan.rows = estimate.rows;
         Ok(estimate)
+    }
+
+    /// A simple statement is planned without a sample. EXPLAIN shows that plan, but with the rows that a sample predicts.
+    fn explained_access(&mut self, scan: &mut Scan, goal: &Goal) -> Result<Estimate> {
+        let mut sampled = scan.clone();
+        let estimate = self.choose_access(scan, goal)?;
+        self.is_simple = false;
+        let informed = self.choose_access(&mut sampled, goal);
+        self.is_simple = true;
+        Ok(Estimate {
+            rows: informed?.rows,
+            ..estimate
+        })
     }
 
     fn whole_scan(&mut self, scan: &Scan) -> Result<Estimate> {
@@ -244,12 +265,13 @@ impl Optimizer<'_> {
         if !self.is_simple {
             self.table_rows(scan)?;
         }
-        let order = path.order(scan, &facts.certain, &goal.order);
+        let order = path.order(scan, &facts.certain, &goal.order, 0);
         let cost = SEEK_COST + path.index.as_ref().map_or(1.0, |_| INDEX_ROW_COST);
         let access = access_of(scan, facts, vec![(path, vec![found])]);
+        let sorted = order.sorted;
         set_access(scan, access, order);
         Ok(Estimate {
-            sorted: order.sorted,
+            sorted,
             ..Estimate::of(1.0, cost + subquery_cost(&scan.conditions))
         })
     }
@@ -262,8 +284,9 @@ impl Optimizer<'_> {
         goal: &Goal,
     ) -> Result<Vec<Candidate>> {
         let (certain, mut all) = (Vec::from_iter(&facts.certain), Vec::new());
+        let tied_keys = self.tied_keys(table_rows, goal);
         for path in paths {
-            let order = path.order(scan, &facts.certain, &goal.order);
+            let order = path.order(scan, &facts.certain, &goal.order, tied_keys);
             let found = path.range(&certain);
             let is_partial = path
                 .index
@@ -276,7 +299,13 @@ impl Optimizer<'_> {
             let choices = facts.choices.iter();
             let several = choices.filter_map(|choice| ranges_for(path, &certain, choice));
             for ranges in is_useful.then_some(vec![found]).into_iter().chain(several) {
-                all.push(self.candidate(scan, table_rows, facts, vec![(path, ranges)], order)?);
+                all.push(self.candidate(
+                    scan,
+                    table_rows,
+                    facts,
+                    vec![(path, ranges)],
+                    order.clone(),
+                )?);
             }
         }
         // One range of the primary key never loses against all of it, but a long list of keys may.
@@ -290,6 +319,16 @@ impl Optimizer<'_> {
             });
         }
         Ok(all)
+    }
+
+    /// The number of a goal's first keys in which many rows of a table are equal.
+    fn tied_keys(&self, table_rows: f64, goal: &Goal) -> usize {
+        let mut rows = self.avoidable(table_rows);
+        let are_tied = |key: &&SortKey| {
+            rows /= self.distinct(&key.value);
+            rows >= MANY_TIES
+        };
+        goal.order.iter().take_while(are_tied).count()
     }
 
     /// The best path for each branch of a choice, unless that is one of `paths` for all. A `partial` index serves the
@@ -471,7 +510,7 @@ impl Optimizer<'_> {
             tests,
             is_filtered_here,
         } = expected;
-        let (access, order) = (&candidate.access, candidate.order);
+        let (access, order) = (&candidate.access, &candidate.order);
         let is_whole = access.key_range().is_some_and(|range| range.depth() == 0);
         let subqueries = subquery_cost(&scan.conditions) * rows;
         if in_batches {
@@ -550,7 +589,7 @@ impl Optimizer<'_> {
 }
 
 fn batch_cost(rows: f64) -> f64 {
-    rows.min(SMALL_TABLE_ROWS) + rows * BATCH_ROW_COST
+    rows.min(SMALL_TABLE_ROWS) + rows.min(EARLY_ROWS) * EARLY_ROW_COST + rows * BATCH_ROW_COST
 }
 
 /// The range of a path for one branch of a choice, unless the branch adds nothing to what is certain.

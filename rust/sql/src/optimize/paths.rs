@@ -41,13 +41,13 @@ pub(super) struct Found<'f> {
 }
 
 /// How a path gives the order of some keys.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Default)]
 pub(super) struct Order {
     /// The number of keys that it gives.
     pub sorted: usize,
     /// `None` if they are constant, and else whether the tree must be read backwards.
     pub reverse: Option<bool>,
-    pub reordered: Option<Reordered>,
+    pub reordered: Vec<Reordered>,
 }
 
 /// For each part of a tree's key, the position of the table's column that it holds as it is, if it does.
@@ -217,8 +217,9 @@ impl Path {
             && !range.points.iter().zip(&self.parts).any(may_find_many)
     }
 
-    /// How far the rows for which all facts hold come in the order of some keys.
-    pub fn order(&self, scan: &Scan, facts: &[Fact], keys: &[SortKey]) -> Order {
+    /// How far the rows for which all facts hold come in the order of some keys. Many rows are equal in the first
+    /// `tied_keys` of them.
+    pub fn order(&self, scan: &Scan, facts: &[Fact], keys: &[SortKey], tied_keys: usize) -> Order {
         let constants = || facts.iter().filter(|fact| fact.restriction.is_single());
         let parts = self.parts.iter().enumerate();
         let mut varying = parts.filter(|(_, part)| !constants().any(|fact| part.has(fact)));
@@ -258,11 +259,11 @@ impl Path {
                 && key.nulls_first == key.descending
                 && !facts.iter().any(excludes_null);
             if moves_nulls || labels.is_some() {
-                // Only in the first part that varies do equal values lie together.
-                if order.reverse.is_some() {
+                // The scan seeks several times for each value of the keys before, so a few ties are better sorted.
+                if order.reverse.is_some() && position > tied_keys {
                     break;
                 }
-                order.reordered = Some(Reordered {
+                order.reordered.push(Reordered {
                     place,
                     moves_nulls,
                     labels,

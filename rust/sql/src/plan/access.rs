@@ -21,12 +21,13 @@ pub struct Access {
     /// Whether the rows must come in the order of the tree.
     pub ordered: bool,
     pub reverse: bool,
-    pub reordered: Option<Reordered>,
+    /// In the order of their places.
+    pub reordered: Vec<Reordered>,
     /// If the index has all columns that the scan reads, the position of each in its entries.
     pub entry_columns: Option<Vec<usize>>,
 }
 
-/// A part of the key whose values must come in another order than the tree has them. Each part before it has one value.
+/// A part of the key whose values must come in another order than the tree has them.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Reordered {
     pub place: usize,
@@ -139,7 +140,7 @@ impl Access {
             conditions: Vec::new(),
             ordered: false,
             reverse: false,
-            reordered: None,
+            reordered: Vec::new(),
             entry_columns: None,
         }
     }
