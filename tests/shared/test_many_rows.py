@@ -159,3 +159,14 @@ def test_many_rows_reserve_their_numbers_in_few_commits(cluster_dir: Path, colum
             assert db.status().points.allocated - before < rows // 4000
             session.sql("COMMIT")
         assert db.sql("INSERT INTO t (n) VALUES (0) RETURNING id").to_list() == [(rows + 1,)]
+
+
+def test_a_cascade_ends_before_the_next_foreign_key_is_checked():
+    with au.open(memory=True) as db:
+        db.sql("CREATE TABLE a (id int PRIMARY KEY)")
+        db.sql("CREATE TABLE b (id int PRIMARY KEY, a int REFERENCES a ON DELETE CASCADE)")
+        db.sql("CREATE TABLE c (b int REFERENCES b ON DELETE CASCADE, a int REFERENCES a ON DELETE RESTRICT)")
+        for table, row in [("a", "1"), ("b", "1, 1"), ("c", "1, 1")]:
+            db.sql(f"INSERT INTO {table} VALUES ({row})")
+        db.sql("DELETE FROM a")
+        assert db.sql("SELECT count(*) FROM c").to_list() == [(0,)]

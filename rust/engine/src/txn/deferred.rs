@@ -73,6 +73,8 @@ pub(crate) struct Deferred {
     /// The actions of foreign keys wait for the end of the statement, whose later writes still have the old values.
     pub actions_wait: bool,
     /// What they are to deal with, each with the number of savepoints that had been made.
+    pub waiting: VecDeque<(Loss, u64)>,
+    /// The losses whose actions are running: one write's, and those that they have caused.
     pub losses: VecDeque<(Loss, u64)>,
     /// The progress with the first of them. Without it, its rows are looked up again.
     pub acting: Option<Box<Acting>>,

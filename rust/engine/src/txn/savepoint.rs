@@ -77,8 +77,9 @@ impl Txn {
             }
         }
         self.writes.marks.truncate(at + 1);
-        let losses = &mut self.deferred.losses;
-        losses.truncate(losses.partition_point(|(_, savepoints)| *savepoints < savepoint.0));
+        for losses in [&mut self.deferred.waiting, &mut self.deferred.losses] {
+            losses.truncate(losses.partition_point(|(_, savepoints)| *savepoints < savepoint.0));
+        }
         self.deferred.acting = None;
         Ok(())
     }

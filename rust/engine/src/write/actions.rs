@@ -2,9 +2,9 @@
 //!
 //! A write and all its actions happen together or not at all. Foreign keys are checked after the last of them.
 //!
-//! Actions run in the order in which they became due, as in PostgreSQL. A step that runs them itself starts again after
-//! a stop. Actions that wait for the end of a statement or of an [`Atomic`] keep their progress, because a cascade may
-//! stop for a page or a lock at every row.
+//! Actions run in the order in which they became due. A step that runs them itself starts again after a stop. Actions
+//! that wait for the end of a statement or of an [`Atomic`] keep their progress, because a cascade may stop for a page or
+//! a lock at every row. Each of those is finished, with all that it causes, before the next.
 
 use std::sync::Arc;
 
@@ -123,14 +123,20 @@ impl<V: Volume> Engine<V> {
     /// Runs the actions that have waited for the statement's other writes. After a failure the caller undoes the statement.
     pub(super) fn run_waiting_actions(&self, txn: &mut Txn) -> Attempt<()> {
         txn.deferred.actions_wait = false;
-        while !txn.deferred.losses.is_empty() {
+        loop {
+            if txn.deferred.losses.is_empty() {
+                let Some(next) = txn.deferred.waiting.pop_front() else {
+                    return Ok(());
+                };
+                txn.deferred.losses.push_back(next);
+                txn.deferred.acted = 0;
+            }
             txn.deferred.until_statement_ends = true;
             let mut acting = txn.deferred.acting.take();
             let done = self.atomically(txn, |txn| self.next_action(txn, &mut acting));
             txn.deferred.acting = acting;
             done?;
         }
-        Ok(())
     }
 
     fn with_actions(
@@ -328,7 +334,11 @@ impl<V: Volume> Engine<V> {
                     old,
                     new,
                 };
-                txn.deferred.losses.push_back((loss, txn.writes.savepoints));
+                let queue = match txn.deferred.actions_wait {
+                    true => &mut txn.deferred.waiting,
+                    false => &mut txn.deferred.losses,
+                };
+                queue.push_back((loss, txn.writes.savepoints));
             }
         }
         Ok(())
