@@ -223,3 +223,11 @@ def test_every_shape_has_the_same_answer_with_and_without_access_paths():
                 connection.execute(f"SET aurora_access_paths = {mode}")
                 answers.append(compare.answer(shape, client.run(shape)[1]))
             assert answers[0] == answers[1] == answers[2], shape.name
+
+
+@pytest.mark.parametrize("subquery", ["SELECT id FROM u", "SELECT 1 / (id - 1) FROM u WHERE id = 1"])
+def test_a_subquery_that_no_row_reaches_does_not_fail(session, subquery):
+    assert session.sql(f"SELECT * FROM t WHERE plain = -1 AND ({subquery}) = 1").to_list() == []
+    with pytest.raises(au.AuroraError) as caught:
+        session.sql(f"SELECT * FROM t WHERE plain = 1 AND ({subquery}) = 1").to_list()
+    assert caught.value.sqlstate in ("21000", "22012")

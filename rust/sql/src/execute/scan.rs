@@ -1,6 +1,6 @@
 //! Reads the rows of a table.
 
-use aurora_datum::{Datum, Result};
+use aurora_datum::{Datum, Result, SqlState};
 use aurora_engine::{Attempt, Cursor, IndexCursor, RangeSpec, RowView, Table, Txn};
 use aurora_page::{KeyBuf, Lsn};
 use aurora_session::{Engine, ForkSafe};
@@ -14,6 +14,7 @@ use super::operator::Operator;
 use super::pushed::PushedRows;
 use super::rows::KeySet;
 use super::scan_method::starts_pushed;
+use crate::error::is_data_exception;
 use crate::plan::{Reordered, Scan, SlotSet};
 
 pub(super) struct TableScan<'p> {
@@ -123,11 +124,17 @@ fn tested_columns(scan: &Scan) -> Vec<bool> {
 fn is_shut<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<bool> {
     let conditions = scan.conditions.iter().rev();
     for condition in conditions.take_while(|condition| condition.has_subquery()) {
-        if condition.slots().is_empty()
-            && !condition.is_volatile()
-            && !env.passes(std::slice::from_ref(condition))?
-        {
-            return Ok(true);
+        if !condition.slots().is_empty() || condition.is_volatile() {
+            continue;
+        }
+        match env.passes(std::slice::from_ref(condition)) {
+            Ok(false) => return Ok(true),
+            // Another condition may keep every row from reaching this fault.
+            Err(error)
+                if is_data_exception(&error)
+                    || error.state() == SqlState::CARDINALITY_VIOLATION => {}
+            Err(error) => return Err(error),
+            Ok(true) => {}
         }
     }
     Ok(false)
