@@ -70,8 +70,10 @@ pub(super) struct Sampled {
 pub(super) struct Memo {
     samples: FxHashMap<ObjectId, Option<Arc<Sample>>>,
     conditions: Vec<(Vec<Expr>, Sampled)>,
-    searches: Vec<(ObjectId, Search, Option<(f64, f64)>)>,
+    searches: Vec<(ObjectId, Search, Option<RowsAndSeeks>)>,
 }
+
+type RowsAndSeeks = (f64, f64);
 
 pub(super) fn written_length(array: &Expr) -> f64 {
     match &array.kind {

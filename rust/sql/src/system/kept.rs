@@ -60,7 +60,10 @@ impl Kept {
 /// Rows have names as a search path shows them, so each path has its own. The newest come first. A fork may inherit the
 /// mutex locked, so nobody waits for it.
 #[derive(Default)]
-pub(super) struct KeptRelations(Mutex<Vec<(usize, Arc<SearchPath>, Arc<Kept>)>>);
+pub(super) struct KeptRelations(Mutex<Vec<Entry>>);
+
+/// The number of a relation, a search path, and the rows as that path shows them.
+type Entry = (usize, Arc<SearchPath>, Arc<Kept>);
 
 impl KeptRelations {
     pub fn get(&self, number: usize, path: &Arc<SearchPath>) -> Option<Arc<Kept>> {
