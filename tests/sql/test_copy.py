@@ -111,6 +111,27 @@ def test_many_rows_for_an_empty_table_stay_out_of_the_log(db, many):
     assert db.sql("INSERT INTO t DEFAULT VALUES RETURNING id").to_list() == [(MANY + 1,)]
 
 
+def test_many_rows_for_an_empty_table_can_be_listed_and_undone(db, many):
+    before = db.vdl
+    db.sql(many)
+    assert db.changes("t", since=before).count("insert") == MANY
+    assert db.preview_backtrack(before)["t"].count("delete") == MANY
+    with db.transaction() as tx:
+        tx.restore_rows("t", before)
+    assert db.sql("SELECT count(*) FROM t").to_list() == [(0,)]
+
+
+def test_without_bulk_copy_an_older_transaction_can_still_write(db, many):
+    with db.sql_session() as older, db.sql_session() as session:
+        older.sql("BEGIN ISOLATION LEVEL REPEATABLE READ")
+        older.sql("SELECT count(*) FROM t")
+        session.sql("SET aurora_bulk_copy = off")
+        session.sql(many)
+        older.sql("INSERT INTO t (id) VALUES (-1)")
+        older.sql("COMMIT")
+    assert db.sql("SELECT count(*) FROM t").to_list() == [(MANY + 1,)]
+
+
 def test_many_rows_for_an_empty_table_do_not_wait_for_its_other_writer(db, many):
     with db.sql_session() as session:
         session.sql("BEGIN")

@@ -18,6 +18,7 @@ from aurora_engine._util.urls import is_url
 from aurora_engine.exceptions import (
     InvalidOption,
     OutsideWindow,
+    SchemaChanged,
     SchemaMismatch,
     UnknownTable,
 )
@@ -288,8 +289,8 @@ def _shows(view: _engine.View, table: _engine.Table[Any]) -> bool:
     """Whether a view has the table of a handle: it gives the rows with the columns that the handle has."""
     try:
         next(view.range(table, limit=1), None)
-    except (UnknownTable, InvalidOption):
-        # There was none yet, or the handle is of another clone.
+    except (UnknownTable, SchemaChanged, InvalidOption):
+        # There was none yet, it has been rewritten since, or the handle is of another clone.
         return False
     return True
 

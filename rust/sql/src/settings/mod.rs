@@ -33,6 +33,8 @@ pub struct Settings {
     pub parallel_query: Option<PqMode>,
     /// The memory limit of one statement.
     pub memory_bytes: usize,
+    /// Whether `COPY FROM` holds its table from the start, and may rewrite an empty one.
+    pub bulk_copy: bool,
     pub application_name: String,
     /// The modes of the current transaction.
     pub modes: Modes,
@@ -85,6 +87,7 @@ impl Default for Settings {
             lock_timeout: None,
             parallel_query: None,
             memory_bytes: 2 << 30,
+            bulk_copy: true,
             application_name: String::new(),
             modes,
             default_modes: modes,
@@ -182,6 +185,8 @@ impl Settings {
             "session_authorization" => self.identity.session_user(),
             "aurora_read_at" => &self.read_at,
             "application_name" => &self.application_name,
+            "aurora_bulk_copy" if self.bulk_copy => "on",
+            "aurora_bulk_copy" => "off",
             "aurora_access_paths" => match self.path.access_paths {
                 AccessPaths::Off => "off",
                 AccessPaths::On => "on",
@@ -274,6 +279,9 @@ impl Settings {
                 let bytes =
                     bytes.ok_or_else(|| invalid("a size such as '512MB', of at least 64kB"))?;
                 self.memory_bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
+            }
+            "aurora_bulk_copy" => {
+                self.bulk_copy = boolean()?;
             }
             "aurora_access_paths" => {
                 Arc::make_mut(&mut self.path).access_paths = match parse_boolean(&lower) {

@@ -128,8 +128,10 @@ impl Ddl<'_> {
                 let hold = |engine: &Engine, txn: &mut Txn| {
                     engine.lock_table(txn, &name, LockMode::Write, LockWaiting::Wait)
                 };
-                self.txn.step(self.waiter, hold).or_sql()?;
-                self.check_copy(tree)?;
+                if self.settings.bulk_copy {
+                    self.txn.step(self.waiter, hold).or_sql()?;
+                    self.check_copy(tree)?;
+                }
                 self.copy_from(&name, columns, end, &options)
             }
         }
@@ -285,7 +287,7 @@ impl Ddl<'_> {
             // The client may still give up after an end marker.
             io::copy(&mut input, &mut io::sink()).map_err(|error| io_error(error, path))?;
         }
-        let written = match self.is_alone {
+        let written = match self.is_alone && self.settings.bulk_copy {
             true => rows.finish_before_commit(),
             false => rows.finish(),
         };
