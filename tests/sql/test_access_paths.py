@@ -231,3 +231,9 @@ def test_a_subquery_that_no_row_reaches_does_not_fail(session, subquery):
     with pytest.raises(au.AuroraError) as caught:
         session.sql(f"SELECT * FROM t WHERE plain = 1 AND ({subquery}) = 1").to_list()
     assert caught.value.sqlstate in ("21000", "22012")
+
+
+def test_an_or_on_two_tables_is_not_counted_twice_in_an_estimate(session):
+    either = "t.a = 1 AND u.t_id = 2 OR t.a = 2 AND u.t_id = 3"
+    plan = analyzed(session, f"SELECT * FROM t, u WHERE {either}")
+    assert plan["Actual Rows"] / 4 <= plan["Plan Rows"] <= plan["Actual Rows"] * 4

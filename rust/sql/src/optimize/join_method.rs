@@ -4,13 +4,16 @@ use std::rc::Rc;
 
 use aurora_datum::Result;
 
-use crate::optimize::conditions::equality;
+use crate::optimize::conditions::{equality, implied_for};
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST, SEEK_COST};
 use crate::optimize::groups::is_repeatable;
 use crate::optimize::{Optimizer, Source};
 use crate::plan::{Expr, Join, JoinFilters, JoinKind, Plan, SlotSet};
 
 const BUILD_ROW_COST: f64 = 2.0;
+/// The larger a side, the likelier a lookup in it has to fetch its page. That adds this share of the cost of all its rows.
+const MISS_SHARE: f64 = 1.0 / 4000.0;
+const MISS_COST_MAX: f64 = 300.0;
 /// The keys of a join filter a scan if they are at most this share of its column's values.
 const FILTER_SHARE_MAX: f64 = 0.5;
 
@@ -68,7 +71,14 @@ impl Optimizer<'_> {
             .iter()
             .copied()
             .filter(|condition| equality(condition, &left.slots, &right.slots).is_none());
-        (rows.0 * rows.1 * self.share(others) / self.join_values(&keys, rows)).clamp(1.0, 1e30)
+        // The sides have been filtered by what an OR implies for each, which must not count twice.
+        let share = |condition: &Expr| {
+            let implied = [left, right].map(|side| implied_for(condition, &side.slots));
+            (self.share([condition]) / self.share(implied.iter().flatten()).max(f64::MIN_POSITIVE))
+                .min(1.0)
+        };
+        (rows.0 * rows.1 * others.map(share).product::<f64>() / self.join_values(&keys, rows))
+            .clamp(1.0, 1e30)
     }
 
     /// The share of one side's rows that the keys of the other let through. Each pair has the other side's key first.
@@ -154,7 +164,8 @@ impl Optimizer<'_> {
         if let Some(source) = source
             && let Some(each) = self.plan_again(source, conditions, &goal)?
         {
-            let cost = self.cost_for(&goal, &each.estimate);
+            let misses = (theirs.total * MISS_SHARE).min(MISS_COST_MAX);
+            let cost = self.cost_for(&goal, &each.estimate) + misses;
             // The first lookup is made whatever the share.
             let lookups = estimate(cost, (ours.rows - 1.0).max(0.0) * cost);
             if cost < theirs.total && lookups.cost_of(share) < to_beat {
