@@ -227,9 +227,9 @@ def test_every_shape_has_the_same_answer_with_and_without_access_paths():
 
 @pytest.mark.parametrize("subquery", ["SELECT id FROM u", "SELECT 1 / (id - 1) FROM u WHERE id = 1"])
 def test_a_subquery_that_no_row_reaches_does_not_fail(session, subquery):
-    assert session.sql(f"SELECT * FROM t WHERE plain = -1 AND ({subquery}) = 1").to_list() == []
+    assert session.sql(f"SELECT * FROM t WHERE id < 9 AND plain = -1 AND ({subquery}) = 1").to_list() == []
     with pytest.raises(au.AuroraError) as caught:
-        session.sql(f"SELECT * FROM t WHERE plain = 1 AND ({subquery}) = 1").to_list()
+        session.sql(f"SELECT * FROM t WHERE id < 9 AND plain = 1 AND ({subquery}) = 1").to_list()
     assert caught.value.sqlstate in ("21000", "22012")
 
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Result, SqlState, Type};
-use aurora_engine::{Table, TableSize};
+use aurora_engine::Table;
 use aurora_page::ObjectId;
 use aurora_session::Database;
 use parking_lot::{Mutex, MutexGuard};
@@ -30,7 +30,8 @@ struct Entry {
     sample: Arc<Sample>,
     /// The id and type of each column.
     columns: Vec<(u16, Type)>,
-    size: TableSize,
+    /// The rows that its tree promised.
+    rows: f64,
     expires: Instant,
 }
 
@@ -76,7 +77,10 @@ impl Statistics<'_> {
         if let Some(rows) = self.rows_between(table.table(), &[], None)? {
             return Ok(rows);
         }
-        let size = self.size(table)?;
+        let size = self.db.step(self.waiter, |engine| {
+            engine.table_size(table.table(), engine.readable())
+        });
+        let size = size.or_sql()?;
         Ok(size.rows.unwrap_or(size.bytes / ROW_BYTES) as f64)
     }
 
@@ -93,16 +97,9 @@ impl Statistics<'_> {
         unless_unreadable(rows.or_sql())
     }
 
-    fn size(&self, table: &SqlTable) -> Result<TableSize> {
-        let size = self.db.step(self.waiter, |engine| {
-            engine.table_size(table.table(), engine.readable())
-        });
-        size.or_sql()
-    }
-
     /// `None` if the table cannot be read outside of the caller's transaction, as when that has created it.
     pub(super) fn sample(&self, table: &SqlTable) -> Result<Option<Arc<Sample>>> {
-        let (stored, size, began) = (table.table(), self.size(table)?, Instant::now());
+        let (stored, rows, began) = (table.table(), self.rows(table)?, Instant::now());
         let ids = stored.schema.columns().iter().map(|column| column.id);
         let columns: Vec<_> = ids
             .zip(table.columns.iter().map(|column| column.ty))
@@ -110,7 +107,7 @@ impl Statistics<'_> {
         if let Some(cache) = self.samples.lock()
             && let Some(entry) = cache.get(&stored.id)
             && entry.columns == columns
-            && is_similar(&entry.size, &size)
+            && entry.rows.max(rows) <= entry.rows.min(rows) * SIZE_FACTOR_MAX
             && began < entry.expires
         {
             return Ok(Some(entry.sample.clone()));
@@ -123,7 +120,7 @@ impl Statistics<'_> {
         let entry = Entry {
             sample: sample.clone(),
             columns,
-            size,
+            rows,
             expires: began + (began.elapsed() * AGE_FACTOR).max(AGE_MIN),
         };
         if let Some(mut cache) = self.samples.lock() {
@@ -139,9 +136,4 @@ fn unless_unreadable<T>(read: Result<T>) -> Result<Option<T>> {
         Err(error) if error.state() == SqlState::QUERY_CANCELED => Err(error),
         read => Ok(read.ok()),
     }
-}
-
-fn is_similar(then: &TableSize, now: &TableSize) -> bool {
-    let (then, now) = then.rows.zip(now.rows).unwrap_or((then.bytes, now.bytes));
-    then.max(now) as f64 <= then.min(now) as f64 * SIZE_FACTOR_MAX
 }
