@@ -17,7 +17,8 @@ SETUP = [
     """CREATE TABLE t (id int PRIMARY KEY, a int NOT NULL, b int NOT NULL, email text NOT NULL, phone text,
         at timestamp NOT NULL, price numeric(8, 2), state state NOT NULL, hot int NOT NULL, plain int)""",
     f"""INSERT INTO t SELECT n, n / 4, n % 4, 'User' || n || '@example.com', CASE WHEN n % 500 > 0 THEN 'p' || n END,
-        timestamp '2024-01-01' + n * interval '1 minute', n / 10.0, CASE WHEN n > 3000 THEN 'waiting' ELSE 'done' END::state,
+        timestamp '2024-01-01' + n * interval '1 minute', n / 10.0,
+        CASE WHEN n > 3000 THEN 'waiting' ELSE 'done' END::state,
         CASE WHEN n % 10 > 0 THEN 0 ELSE n END, n FROM generate_series(1, {ROWS}) n""",
     *(f"CREATE INDEX ON t {parts}" for parts in ("(a, b)", "(email)", "(lower(email))", "(at)", "(price)", "(hot)")),
     "CREATE INDEX ON t (phone)",
@@ -166,7 +167,7 @@ def test_a_cached_plan_is_replaced_for_a_value_with_far_more_rows(session):
     query = "SELECT id FROM t WHERE hot = $1 AND email LIKE $2"
     assert session.sql(query, [120, "U%"]).to_list() == [(120,)]
     by_email = sorted((n for n in range(1, ROWS) if str(n).startswith("123") and n % 10), key=lambda n: f"{n}@")
-    assert [id for (id,) in session.sql(query, [0, "User123%"])] == by_email
+    assert [found for (found,) in session.sql(query, [0, "User123%"])] == by_email
 
 
 def test_a_partial_index_serves_only_the_values_that_it_has(session):

@@ -75,7 +75,6 @@ mod txn;
 mod write;
 
 pub use analyze::{Analysis, TableSize};
-pub use catalog::list::TableList;
 pub use catalog::naming::{
     INTERNAL_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX, check_new_name,
 };
@@ -124,6 +123,7 @@ pub use schema::evolve::{Alter, NewRule};
 pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
 pub use schema::statistics::{ColumnStatistics, Statistics};
 pub use schema::table::Table;
+pub use schema::table_list::TableList;
 pub use storage::extents::Run;
 pub use storage::overflow::{OverflowReader, VALUE_BYTES_MAX};
 pub use storage::row::RowView;

@@ -1,108 +1,18 @@
-//! The list of all tables. It is kept leaf by leaf, so a schema change reads only the leaves that it has changed, and two
-//! lists tell cheaply how they differ.
+//! Reads the list of all tables from the catalog.
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, LeafRef, Lsn, PageId, ValueRef};
+use aurora_page::{KeyBuf, LeafRef, Lsn, ValueRef};
 use aurora_proto::Volume;
-use rustc_hash::FxHashSet;
 
 use crate::catalog::Entry;
 use crate::catalog::naming::is_listed;
 use crate::engine::Engine;
 use crate::error::Attempt;
 use crate::schema::table::Table;
+use crate::schema::table_list::{Leaf, TableList};
 use crate::storage::btree::descend_to;
 use crate::txn::Txn;
-
-/// The listed tables of one version of a leaf of the catalog, by name.
-struct Leaf {
-    version: (PageId, Lsn),
-    tables: Vec<Arc<Table>>,
-}
-
-/// All listed tables in one state.
-#[derive(Clone, Default)]
-pub struct TableList {
-    leaves: Arc<Vec<Arc<Leaf>>>,
-    /// The definitions before and after each of a transaction's schema changes.
-    drafts: Vec<[Option<Arc<Table>>; 2]>,
-}
-
-/// The list that an engine has read last, with its branch and its read point.
-pub(crate) type LastList = Option<(u64, Lsn, TableList)>;
-
-fn address(table: Option<&Arc<Table>>) -> Option<*const Table> {
-    table.map(Arc::as_ptr)
-}
-
-impl TableList {
-    /// The table with this name.
-    pub fn get(&self, name: &str) -> Option<&Arc<Table>> {
-        let drafted = |side: usize| {
-            let mut tables = self.drafts.iter().filter_map(|draft| draft[side].as_ref());
-            tables.find(|table| table.name == name)
-        };
-        if let Some(table) = drafted(1) {
-            return Some(table);
-        }
-        let reaches = |leaf: &&Arc<Leaf>| leaf.tables.last().is_some_and(|of| *of.name >= *name);
-        let tables = &self.leaves.iter().find(reaches)?.tables;
-        let found = tables.iter().find(|table| table.name == name);
-        found.filter(|_| drafted(0).is_none())
-    }
-
-    /// All tables, by name.
-    pub fn to_vec(&self) -> Vec<Arc<Table>> {
-        let drafted = self.drafts.iter().flatten().flatten();
-        let drafted: FxHashSet<&str> = drafted.map(|table| table.name.as_str()).collect();
-        let stored = self.leaves.iter().flat_map(|leaf| &leaf.tables);
-        let mut tables: Vec<_> = stored
-            .filter(|table| drafted.is_empty() || !drafted.contains(table.name.as_str()))
-            .cloned()
-            .collect();
-        if !drafted.is_empty() {
-            tables.extend(self.drafts.iter().filter_map(|[_, after]| after.clone()));
-            tables.sort_by(|a, b| a.name.cmp(&b.name));
-        }
-        tables
-    }
-
-    /// The names that may stand for another definition in the other list, or for none. They are sorted.
-    pub fn differences<'l>(&'l self, other: &'l TableList) -> Vec<&'l str> {
-        let mut names = Vec::new();
-        if !Arc::ptr_eq(&self.leaves, &other.leaves) {
-            let (own, others) = (self.unshared(other), other.unshared(self));
-            for (these, those) in [(&own, &others), (&others, &own)] {
-                let kept: FxHashSet<_> = those.iter().copied().map(Arc::as_ptr).collect();
-                let changed = these.iter().filter(|of| !kept.contains(&Arc::as_ptr(of)));
-                names.extend(changed.map(|&table| table.name.as_str()));
-            }
-        }
-        for at in 0..self.drafts.len().max(other.drafts.len()) {
-            let drafts = [self.drafts.get(at), other.drafts.get(at)];
-            let [own, others] = drafts
-                .map(|draft| draft.map(|sides| sides.each_ref().map(|of| address(of.as_ref()))));
-            if own != others {
-                let tables = drafts.into_iter().flatten().flatten().flatten();
-                names.extend(tables.map(|table| table.name.as_str()));
-            }
-        }
-        names.sort_unstable();
-        names.dedup();
-        names
-    }
-
-    /// The tables in the leaves that the other list does not have.
-    fn unshared(&self, other: &TableList) -> Vec<&Arc<Table>> {
-        let shared: FxHashSet<_> = other.leaves.iter().map(Arc::as_ptr).collect();
-        let leaves = self.leaves.iter();
-        leaves
-            .filter(|leaf| !shared.contains(&Arc::as_ptr(leaf)))
-            .flat_map(|leaf| &leaf.tables)
-            .collect()
-    }
-}
 
 impl<V: Volume> Engine<V> {
     /// All tables at a read point, by name.

@@ -5,8 +5,8 @@ use std::sync::{Arc, Weak};
 use aurora_page::{Lsn, ObjectId};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::catalog::list::LastList;
 use crate::schema::table::{DropMark, Table};
+use crate::schema::table_list::LastList;
 
 /// What this engine knows of tables, so that it need not ask the catalogue.
 #[derive(Default)]

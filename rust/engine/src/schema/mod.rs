@@ -10,3 +10,4 @@ pub(crate) mod evolve;
 pub(crate) mod index;
 pub(crate) mod statistics;
 pub(crate) mod table;
+pub(crate) mod table_list;

@@ -46,7 +46,7 @@ use aurora_datum::Result;
 use rustc_hash::FxHashMap;
 
 pub use assumptions::{Assumptions, Values};
-pub use record::{Estimates, Record};
+pub use record::Record;
 pub use statistics::{SampleCache, Statistics};
 
 use crate::catalog::AccessPaths;

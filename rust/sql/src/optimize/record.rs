@@ -10,28 +10,7 @@ use rustc_hash::FxHashMap;
 
 use crate::optimize::Optimizer;
 use crate::optimize::cost::Planned;
-use crate::plan::{Plan, SlotSet};
-
-/// The rows that each operator of a statement is expected to give in one run.
-#[derive(Default)]
-pub struct Estimates(FxHashMap<usize, f64>);
-
-impl Estimates {
-    pub fn of(&self, mut plan: &Plan) -> f64 {
-        loop {
-            let noted = self.0.get(&std::ptr::from_ref(plan).addr());
-            plan = match (plan, noted, plan.inputs().first()) {
-                (Plan::Scan(scan), ..) => return scan.rows,
-                (Plan::Join(join), ..) => return join.rows,
-                (Plan::Aggregate(aggregate), ..) => return aggregate.rows,
-                (_, Some(rows), _) => return *rows,
-                // The optimizer has added it to an input that it had estimated.
-                (_, None, Some(input)) => *input,
-                (_, None, None) => return 1.0,
-            };
-        }
-    }
-}
+use crate::plan::{Estimates, Plan, SlotSet};
 
 /// An operator's kind, the numbers of operators and of expressions in its tree, and the slots that they write and read.
 type Outline = (Discriminant<Plan>, [usize; 2], [SlotSet; 2]);
@@ -66,8 +45,7 @@ impl Optimizer<'_> {
         if let Some(record) = &mut self.record
             && let Some(rows) = record.noted.get_mut().get(&outline(plan)).copied()
         {
-            let address = std::ptr::from_ref(plan).addr();
-            record.estimates.0.insert(address, rows);
+            record.estimates.insert(plan, rows);
         }
     }
 }

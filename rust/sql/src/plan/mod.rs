@@ -6,6 +6,7 @@
 
 mod access;
 mod change;
+mod estimates;
 mod expr;
 mod operator;
 mod shape;
@@ -18,6 +19,7 @@ use aurora_engine::Table;
 
 pub use access::{Access, Range, Reordered, Restriction, Search};
 pub use change::{Change, ChangeKind, ConflictAction, InTurn, OnConflict, Target, UniqueKey};
+pub use estimates::Estimates;
 pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind};
 pub use operator::{
     Aggregate, AggregateCall, Frame, FrameBound, FrameUnit, Join, JoinFilters, JoinKind, Lookup,

@@ -22,8 +22,7 @@ use super::display::Printer;
 use super::env::{Env, address};
 use super::operator::output_slots;
 use super::work::{Cost, Counts};
-use crate::optimize::Estimates;
-use crate::plan::{Action, Expr, Plan, Slot};
+use crate::plan::{Action, Estimates, Expr, Plan, Slot};
 use crate::recurse;
 use report::{Actual, Entry, Report, Subplan};
 
