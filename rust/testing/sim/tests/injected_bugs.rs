@@ -466,8 +466,8 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::SplitInTwoParts,
         Kind::Database(Workload::Indexes),
-        39,
-        "indexes: at # by_tag has #",
+        9,
+        "indexes: at # by_owner has #",
     ),
     known(
         InjectedBug::PanicAtStart,
@@ -574,7 +574,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::UniqueIgnored),
         Kind::Database(Workload::Indexes),
-        14,
+        2,
         "indexes: at # rows # and # both have",
     ),
     known(
@@ -586,7 +586,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::LoadsForgotten),
         Kind::Database(Workload::Followed),
-        35,
+        39,
         "structure at #: page # of extent # is reached from",
     ),
     known(
@@ -658,7 +658,7 @@ const KNOWN: [Known; 122] = [
     known(
         InjectedBug::In(Bug::TornTailAccepted),
         Kind::Database(Workload::Indexes),
-        6,
+        21,
         "n# was synced and cannot be read",
     ),
     known(
@@ -830,7 +830,7 @@ fn mistakes_are_found_in_clusters_that_look_after_themselves() {
         known(
             InjectedBug::In(Bug::GossipWithoutBlob),
             Kind::Loading,
-            1,
+            3,
             "n# cannot read page # at #: page #: blob",
         ),
         known(
