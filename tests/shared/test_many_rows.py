@@ -102,7 +102,8 @@ def test_a_large_commit_comes_through_among_schema_changes_and_writers_of_its_ta
             db.sql("ALTER TABLE other ALTER n SET DEFAULT 1")
             db.sql("ALTER TABLE other ALTER n DROP DEFAULT")
         large.result()
-        assert db.sql("SELECT sum(n) FROM items").to_list() == [(ROWS - 1 + written.result(PATIENCE_S),)]
+        expected = ROWS - 1 + written.result(PATIENCE_S)
+        assert db.sql("SELECT sum(n) FROM items").to_list() == [(expected,)]
     assert au.verify(cluster_dir).ok
 
 
