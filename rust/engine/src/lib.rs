@@ -79,6 +79,7 @@ pub use catalog::naming::{
     INTERNAL_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX, check_new_name,
 };
 pub use catalog::reclaim::Swept;
+pub use catalog::sequence::SHORT_RANGE_ROWS_MAX;
 pub use catalog::spec::TableSpec;
 pub use changes::format::{
     EntryHeader, LogEntry, LogEvent, Malformed, RowImages, decode_definitions, decode_row_changes,
@@ -90,7 +91,7 @@ pub use changes::tables::{
 };
 pub use constraint_build::RuleBuild;
 pub use ddl::{RowScan, SchemaChange};
-pub use engine::counters::Range as NumberRange;
+pub use engine::counters::{Range as NumberRange, UnusedNumbers};
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
 pub use engine::{Engine, EngineConfig, Prefetch};
@@ -128,7 +129,7 @@ pub use storage::extents::Run;
 pub use storage::overflow::{OverflowReader, VALUE_BYTES_MAX};
 pub use storage::row::RowView;
 pub use txn::savepoint::Savepoint;
-pub use txn::{Commit, Isolation, Mode, Snapshot, Txn};
+pub use txn::{Commit, Isolation, Mode, OwnChange, Snapshot, Txn};
 pub use write::actions::Atomic;
 pub use write::batch::NewRows;
 pub use write::for_update::LockingCursor;

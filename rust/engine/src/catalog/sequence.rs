@@ -4,14 +4,14 @@
 //! the range is given before that is durable. A row that brings its own number moves the next one past it.
 //!
 //! A clean close returns the rest of each range, and a clone continues with it. After a crash or a failover the rest is
-//! skipped.
+//! skipped. A statement of many rows reserves long ranges, and at its end returns all but the length of an ordinary one.
 
 use aurora_page::{LeafRef, Lsn, ObjectId, Value, ValueRef, encode_changes, encode_row};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::engine::claims::Turn;
-use crate::engine::counters::Range;
+use crate::engine::counters::{Range, UnusedNumbers};
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::Table;
 use crate::storage::btree::{Pages, descend};
@@ -22,6 +22,9 @@ use crate::txn::Commit;
 const RANGE: i64 = 1000;
 /// A reservation waits for the disks, so a statement of many rows reserves an eighth of its rows so far, up to this.
 const BULK_RANGE_MAX: i64 = 100_000;
+const BULK_SHARE: u64 = 8;
+/// A statement that numbers up to this many rows reserves only ordinary ranges.
+pub const SHORT_RANGE_ROWS_MAX: u64 = RANGE as u64 * BULK_SHARE;
 
 /// The column of `aurora.sequences` that holds the first free number.
 const NEXT: usize = 1;
@@ -41,7 +44,7 @@ impl<V: Volume> Engine<V> {
         earlier: u64,
         now_us: i64,
     ) -> Attempt<()> {
-        let count = (earlier / 8).cast_signed().max(RANGE);
+        let count = (earlier / BULK_SHARE).cast_signed().max(RANGE);
         let Some(auto) = table.auto else {
             return Ok(());
         };
@@ -112,51 +115,82 @@ impl<V: Volume> Engine<V> {
 
     /// A number above all that were given. It is the next one, unless another instance has reserved later ones. Takes none.
     pub fn peek_number(&self, table: &Table) -> Attempt<i64> {
-        let own = (self.sequences.lock().get(&table.id)).map(|range| (range.next, range.end));
-        if let Some((next, _)) = own.filter(|_| self.locks.remote.is_none()) {
-            return Ok(next);
+        self.peek_number_beside(table.id, None)
+    }
+
+    /// The same for an engine that also knows the range of a follower.
+    pub fn peek_number_beside(&self, id: ObjectId, other: Option<Range>) -> Attempt<i64> {
+        let own = self.reserved_range(id);
+        if let Some(own) = own.filter(|_| self.locks.remote.is_none()) {
+            return Ok(own.next);
         }
         let view = self.view(self.published());
-        let stored = stored_number(&view, &self.system.sequences, table.id)?.unwrap_or(1);
-        // If its range is the last one, those of all other followers lie below it.
-        let last = own.filter(|(_, end)| *end >= stored);
-        Ok(last.map_or(stored, |(next, _)| next))
+        let stored = stored_number(&view, &self.system.sequences, id)?.unwrap_or(1);
+        // If the range is the last one, those of all other followers lie below it.
+        let last = own.or(other).filter(|range| range.end >= stored);
+        Ok(last.map_or(stored, |range| range.next))
+    }
+
+    /// The range that this engine has reserved since the counter was last set, if any.
+    pub fn reserved_range(&self, id: ObjectId) -> Option<Range> {
+        self.sequences.lock().get(&id).copied()
     }
 
     /// Sets the next number, to a lower one too. It is at least 1. No rollback takes it back.
     pub fn restart_numbers(&self, id: ObjectId, next: i64, now_us: i64) -> Attempt<Option<Commit>> {
         let set = |edit: &mut Edit<'_>, _: &_| edit.set_sequence(id, next.max(1));
-        let forget = |_: &mut _, _: Lsn, (): &()| self.forget_numbers(id);
+        let forget = |_: &mut _, lsn: Lsn, (): &()| self.forget_numbers(id, lsn);
         Ok(self.mutate_pinning(Turn::Beside, now_us, set, forget)?.1)
     }
 
     /// A counter was set, so every instance gives up its reserved range. Called under the commit lock.
-    pub(crate) fn forget_numbers(&self, id: ObjectId) {
+    pub(crate) fn forget_numbers(&self, id: ObjectId, lsn: Lsn) {
         self.sequences.lock().remove(&id);
-        self.feed.note_renumbered(id);
+        self.feed.note_renumbered(id, lsn);
     }
 
-    /// Whether any numbers are reserved and unused.
-    pub fn has_unused_numbers(&self) -> bool {
-        let ranges = self.sequences.lock();
-        ranges.values().any(|range| range.next < range.end)
+    /// Ends all ranges, so that the next writer can continue without a gap. `None` if no numbers are left in them.
+    pub fn give_up_numbers(&self) -> Option<UnusedNumbers> {
+        self.shorten_ranges(0, |_| true)
     }
 
-    /// Returns the unused numbers of all ranges, so that the next writer continues without a gap.
-    pub fn return_unused_numbers(&self, now_us: i64) -> Attempt<Option<Commit>> {
+    /// Shortens the range that a statement of many rows has left to an ordinary one, which limits what a crash skips.
+    pub fn give_up_surplus(&self, table: ObjectId) -> Option<UnusedNumbers> {
+        self.shorten_ranges(RANGE, |id| id == table)
+    }
+
+    fn shorten_ranges(
+        &self,
+        kept: i64,
+        is_meant: impl Fn(ObjectId) -> bool,
+    ) -> Option<UnusedNumbers> {
+        // It is read first: a counter that was set by then has lost its range.
+        let at = self.published();
+        let mut tails = Vec::new();
+        for (id, range) in self.sequences.lock().iter_mut() {
+            let end = range.next.saturating_add(kept);
+            if end < range.end && is_meant(*id) {
+                tails.push((*id, end, std::mem::replace(&mut range.end, end)));
+            }
+        }
+        tails.sort_unstable();
+        (!tails.is_empty()).then_some(UnusedNumbers { tails, at })
+    }
+
+    /// Moves counters back over the numbers that this engine or a follower has given up, unless later ones are reserved.
+    pub fn take_back_numbers(
+        &self,
+        unused: &UnusedNumbers,
+        now_us: i64,
+    ) -> Attempt<Option<Commit>> {
         let store = |edit: &mut Edit<'_>, _: &_| {
-            // The ranges end first. Whoever needs a number from now on reserves again, after this MTR.
-            let end = |(id, range): (&ObjectId, &mut Range)| {
-                range.end = range.next;
-                (*id, range.next)
-            };
-            let mut ended: Vec<(ObjectId, i64)> =
-                self.sequences.lock().iter_mut().map(end).collect();
-            ended.sort_unstable();
-            for (id, next) in ended {
-                // A dropped table has no sequence.
-                if edit.sequence(id)?.is_some_and(|stored| stored > next) {
-                    edit.set_sequence(id, next)?;
+            // A counter that was set since may have come to the same end again, with another engine's range.
+            if self.feed.counters_set() > unused.at {
+                return Ok(());
+            }
+            for (id, first, end) in &unused.tails {
+                if edit.sequence(*id)? == Some(*end) {
+                    edit.set_sequence(*id, *first)?;
                 }
             }
             Ok(())

@@ -62,3 +62,12 @@ pub struct Range {
     /// The range may be used once this is durable.
     pub(crate) reserved: Lsn,
 }
+
+/// Reserved numbers that an engine has given up, on their way back to the writer.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct UnusedNumbers {
+    /// Each has its table, its first number and the first number after it.
+    pub(crate) tails: Vec<(ObjectId, i64, i64)>,
+    /// The engine had seen all commits up to here.
+    pub(crate) at: Lsn,
+}

@@ -136,6 +136,8 @@ struct State {
     writer: Option<String>,
     /// The last MTR with a [`CatalogChange`], or the start of the feed.
     catalog_changed: Lsn,
+    /// The last MTR that set an auto-increment counter, or the start of the feed.
+    counters_set: Lsn,
 }
 
 impl Feed {
@@ -164,11 +166,18 @@ impl Feed {
         }
     }
 
-    /// Followers must give up their reserved numbers of this table.
-    pub fn note_renumbered(&self, id: ObjectId) {
+    /// The MTR at `lsn` sets the counter of this table, so followers must give up their reserved numbers.
+    pub fn note_renumbered(&self, id: ObjectId, lsn: Lsn) {
+        let mut state = self.state.lock();
+        state.counters_set = lsn;
         if self.is_on() {
-            self.state.lock().renumbered.push(id);
+            state.renumbered.push(id);
         }
+    }
+
+    /// No counter was set after this.
+    pub fn counters_set(&self) -> Lsn {
+        self.state.lock().counters_set
     }
 
     pub fn note_catalog(&self, change: impl FnOnce() -> CatalogChange) {
@@ -207,7 +216,7 @@ impl Feed {
 
     pub fn publish_branch(&self, update: BranchUpdate) {
         let mut state = self.state.lock();
-        state.catalog_changed = update.at;
+        (state.catalog_changed, state.counters_set) = (update.at, update.at);
         let subscriber = state.subscriber.clone();
         drop(state);
         if let Some(subscriber) = subscriber {
@@ -228,6 +237,7 @@ impl<V: Volume> Engine<V> {
         *self.feed.state.lock() = State {
             subscriber,
             catalog_changed: at,
+            counters_set: at,
             ..State::default()
         };
     }

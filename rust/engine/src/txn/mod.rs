@@ -69,7 +69,7 @@ pub struct Commit {
 }
 
 /// A change of one row, not yet committed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Write {
     /// The whole row.
     Put {
@@ -86,8 +86,21 @@ pub(crate) enum Write {
     Delete,
 }
 
+/// A transaction's change of one row, or the lack of one. Two differ if the row was changed in between.
+pub struct OwnChange(Option<Write>);
+
+impl PartialEq for OwnChange {
+    fn eq(&self, other: &OwnChange) -> bool {
+        match (&self.0, &other.0) {
+            // A NaN differs from itself, but its text does not.
+            (Some(one), Some(other)) => one == other || format!("{one:?}") == format!("{other:?}"),
+            (one, other) => one.is_none() && other.is_none(),
+        }
+    }
+}
+
 /// A row in the write buffer.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Row {
     /// As it goes into its leaf.
     Inline(Vec<u8>),
@@ -285,6 +298,11 @@ impl Txn {
                 tables.push(id);
             }
         }
+    }
+
+    /// What it has done to a row so far.
+    pub fn change_of(&self, table: &Table, key: &[u8]) -> OwnChange {
+        OwnChange(self.writes.get(table, key).cloned())
     }
 
     /// A number that grows with every change that it makes.

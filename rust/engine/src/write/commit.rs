@@ -204,7 +204,9 @@ impl<V: Volume> Engine<V> {
             }
             conflicts.trim(oldest);
             self.feed.note_keys(noted, &txn.writes, forwarded);
-            renumbered.iter().for_each(|id| self.forget_numbers(*id));
+            renumbered
+                .iter()
+                .for_each(|id| self.forget_numbers(*id, lsn));
         };
         Ok(self.mutate(turn, now_us, make, note)?.1)
     }

@@ -6,7 +6,7 @@ pub(crate) mod instances;
 pub(crate) mod lifecycle;
 pub(crate) mod nodes;
 pub(crate) mod query;
-mod sequences;
+pub(crate) mod sequences;
 pub(crate) mod status;
 pub(crate) mod threads;
 pub(crate) mod timeline;

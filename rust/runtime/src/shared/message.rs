@@ -1,7 +1,8 @@
 //! The messages between an owner and its members.
 
 use aurora_engine::{
-    Admission, Commit, CommitRequest, HeldLocks, LockReply, LockRequest, OldestPoints, Update,
+    Admission, Commit, CommitRequest, HeldLocks, LockReply, LockRequest, OldestPoints,
+    UnusedNumbers, Update,
 };
 use aurora_page::{Geometry, Lsn, ObjectId, PageId, VolumeId, wire};
 use serde::{Deserialize, Serialize};
@@ -127,7 +128,10 @@ pub(super) enum ToMember {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Call {
     /// The first page, and those of the others that can be read.
-    Pages { pages: Vec<PageId>, at: Lsn },
+    Pages {
+        pages: Vec<PageId>,
+        at: Lsn,
+    },
     Numbers {
         table: ObjectId,
         least: i64,
@@ -142,13 +146,22 @@ pub(super) enum Call {
     /// The names of the replicas that can share a query.
     Replicas,
     /// Has one of them run a share, and returns its result if it has one.
-    Share { replica: String, request: Bytes },
+    Share {
+        replica: String,
+        request: Bytes,
+    },
     /// That result.
-    Shared { ticket: u64, result: Option<Bytes> },
+    Shared {
+        ticket: u64,
+        result: Option<Bytes>,
+    },
     /// A request to the `Service`. Further messages for it may follow.
     Service(Bytes),
     /// A part of a query, for the storage nodes in the owner's process.
     Scan(ScanCall),
+    TakeBackNumbers(UnusedNumbers),
+    /// The next auto-increment value of a table, as the owner's process knows it.
+    PeekNumber(ObjectId),
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -8,5 +8,6 @@ pub(crate) mod calls;
 pub(crate) mod editor;
 pub(crate) mod fill;
 pub(crate) mod mirror;
+pub(crate) mod numbers;
 pub(crate) mod statistics;
 pub(crate) mod table_builder;

@@ -223,6 +223,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             // A member gives up its reserved numbers at a load, and would skip them.
             db.restart_numbers(self.editor.waiter, scratch.id, self.next_number.get())?;
         }
+        db.return_surplus_numbers(self.editor.waiter, scratch.id);
         let (name, references) = (&self.name, &self.spec.references);
         let table = self
             .editor

@@ -201,9 +201,10 @@ impl Sequence {
 
     /// The state from which `new` continues this sequence, whose counter gives this number next.
     ///
-    /// A counter does not tell whether it was set or has counted, so `new` never gives less than this one would have.
-    pub fn state_for(&self, new: &Sequence, next: i64) -> (i64, bool) {
-        let is_shorter = new.sign() == self.sign() && new.step() < self.step();
+    /// A stored counter does not tell whether it was set or has counted. So unless it is known that it `has_counted`, `new`
+    /// never gives less than this one would have.
+    pub fn state_for(&self, new: &Sequence, next: i64, has_counted: bool) -> (i64, bool) {
+        let is_shorter = !has_counted && new.sign() == self.sign() && new.step() < self.step();
         let upcoming = self
             .value_of(next)
             .filter(|value| is_shorter && (new.min..=new.max).contains(value));

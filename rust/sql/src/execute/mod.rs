@@ -241,7 +241,10 @@ impl<'p> State<'p> {
             let query = match &run.statement.action {
                 Action::Query(query) => query,
                 Action::Change(change) => {
-                    let (count, returned) = change::run(env, change)?;
+                    let changed = change::run(env, change);
+                    let count = changed.as_ref().ok().map(|(count, _)| *count);
+                    write::end_numbering(env, &change.target.table, count);
+                    let (count, returned) = changed?;
                     *output = Output::Stored(returned, 0);
                     return Ok(count);
                 }

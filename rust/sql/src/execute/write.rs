@@ -3,7 +3,7 @@
 //! SQL checks foreign keys and deferrable unique indexes at the end of a statement, so each write postpones them.
 
 use aurora_datum::{Datum, Error, Result, SqlState};
-use aurora_engine::{Check, Txn};
+use aurora_engine::{Check, SHORT_RANGE_ROWS_MAX, Txn};
 use aurora_page::{KeyBuf, Value};
 use aurora_session::Engine;
 
@@ -47,6 +47,17 @@ pub(super) fn number_row(env: &Env<'_, '_>, table: &SqlTable, row: &mut [Value])
             .note_value(table.table().stable_id().0, *number, true);
     }
     Ok(())
+}
+
+/// Returns the numbers that a statement has reserved beyond its needs. One that has failed has no count of its `rows`.
+#[inline]
+pub(super) fn end_numbering(env: &Env<'_, '_>, table: &SqlTable, rows: Option<u64>) {
+    if rows.is_none_or(|rows| rows.max(env.numbered.get()) > SHORT_RANGE_ROWS_MAX)
+        && let Ok(txn) = env.run.transaction()
+    {
+        txn.database()
+            .return_surplus_numbers(env.waiter, table.table().id);
+    }
 }
 
 impl Write {

@@ -230,6 +230,9 @@ impl Alteration<'_> {
     /// Looks after what depends on a column, and then alters it.
     fn act_on_column(&mut self, name: &ast::Ident, op: &AlterColumnOperation) -> Result<()> {
         let position = self.ddl.position(&self.table.columns, name)?;
+        let is_identity = self.table.columns[position].generated.is_some()
+            || Serial::of(self.table.table())
+                .is_some_and(|serial| serial.is_identity && serial.position == position);
         match op {
             AlterColumnOperation::AddGenerated {
                 generated_as,
@@ -246,13 +249,17 @@ impl Alteration<'_> {
                     false => self.numbering(true, |this| this.alter_column(name, op)),
                 };
             }
-            AlterColumnOperation::SetDataType { .. } => {
+            AlterColumnOperation::SetDataType { data_type, .. } => {
+                if is_identity && !self.ddl.type_of(data_type)?.0.is_integer() {
+                    let message = "identity column type must be smallint, integer, or bigint";
+                    return Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, message));
+                }
                 self.ddl.check_no_view_reads(self.table.table(), position)?
             }
             AlterColumnOperation::SetDefault { .. }
             | AlterColumnOperation::DropDefault
             | AlterColumnOperation::DropNotNull
-                if self.table.columns[position].generated.is_some() =>
+                if is_identity =>
             {
                 let message = format!(
                     "column \"{}\" is an identity column; use DROP IDENTITY first",

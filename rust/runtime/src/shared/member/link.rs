@@ -377,6 +377,9 @@ impl Core {
             true => self.instance.set_writer(&welcome.owner),
             false => self.instance.accept_writes(),
         }
+        if let Some(owner) = &*self.owner.lock() {
+            owner.note_own_engine(&self.instance);
+        }
         let own_link = self.owner.lock().as_ref().and_then(|it| it.own_link());
         let cache_bytes = self.seeker.options.member_cache_bytes(own_link.is_some());
         self.instance.resize_cache(cache_bytes);

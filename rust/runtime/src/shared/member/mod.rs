@@ -10,6 +10,7 @@
 //! | `wait` | waits for the feed, for durability and for locks |
 //! | `commit` | forwards commits, and wakes their callers |
 //! | `call` | calls to the owner, page fetches among them |
+//! | `numbers` | returns reserved auto-increment values, and looks up the next one |
 //! | `owner_scan`, `owner_rows` | queries that go to the storage nodes in the owner's process |
 //! | `ordered` | chooses where the leaves of an ordered scan come from |
 //! | `storage` | reads and queries that go straight to the nodes of a distributed cluster |
@@ -22,6 +23,7 @@ pub(crate) mod courier;
 mod join;
 mod link;
 mod locator;
+mod numbers;
 mod ordered;
 mod own_feed;
 mod owner_rows;
@@ -276,6 +278,7 @@ impl Member {
             return Ok(());
         };
         core.finish_commits();
+        self.return_unused_numbers();
         core.closed.store(true, Ordering::Release);
         core.link_down();
         thread.thread().unpark();

@@ -3,8 +3,8 @@
 use std::cell::{Cell, RefCell};
 use std::io;
 use std::net::Shutdown;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use aurora_engine::{EngineError, NumberRange};
@@ -215,6 +215,12 @@ impl Server {
                 } => self
                     .numbers(table, (least, count))
                     .and_then(|range| Bytes::of(&range)),
+                Call::TakeBackNumbers(unused) => {
+                    (self.cluster.take_back_numbers(&unused)).and_then(|lsn| Bytes::of(&lsn))
+                }
+                Call::PeekNumber(table) => {
+                    self.peek_number(table).and_then(|next| Bytes::of(&next))
+                }
                 Call::Map => {
                     let parts = self.cluster.parts();
                     Bytes::of(
@@ -266,6 +272,16 @@ impl Server {
         socket.send_all(&frame_of(reply)?, &|| {
             waits.set(waits.get() + 1);
             POLL * waits.get() > self.settings.lease() || self.stage() == Stage::Stopped
+        })
+    }
+
+    fn peek_number(&self, table: ObjectId) -> Result<i64, Error> {
+        let own = self.own_engine.get().and_then(Weak::upgrade);
+        self.cluster.run(&|| self.is_overdue(), |engine| {
+            engine.peek_number_beside(
+                table,
+                own.as_ref().and_then(|own| own.reserved_range(table)),
+            )
         })
     }
 

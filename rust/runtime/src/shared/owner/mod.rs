@@ -15,7 +15,7 @@ use std::io;
 use std::net::Shutdown;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -26,6 +26,7 @@ use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::instance::Instance;
 use crate::instance::volume::InstanceVolume;
 use crate::io::members_file::{MembersFile, has_members};
 use crate::options::{MemberRole, OpenOptions};
@@ -73,6 +74,8 @@ struct Server {
     settings: Settings,
     /// The session of the member in this process.
     own_session: u64,
+    /// The engine of that member, which has this process's auto-increment ranges.
+    own_engine: OnceLock<Weak<Instance>>,
     listener: Listener,
     /// Held while a member is admitted or dismissed.
     admitting: Mutex<()>,
@@ -88,6 +91,12 @@ struct Server {
 }
 
 impl Owner {
+    pub(super) fn note_own_engine(&self, engine: &Arc<Instance>) {
+        self.server
+            .own_engine
+            .get_or_init(|| Arc::downgrade(engine));
+    }
+
     /// Lets readers attach to a cluster that this process has for itself. Returns `None` for one that is in memory or
     /// read-only, or whose directory cannot hold a socket: the cluster works all the same.
     pub fn exclusive(cluster: &Cluster, service: Service) -> Option<Owner> {
@@ -159,6 +168,7 @@ impl Owner {
             gate: Gate::new(holders.unwrap_or_default()),
             service,
             own_session,
+            own_engine: OnceLock::new(),
             listener,
             admitting: Mutex::default(),
             took_over: is_successor.then(Instant::now),

@@ -23,6 +23,18 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         set_value,
     ),
     ("lastval() int8 volatile", last_value),
+    (
+        "pg_sequence_last_value(regclass) int8 volatile",
+        |env, a| {
+            let (sequence, table) = find(env, &a[0], Privileges::USAGE | Privileges::SELECT)?;
+            let (last, is_called) = state(env, sequence, &table)?;
+            Ok(if is_called {
+                Datum::Int(last)
+            } else {
+                Datum::Null
+            })
+        },
+    ),
 ];
 
 /// A query of a sequence calls it.
@@ -30,7 +42,7 @@ pub(super) const SETS: &[(&str, Set)] = &[(
     "aurora_sequence_state(text) last_value:int8 log_cnt:int8 is_called:bool volatile",
     |env, a| {
         let (sequence, table) = find(env, &a[0], Privileges::SELECT)?;
-        let (last, is_called) = sequence.state(env.step(|engine, _| engine.peek_number(&table))?);
+        let (last, is_called) = state(env, sequence, &table)?;
         Ok(vec![vec![
             Datum::Int(last),
             Datum::Int(0),
@@ -38,6 +50,12 @@ pub(super) const SETS: &[(&str, Set)] = &[(
         ]])
     },
 )];
+
+/// `last_value` and `is_called`.
+fn state(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<(i64, bool)> {
+    let db = env.run.transaction()?.database();
+    Ok(sequence.state(env.waiter.finish(db.peek_number(env.waiter, table.id))?))
+}
 
 /// Completes the rows of `pg_sequences`.
 pub(super) fn add_last_values(
@@ -54,7 +72,7 @@ pub(super) fn add_last_values(
             checked => checked?,
         }
         let (sequence, table) = with_table(&env.catalog()?, counter)?;
-        let (last, is_called) = sequence.state(env.step(|engine, _| engine.peek_number(&table))?);
+        let (last, is_called) = state(env, sequence, &table)?;
         row.push(if is_called {
             Datum::Int(last)
         } else {

@@ -17,7 +17,7 @@ use sqlparser::ast::{self, CopySource};
 
 use super::Ddl;
 use crate::bind::bind_default;
-use crate::catalog::{ColumnDefault, SqlColumn};
+use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
 use crate::error::{OrSql, fail};
 use crate::execute::stored_value;
 use crate::plan::Expr;
@@ -132,7 +132,10 @@ impl Ddl<'_> {
                     self.txn.step(self.waiter, hold).or_sql()?;
                     self.check_copy(tree)?;
                 }
-                self.copy_from(&name, columns, end, &options)
+                let table = self.table(&name)?;
+                let copied = self.copy_from(&table, columns, end, &options);
+                (self.db()).return_surplus_numbers(self.waiter, table.table().id);
+                copied
             }
         }
     }
@@ -174,12 +177,11 @@ impl Ddl<'_> {
 
     fn copy_from(
         &self,
-        name: &str,
+        table: &SqlTable,
         listed: &[ast::Ident],
         end: End<'_>,
         options: &Options,
     ) -> Result<u64> {
-        let table = self.table(name)?;
         let positions = match listed {
             [] => (0..table.columns.len())
                 .filter(|position| !table.columns[*position].hidden)
@@ -257,12 +259,12 @@ impl Ddl<'_> {
                                         column,
                                         options.is_binary,
                                     )?;
-                                    stored_value(&table, position, &datum)?
+                                    stored_value(table, position, &datum)?
                                 }
                             }
                         }
                         Source::Default(expr) => {
-                            stored_value(&table, position, &evaluate(expr, &[])?)?
+                            stored_value(table, position, &evaluate(expr, &[])?)?
                         }
                         Source::Number => Value::Null,
                     });

@@ -1,7 +1,8 @@
 //! CREATE SEQUENCE and ALTER SEQUENCE, and the sequences of serial and identity columns.
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Alter, SchemaChange, Table};
+use aurora_engine::{Alter, SchemaChange, Table, Txn};
+use aurora_session::Engine;
 
 use super::find::Found;
 use crate::catalog::{
@@ -112,16 +113,15 @@ impl Ddl<'_> {
         );
         if new != old || options.restart.is_some() {
             let table = self.lock(&counter)?;
-            let next = self
-                .txn
-                .step(self.waiter, |engine, _| engine.peek_number(table.table()))
-                .or_sql()?;
+            let read = |engine: &Engine, _: &mut Txn| {
+                let has_counted = engine.reserved_range(table.table().id).is_some();
+                (engine.peek_number(table.table()))
+                    .map(|next| old.state_for(&new, next, has_counted))
+            };
+            let state = self.txn.step(self.waiter, read).or_sql()?;
             // A new counter, which a rollback discards.
             self.edit()
-                .truncate(&[(
-                    &counter,
-                    Some(number_after(&new, options, old.state_for(&new, next))?),
-                )])
+                .truncate(&[(&counter, Some(number_after(&new, options, state)?))])
                 .or_sql()?;
         }
         if options.owner.is_some() {
