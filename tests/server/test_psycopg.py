@@ -252,3 +252,19 @@ def test_notices_arrive_unless_the_client_wants_none(connection):
     connection.execute("set client_min_messages = error")
     connection.execute("commit")
     assert notices == [("WARNING", "25P01")]
+
+
+@pytest.mark.parametrize("is_binary", [False, True])
+def test_a_parameter_with_the_oid_of_an_enum_is_one_of_its_labels(connection, is_binary):
+    connection.execute("CREATE TYPE tide AS ENUM ('low', 'high')")
+    (oid,) = connection.execute("SELECT 'tide'::regtype::oid").fetchone()
+    connection.pgconn.prepare(b"echo", b"SELECT $1, $1 < 'high'", [oid])
+
+    def echo(label):
+        return connection.pgconn.exec_prepared(b"echo", [label], [int(is_binary)])
+
+    low = echo(b"low")
+    assert (low.ftype(0), low.get_value(0, 0), low.get_value(0, 1)) == (oid, b"low", b"t")
+    assert echo(b"neap").error_field(psycopg.pq.DiagnosticField.SQLSTATE) == b"22P02"
+    connection.execute("ALTER TYPE tide ADD VALUE 'neap'")
+    assert echo(b"neap").get_value(0, 1) == b"f"

@@ -239,7 +239,10 @@ impl Sum {
         }
         let mut scanner = Scanner::new(text);
         while !scanner.is_done() {
-            let value = number(scanner.take_while(|c| !c.is_ascii_uppercase()))?;
+            let value = match scanner.take_while(|c| !c.is_ascii_uppercase()) {
+                "." | "-." => return Err(Fault::Syntax),
+                digits => number(digits)?,
+            };
             let unit = match scanner.take() {
                 Some('W') if separator == '-' => Unit::Week,
                 letter => {

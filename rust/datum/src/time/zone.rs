@@ -23,8 +23,13 @@ struct Named {
 
 #[derive(Debug)]
 enum Rules {
-    Fixed { offset: i64, abbreviation: String },
+    Fixed {
+        offset: i64,
+        abbreviation: String,
+    },
     Changing(TimeZone),
+    /// The abbreviation that is the zone's name, with the meaning that it had in this zone at the time.
+    Abbreviated(TimeZone),
 }
 
 pub(crate) static UTC: Zone = Zone(None);
@@ -38,10 +43,14 @@ const ABBREVIATIONS: &[(i64, &str)] = &[
     (-600, "hst"), (-540, "akst"), (-480, "pst akdt"), (-420, "mst pdt"), (-360, "cst mdt"),
     (-300, "est cdt"), (-240, "ast edt"), (-210, "nst"), (-180, "adt brt"), (-150, "ndt"),
     (0, "z zulu ut utc uct gmt wet"), (60, "cet met bst wat"), (120, "cest mest eet ist sast"),
-    (180, "eest msk eat idt"), (300, "pkt"), (420, "ict"), (480, "hkt sgt awst pht"),
+    (180, "eest eat idt"), (240, "msd"), (300, "pkt"), (420, "ict"), (480, "hkt awst pht"),
     (540, "jst kst"), (570, "acst"), (600, "aest"), (630, "acdt"), (660, "aedt"), (720, "nzst"),
     (780, "nzdt"),
 ];
+
+/// The abbreviations whose offsets have changed over the years.
+const CHANGED_ABBREVIATIONS: [(&str, &str); 2] =
+    [("MSK", "Europe/Moscow"), ("SGT", "Asia/Singapore")];
 
 impl Zone {
     /// UTC.
@@ -99,9 +108,16 @@ impl Zone {
         let zone = match known {
             Some((0, _)) => Some(Zone::utc()),
             Some((minutes, _)) => Zone::fixed(minutes * 60),
-            None => Zone::find(name),
+            None => Zone::abbreviated(name).or_else(|| Zone::find(name)),
         };
         zone.ok_or_else(|| Error::invalid_parameter(format!("time zone \"{name}\" not recognized")))
+    }
+
+    fn abbreviated(name: &str) -> Option<Zone> {
+        let (name, zone) =
+            (CHANGED_ABBREVIATIONS.iter()).find(|(own, _)| own.eq_ignore_ascii_case(name))?;
+        let rules = Rules::Abbreviated(TimeZone::get(zone).ok()?);
+        Some(Zone::new((*name).to_owned(), rules))
     }
 
     fn find(name: &str) -> Option<Zone> {
@@ -142,6 +158,7 @@ impl Zone {
             Some(Rules::Changing(zone)) => {
                 zone.to_offset(equivalent(instant.into())).seconds().into()
             }
+            Some(Rules::Abbreviated(zone)) => abbreviated_offset(zone, self.name(), instant.into()),
         }
     }
 
@@ -153,6 +170,7 @@ impl Zone {
                 .to_offset_info(equivalent(instant.into()))
                 .abbreviation()
                 .into(),
+            Some(Rules::Abbreviated(_)) => self.name().into(),
         }
     }
 
@@ -167,13 +185,10 @@ impl Zone {
         let offset = match self.rules() {
             None => 0,
             Some(Rules::Fixed { offset, .. }) => *offset,
-            Some(Rules::Changing(zone)) => {
-                let (AmbiguousOffset::Unambiguous { offset }
-                | AmbiguousOffset::Gap { before: offset, .. }
-                | AmbiguousOffset::Fold { after: offset, .. }) = zone
-                    .to_ambiguous_timestamp(Offset::UTC.to_datetime(equivalent(local)))
-                    .offset();
-                offset.seconds().into()
+            Some(Rules::Changing(zone)) => local_offset(zone, local),
+            Some(Rules::Abbreviated(zone)) => {
+                let instant = local - i128::from(local_offset(zone, local) * SECOND_US);
+                abbreviated_offset(zone, self.name(), instant)
             }
         };
         checked_timestamp(local - i128::from(offset * SECOND_US))
@@ -187,6 +202,26 @@ impl Zone {
         let (days, time) = source.split(instant);
         self.join(days, time)
     }
+}
+
+/// The offset at a local time.
+fn local_offset(zone: &TimeZone, local: i128) -> i64 {
+    let (AmbiguousOffset::Unambiguous { offset }
+    | AmbiguousOffset::Gap { before: offset, .. }
+    | AmbiguousOffset::Fold { after: offset, .. }) = zone
+        .to_ambiguous_timestamp(Offset::UTC.to_datetime(equivalent(local)))
+        .offset();
+    offset.seconds().into()
+}
+
+/// The offset that an abbreviation last had by an instant, or else had first. If the zone never used it, that is the zone's own.
+fn abbreviated_offset(zone: &TimeZone, abbreviation: &str, instant: i128) -> i64 {
+    let at = equivalent(instant);
+    let earlier = zone.preceding(equivalent(instant + i128::from(SECOND_US)));
+    let mut changes = earlier.chain(zone.following(at));
+    let change = changes.find(|change| change.abbreviation() == abbreviation);
+    let offset = change.map_or_else(|| zone.to_offset(at), |change| change.offset());
+    offset.seconds().into()
 }
 
 /// An instant with the same offset in the years that `jiff` supports.

@@ -62,6 +62,11 @@ impl EnumType {
         new
     }
 
+    /// The OID of the enum, given its own or that of its array type.
+    pub fn element_oid(oid: u32) -> u32 {
+        oid.checked_sub(ARRAY_OID_OFFSET).unwrap_or(oid)
+    }
+
     /// Its labels in order.
     pub fn texts(&self) -> impl Iterator<Item = &String> {
         self.labels.iter().map(|label| &label.text)

@@ -4,6 +4,7 @@ use aurora_datum::{Body, Result, SqlState, Type};
 
 use crate::bind::compare::check_comparable;
 use crate::bind::function::{Call, resolve};
+use crate::bind::group::Groups;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, unsupported};
 use crate::error::fail;
@@ -58,10 +59,36 @@ impl Binder<'_> {
         Ok(())
     }
 
+    /// Whether a value reads only columns of outer queries, and no call of this one.
+    fn is_outer_column(&self, value: &Expr) -> bool {
+        let levels = self.outer.iter().flat_map(|level| &level.scope.relations);
+        let outer: SlotSet = levels
+            .flat_map(|of| &of.columns)
+            .map(|column| column.slot)
+            .collect();
+        value.slots().is_subset(&outer)
+    }
+
+    /// Refuses an argument before WITHIN GROUP that can differ within a group. A stored view stays readable.
+    pub(super) fn check_direct_arguments(
+        &mut self,
+        groups: &mut Groups,
+        input: &SlotSet,
+    ) -> Result<()> {
+        let direct = (self.level.aggregates.iter())
+            .filter(|call| ORDERED_SET.contains(&call.function.name) && self.views.is_empty())
+            .flat_map(|call| call.arguments.iter().rev().skip(call.order.len()).cloned());
+        for mut argument in direct.collect::<Vec<_>>() {
+            self.over_groups(&mut argument, groups, input)?;
+        }
+        Ok(())
+    }
+
     pub(super) fn aggregate(&mut self, call: &Call<'_>, mut arguments: Vec<Expr>) -> Result<Expr> {
         let mut read = SlotSet::new();
-        arguments
-            .iter()
+        // The arguments before WITHIN GROUP are not aggregated, so they may be those of an outer query.
+        (arguments.iter())
+            .filter(|value| call.within_group.is_empty() || !self.is_outer_column(value))
             .for_each(|value| value.add_slots(&mut read));
         self.check_aggregate_input(&read)?;
         self.check_aggregate_allowed()?;
@@ -112,6 +139,13 @@ impl Binder<'_> {
         let arguments = self.arguments(&resolved, arguments)?;
         filter.iter().for_each(|filter| filter.add_slots(&mut read));
         self.check_aggregate_input(&read)?;
+        if self.views.is_empty() && !order.is_empty() {
+            if !call.within_group.is_empty() {
+                read = filter.as_ref().map(Expr::slots).unwrap_or_default();
+            }
+            order.iter().for_each(|key| key.value.add_slots(&mut read));
+            self.check_aggregate_input(&read)?;
+        }
         let bound = AggregateCall {
             slot: 0,
             function: resolved.function,

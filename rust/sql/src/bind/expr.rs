@@ -6,7 +6,7 @@ use sqlparser::ast::{self, BinaryOperator as Binary, UnaryOperator as Unary};
 use crate::bind::coerce::folded;
 use crate::bind::compare::comparison_of;
 use crate::bind::literal::number;
-use crate::bind::scope::Clause;
+use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, syntax_error, unsupported};
 use crate::error::fail;
 use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
@@ -49,6 +49,28 @@ impl Binder<'_> {
         trees.into_iter().map(|tree| self.expr(tree)).collect()
     }
 
+    /// The columns that `t.*` stands for in a list, if the tree is that.
+    pub(super) fn starred(&self, tree: &ast::Expr) -> Result<Option<&[Column]>> {
+        match without_parentheses(tree) {
+            ast::Expr::QualifiedWildcard(name, _) => {
+                Ok(Some(&self.relation(&name_parts(name)?)?.columns))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// The fields of a row constructor, where `t.*` gives one for each column.
+    pub(super) fn row_fields(&mut self, trees: &[ast::Expr]) -> Result<Vec<Expr>> {
+        let mut fields = Vec::with_capacity(trees.len());
+        for tree in trees {
+            match self.starred(tree)? {
+                Some(columns) => fields.extend(columns.iter().map(Column::expr)),
+                None => fields.push(self.expr(tree)?),
+            }
+        }
+        Ok(fields)
+    }
+
     pub(super) fn expr_in(&mut self, clause: Clause, tree: &ast::Expr) -> Result<Expr> {
         self.in_clause(clause, |binder| binder.expr(tree))
     }
@@ -76,7 +98,13 @@ impl Binder<'_> {
                 uses_odbc_syntax: false,
             }) => {
                 let value = self.literal(&value.value)?;
-                self.cast_to_written(value, data_type)
+                match data_type {
+                    // Before a literal, `char` has no default length.
+                    ast::DataType::Char(None) | ast::DataType::Character(None) => {
+                        self.cast(value, Type::Char)
+                    }
+                    _ => self.cast_to_written(value, data_type),
+                }
             }
             Tree::Interval(interval) => self.interval(interval),
             Tree::Cast {
@@ -87,7 +115,7 @@ impl Binder<'_> {
             } => self.written_cast(expr, data_type),
             Tree::Array(ast::Array { elem, named: true }) => self.array(elem, None),
             Tree::Array(_) => syntax_error("syntax error at or near \"[\": write ARRAY[...]"),
-            Tree::Tuple(fields) => Ok(record(self.exprs(fields)?)),
+            Tree::Tuple(fields) => Ok(record(self.row_fields(fields)?)),
             Tree::UnaryOp { op, expr } => self.unary(*op, expr),
             Tree::BinaryOp {
                 op: op @ (Binary::And | Binary::Or),
@@ -409,7 +437,10 @@ impl Binder<'_> {
         match &value.kind {
             ExprKind::Record(names, fields) => {
                 let types = fields.iter().map(|field| field.ty);
-                Some(names.iter().cloned().zip(types).collect())
+                let names = self
+                    .names_in_query(names, fields)
+                    .unwrap_or_else(|| names.to_vec());
+                Some(names.into_iter().zip(types).collect())
             }
             _ => self.records.get(&value.as_slot()?).cloned(),
         }
@@ -456,6 +487,18 @@ impl Binder<'_> {
                 .try_fold(value, |value, subscript| match subscript {
                     ast::Subscript::Index { index } => {
                         let key = self.expr(index)?;
+                        // The text of 1.0 would be taken for the key of an object. A stored view stays readable.
+                        if matches!(key.ty, Type::Numeric | Type::Float4 | Type::Float8)
+                            && self.is_statement
+                            && self.views.is_empty()
+                            && self.level.clause != Clause::Default
+                        {
+                            let message = format!(
+                                "subscript type {} is not supported; cast it to integer or text",
+                                key.ty
+                            );
+                            return fail(SqlState::DATATYPE_MISMATCH, message);
+                        }
                         let key = self.explicit_cast(key, Type::Text)?;
                         self.call("jsonb_extract_path", vec![value, key])
                     }

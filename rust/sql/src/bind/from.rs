@@ -7,7 +7,7 @@ use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 
 use crate::bind::function::{function_name, resolve};
 use crate::bind::names::Named;
-use crate::bind::scope::{Clause, Column, Relation, Scope, find_column};
+use crate::bind::scope::{Clause, Column, Relation, Scope, find_column, row_of};
 use crate::bind::with::rename;
 use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
 use crate::catalog::{FullName, SqlTable};
@@ -41,13 +41,16 @@ fn source_of(
         name,
         table,
         table_oid,
+        own_row,
     }: Named,
     alias: Option<&ast::TableAlias>,
 ) -> Result<Source> {
+    let renames = alias.is_some_and(|alias| !alias.columns.is_empty());
+    let own_row = own_row.or_else(|| renames.then(|| row_of(&rows.columns)));
     let mut source = aliased(rows, name.name.clone(), alias)?;
     let relation = &mut source.scope.relations[0];
     (relation.table, relation.origin) = (table, alias.is_none().then_some(name));
-    relation.table_oid = table_oid;
+    (relation.table_oid, relation.own_row) = (table_oid, own_row);
     Ok(source)
 }
 
@@ -396,6 +399,7 @@ impl Binder<'_> {
                 name,
                 table: Some((table, slots)),
                 table_oid: None,
+                own_row: None,
             },
             alias,
         )

@@ -13,7 +13,7 @@ use crate::bind::coerce::{folded, modified};
 use crate::bind::compare::check_comparable;
 use crate::bind::expr::record;
 use crate::bind::literal::{array_of, integer_constant, text_constant};
-use crate::bind::scope::Clause;
+use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, syntax_error, unsupported};
 use crate::error::fail;
 use crate::execute::resolve_external;
@@ -134,6 +134,7 @@ impl Binder<'_> {
         }
         let arguments = match name {
             "make_interval" => self.interval_arguments(call.arguments)?,
+            "row" => self.row_arguments(call.arguments)?,
             _ => self.written_arguments(call.arguments)?,
         };
         if !call.within_group.is_empty() {
@@ -176,6 +177,24 @@ impl Binder<'_> {
             _ => unsupported("a named argument"),
         };
         arguments.iter().map(bind).collect()
+    }
+
+    /// The arguments of `ROW`, which are the fields of a row constructor.
+    fn row_arguments(&mut self, arguments: &[FunctionArg]) -> Result<Vec<Expr>> {
+        let mut fields = Vec::new();
+        for argument in arguments {
+            match argument {
+                FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(name)) => {
+                    let columns = &self.relation(&name_parts(name)?)?.columns;
+                    fields.extend(columns.iter().map(Column::expr));
+                }
+                FunctionArg::Unnamed(FunctionArgExpr::Expr(tree)) => {
+                    fields.extend(self.row_fields(std::slice::from_ref(tree))?)
+                }
+                other => fields.extend(self.written_arguments(std::slice::from_ref(other))?),
+            }
+        }
+        Ok(fields)
     }
 
     /// The arguments of `make_interval`, the one function that is commonly called with names.

@@ -18,6 +18,10 @@ const GROUPING_SETS_MAX: usize = 4096;
 pub(super) struct Groups {
     pub keys: Vec<(Slot, Expr)>,
     pub sets: Vec<Vec<usize>>,
+    /// Whether an output that repeats another is a key of its own. Grouping sets can then have only one of the two.
+    separates_outputs: bool,
+    /// If so, the position of each output that is a key, and that of its key.
+    pub outputs: Vec<(usize, usize)>,
     /// In MySQL, the values that are grouped by their collation keys, each with the position of its key.
     pub collated: Vec<(Expr, usize)>,
     /// In MySQL, the slots of the input that have one value in each group.
@@ -37,8 +41,15 @@ impl Binder<'_> {
         items: &[ast::Expr],
         outputs: &[Output<'_>],
     ) -> Result<Groups> {
+        let makes_sets = |item: &ast::Expr| {
+            matches!(
+                item,
+                ast::Expr::GroupingSets(_) | ast::Expr::Rollup(_) | ast::Expr::Cube(_)
+            )
+        };
         let mut groups = Groups {
             sets: vec![Vec::new()],
+            separates_outputs: !self.is_mysql() && items.iter().any(makes_sets),
             ..Groups::default()
         };
         for item in items {
@@ -148,6 +159,16 @@ impl Binder<'_> {
             );
         }
         check_comparable(key.ty)?;
+        if groups.separates_outputs
+            && let Some(output) = output.or_else(|| outputs.iter().position(|of| of.value == key))
+        {
+            if let Some((_, position)) = groups.outputs.iter().find(|(own, _)| *own == output) {
+                return Ok(*position);
+            }
+            let position = self.add_key(groups, key);
+            groups.outputs.push((output, position));
+            return Ok(position);
+        }
         self.level.mysql.grouped.extend(key.as_slot());
         let compared = self.group_value(key.clone())?;
         let is_collated = compared != key;
@@ -179,7 +200,7 @@ impl Binder<'_> {
             .position(expr)
             .filter(|_| !matches!(expr.kind, ExprKind::Constant(_)) || groups.sets.len() > 1)
         {
-            expr.kind = ExprKind::Slot(groups.keys[position].0);
+            expr.kind = ExprKind::Slot(groups.keys[groups.first_equal(position)].0);
             return Ok(());
         }
         if self.is_mysql() && self.mysql_over_groups(expr, groups, input)? {
@@ -235,6 +256,13 @@ impl Binder<'_> {
 }
 
 impl Groups {
+    /// Among the keys that equal this one, that of the first output. Other expressions read it.
+    fn first_equal(&self, position: usize) -> usize {
+        let equal =
+            (self.outputs.iter()).filter(|(_, key)| self.keys[*key].1 == self.keys[position].1);
+        equal.min().map_or(position, |(_, key)| *key)
+    }
+
     pub fn position(&self, expr: &Expr) -> Option<usize> {
         // A column is the same key whether it is read as varchar or as text.
         self.keys

@@ -193,9 +193,14 @@ type Bound = (Action, Option<Vec<OutputColumn>>);
 
 impl<'a> Binder<'a> {
     fn of_statement(text: &'a str, names: &'a Namespace<'a>, parameters: &[Type]) -> Binder<'a> {
+        // An enum may have got new labels since the statement was prepared.
+        let current = |ty: &Type| match ty.as_enum() {
+            Some(_) => names.objects.type_with(ty.oid()).unwrap_or(Type::Unknown),
+            None => *ty,
+        };
         Binder {
             is_statement: true,
-            parameters: parameters.to_vec(),
+            parameters: parameters.iter().map(current).collect(),
             assumed: vec![names.assumption()],
             ..Binder::new(text, Some(names))
         }

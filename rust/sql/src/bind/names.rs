@@ -8,7 +8,7 @@ use sqlparser::ast;
 
 use crate::bind::function::resolve;
 use crate::bind::literal::text_constant;
-use crate::bind::scope::{Column, set_base};
+use crate::bind::scope::{Column, row_of, set_base};
 use crate::bind::show::mark_exact_name;
 use crate::bind::{Binder, Rows, mysql};
 use crate::catalog::mysql::no_table;
@@ -70,6 +70,8 @@ pub(super) struct Named {
     pub table: Option<(Arc<SqlTable>, Vec<Slot>)>,
     /// The column `tableoid` of a relation of the catalog.
     pub table_oid: Option<Column>,
+    /// In a view, the whole row with the columns that the relation has by now.
+    pub own_row: Option<Expr>,
 }
 
 impl<'a> Binder<'a> {
@@ -274,6 +276,7 @@ impl<'a> Binder<'a> {
             name,
             table,
             table_oid,
+            own_row: None,
         };
         let ids: Vec<u16> = match &named.table {
             Some((table, _)) => table
@@ -288,6 +291,7 @@ impl<'a> Binder<'a> {
             None => (0..).take(named.rows.columns.len()).collect(),
         };
         if let Some(used) = recorded {
+            named.own_row = Some(row_of(&named.rows.columns));
             named.rows.columns = self.recorded_columns(&used, target, &named.rows.columns, &ids)?;
         } else if self.views.is_empty() {
             let columns = named

@@ -21,6 +21,10 @@ pub(super) fn refuse_clauses_after_change(query: &ast::Query) -> Result<()> {
     }
 }
 
+fn uneven_values<T>() -> Result<T> {
+    syntax_error("VALUES lists must all be the same length").map_err(|error| error.mysql(1136))
+}
+
 /// Whether a set operation keeps duplicates.
 pub(super) fn is_all(quantifier: SetQuantifier) -> Result<bool> {
     match quantifier {
@@ -105,18 +109,27 @@ impl Binder<'_> {
             .iter()
             .any(|row| row.content.len() != rows[0].content.len())
         {
-            return syntax_error("VALUES lists must all be the same length")
-                .map_err(|error| error.mysql(1136));
+            return uneven_values();
         }
         Ok(rows)
     }
 
     fn values(&mut self, values: &ast::Values) -> Result<Rows> {
         let written = self.rows_of(values)?;
+        let bound: Vec<Vec<Expr>> = self.in_clause(Clause::Plain("VALUES"), |binder| {
+            written
+                .iter()
+                .map(|row| binder.row_fields(&row.content))
+                .collect()
+        })?;
+        let width = bound.first().map_or(0, Vec::len);
+        if bound.iter().any(|row| row.len() != width) {
+            return uneven_values();
+        }
+        let mut bound: Vec<_> = bound.into_iter().map(Vec::into_iter).collect();
         let (mut rows, mut columns) = (vec![Vec::new(); written.len()], Vec::new());
-        for position in 0..written.first().map_or(0, |row| row.content.len()) {
-            let cells = written.iter().map(|row| &row.content[position]);
-            let cells = self.in_clause(Clause::Plain("VALUES"), |binder| binder.exprs(cells))?;
+        for position in 0..width {
+            let cells = bound.iter_mut().filter_map(Iterator::next).collect();
             let (cells, ty) = self.unify(cells, "VALUES")?;
             let shape = cells[0].shape;
             rows.iter_mut()

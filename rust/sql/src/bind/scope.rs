@@ -65,6 +65,15 @@ pub(super) struct Relation {
     pub is_scalar: bool,
     /// Whether an outer join can replace its row by nulls.
     pub is_optional: bool,
+    /// Its whole row as the catalog has it now, if an alias or a stored view knows the columns differently.
+    pub own_row: Option<Expr>,
+}
+
+/// A record of these columns, with their names.
+pub(super) fn row_of(columns: &[Column]) -> Expr {
+    let names = columns.iter().map(|column| column.name.clone()).collect();
+    let fields = columns.iter().map(Column::expr).collect();
+    Expr::new(ExprKind::Record(names, fields), Type::Record)
 }
 
 impl Relation {
@@ -77,6 +86,7 @@ impl Relation {
             origin: None,
             is_scalar: false,
             is_optional: false,
+            own_row: None,
         }
     }
 
@@ -89,13 +99,7 @@ impl Relation {
         if let (true, [column]) = (self.is_scalar, &self.columns[..]) {
             return Ok(column.expr());
         }
-        let names = self
-            .columns
-            .iter()
-            .map(|column| column.name.clone())
-            .collect();
-        let fields = self.columns.iter().map(Column::expr).collect();
-        let record = Expr::new(ExprKind::Record(names, fields), Type::Record);
+        let record = (self.own_row.clone()).unwrap_or_else(|| row_of(&self.columns));
         match (&self.table, self.is_optional) {
             (_, false) => Ok(record),
             (Some((table, slots)), true) => {
@@ -377,6 +381,28 @@ impl Binder<'_> {
             }
         }
         self.relation(&path).map_err(|_| undefined())?.whole_row()
+    }
+
+    /// If a record is a relation's [`Relation::own_row`], the names that the query has for its fields.
+    pub(super) fn names_in_query(
+        &self,
+        names: &Arc<[String]>,
+        fields: &[Expr],
+    ) -> Option<Vec<String>> {
+        let has_it = |relation: &&Relation| {
+            let row = relation.own_row.as_ref().map(|row| &row.kind);
+            matches!(row, Some(ExprKind::Record(own, _)) if Arc::ptr_eq(own, names))
+        };
+        let relation = self
+            .scopes()
+            .flat_map(|scope| &scope.relations)
+            .find(has_it)?;
+        let name = |field: &Expr| {
+            let column =
+                (relation.columns.iter()).find(|column| Some(column.slot) == field.as_slot());
+            column.map(|column| column.name.clone()).unwrap_or_default()
+        };
+        Some(fields.iter().map(name).collect())
     }
 
     /// The length or precision of an expression's type, where it is known.

@@ -1,5 +1,6 @@
 //! One SELECT. Its operators come in this order: FROM, WHERE, groups, HAVING, windows, set-returning functions, output
-//! columns, ORDER BY, DISTINCT, LIMIT.
+//! columns, ORDER BY, DISTINCT, LIMIT. With ORDER BY, the volatile and set-returning functions that no key needs come just
+//! before LIMIT.
 
 use aurora_datum::{Modifier, Result, SqlState, Type};
 use sqlparser::ast;
@@ -12,7 +13,9 @@ use crate::bind::order::{Tail, directed, find_output};
 use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
 use crate::error::fail;
-use crate::plan::{Aggregate, BaseColumn, Expr, JoinKind, Plan, SetCall, Slot, SlotSet, SortKey};
+use crate::plan::{
+    Aggregate, BaseColumn, Expr, ExprKind, JoinKind, Plan, SetCall, Slot, SlotSet, SortKey,
+};
 use crate::syntax::{name_of, name_parts, refuse};
 
 const OUTPUT_COLUMNS_MAX: usize = 1664;
@@ -44,6 +47,21 @@ impl<'t> Output<'t> {
 pub(super) struct Arrangement {
     order: Vec<(usize, SortKey)>,
     distinct: Option<Vec<usize>>,
+}
+
+impl Arrangement {
+    fn is_key(&self, position: usize) -> bool {
+        self.order.iter().any(|(key, _)| *key == position)
+            || self.distinct.iter().flatten().any(|key| *key == position)
+    }
+}
+
+/// The outputs of a SELECT in slots.
+struct Projection {
+    columns: Vec<Column>,
+    /// The slot of every output, unnamed ones too.
+    slots: Vec<Slot>,
+    computed: Vec<(Slot, Expr)>,
 }
 
 /// The clauses of other dialects.
@@ -95,7 +113,7 @@ fn refuse_foreign_clauses(select: &ast::Select) -> Result<()> {
 }
 
 /// Joins each row with the rows of set-returning functions. One that reads another's result comes after it.
-fn with_set_calls(mut plan: Plan, mut calls: Vec<SetCall>) -> Plan {
+fn with_set_calls(mut plan: Plan, mut calls: Vec<SetCall>, is_sorted: bool) -> Plan {
     while !calls.is_empty() {
         let pending: SlotSet = calls.iter().flat_map(|call| call.slots.clone()).collect();
         let (ready, later) = calls.into_iter().partition(|call| {
@@ -111,6 +129,9 @@ fn with_set_calls(mut plan: Plan, mut calls: Vec<SetCall>) -> Plan {
             },
             Vec::new(),
         );
+        if let Plan::Join(join) = &mut plan {
+            join.is_fixed = is_sorted;
+        }
         calls = later;
     }
     plan
@@ -176,7 +197,7 @@ impl Binder<'_> {
                 !self.is_mysql(),
                 "FOR UPDATE with groups, DISTINCT, window functions or set-returning functions",
             )])?;
-            plan = self.locked(plan, Vec::new(), tail)?;
+            plan = self.locked(plan, Vec::new(), Vec::new(), tail)?;
             tail.locks = &[];
         }
         if is_grouped {
@@ -193,7 +214,6 @@ impl Binder<'_> {
             window.input = plan;
             plan = Plan::Window(Box::new(window));
         }
-        let plan = with_set_calls(plan, std::mem::take(&mut self.level.set_calls));
         self.arranged(plan, outputs, arrangement, tail)
     }
 
@@ -210,6 +230,12 @@ impl Binder<'_> {
     ) -> Result<Vec<Output<'t>>> {
         let mut outputs = Vec::new();
         for item in items {
+            if let ast::SelectItem::UnnamedExpr(tree) = item
+                && let Some(columns) = self.starred(tree)?
+            {
+                outputs.extend(columns.iter().map(Output::of));
+                continue;
+            }
             let (tree, name) = match item {
                 ast::SelectItem::UnnamedExpr(tree) if self.is_mysql() => mysql::named(tree),
                 ast::SelectItem::ExprWithAlias { expr, alias } if self.is_mysql() => {
@@ -391,7 +417,7 @@ impl Binder<'_> {
         let (before, mut after): (Vec<_>, Vec<_>) = std::mem::take(&mut self.level.set_calls)
             .into_iter()
             .partition(|call| call.slots.iter().any(|slot| read.contains(slot)));
-        let input = with_set_calls(plan, before);
+        let input = with_set_calls(plan, before, false);
         let slots = input.slots();
         let mut groupings = Vec::new();
         for (slot, arguments) in &self.level.groupings {
@@ -413,6 +439,10 @@ impl Binder<'_> {
             .drain(..)
             .map(|window| Plan::Window(Box::new(window)))
             .collect();
+        for (output, key) in &groups.outputs {
+            outputs[*output].value.kind = ExprKind::Slot(groups.keys[*key].0);
+        }
+        self.check_direct_arguments(&mut groups, &slots)?;
         let values = outputs
             .iter_mut()
             .map(|output| &mut output.value)
@@ -443,8 +473,7 @@ impl Binder<'_> {
         .filtered(Vec::from_iter(having)))
     }
 
-    /// Computes the outputs. Returns the rows and the slot of every output, unnamed ones too.
-    fn computed(&mut self, plan: Plan, outputs: Vec<Output<'_>>) -> (Rows, Vec<Slot>) {
+    fn projection(&mut self, plan: &Plan, outputs: Vec<Output<'_>>) -> Projection {
         // A column of an outer query is copied, because an outer join above may set this query's slots to null.
         // So is a repeated column, because a grouping set above may have only one of the two.
         let own = plan.slots();
@@ -480,23 +509,48 @@ impl Binder<'_> {
                 shape,
             }));
         }
-        (
-            Rows {
-                plan: plan.computing(computed),
-                columns,
-            },
+        Projection {
+            columns,
             slots,
-        )
+            computed,
+        }
     }
 
     pub(super) fn arranged(
         &mut self,
-        plan: Plan,
+        mut plan: Plan,
         outputs: Vec<Output<'_>>,
         arrangement: Arrangement,
         tail: Tail<'_>,
     ) -> Result<Rows> {
-        let (Rows { mut plan, columns }, slots) = self.computed(plan, outputs);
+        let mut set_calls = std::mem::take(&mut self.level.set_calls);
+        let generated: SlotSet = set_calls
+            .iter()
+            .flat_map(|call| call.slots.clone())
+            .collect();
+        let is_set = |position: usize| {
+            !generated.is_empty() && !outputs[position].value.slots().is_disjoint(&generated)
+        };
+        let is_sorted = !arrangement.order.is_empty() && !self.is_mysql();
+        // Set-returning functions run side by side, so a key that needs one has all of them run early.
+        let are_sets_late =
+            is_sorted && !(0..outputs.len()).any(|at| is_set(at) && arrangement.is_key(at));
+        let is_late = |at: &usize| match is_set(*at) {
+            true => are_sets_late,
+            false => is_sorted && !arrangement.is_key(*at) && outputs[*at].value.is_volatile(),
+        };
+        let late: Vec<usize> = (0..outputs.len()).filter(is_late).collect();
+        if !are_sets_late {
+            plan = with_set_calls(plan, std::mem::take(&mut set_calls), false);
+        }
+        let Projection {
+            columns,
+            slots,
+            computed,
+        } = self.projection(&plan, outputs);
+        let (late, early) =
+            (computed.into_iter()).partition(|(slot, _)| late.iter().any(|at| slots[*at] == *slot));
+        plan = plan.computing(early);
         let order = arrangement
             .order
             .iter()
@@ -520,18 +574,25 @@ impl Binder<'_> {
                 },
             };
         }
+        let plan = with_set_calls(plan, set_calls, true).computing(late);
         Ok(Rows {
             plan: self.limit(plan, tail, order)?,
             columns,
         })
     }
 
-    /// Locks the rows in the order of the keys.
-    fn locked(&mut self, plan: Plan, keys: Vec<SortKey>, tail: Tail<'_>) -> Result<Plan> {
+    /// Locks the rows in the order of the keys, which may read the `computed` columns.
+    fn locked(
+        &mut self,
+        plan: Plan,
+        computed: Vec<(Slot, Expr)>,
+        keys: Vec<SortKey>,
+        tail: Tail<'_>,
+    ) -> Result<Plan> {
         Ok(Plan::Lock {
             locks: self.row_locks(tail.locks)?,
             recheck: plan.row_conditions(),
-            input: Box::new(plan.sorted(keys)),
+            input: Box::new(plan.computing(computed).sorted(keys)),
         })
     }
 
@@ -539,23 +600,34 @@ impl Binder<'_> {
     fn locking_select(
         &mut self,
         plan: Plan,
-        outputs: Vec<Output<'_>>,
+        mut outputs: Vec<Output<'_>>,
         arrangement: Arrangement,
         tail: Tail<'_>,
     ) -> Result<Rows> {
-        let (mut positions, mut keys) = (Vec::new(), Vec::new());
+        let (mut positions, mut keys, mut early) = (Vec::new(), Vec::new(), Vec::new());
         for (position, key) in arrangement.order {
+            let value = &mut outputs[position].value;
+            // A second call would give another value than the one that the rows are sorted by.
+            if value.is_volatile() {
+                let slot = self.new_slot("key");
+                let read = Expr::slot(slot, value.ty).with_shape(value.shape);
+                early.push((slot, std::mem::replace(value, read)));
+            }
             positions.push(position);
             keys.push(SortKey {
-                value: self.sort_value(key.value)?,
+                value: self.sort_value(value.clone())?,
                 ..key
             });
         }
-        let plan = self.locked(plan, keys, tail)?;
-        let (Rows { plan, columns }, slots) = self.computed(plan, outputs);
+        let plan = self.locked(plan, early, keys, tail)?;
+        let Projection {
+            columns,
+            slots,
+            computed,
+        } = self.projection(&plan, outputs);
         Ok(Rows {
             plan: self.limit(
-                plan,
+                plan.computing(computed),
                 tail,
                 positions.iter().map(|position| slots[*position]).collect(),
             )?,

@@ -1,6 +1,6 @@
 //! WITH queries, recursive ones too.
 
-use aurora_datum::{Result, SqlState, Type, common_type};
+use aurora_datum::{Modifier, Result, SqlState, Type, common_type};
 use sqlparser::ast::{self, SetExpr};
 
 use crate::bind::compare::check_comparable;
@@ -249,6 +249,11 @@ impl Binder<'_> {
                 }
                 if !all {
                     check_comparable(overall)?;
+                }
+            }
+            for (column, later) in columns.iter_mut().zip(&step.columns) {
+                if column.modifier != later.modifier && !binder.is_mysql() {
+                    column.modifier = Modifier::None;
                 }
             }
             let (first, step) = (Box::new(first.into_query()), Box::new(binder.conformed(step, &columns)?));

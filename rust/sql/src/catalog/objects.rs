@@ -209,6 +209,18 @@ static INITIAL: LazyLock<Arc<Objects>> = LazyLock::new(|| {
     ]))
 });
 
+/// The maintenance database as the catalog shows it until it is created. No stored object has its OID.
+static MAINTENANCE: LazyLock<Arc<Object>> = LazyLock::new(|| {
+    Arc::new(Object {
+        oid: 4,
+        name: FullName::new(MAINTENANCE_DATABASE, "", ""),
+        comment: None,
+        body: ObjectBody::Database,
+        rights: Rights::default(),
+        collation: None,
+    })
+});
+
 impl Objects {
     pub(super) fn new(objects: Vec<Object>) -> Objects {
         let mut all = Objects::default();
@@ -316,6 +328,28 @@ impl Objects {
         match is_built_in || self.named(&path.name("", "")).is_some() {
             true => Ok(()),
             false => Err(missing(ObjectKind::Database, &path.database)),
+        }
+    }
+
+    /// The databases that a client of PostgreSQL can connect to.
+    pub fn databases(&self) -> impl Iterator<Item = &Arc<Object>> {
+        let stored = self
+            .non_relations()
+            .filter(|of| matches!(of.body, ObjectBody::Database));
+        stored.chain(
+            self.named(&MAINTENANCE.name)
+                .is_none()
+                .then(|| &*MAINTENANCE),
+        )
+    }
+
+    /// The enum, or the array type of one, with this OID.
+    pub fn type_with(&self, oid: u32) -> Option<Type> {
+        let element = self.get(EnumType::element_oid(oid))?.as_type()?;
+        if element.oid() == oid {
+            Some(element)
+        } else {
+            element.array()
         }
     }
 

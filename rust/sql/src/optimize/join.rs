@@ -32,7 +32,7 @@ struct Joins {
 /// Collects the inputs and conditions of adjacent inner joins.
 fn flatten(plan: Plan, inputs: &mut Vec<Plan>, conditions: &mut Vec<Expr>) {
     match plan {
-        Plan::Join(join) if join.kind == JoinKind::Inner => {
+        Plan::Join(join) if join.kind == JoinKind::Inner && !join.is_fixed => {
             let Join {
                 left,
                 right,

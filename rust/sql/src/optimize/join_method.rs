@@ -212,6 +212,7 @@ impl Optimizer<'_> {
             keys,
             conditions,
             keep: Vec::new(),
+            is_fixed: false,
             rows: estimate.rows,
         };
         Side {

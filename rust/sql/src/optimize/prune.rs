@@ -186,10 +186,13 @@ impl Optimizer<'_> {
         }
         self.keep_rows(plan);
         match plan {
-            Plan::Compute { columns, .. } => columns.retain(|(slot, _)| needed.contains(slot)),
-            Plan::Aggregate(aggregate) => {
-                aggregate.calls.retain(|call| needed.contains(&call.slot))
+            // A volatile function may be called only for its effect.
+            Plan::Compute { columns, .. } => {
+                columns.retain(|(slot, value)| needed.contains(slot) || value.is_volatile())
             }
+            Plan::Aggregate(aggregate) => aggregate.calls.retain(|call| {
+                needed.contains(&call.slot) || call.arguments.iter().any(Expr::is_volatile)
+            }),
             Plan::Set {
                 kind: SetKind::Union,
                 inputs,

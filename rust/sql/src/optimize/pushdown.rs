@@ -63,7 +63,7 @@ impl Optimizer<'_> {
             compute_after_sort(&mut plan);
         }
         let planned = match plan {
-            Plan::Join(join) => return self.outer_join(*join, conditions, goal),
+            Plan::Join(join) if !join.is_fixed => return self.outer_join(*join, conditions, goal),
             // Only a filter with a volatile condition is not merged into the joins.
             Plan::Filter {
                 input,
@@ -148,11 +148,18 @@ impl Optimizer<'_> {
                 let goal = self.goal_below(goal, conditions).translated(|_| None);
                 self.below(input, Vec::new(), &goal)?.streamed(SEEK_COST)
             }
-            Plan::Join(_)
-            | Plan::Filter { .. }
-            | Plan::Aggregate(_)
-            | Plan::Distinct { .. }
-            | Plan::Set { .. } => {
+            Plan::Join(join) => {
+                let moved = take_independent(conditions, &join.right.slots());
+                let goal = self.goal_below(goal, conditions).translated(|_| None);
+                let left = self.below(&mut join.left, moved, &goal)?;
+                let each = self.below(&mut join.right, Vec::new(), &Goal::ALL)?;
+                join.rows = left.rows * each.rows;
+                Estimate {
+                    rows: join.rows,
+                    ..left.streamed(each.total)
+                }
+            }
+            Plan::Filter { .. } | Plan::Aggregate(_) | Plan::Distinct { .. } | Plan::Set { .. } => {
                 unreachable!("`input` plans these")
             }
         })

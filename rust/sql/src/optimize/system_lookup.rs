@@ -214,7 +214,9 @@ fn size_of(plan: &Plan, slots: &SlotSet) -> (f64, bool) {
 /// Collects the inputs of adjacent inner and left joins, and the conditions on their rows.
 fn flatten(plan: Plan, inputs: &mut Vec<Input>, conditions: &mut Vec<Expr>) {
     match plan {
-        Plan::Join(join) if matches!(join.kind, JoinKind::Inner | JoinKind::Left) => {
+        Plan::Join(join)
+            if matches!(join.kind, JoinKind::Inner | JoinKind::Left) && !join.is_fixed =>
+        {
             let Join {
                 kind,
                 left,

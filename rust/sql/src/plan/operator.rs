@@ -163,6 +163,8 @@ pub struct Join {
     /// The slots of `right` that the conditions or later operators read.
     pub keep: Vec<Slot>,
     pub filters: JoinFilters,
+    /// Whether it adds the rows of set-returning functions to sorted rows, and so must stay a nested loop over those.
+    pub is_fixed: bool,
     /// The expected number of its rows, in one run.
     pub rows: f64,
 }
@@ -440,6 +442,7 @@ impl Plan {
             conditions,
             keep: Vec::new(),
             filters: JoinFilters::default(),
+            is_fixed: false,
             rows: 0.0,
         }))
     }

@@ -394,7 +394,12 @@ impl Session {
         let txn = match &block.txn {
             Some(txn) => txn,
             None => {
-                let txn = match source.begin(host, &self.settings, self.settings.modes.read_only) {
+                // It may write again once a savepoint has ended.
+                let outermost = block
+                    .marks
+                    .first()
+                    .map_or(&self.settings, |mark| &mark.settings);
+                let txn = match source.begin(host, &self.settings, outermost.modes.read_only) {
                     // A replica refuses only the writes. Drivers begin a block for any statement.
                     Err(error) if error.state() == SqlState::READ_ONLY_SQL_TRANSACTION => {
                         source.begin(host, &self.settings, true)?

@@ -83,7 +83,12 @@ impl Session {
                 if let (Some(txn), Some(savepoint)) = (&block.txn, block.marks[index].savepoint) {
                     txn.release(Via(host), savepoint).or_sql()?;
                 }
+                // READ ONLY ends with the savepoint within which it was set.
+                let read_only = block.marks[index].settings.modes.read_only;
                 block.marks.truncate(index);
+                if self.settings.modes.read_only != read_only {
+                    Arc::make_mut(&mut self.settings).modes.read_only = read_only;
+                }
                 "RELEASE"
             }
             Control::RollbackTo(name) => {

@@ -17,7 +17,7 @@
 //! | `running`, `schema_change` | runs single statements |
 //! | `connection` | transaction blocks |
 //! | `control`, `variables` | `BEGIN`, `SET` and their relatives |
-//! | `statements`, `cursor`, `portals` | prepared statements and cursors |
+//! | `statements`, `cursor`, `portals`, `locked_rows` | prepared statements and cursors |
 //! | `client` | what a server needs besides |
 //! | `login` | the role that a session acts as |
 //! | `mysql` | what a session of MySQL does differently |
@@ -30,6 +30,7 @@ mod control;
 mod cursor;
 mod database;
 mod explain;
+mod locked_rows;
 mod login;
 mod mysql;
 mod outcome;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
 
+use super::locked_rows::LockedRows;
 use crate::execute::{Execution, Host};
 use crate::plan::{Action, ChangeKind, OutputColumn, Statement};
 
@@ -41,6 +42,8 @@ pub struct Outcome {
     memory_bytes: usize,
     /// Whether the unread rows come from a transaction block, whose next statement could change them.
     pub(super) reads_block: bool,
+    /// Set for a cursor with FOR UPDATE.
+    pub(super) locked: Option<Box<LockedRows>>,
 }
 
 impl Outcome {
@@ -55,6 +58,7 @@ impl Outcome {
             changed_rows: 0,
             memory_bytes: usize::MAX,
             reads_block: false,
+            locked: None,
         }
     }
 
@@ -198,6 +202,15 @@ impl Outcome {
             self.fetch(host)?;
         }
         Ok(())
+    }
+
+    /// Makes it the outcome of a statement that has only its first columns. All rows are fetched.
+    pub(super) fn narrow_to(&mut self, statement: Arc<Statement>) {
+        let mut places = (0..self.columns().map_or(0, <[_]>::len)).cycle();
+        let width = statement.columns.as_ref().map_or(0, Vec::len);
+        self.values
+            .retain(|_| places.next().is_some_and(|place| place < width));
+        self.source = Source::Plan(statement);
     }
 
     /// Whether it still has to read from a transaction block.

@@ -324,9 +324,11 @@ impl Session {
                 self.portals.close_from(0);
                 "CLOSE CURSOR ALL"
             }
-            Named::Prepare { name, types, text } => self
-                .add_statement(&name, text, types, request.host)
-                .map(|()| "PREPARE")?,
+            Named::Prepare { name, types, text } => {
+                let types = self.written_types(&types, request.host)?;
+                self.add_statement(&name, text, types, request.host)?;
+                "PREPARE"
+            }
             Named::Execute {
                 explain,
                 name,

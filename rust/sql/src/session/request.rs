@@ -15,7 +15,7 @@ pub const RESULT_CHANGED: &str = "cached plan must not change result type";
 /// The value of a parameter.
 #[derive(Clone, Debug)]
 pub struct Parameter {
-    /// The value. If the type is unknown, it is null, text, or an array that has only nulls.
+    /// The value. If the type is unknown, it is null, text, or an array that has only nulls. That of an enum is text.
     pub value: Datum,
     /// Its type. The statement determines one that is [`Type::Unknown`], and the text is read as that type.
     pub ty: Type,
@@ -127,6 +127,9 @@ impl<'a> Request<'a> {
         let convert = |(parameter, &ty): (&Parameter, &Type)| match (&parameter.value, parameter.ty)
         {
             (Datum::Text(text), Type::Unknown) if !matches!(ty, Type::Text | Type::Varchar) => {
+                Datum::parse(context, text, ty)
+            }
+            (Datum::Text(text), given) if given.as_enum().is_some() => {
                 Datum::parse(context, text, ty)
             }
             (Datum::Array(_), Type::Unknown) if ty.element().is_none() => {

@@ -8,6 +8,7 @@ use aurora_runtime::Error as ClusterError;
 use aurora_session::{Options, Transaction};
 
 use super::database::{SqlDatabase, commit, read_only};
+use super::locked_rows::{self, LockedRows};
 use super::outcome::Outcome;
 use super::planning::{Command, Data};
 use super::prepared::Prepared;
@@ -287,6 +288,13 @@ impl SqlDatabase {
             .as_ref()
             .map(|of| of.0.options)
             .unwrap_or_default();
+        let is_cursor = request.reading == Reading::InParts
+            && prepared.explain.is_none()
+            && !settings.is_mysql();
+        let with_keys = is_cursor
+            .then(|| locked_rows::with_keys(statement))
+            .flatten();
+        let statement = with_keys.as_ref().unwrap_or(statement);
         let inputs = Inputs {
             statement: statement.clone(),
             txn: Some(txn.clone()),
@@ -301,13 +309,17 @@ impl SqlDatabase {
             return Ok(super::explain::outcome(column.clone(), rows));
         }
         let execution = Execution::start(inputs, host)?;
-        Outcome::start(
+        let outcome = Outcome::start(
             statement.clone(),
             execution,
             context,
             settings.memory_bytes,
             host,
-        )
+        );
+        match with_keys {
+            Some(_) => LockedRows::split_off(outcome?, &prepared.statement, txn, host),
+            None => outcome,
+        }
     }
 }
 

@@ -6,18 +6,19 @@ use aurora_datum::{
     Coercion, Context, Datum, Error, Result, SqlState, Type, cast, coercion, decode_text,
 };
 use rustc_hash::FxHashMap;
+use sqlparser::ast;
 
 use super::connection::Session;
 use super::outcome::Outcome;
 use super::planning::Command;
 use super::request::{Parameter, Request};
 use super::running::show;
-use crate::catalog::SearchPath;
-use crate::error::fail;
-use crate::execute::Host;
+use crate::catalog::{Catalog, EngineCatalog, Objects, SearchPath};
+use crate::error::{OrSql, fail};
+use crate::execute::{Host, Via};
 use crate::plan::{Action, OutputColumn};
 use crate::syntax::mysql::SessionStatement;
-use crate::syntax::{Control, Named, highest_placeholder};
+use crate::syntax::{Control, Named, highest_placeholder, type_of};
 
 /// The memory for the prepared statements of a session, and what each takes besides its text.
 const BYTES_MAX: usize = 64 << 20;
@@ -70,10 +71,7 @@ impl PreparedStatement {
             ),
             (Some(bytes), true) => Datum::text(decode_text(bytes)?),
         };
-        Ok(Parameter {
-            value,
-            ty: if is_enum { Type::Unknown } else { ty },
-        })
+        Ok(Parameter { value, ty })
     }
 
     pub(super) fn check_count(&self, given: usize, state: SqlState) -> Result<()> {
@@ -126,17 +124,39 @@ impl Session {
         host: &dyn Host,
     ) -> Result<()> {
         let declared = |oid: &u32| match *oid {
-            0 | FIRST_USER_OID.. => Ok(Type::Unknown),
+            0 => Ok(Type::Unknown),
+            FIRST_USER_OID.. => Ok(self.objects(host)?.type_with(*oid).unwrap_or(Type::Unknown)),
             oid => Type::with_oid(oid).ok_or_else(|| {
                 Error::unsupported(format!("a parameter whose type has the OID {oid}"))
             }),
         };
-        self.add_statement(
-            name,
-            text,
-            oids.iter().map(declared).collect::<Result<_>>()?,
-            host,
-        )
+        let types = oids.iter().map(declared).collect::<Result<_>>()?;
+        self.add_statement(name, text, types, host)
+    }
+
+    /// The types that `PREPARE` lists.
+    pub(super) fn written_types(
+        &self,
+        written: &[ast::DataType],
+        host: &dyn Host,
+    ) -> Result<Vec<Type>> {
+        let defined = |parts: &[String]| {
+            let objects = self.objects(host)?;
+            let found = objects.find_type(&self.settings.path, parts)?;
+            Ok(found.and_then(|object| object.as_type()))
+        };
+        written
+            .iter()
+            .map(|ty| Ok(type_of(ty, &defined)?.0))
+            .collect()
+    }
+
+    /// The objects that the session sees, with those that its transaction has made.
+    fn objects(&self, host: &dyn Host) -> Result<Arc<Objects>> {
+        let (db, waiter) = (&self.source().db, Via(host));
+        let txn = self.block.as_ref().and_then(|block| block.txn.as_deref());
+        db.catch_up(waiter).or_sql()?;
+        Ok(EngineCatalog::seen_by(db, txn, waiter)?.objects()?.0)
     }
 
     /// The prepared statement with this name.

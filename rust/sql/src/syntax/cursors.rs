@@ -1,12 +1,12 @@
 //! Statements about cursors and prepared statements.
 
-use aurora_datum::{Error, Result, Type};
+use aurora_datum::{Error, Result};
 use sqlparser::ast;
 use sqlparser::tokenizer::Token;
 
 use super::reader::Reader;
 use super::tokens::is_word;
-use super::{parse_all, position, type_of};
+use super::{parse_all, position};
 
 /// A statement about something that a session keeps by name. Without a name, all are meant.
 ///
@@ -27,7 +27,7 @@ pub enum Named {
     Close(Option<String>),
     Prepare {
         name: String,
-        types: Vec<Type>,
+        types: Vec<ast::DataType>,
         text: String,
     },
     /// The arguments are a `VALUES` list. `explain` is the text before `EXECUTE`, if that is an `EXPLAIN`.
@@ -228,14 +228,11 @@ impl Reader<'_> {
                 .iter()
                 .position(|token| super::tokens::is_word(token, "as"));
             let (list, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
-            let written: Vec<ast::DataType> = parse_all(self.text, list.to_vec(), |parser| {
+            types = parse_all(self.text, list.to_vec(), |parser| {
                 parser.expect_token(&Token::LParen)?;
                 let written = parser.parse_comma_separated(|parser| parser.parse_data_type())?;
                 parser.expect_token(&Token::RParen).map(|_| written)
             })?;
-            for written in &written {
-                types.push(type_of(written, &|_| Ok(None))?.0);
-            }
             self.rest = rest;
         }
         if !self.take("as") {

@@ -264,6 +264,8 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             Some((1, vec![word("SELECT"), Token::Mul, word("FROM")]))
         } else if let Some(operator) = quantified_operator(rest) {
             Some((6, vec![operator.clone()]))
+        } else if let Some(cast) = rounded_interval(rest) {
+            Some((5, cast))
         } else if !is_word(&rest[0], "for") {
             None
         } else if begins_with(rest, "for no key update") {
@@ -286,6 +288,32 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         index += taken;
     }
     respelled
+}
+
+/// `INTERVAL(0) '1.7 s'` as a cast, if the tokens begin so. The parser would drop the precision.
+fn rounded_interval(tokens: &[TokenWithSpan]) -> Option<Vec<Token>> {
+    let [word, open, digits, close, text, ..] = tokens else {
+        return None;
+    };
+    let is_it = is_word(word, "interval")
+        && matches!(
+            (&open.token, &digits.token, &close.token),
+            (Token::LParen, Token::Number(..), Token::RParen)
+        )
+        && matches!(
+            text.token,
+            Token::SingleQuotedString(_)
+                | Token::EscapedStringLiteral(_)
+                | Token::UnicodeStringLiteral(_)
+                | Token::DollarQuotedString(_)
+        );
+    let ty = tokens[..4].iter().map(|part| part.token.clone());
+    is_it.then(|| {
+        [text.token.clone(), Token::DoubleColon]
+            .into_iter()
+            .chain(ty)
+            .collect()
+    })
 }
 
 /// The operator of `OPERATOR(pg_catalog.=) ANY`, if the tokens begin so. The parser takes only a plain one there.

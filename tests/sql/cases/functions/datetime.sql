@@ -176,3 +176,16 @@ SELECT timestamptz '2024-01-02 00:00Z', current_setting('TimeZone');
 | 2024-01-02 05:30:00+05:30 | <+05:30>-05:30
 SET TIME ZONE 'Mars/Base';
 ! 22023
+
+-- An abbreviation has the offset that it had at the time.
+SELECT (day || ' 12:00 MSK')::timestamptz, (day || ' 12:00 SGT')::timestamptz, day::timestamp AT TIME ZONE 'msk',
+  day::timestamptz AT TIME ZONE 'MSK' FROM unnest('{1900-01-01,1975-07-01,1990-07-01,2013-01-01,2020-01-01}'::text[]) AS day;
+: timestamptz timestamp with time zone | timestamptz timestamp with time zone | timezone timestamp with time zone | timezone timestamp without time zone
+| 1900-01-01 14:30:00+05:30 | 1900-01-01 10:34:35+05:30 | 1900-01-01 02:30:00+05:30 | 1899-12-31 21:30:00
+| 1975-07-01 14:30:00+05:30 | 1975-07-01 10:00:00+05:30 | 1975-07-01 02:30:00+05:30 | 1975-06-30 21:30:00
+| 1990-07-01 14:30:00+05:30 | 1990-07-01 09:30:00+05:30 | 1990-07-01 02:30:00+05:30 | 1990-06-30 21:30:00
+| 2013-01-01 13:30:00+05:30 | 2013-01-01 09:30:00+05:30 | 2013-01-01 01:30:00+05:30 | 2012-12-31 22:30:00
+| 2020-01-01 14:30:00+05:30 | 2020-01-01 09:30:00+05:30 | 2020-01-01 02:30:00+05:30 | 2019-12-31 21:30:00
+SELECT TIMESTAMPTZ '2014-10-26 00:59 MSK', TIMESTAMPTZ '2014-10-26 01:00 MSK', TIMESTAMPTZ '2011-03-27 03:00 MSK', TIMESTAMPTZ '2010-07-01 MSD';
+: timestamptz timestamp with time zone | timestamptz timestamp with time zone | timestamptz timestamp with time zone | timestamptz timestamp with time zone
+| 2014-10-26 02:29:00+05:30 | 2014-10-26 03:30:00+05:30 | 2011-03-27 04:30:00+05:30 | 2010-07-01 01:30:00+05:30

@@ -81,3 +81,15 @@ SELECT date_trunc('week', interval '9 days');
 SELECT make_interval(), make_interval(1, 2, 3, 4, 5, 6, 7.5), '1.2345 sec'::interval(2), interval '25:30'::time, time '01:30'::interval;
 : make_interval interval | make_interval interval | interval interval | time time without time zone | interval interval
 | 00:00:00 | 1 year 2 mons 25 days 05:06:07.5 | 00:00:01.23 | 01:30:00 | 01:30:00
+
+-- A precision before a literal rounds it.
+SELECT INTERVAL(0) '2.5 s', -INTERVAL (2) '1 day 0.126 s' AS negated, INTERVAL(1) '0.26' * 2 AS doubled;
+: interval interval | negated interval | doubled interval
+| 00:00:03 | -1 days -00:00:00.13 | 00:00:00.6
+CREATE VIEW rounded AS SELECT INTERVAL(0) '2.6 s' AS span;
+= CREATE VIEW
+SELECT * FROM rounded;
+: span interval
+| 00:00:03
+SELECT INTERVAL 'P1Y.M';
+! 22007

@@ -144,3 +144,5 @@ SELECT '"1"'::jsonb::int;
 ! 22023
 SELECT '1'::json::int;
 ! 42846
+SELECT ('["a", "b"]'::jsonb)[0.0];
+! 42804

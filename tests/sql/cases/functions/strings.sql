@@ -106,3 +106,6 @@ SELECT encode('a', 'rot13');
 ! 22023
 SELECT convert_from('\xff', 'UTF8');
 ! 22021
+SELECT CHAR 'long', CHARACTER(2) 'long', 'long'::char;
+: bpchar character | bpchar character | bpchar character
+| long | lo | l

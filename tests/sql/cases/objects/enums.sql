@@ -240,3 +240,28 @@ SELECT * FROM colors ORDER BY color;
 | grey
 SELECT * FROM glad;
 ! 42P01
+
+-- A parameter of an enum type takes its labels, also those that are added later.
+CREATE TYPE tide AS ENUM ('low', 'high');
+= CREATE TYPE
+PREPARE one_tide (tide) AS SELECT $1::text, $1 < 'high', pg_typeof($1);
+= PREPARE
+PREPARE tides (public.tide[]) AS SELECT $1[2]::text;
+= PREPARE
+PREPARE no_tide (no_such_type) AS SELECT 1;
+! 42704
+EXECUTE one_tide ('low');
+: text text | ?column? boolean | pg_typeof regtype
+| low | t | tide
+EXECUTE one_tide ('neap');
+! 22P02
+EXECUTE tides ('{low,neap}');
+! 22P02
+ALTER TYPE tide ADD VALUE 'neap' BEFORE 'high';
+= ALTER TYPE
+EXECUTE one_tide ('neap');
+: text text | ?column? boolean | pg_typeof regtype
+| neap | t | tide
+EXECUTE tides ('{low,neap}');
+: text text
+| neap

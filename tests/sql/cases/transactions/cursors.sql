@@ -243,3 +243,46 @@ SELECT pg_advisory_unlock(1), pg_advisory_unlock(1), pg_advisory_unlock(1), pg_a
 SELECT pg_advisory_unlock_all() IS NULL, pg_advisory_unlock_shared(1, 2);
 : ?column? boolean | pg_advisory_unlock_shared boolean
 | f | f
+
+-- A locking cursor leaves out the rows that its transaction has changed before they are fetched.
+RESET search_path;
+= RESET
+CREATE TABLE seats (hall int, number int, price float8, PRIMARY KEY (hall, number));
+= CREATE TABLE
+INSERT INTO seats SELECT 1, n, 10 FROM generate_series(1, 7) AS n;
+= INSERT 0 7
+BEGIN;
+= BEGIN
+UPDATE seats SET price = 'NaN' WHERE number IN (5, 6);
+= UPDATE 2
+DECLARE free CURSOR FOR SELECT number, price FROM seats ORDER BY number FOR UPDATE;
+= DECLARE CURSOR
+FETCH free;
+: number integer | price double precision
+| 1 | 10
+= FETCH 1
+UPDATE seats SET price = price WHERE number IN (1, 2);
+= UPDATE 2
+DELETE FROM seats WHERE number = 3;
+= DELETE 1
+INSERT INTO seats VALUES (1, 8, 10);
+= INSERT 0 1
+SAVEPOINT tried;
+= SAVEPOINT
+UPDATE seats SET price = 0 WHERE number = 4;
+= UPDATE 1
+ROLLBACK TO tried;
+= ROLLBACK
+UPDATE seats SET price = 1 WHERE number = 6;
+= UPDATE 1
+FETCH ABSOLUTE 2 FROM free;
+: number integer | price double precision
+| 4 | 10
+= FETCH 1
+FETCH ALL FROM free;
+: number integer | price double precision
+| 5 | NaN
+| 7 | 10
+= FETCH 2
+ROLLBACK;
+= ROLLBACK

@@ -58,3 +58,34 @@ COMMIT;
 SELECT * FROM t;
 : id integer | code text
 | 1 | x
+
+-- READ ONLY ends with the savepoint within which it was set.
+CREATE TABLE afterwards (n int);
+= CREATE TABLE
+BEGIN;
+= BEGIN
+SAVEPOINT looking;
+= SAVEPOINT
+SET TRANSACTION READ ONLY;
+= SET
+SELECT count(*) FROM afterwards;
+: count bigint
+| 0
+RELEASE looking;
+= RELEASE
+SHOW transaction_read_only;
+: transaction_read_only text
+| off
+= SHOW
+INSERT INTO afterwards VALUES (1);
+= INSERT 0 1
+SET TRANSACTION READ ONLY;
+= SET
+SAVEPOINT looking;
+= SAVEPOINT
+RELEASE looking;
+= RELEASE
+INSERT INTO afterwards VALUES (2);
+! 25006
+ROLLBACK;
+= ROLLBACK
