@@ -68,8 +68,9 @@ def test_the_maintenance_database_stores_nothing_until_it_is_created(served):
             connection.execute("CREATE TABLE t ()")
         with pytest.raises(psycopg.errors.InvalidCatalogName):
             connection.execute("CREATE SCHEMA s")
-        assert connection.execute("SELECT datname FROM pg_database").fetchall() == [("aurora",)]
+        assert connection.execute("SELECT datname FROM pg_database").fetchall() == [("aurora",), ("postgres",)]
         connection.execute("CREATE DATABASE postgres")
+        assert connection.execute("SELECT count(*) FROM pg_database").fetchone() == (2,)
         connection.execute("CREATE TABLE t ()")
         with pytest.raises(psycopg.errors.InvalidCatalogName, match="connect again"):
             runner.execute("TABLE t")

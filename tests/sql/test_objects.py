@@ -167,7 +167,7 @@ def test_databases_are_apart(members):
         assert state(shop, "TABLE t") == "3D000"
     with dbapi.connect(other, dbname="store") as store:
         assert store.execute("TABLE store.public.v").fetchall() == [("shop",)]
-    assert run(db, "DROP DATABASE store", "SELECT datname FROM pg_database") == [("aurora",)]
+    assert run(db, "DROP DATABASE store", "SELECT datname FROM pg_database") == [("aurora",), ("postgres",)]
     assert db.tables() == ["t"]
     with pytest.raises(dbapi.ProgrammingError, match='database "store" does not exist'):
         dbapi.connect(db, dbname="store")

@@ -14,6 +14,7 @@ use aurora_runtime::PqMode;
 
 pub use mysql::{MYSQL_VERSION, MySqlSettings, SystemVariable, TableLock, unsigned};
 pub use names::{IDENTITY, canonical_name};
+pub use values::in_unit;
 
 use crate::catalog::{AccessPaths, Identity, SearchPath};
 use crate::client::{Activities, Notice, SessionState};

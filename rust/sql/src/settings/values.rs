@@ -25,6 +25,15 @@ pub(super) fn parse_boolean(text: &str) -> Option<bool> {
     }
 }
 
+/// A duration or a size as a bare number of this unit. Without a unit, the text stays as it is.
+pub fn in_unit(text: String, unit: &str) -> String {
+    let number = [MILLISECONDS, BYTES].into_iter().find_map(|units| {
+        let (_, size) = units.into_iter().find(|(name, _)| *name == unit)?;
+        Some(parse_quantity(&text, units, size)? / size)
+    });
+    number.map_or(text, |number| number.to_string())
+}
+
 /// Reads a number with an optional unit. `bare` is the size of the unit that applies without one.
 pub(super) fn parse_quantity(text: &str, units: Units, bare: u64) -> Option<u64> {
     let text = text.trim();

@@ -4,7 +4,6 @@ use aurora_datum::Datum;
 
 use super::directory::{Directory, FIRST_VIEW};
 use super::rows::{Declaration, Rows, relation, row};
-use crate::catalog::ObjectBody;
 use crate::client::{Activity, without_passwords};
 
 #[rustfmt::skip]
@@ -28,7 +27,7 @@ fn rows(d: &Directory) -> Rows {
 #[rustfmt::skip]
 fn row_of(d: &Directory, activity: &Activity) -> Vec<Datum> {
     let of = activity.progress.lock().clone();
-    let database = d.objects.non_relations().find(|object| matches!(object.body, ObjectBody::Database) && object.name.database == of.database);
+    let database = d.objects.databases().find(|object| object.name.database == of.database);
     let reader = d.settings.identity.current().oid;
     // In the past, a role may have been a superuser that is none now.
     let is_superuser = d.settings.read_at.is_empty() && d.objects.role(reader).is_some_and(|role| role.is_superuser);

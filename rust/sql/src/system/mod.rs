@@ -2,13 +2,13 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `oids` | the OIDs of built-in objects |
+//! | `oids`, `handlers` | the OIDs of built-in objects, and the functions that the catalog names for types |
 //! | `directory` | all objects of a database with their OIDs |
 //! | `definitions`, `view_text` | objects as SQL text |
 //! | `rows` | how a relation is declared |
 //! | `lookup`, `kept` | the rows with a key, and all rows between statements |
 //! | `roles` | roles, owners and privileges |
-//! | `comments`, `dependencies`, `procedures`, `types` | the rows of some relations |
+//! | `comments`, `dependencies`, `procedures`, `settings`, `types` | the rows of some relations |
 //! | `pg_catalog`, `activity`, `empty`, `information_schema` | the relations |
 //! | `mysql` | MySQL's `information_schema` and SHOW |
 
@@ -18,6 +18,7 @@ mod definitions;
 mod dependencies;
 mod directory;
 mod empty;
+mod handlers;
 mod information_schema;
 mod kept;
 mod lookup;
@@ -27,6 +28,7 @@ mod pg_catalog;
 mod procedures;
 mod roles;
 mod rows;
+mod settings;
 mod types;
 mod view_text;
 
@@ -39,7 +41,6 @@ pub use definitions::{constraint_definition, index_definition};
 pub use directory::{Counter, Directory, Family, Inventory, Relation, RelationKind};
 pub use kept::Kept;
 pub use lookup::{KeyKind, Sought, key_kind, relation_number, rows_per_table};
-pub use oids::HANDLERS;
 pub use procedures::{Procedure, procedures};
 pub use roles::PASSWORDS;
 pub use rows::Rows;

@@ -11,16 +11,16 @@ use super::dependencies::dependencies;
 use super::directory::{
     ConstraintKind, Directory, FIRST_VIEW, IndexPart, Referred, Relation, RelationKind,
 };
+use super::handlers::{handler, handler_oid};
 use super::oids::{
-    BTREE, CATALOG_SCHEMA, DEFAULT_TABLESPACE, HEAP, INTERNAL_LANGUAGE, OWNER, PG_ATTRDEF,
-    PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_REWRITE, PG_TYPE, handler,
+    BTREE, CATALOG_SCHEMA, DEFAULT_TABLESPACE, GLOBAL_TABLESPACE, HEAP, INTERNAL_LANGUAGE, OWNER,
+    PG_ATTRDEF, PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_REWRITE, PG_TYPE,
 };
 use super::rows::{Cell, Declaration, Rows, relation, row};
+use super::settings::settings;
 use super::types::{
     COLLATIONS, alignment, collation, is_by_value, operator_class, operator_classes, storage, types,
 };
-use crate::catalog::ObjectBody;
-use crate::settings::Settings;
 use crate::syntax::parenthesized;
 
 /// The relations whose objects belong to the whole cluster.
@@ -78,7 +78,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |_| Vec::new()),
     relation(2612, "pg_language",
         "oid:oid lanname:name lanowner:oid lanispl:bool lanpltrusted:bool lanplcallfoid:oid laninline:oid lanvalidator:oid lanacl:text[]",
-        |_| vec![row![INTERNAL_LANGUAGE, "internal", OWNER, false, false, 0, 0, 0, ()]]),
+        |_| vec![row![INTERNAL_LANGUAGE, "internal", OWNER, false, false, 0, 0, handler_oid("fmgr_internal_validator"), ()]]),
     relation(2610, "pg_index",
         "indexrelid:oid indrelid:oid indnatts:int2 indnkeyatts:int2 indisunique:bool indnullsnotdistinct:bool \
          indisprimary:bool indisexclusion:bool indimmediate:bool indisclustered:bool indisvalid:bool indcheckxmin:bool \
@@ -105,7 +105,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "oid:oid datname:name datdba:oid encoding:int4 datlocprovider:\"char\" datistemplate:bool datallowconn:bool \
          datconnlimit:int4 datfrozenxid:oid datminmxid:oid dattablespace:oid datcollate:text datctype:text daticulocale:text \
          datcollversion:text datacl:text[]",
-        |d| d.objects.non_relations().filter(|of| matches!(of.body, ObjectBody::Database))
+        |d| d.objects.databases()
             .map(|of| row![of.oid, of.name.database, of.rights.owner, UTF8, "c", false, true, -1, 0, 0, DEFAULT_TABLESPACE, "C", "C", (), (), d.acl(of.oid)]).collect()),
     relation(2601, "pg_am", "oid:oid amname:name amhandler:regproc amtype:\"char\"",
         |_| vec![row![HEAP, "heap", handler("heap_tableam_handler"), "t"], row![BTREE, "btree", handler("bthandler"), "i"]]),
@@ -113,7 +113,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "oid:oid collname:name collnamespace:oid collowner:oid collprovider:\"char\" collisdeterministic:bool collencoding:int4 \
          collcollate:text collctype:text colliculocale:text collversion:text",
         |_| COLLATIONS.map(|(oid, name, locale)| row![
-            oid, name, CATALOG_SCHEMA, OWNER, if locale.is_some() { "c" } else { "d" }, true, -1, locale, locale, (), (),
+            oid, name, CATALOG_SCHEMA, OWNER, if locale.is_some() { "c" } else { "d" }, true, if name == "ucs_basic" { UTF8 } else { -1 }, locale, locale, (), (),
         ]).into()),
     // Each operator class is its own family.
     relation(2616, "pg_opclass",
@@ -122,12 +122,12 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(2753, "pg_opfamily", "oid:oid opfmethod:oid opfname:name opfnamespace:oid opfowner:oid",
         |_| operator_classes().map(|(oid, name, ..)| row![oid, BTREE, name, CATALOG_SCHEMA, OWNER]).collect()),
     relation(1213, "pg_tablespace", "oid:oid spcname:name spcowner:oid spcacl:text[] spcoptions:text[]",
-        |_| vec![row![DEFAULT_TABLESPACE, "pg_default", OWNER, (), ()]]),
+        |_| vec![row![DEFAULT_TABLESPACE, "pg_default", OWNER, (), ()], row![GLOBAL_TABLESPACE, "pg_global", OWNER, (), ()]]),
 
     relation(FIRST_VIEW + 1, "pg_tables",
         "schemaname:name tablename:name tableowner:name tablespace:name hasindexes:bool hasrules:bool hastriggers:bool rowsecurity:bool", |d| {
         let tables = d.relations().filter(|of| of.letter() == "r");
-        tables.map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), (), of.is_indexed(), false, is_linked(of), false]).collect()
+        tables.map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), is_shared(of).then_some("pg_global"), of.is_indexed(), false, is_linked(of), false]).collect()
     }),
     relation(FIRST_VIEW + 2, "pg_views", "schemaname:name viewname:name viewowner:name definition:text",
         |d| d.relations().filter(|of| of.letter() == "v").map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), d.view_definition(of)]).collect()),
@@ -146,9 +146,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST_VIEW + 5, "pg_settings",
         "name:text setting:text unit:text category:text short_desc:text extra_desc:text context:text vartype:text source:text \
          min_val:text max_val:text enumvals:text[] boot_val:text reset_val:text sourcefile:text sourceline:int4 pending_restart:bool",
-        |d| d.settings.show_all().unwrap_or_default().iter().map(|(name, value)| row![
-            name, value, (), (), (), (), (), (), (), (), (), (), Settings::default().show(name).ok(), (), (), (), false,
-        ]).collect()).live(),
+        settings).live(),
 ];
 
 /// Whether a foreign key leads from or to it. PostgreSQL enforces those with triggers, so clients look for them only
@@ -157,20 +155,35 @@ fn is_linked(relation: &Relation) -> bool {
     matches!(&relation.kind, RelationKind::Table(table) if !table.references.is_empty() || !table.definition.referenced.is_empty())
 }
 
+/// Whether it is a table of the catalog that has the same rows in every database.
+fn is_shared(relation: &Relation) -> bool {
+    const NAMES: &str = "pg_authid pg_auth_members pg_database pg_db_role_setting pg_parameter_acl pg_shdescription \
+        pg_shseclabel pg_subscription pg_tablespace";
+    matches!(relation.kind, RelationKind::BuiltIn)
+        && NAMES.split(' ').any(|name| name == relation.name.name)
+}
+
+/// `reltuples`, if it is known: a table's rows at its last ANALYZE. A partial index has an unknown share of those.
+fn analyzed_rows(d: &Directory, of: &Relation) -> Option<f32> {
+    match &of.kind {
+        RelationKind::Table(table) => Some(table.definition.statistics.as_ref()?.rows as f32),
+        RelationKind::Index(index) if index.condition.is_none() => {
+            analyzed_rows(d, d.relation(index.table)?)
+        }
+        RelationKind::Sequence(_) => Some(1.0),
+        _ => None,
+    }
+}
+
 fn classes(d: &Directory) -> Rows {
     let class = |of: &Relation| {
-        let (rows, checks) = match &of.kind {
-            RelationKind::Table(table) => (
-                table
-                    .definition
-                    .statistics
-                    .as_ref()
-                    .map(|found| found.rows as f32),
-                table.definition.checks.len(),
-            ),
-            _ => (None, 0),
+        let checks = match &of.kind {
+            RelationKind::Table(table) => table.definition.checks.len(),
+            _ => 0,
         };
+        let is_stored = !matches!(of.kind, RelationKind::View(_) | RelationKind::BuiltIn);
         let (method, identity) = match of.letter() {
+            "r" if matches!(of.kind, RelationKind::BuiltIn) => (HEAP, "n"),
             "r" => (HEAP, "d"),
             "i" => (BTREE, "n"),
             _ => (0, "n"),
@@ -183,14 +196,14 @@ fn classes(d: &Directory) -> Rows {
             0,
             d.owner(of.oid),
             method,
-            0,
-            0,
-            0,
-            rows.unwrap_or(-1.0),
+            if is_stored { of.oid } else { 0 },
+            if is_shared(of) { GLOBAL_TABLESPACE } else { 0 },
+            i32::from(of.letter() == "S"),
+            analyzed_rows(d, of).unwrap_or(-1.0),
             0,
             0,
             of.is_indexed(),
-            false,
+            is_shared(of),
             "p",
             of.letter(),
             of.attributes.len(),

@@ -1,46 +1,75 @@
 //! The built-in functions as `pg_proc` lists them.
 
-use aurora_datum::{Body, Datum, Function, Volatility};
+use aurora_datum::{Array, Body, Datum, Function, Volatility};
 
-use super::oids::{CATALOG_SCHEMA, INTERNAL_LANGUAGE, OWNER, handler};
-use super::rows::row;
+use super::handlers::{Described, HANDLERS, handler, handler_oid};
+use super::oids::{CATALOG_SCHEMA, INTERNAL_LANGUAGE, OWNER};
+use super::rows::{Cell, row};
 
-/// Their OIDs are numbered from here, and change between releases.
-const FIRST_OID: u32 = 4000;
+/// Their OIDs are numbered from here, above those of the handlers, and change between releases.
+const FIRST_OID: u32 = 7000;
 
 /// A function with one number of parameters.
 pub struct Procedure {
     pub oid: u32,
-    pub function: &'static Function,
-    /// The OID and the name of each one's type.
-    parameters: Vec<(u32, String)>,
+    pub name: &'static str,
+    /// `None` for a handler.
+    function: Option<&'static Function>,
+    parameters: Vec<Described>,
+    result: Described,
+    is_variadic: bool,
+    /// Its letter in `provolatile`.
+    volatility: &'static str,
 }
 
-/// Numbers the functions, and leaves out the operators.
+/// Lists the handlers, numbers the functions, and leaves out the operators.
 pub fn procedures(functions: impl Iterator<Item = &'static Function>) -> Vec<Procedure> {
+    let handlers = HANDLERS.iter().map(|of| Procedure {
+        oid: of.oid,
+        name: &of.name,
+        function: None,
+        parameters: of.parameters.clone(),
+        result: of.result.clone(),
+        is_variadic: false,
+        volatility: of.volatility,
+    });
     let named = functions.filter(|function| {
         function
             .name
             .starts_with(|first: char| first.is_ascii_lowercase())
+            && handler_oid(function.name).is_none()
     });
     let forms = named.flat_map(|function| {
-        function
-            .parameter_lists()
-            .map(move |parameters| (function, parameters))
+        let count = function.parameter_lists().count();
+        let lists = (1..).zip(function.parameter_lists());
+        lists.map(move |(number, parameters)| (function, parameters, number == count))
     });
-    (FIRST_OID..)
+    let numbered = (FIRST_OID..)
         .zip(forms)
-        .map(|(oid, (function, parameters))| Procedure {
+        .map(|(oid, (function, parameters, is_longest))| Procedure {
             oid,
-            function,
+            name: function.name,
+            function: Some(function),
             parameters,
-        })
-        .collect()
+            result: function.result_type(),
+            is_variadic: function.is_variadic() && is_longest,
+            volatility: match function.volatility {
+                Volatility::Immutable => "i",
+                Volatility::Stable => "s",
+                Volatility::Volatile => "v",
+            },
+        });
+    handlers.chain(numbered).collect()
+}
+
+/// An array of the items, if the catalog has one.
+fn list<T: Cell>(is_listed: bool, items: impl Iterator<Item = T>) -> Option<Datum> {
+    is_listed.then(|| Array::new(items.map(|item| item.datum()).collect()).into())
 }
 
 impl Procedure {
     fn returns_set(&self) -> bool {
-        matches!(self.function.body, Body::Set(_) | Body::ExternalSet(_))
+        (self.function).is_some_and(|of| matches!(of.body, Body::Set(_) | Body::ExternalSet(_)))
     }
 
     pub fn arguments_text(&self) -> String {
@@ -49,7 +78,7 @@ impl Procedure {
             .iter()
             .map(|(_, name)| name.clone())
             .collect();
-        if let Some(last) = names.last_mut().filter(|_| self.function.is_variadic()) {
+        if let Some(last) = names.last_mut().filter(|_| self.is_variadic) {
             last.insert_str(0, "VARIADIC ");
         }
         names.join(", ")
@@ -57,25 +86,55 @@ impl Procedure {
 
     pub fn result_text(&self) -> String {
         let prefix = if self.returns_set() { "SETOF " } else { "" };
-        format!("{prefix}{}", self.function.result_type().1)
+        format!("{prefix}{}", self.result.1)
+    }
+
+    /// `proallargtypes`, `proargmodes` and `proargnames`. They are null if all parameters are plain inputs.
+    fn all_parameters(&self) -> [Option<Datum>; 3] {
+        let (inputs, outputs) = (
+            &self.parameters,
+            self.function.map_or(&[][..], |of| of.columns),
+        );
+        let types = inputs
+            .iter()
+            .map(|of| of.0)
+            .chain(outputs.iter().map(|of| of.1.oid()));
+        let mode = |number| {
+            if self.is_variadic && number == inputs.len() {
+                "v"
+            } else {
+                "i"
+            }
+        };
+        let modes = (1..=inputs.len())
+            .map(mode)
+            .chain(outputs.iter().map(|_| "o"));
+        let names = inputs
+            .iter()
+            .map(|_| "")
+            .chain(outputs.iter().map(|of| of.0));
+        let has_modes = self.is_variadic || !outputs.is_empty();
+        [
+            list(has_modes, types),
+            list(has_modes, modes),
+            list(!outputs.is_empty(), names),
+        ]
     }
 
     /// Its row in `pg_proc`.
     #[rustfmt::skip]
     pub fn row(&self) -> Vec<Datum> {
-        let Procedure { oid, function, parameters } = self;
-        let repeated = parameters.last().filter(|_| function.is_variadic()).map_or(0, |last| last.0);
-        let kind = if matches!(function.body, Body::Aggregate(_)) { "a" } else { "f" };
-        let (volatility, parallel) = match function.volatility {
-            Volatility::Immutable => ("i", "s"),
-            Volatility::Stable => ("s", "s"),
-            Volatility::Volatile => ("v", "u"),
-        };
+        let Procedure { oid, name, function, parameters, result, is_variadic, volatility } = self;
+        let repeated = parameters.last().filter(|_| *is_variadic).map_or(0, |last| last.0);
+        let is_aggregate = function.is_some_and(|of| matches!(of.body, Body::Aggregate(_)));
+        let is_strict = function.is_none_or(|of| of.strict) && !is_aggregate;
+        let parallel = if function.is_some() && *volatility == "v" { "u" } else { "s" };
         let types: Vec<String> = parameters.iter().map(|(oid, _)| oid.to_string()).collect();
+        let [all_types, modes, names] = self.all_parameters();
         row![
-            oid, function.name, CATALOG_SCHEMA, OWNER, INTERNAL_LANGUAGE, 1_f32, if self.returns_set() { 1000_f32 } else { 0_f32 },
-            repeated, handler(""), kind, false, false, function.strict, self.returns_set(), volatility, parallel, types.len(), 0,
-            function.result_type().0, types.join(" "), (), (), (), (), (), function.name, (), (), (), (),
+            oid, name, CATALOG_SCHEMA, OWNER, INTERNAL_LANGUAGE, 1_f32, if self.returns_set() { 1000_f32 } else { 0_f32 },
+            repeated, handler(""), if is_aggregate { "a" } else { "f" }, false, false, is_strict, self.returns_set(), volatility, parallel,
+            types.len(), 0, result.0, types.join(" "), all_types, modes, names, (), (), name, (), (), (), (),
         ]
     }
 }

@@ -3,7 +3,7 @@
 use aurora_datum::Type;
 
 use super::directory::Directory;
-use super::oids::handler;
+use super::handlers::{conversions, handler, modifier_handlers, subscript_handler};
 use super::rows::{Rows, row};
 
 /// Each has its OID, its name and its locale.
@@ -76,19 +76,18 @@ pub(super) fn operator_classes() -> impl Iterator<Item = (u32, String, Type, boo
 #[rustfmt::skip]
 pub(super) fn types(d: &Directory) -> Rows {
     let entry = |ty: Type| {
-        let (kind, family) = match (ty, ty.category_letter()) {
-            (Type::Enum(_), _) => ("e", "enum"),
-            (_, "P" | "X") => ("p", ""),
-            (Type::Array(_), _) => ("b", "array"),
-            _ => ("b", ""),
+        let kind = match (ty, ty.category_letter()) {
+            (Type::Enum(_), _) => "e",
+            (_, "P" | "X") => "p",
+            _ => "b",
         };
-        let [input, output, receive, send] = ["in", "out", "recv", "send"].map(|job| handler(&format!("{family}_{job}")));
+        let ([input, output, receive, send], [modifier_in, modifier_out]) = (conversions(ty), modifier_handlers(ty));
         let element = ty.vector_as_array().element().or((ty == Type::Name).then_some(Type::Letter));
-        let (array, none) = (ty.array().filter(|array| *array != ty), handler(""));
+        let (array, analyze) = (ty.array().filter(|array| *array != ty), handler(ty.element().map_or("", |_| "array_typanalyze")));
         row![
             ty.oid(), ty.name(), d.schema_oid(&d.type_name(ty)), d.owner(ty.element().unwrap_or(ty).oid()), ty.length(), is_by_value(ty), kind, ty.category_letter(),
-            ty.is_preferred(), true, ",", 0, none, element.map_or(0, Type::oid), array.map_or(0, Type::oid),
-            input, output, receive, send, none, none, none, alignment(ty), storage(ty), false, 0, -1, 0, collation(ty), (), (), (),
+            ty.is_preferred() || ty == Type::Oid, true, ",", 0, subscript_handler(ty), element.map_or(0, Type::oid), array.map_or(0, Type::oid),
+            input, output, receive, send, modifier_in, modifier_out, analyze, alignment(ty), storage(ty), false, 0, -1, 0, collation(ty), (), (), (),
         ]
     };
     d.types().map(entry).collect()

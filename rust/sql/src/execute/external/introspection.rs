@@ -4,7 +4,7 @@ use aurora_datum::{Array, Context, Datum, Error, Result, SqlState};
 use aurora_engine::{Table, TableSize};
 
 use super::call::{Scalar, Set, oid, text};
-use crate::catalog::{Catalog, FullName, ObjectBody, missing};
+use crate::catalog::{Catalog, FullName, missing};
 use crate::error::fail;
 use crate::execute::env::Env;
 use crate::syntax::{ObjectKind, RESERVED};
@@ -26,7 +26,10 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_get_triggerdef(oid, bool?) text stable", |_, _| Ok(Datum::Null)),
     ("pg_get_partkeydef pg_get_statisticsobjdef pg_get_statisticsobjdef_columns(oid) text stable", |_, _| Ok(Datum::Null)),
     ("pg_statistics_obj_is_visible pg_ts_config_is_visible pg_ts_dict_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
-    // No function is written in SQL, and the only tablespace is the default one, which has no location of its own.
+    // There are no temporary schemas.
+    ("pg_my_temp_schema() oid stable", |_, _| Ok(Datum::Int(0))),
+    ("pg_is_other_temp_schema(oid) bool stable", |_, _| Ok(Datum::Bool(false))),
+    // No function is written in SQL, and the built-in tablespaces have no location of their own.
     ("pg_get_function_sqlbody(oid) text stable", |_, _| Ok(Datum::Null)),
     ("pg_tablespace_location(oid) text stable", |_, _| Ok(Datum::text(""))),
 ];
@@ -98,11 +101,11 @@ fn relation_size(
 
 fn database_size(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     let objects = env.objects()?;
-    let found = match &a[0] {
-        Datum::Text(name) => objects.named(&FullName::new(name, "", "")),
-        number => objects.get(oid(number)),
-    };
-    let Some(database) = found.filter(|of| matches!(of.body, ObjectBody::Database)) else {
+    let found = objects.databases().find(|of| match &a[0] {
+        Datum::Text(_) => of.name.database == text(&a[0]),
+        number => of.oid == oid(number),
+    });
+    let Some(database) = found else {
         return match &a[0] {
             Datum::Text(name) => Err(missing(ObjectKind::Database, name)),
             _ => Ok(Datum::Null),

@@ -8,7 +8,7 @@ use super::call::{Scalar, oid, optional, text};
 use crate::catalog::PG_CATALOG;
 use crate::error::fail;
 use crate::syntax::split_names;
-use crate::system::{HANDLERS, Procedure, procedures};
+use crate::system::{Procedure, procedures};
 
 pub(super) static ALL: LazyLock<Vec<Procedure>> =
     LazyLock::new(|| procedures(built_in_functions().iter().chain(super::FUNCTIONS.iter())));
@@ -30,9 +30,7 @@ fn find(argument: &Datum) -> Option<&'static Procedure> {
 }
 
 fn names() -> impl Iterator<Item = (u32, &'static str)> {
-    HANDLERS
-        .into_iter()
-        .chain(ALL.iter().map(|of| (of.oid, of.function.name)))
+    ALL.iter().map(|of| (of.oid, of.name))
 }
 
 /// As in PostgreSQL, a name with overloads is shown with its schema.

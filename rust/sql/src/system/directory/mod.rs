@@ -270,10 +270,7 @@ impl Directory {
     }
 
     pub fn type_with(&self, oid: u32) -> Option<Type> {
-        match self.objects.get(oid) {
-            Some(object) => object.as_type(),
-            None => Type::with_oid(oid).or_else(|| self.types().find(|ty| ty.oid() == oid)),
-        }
+        Type::with_oid(oid).or_else(|| self.objects.type_with(oid))
     }
 
     /// The present name of a type, or of the elements of an array type.
