@@ -9,6 +9,7 @@ import pytest
 
 from aurora_engine import exceptions as ex
 from tests.distributed.deployment import NAMES, insert, keys, wait_for_event, wait_until_whole
+from tests.load.aborts import OPTIONS, check_freed, each_abort
 from tests.storage.test_space import MB, NO_WINDOW, Doc, delete_large_values, reload_often, stored_bytes
 from tests.support import QUICK, eventually
 
@@ -22,6 +23,11 @@ def test_idle_nodes_free_what_is_unreachable(cluster, work):
     assert eventually(lambda: 6 * live < stored_bytes(cluster.directory) < 6 * 2.2 * live, every_s=0.1)
     db.close()
     assert sum(map(len, cluster.open().scan("docs").to_arrow()["body"].to_pylist())) == live
+
+
+@each_abort
+def test_an_aborted_load_leaves_no_blobs(cluster, abort):
+    check_freed(cluster.open(**OPTIONS), abort, cluster.directory)
 
 
 def test_status_tells_live_data_from_history(cluster):

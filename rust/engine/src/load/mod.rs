@@ -120,6 +120,11 @@ impl Load {
         is_pushed
     }
 
+    /// The blobs that copies may have stored, and to which no record refers. No sweep frees them after an abort.
+    pub fn unused_blobs(&self) -> Vec<BlobId> {
+        self.parts.unused()
+    }
+
     /// Finished pages that are in no blob yet.
     pub fn held_pages(&self) -> usize {
         self.parts.held_pages()

@@ -203,6 +203,12 @@ impl Parts {
         Some(&places[*referred..end])
     }
 
+    /// The blobs that went out as a whole, and of which no page is referred to.
+    pub fn unused(&self) -> Vec<BlobId> {
+        let unused = self.waiting.iter().filter(|(_, blob)| blob.referred == 0);
+        unused.map(|(id, _)| *id).collect()
+    }
+
     /// So many more pages are referred to. Whether the whole blob is.
     pub fn refer(&mut self, blob: BlobId, pages: usize) -> bool {
         let Some(waiting) = self.waiting.get_mut(&blob) else {

@@ -32,6 +32,7 @@ use crate::remote::Remote;
 use crate::repair::Repair;
 use crate::startup::clone_links::{self, CloneLinks};
 use crate::startup::{self, open};
+use crate::storage::abandoned_blobs::AbandonedBlobs;
 use crate::storage::disk_cache::DiskCache;
 use crate::storage::fetch::Fetcher;
 use crate::storage::growth::{Growth, segments_max};
@@ -178,6 +179,7 @@ impl Cluster {
             events: Events::default(),
             background: Background::default(),
             growth: Growth::default(),
+            abandoned_blobs: AbandonedBlobs::default(),
         });
         storage.fit_disk_cache();
         let instances = Arc::new(Instances::new(storage.clone(), writer, registry));

@@ -112,6 +112,18 @@ impl NodeLink {
         }
     }
 
+    /// Removes blobs that no record refers to, or ever will. Returns whether every node has done so.
+    pub(crate) fn discard_blobs(&self, blobs: &[BlobId]) -> bool {
+        if let Nodes::Remote(remote) = &self.nodes {
+            return remote.discard_blobs(blobs);
+        }
+        let mut is_done = true;
+        for node in self.volume.nodes().iter().filter(|node| node.is_alive()) {
+            is_done &= node.answers() && node.store.discard_blobs(blobs).is_ok();
+        }
+        is_done
+    }
+
     /// Stores the next sealed pages. Returns the blob once all of it is durable at a write quorum, because only then
     /// may a reference be logged. A copy that has missed it gets it from its peers before it takes the reference.
     pub(crate) fn store_pages(

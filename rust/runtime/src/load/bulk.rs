@@ -382,37 +382,15 @@ impl BulkLoad {
                 Err(TryRecvError::Disconnected) => return Err(Error::Closed),
             },
         };
-        if matches!(stored, Err(Error::DiskFull { .. })) {
-            self.refer_to_remaining(interrupt);
-        }
         let blob = stored?;
         self.waiting -= 1;
         if let Some(blob) = blob {
-            self.refer_to(blob, interrupt)?;
+            self.step(interrupt, |engine, load| {
+                engine.load_stored(load, blob, wall_us())
+            })?;
+            self.blobs -= 1;
         }
         Ok(true)
-    }
-
-    fn refer_to(&mut self, blob: BlobId, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        self.step(interrupt, |engine, load| {
-            engine.load_stored(load, blob, wall_us())
-        })?;
-        self.blobs -= 1;
-        Ok(())
-    }
-
-    /// Ends the storing threads of a load that has filled the disks, and logs the references to what they still store.
-    /// The abort then frees those blobs. Without a reference they would keep their space until the next epoch.
-    fn refer_to_remaining(&mut self, interrupt: &dyn Fn() -> bool) {
-        self.parts = None;
-        self.open.clear();
-        while let Ok(stored) = self.stored.recv() {
-            if let Ok(Some(blob)) = stored
-                && self.refer_to(blob, interrupt).is_err()
-            {
-                return;
-            }
-        }
     }
 }
 
@@ -426,17 +404,22 @@ fn is_of_row(error: &EngineError) -> bool {
     )
 }
 
+/// The one way in which a load is aborted, whatever has ended it. The sweep frees the pages that have a reference, and
+/// with them their blobs. The other blobs are discarded.
 impl Drop for BulkLoad {
     fn drop(&mut self) {
         self.parts = None;
         self.open.clear();
-        if let Some(mut load) = self.load.take() {
+        let unused = self.load.take().map(|mut load| {
             self.cluster.engine().load_abort(&mut load);
-        }
+            load.unused_blobs()
+        });
         // The threads end with their channel; what they still send must not block them.
         while self.stored.recv().is_ok() {}
         for thread in self.threads.drain(..) {
             let _ = thread.join();
         }
+        let storage = &self.cluster.parts().storage;
+        storage.abandon_blobs(unused.unwrap_or_default());
     }
 }

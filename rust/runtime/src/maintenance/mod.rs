@@ -360,6 +360,7 @@ impl Maintenance {
 
     /// The engine's own chores: old commit tokens and changes, and extents that nobody uses. Returns whether more of these are left.
     fn engine_upkeep(&self) -> bool {
+        self.storage.discard_abandoned_blobs();
         let before_us = aged_us() - TOKEN_KEPT_US;
         let purged = self.instances.run(&|| self.must_not_commit(), |engine| {
             engine.purge_tokens(before_us, wall_us())

@@ -212,8 +212,8 @@ impl Remote {
         courier: Option<u64>,
     ) -> Result<(), Error> {
         let (call, pg) = (self.client.calls.begin(Key::Blob(blob.id)), blob.pg);
-        // A blob that misses its quorum stays on the nodes that took it until the next epoch. So it is sent only if the
-        // reports show room for it.
+        // A blob that cannot reach its quorum would only fill the other nodes. So it is sent only if the reports show
+        // room for it.
         while let Err(full) = self.check_room(volume, &blob, volume.members_of(pg)) {
             volume.check()?;
             if call.begun.elapsed() >= ROOM_LIMIT {

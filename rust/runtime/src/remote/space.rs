@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use aurora_node::wire::Report;
 use aurora_node::{Blob, DiskUsage};
 use aurora_proto::NodeSet;
-use aurora_redo::{History, PgId};
+use aurora_redo::{BlobId, History, PgId};
 use aurora_store::{Roots, Shortage};
 
 use crate::error::Error;
@@ -15,8 +15,8 @@ use crate::remote::client::Route;
 use crate::remote::work::{Needs, Work, result_of};
 use crate::volume::EmbeddedVolume;
 
-/// Maintenance waits so long for the servers to read a group's maps. A later round asks again.
-const VACATE_LIMIT: Duration = Duration::from_millis(500);
+/// Maintenance waits so long for the servers to free space. A later round asks again.
+const ANSWER_LIMIT: Duration = Duration::from_millis(500);
 
 impl Remote {
     /// The last report of each node that answers and keeps pages.
@@ -88,6 +88,22 @@ impl Remote {
         estimated.max_by_key(|size| size.bytes)?.history_share
     }
 
+    /// See [`crate::link::NodeLink::discard_blobs`].
+    pub(crate) fn discard_blobs(&self, blobs: &[BlobId]) -> bool {
+        let Ok(call) = Work::DiscardBlobs(blobs.to_vec()).encode() else {
+            return false;
+        };
+        let (asked, members) = (self.responsive(), self.client.members().1);
+        let (mut exchange, begun) = (self.client.exchange(), Instant::now());
+        for route in members.iter().filter(|it| asked.contains(it.identity.node)) {
+            exchange.send(route, call.clone(), ());
+        }
+        let next = || exchange.next(ANSWER_LIMIT.saturating_sub(begun.elapsed()));
+        let answers = std::iter::from_fn(next).take(asked.len());
+        let done = answers.filter(|((), called)| matches!(result_of(called), Some(Ok(()))));
+        done.count() == members.len()
+    }
+
     /// See [`crate::link::NodeLink::vacate`].
     pub(crate) fn vacate(
         &self,
@@ -116,7 +132,7 @@ impl Remote {
         for route in members.iter().filter(|it| asked.contains(it.identity.node)) {
             exchange.send(route, call.clone(), &route.endpoint.address);
         }
-        let next = || exchange.next(VACATE_LIMIT.saturating_sub(begun.elapsed()));
+        let next = || exchange.next(ANSWER_LIMIT.saturating_sub(begun.elapsed()));
         let answers = std::iter::from_fn(next).take(asked.len());
         let mut answers = answers.filter_map(|(address, called)| {
             let failed = |it| self.unavailable(format!("the node at {address} has failed: {it}"));

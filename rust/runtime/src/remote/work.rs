@@ -74,6 +74,8 @@ pub(crate) enum Work {
         histories: Vec<History>,
         floor: Lsn,
     },
+    /// See `NodeStore::discard_blobs`: `()`.
+    DiscardBlobs(Vec<BlobId>),
 }
 
 /// The epoch that a node must have installed, and how far it must have each of some groups [21].

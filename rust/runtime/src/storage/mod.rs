@@ -1,5 +1,6 @@
 //! The volume with its manifest, disk and event log: the state that every part above shares.
 
+pub(crate) mod abandoned_blobs;
 pub(crate) mod blob_transfer;
 pub(crate) mod blob_upload;
 pub(crate) mod disk_cache;
@@ -30,6 +31,7 @@ use crate::link::NodeLink;
 use crate::meta::manifest_store::Meta;
 use crate::options::OpenOptions;
 use crate::remote::Remote;
+use crate::storage::abandoned_blobs::AbandonedBlobs;
 use crate::storage::fault_disk::DiskFaults;
 use crate::storage::fetch::Fetcher;
 use crate::storage::growth::Growth;
@@ -64,6 +66,7 @@ pub(crate) struct Storage {
     pub(crate) events: Events,
     pub(crate) background: Background,
     pub(crate) growth: Growth,
+    pub(crate) abandoned_blobs: AbandonedBlobs,
 }
 
 /// The interface between the maintenance thread and the parts below it.

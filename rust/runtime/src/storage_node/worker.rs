@@ -98,6 +98,9 @@ impl Worker for NodeWorker {
                 histories,
                 floor,
             } => encode(self.read(node, &state, |view| vacate(node, view, histories, floor))),
+            Work::DiscardBlobs(blobs) => {
+                encode(node.store().map(|it| text(it.discard_blobs(&blobs))))
+            }
             Work::Erase => {
                 self.seals.lock().clear();
                 encode(node.erase().map(text))

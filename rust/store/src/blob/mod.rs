@@ -1,5 +1,5 @@
 //! Blobs hold the sealed pages of a bulk load. A blob that no log record refers to is left over
-//! from an abandoned load, and is removed once it is older than the current epoch.
+//! from an abandoned load. Its writer discards it, and after a crash it goes once it is older than the current epoch.
 
 pub(crate) mod columns;
 pub(crate) mod file;

@@ -338,6 +338,14 @@ impl NodeStore {
         Ok(Some(used))
     }
 
+    /// Removes blobs that no record will ever refer to, because their load has ended. Those that are not here are skipped.
+    pub fn discard_blobs(&self, blobs: &[BlobId]) -> Result<(), StoreError> {
+        // A collection or a scrub would take the missing file for a fault.
+        let _background = self.background.lock();
+        let here = blobs.iter().copied().filter(|blob| self.blobs.has(*blob));
+        self.release_blobs(&here.collect()).map(drop)
+    }
+
     /// Removes blobs of earlier epochs that nothing refers to any more: their pages have images, or their load was
     /// abandoned.
     pub(crate) fn collect_blobs(&self) -> Result<u64, StoreError> {

@@ -1,0 +1,45 @@
+//! Removes the blobs that an aborted load has stored and never referred to.
+//!
+//! A node cannot tell them from those of a running load, so by itself it keeps them until the next epoch.
+
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use aurora_redo::BlobId;
+use parking_lot::Mutex;
+
+use crate::storage::Storage;
+
+/// A blob can still be on its way to a slow node when its load ends. Only a removal after this long is the last one.
+const ARRIVAL_MAX: Duration = Duration::from_secs(20);
+
+/// The blobs that some node may still have, each with the end of its load.
+#[derive(Default)]
+pub(crate) struct AbandonedBlobs(Mutex<Vec<(BlobId, Instant)>>);
+
+impl Storage {
+    /// Removes these blobs from the nodes that answer now, and later from the others.
+    pub(crate) fn abandon_blobs(&self, blobs: Vec<BlobId>) {
+        if !blobs.is_empty() {
+            self.discard(&blobs);
+            let now = Instant::now();
+            (self.abandoned_blobs.0.lock()).extend(blobs.into_iter().map(|blob| (blob, now)));
+        }
+    }
+
+    /// Repeats the removals that a node may have missed.
+    pub(crate) fn discard_abandoned_blobs(&self) {
+        let (list, begun) = (&self.abandoned_blobs.0, Instant::now());
+        let blobs: Vec<BlobId> = list.lock().iter().map(|(blob, _)| *blob).collect();
+        if !blobs.is_empty() && self.discard(&blobs) {
+            list.lock()
+                .retain(|(_, ended)| *ended + ARRIVAL_MAX > begun);
+        }
+    }
+
+    /// Returns whether every node has removed them.
+    fn discard(&self, blobs: &[BlobId]) -> bool {
+        // The files of a closed cluster may have another owner.
+        !self.stop.load(Ordering::Acquire) && self.link.discard_blobs(blobs)
+    }
+}
