@@ -23,4 +23,5 @@ def self_signed(directory: Path) -> dict[str, str]:
     (directory / "key").write_bytes(
         key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     )
+    (directory / "key").chmod(0o600)
     return {"tls_cert": str(directory / "cert"), "tls_key": str(directory / "key")}

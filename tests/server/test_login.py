@@ -1,6 +1,7 @@
 """Passwords, TLS, and what a client that has logged in may not do."""
 
 import logging
+import shutil
 import subprocess
 import sys
 import textwrap
@@ -54,6 +55,38 @@ def test_tls_is_verified_and_bound_to_the_login(guarded, tls):
 def test_a_key_that_does_not_fit_is_refused(tls):
     with au.open(memory=True) as db, pytest.raises(InvalidOption, match="key"):
         db.serve(HOST, 0, trust=True, tls_cert=tls["tls_cert"], tls_key=tls["tls_cert"])
+
+
+def test_the_key_of_another_certificate_is_refused(tls, tmp_path):
+    with au.open(memory=True) as db, pytest.raises(InvalidOption, match="cannot be used with this key"):
+        db.serve(HOST, 0, trust=True, tls_cert=tls["tls_cert"], tls_key=self_signed(tmp_path)["tls_key"])
+
+
+@pytest.mark.parametrize(("mode", "is_warned"), [(0o600, False), (0o644, True), (0o640, True)])
+def test_a_key_that_others_can_read_gives_a_warning(tmp_path, caplog, mode, is_warned):
+    files = self_signed(tmp_path)
+    (tmp_path / "key").chmod(mode)
+    with au.open(memory=True) as db, serving(db, **files):
+        assert (f"chmod 600 {files['tls_key']}" in caplog.text) is is_warned
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="it needs openssl")
+def test_a_certificate_without_extensions_works(tmp_path):
+    """OpenSSL before 3.2 signs such a request as X.509 version 1."""
+    for command in (
+        "req -new -x509 -nodes -text -subj /CN=authority -keyout root.key -out root.crt",
+        "req -new -nodes -text -subj /CN=localhost -keyout server.key -out server.csr",
+        "x509 -req -text -in server.csr -CA root.crt -CAkey root.key -CAcreateserial -out server.crt",
+    ):
+        subprocess.run(["openssl", *command.split()], cwd=tmp_path, check=True, capture_output=True)
+    files = {"tls_cert": tmp_path / "server.crt", "tls_key": tmp_path / "server.key"}
+    options = {"sslmode": "verify-ca", "sslrootcert": str(tmp_path / "root.crt"), "channel_binding": "require"}
+    with (
+        au.open(memory=True) as db,
+        serving(db, trust=False, password="secret", **files) as running,
+        running.connect(password="secret", **options) as connection,
+    ):
+        assert connection.pgconn.ssl_in_use
 
 
 def test_another_address_needs_tls(tls):

@@ -8,6 +8,7 @@ import os
 from pathlib import Path
 from typing import Any, SupportsFloat
 
+from aurora_engine._util.keys import MEMBER_KEY, warn_of_readable_key
 from aurora_engine._util.paths import holds_data, location
 from aurora_engine._util.urls import is_mistyped_url, is_url, tls_directory
 from aurora_engine.exceptions import InvalidOption
@@ -46,7 +47,9 @@ def cluster_place(
     if is_url(path):
         if listen is not None and not isinstance(listen, str):
             raise invalid_option("listen", "a string such as 10.0.1.7:7401", listen)
-        return path, (tls_directory(tls), None if lease is None else seconds_of("lease", lease), listen)
+        certificates = tls_directory(tls)
+        warn_of_readable_key(Path(certificates, MEMBER_KEY))
+        return path, (certificates, None if lease is None else seconds_of("lease", lease), listen)
     for option, given in (("tls", tls), ("listen", listen)):
         if given is not None:
             message = f"option {option} applies to a distributed cluster; pass its aurora:// URL as a string"

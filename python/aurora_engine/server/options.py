@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from aurora_engine._util.arguments import MIB, check_flag, check_number, invalid_option
+from aurora_engine._util.keys import warn_of_readable_key
 from aurora_engine.exceptions import InvalidOption
 
 HOST = "127.0.0.1"
@@ -50,6 +51,11 @@ class ServerOptions:
         except OSError as error:
             message = f"cannot read the TLS file {error.filename}: {error.strerror}; pass a PEM certificate and its key"
             raise InvalidOption(message, option="tls_cert", expected="a file", got=str(error.filename)) from None
+
+    def warn_of_readable_key(self) -> None:
+        """Logs a warning if other users may read the TLS key."""
+        if self.tls_key is not None:
+            warn_of_readable_key(Path(self.tls_key))
 
     def check_exposed(self, host: str) -> None:
         """Rejects options that are unsafe on an address that other machines can reach."""

@@ -7,6 +7,7 @@ use pgwire::api::auth::sasl::scram::ScramServerAuth;
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 /// The options of a server.
 pub struct Config {
@@ -41,17 +42,26 @@ impl Tls {
         }
         let key = PrivateKeyDer::from_pem_slice(key)
             .map_err(|_| "the key is not an unencrypted private key in PEM format")?;
-        let config =
-            ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-                .with_safe_default_protocol_versions()
-                .and_then(|builder| {
-                    builder
-                        .with_no_client_auth()
-                        .with_single_cert(certificates, key)
-                })
-                .map_err(|error| {
-                    format!("the certificate cannot be used with this key ({error})")
-                })?;
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let key = (provider.key_provider.load_private_key(key))
+            .map_err(|error| format!("the key cannot be used ({error})"))?;
+        // The check of rustls refuses X.509 version 1, which the recipe in PostgreSQL's manual makes and clients accept.
+        let has_key = |public: &[u8]| {
+            certificates[0]
+                .windows(public.len())
+                .any(|part| part == public)
+        };
+        if key.public_key().is_some_and(|public| !has_key(&public)) {
+            return Err(
+                "the certificate cannot be used with this key, which belongs to another".into(),
+            );
+        }
+        let identity = SingleCertAndKey::from(CertifiedKey::new(certificates, key));
+        let config = ServerConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .map_err(|error| error.to_string())?
+            .with_no_client_auth()
+            .with_cert_resolver(Arc::new(identity));
         Ok(Tls {
             config: Arc::new(config),
             scram,
