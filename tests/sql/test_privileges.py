@@ -178,9 +178,9 @@ def test_createrole_is_no_way_to_a_superuser(db):
 
 
 def test_the_past_is_read_with_the_present_privileges(db):
+    run(db, "CREATE USER cat", "GRANT SELECT ON t TO cat")
     [(lsn,)] = run(db, "CREATE TABLE gone AS SELECT 1", "GRANT SELECT ON gone TO PUBLIC", "SELECT aurora_lsn()")
-    run(db, "DROP TABLE gone", "UPDATE t SET n = 8", "ALTER TABLE t RENAME TO u", "CREATE USER cat")
-    run(db, "REVOKE SELECT ON u FROM readers", "GRANT SELECT ON u TO cat")
+    run(db, "DROP TABLE gone", "UPDATE t SET n = 8", "ALTER TABLE t RENAME TO u", "REVOKE SELECT ON u FROM readers")
     run(db, "CREATE TABLE t ()", "GRANT SELECT ON t TO ann")
     with db.sql_session(user="ann") as ann, db.sql_session(user="cat") as cat:
         assert run(cat, f"SET aurora_read_at = {lsn}", "SELECT n FROM t") == [(7,)]

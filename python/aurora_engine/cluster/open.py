@@ -58,6 +58,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     direct_commits: bool = False,
     share_queries: bool = False,
     takeover: bool = False,
+    unlimited_read_at: bool = False,
     private: bool = True,
     salvage: bool = False,
     wal: Literal["zone", "shared"] | None = None,
@@ -127,6 +128,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         takeover: Terminate the process that has the directory open, wait for it to exit, then open the cluster. In a
             shared cluster: terminate an owner whenever it has been unresponsive for a ``lease``. In a distributed
             cluster: fence that process instead of terminating it.
+        unlimited_read_at: Let a role with ``SELECT`` on a table read all of its past through ``aurora_read_at`` in this
+            handle's SQL sessions and servers, including dropped columns. By default it reads back to its grant.
         private: Let only this user read a new cluster and a new backup directory (modes 0700 and 0600). If false, the
             umask decides. Existing clusters and backups keep their modes.
         salvage: Open a cluster that has lost too many nodes or WAL files to be sure of its newest commits. It opens
@@ -224,16 +227,15 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         ("repair_bytes_per_s", repair_bytes_per_s), ("disk_cache_bytes", disk_cache_bytes),
     ):  # fmt: skip
         check_size(option, size)
-    check_flag("tails", False if tails is None else tails)
-    check_flag("private", private)
-    check_flag("salvage", salvage)
-    check_flag("repack", repack)
+    for option, flag in (
+        ("tails", False if tails is None else tails), ("private", private), ("salvage", salvage), ("repack", repack),
+        ("repair_across_zones", repair_across_zones), ("shared", shared), ("unlimited_read_at", unlimited_read_at),
+    ):  # fmt: skip
+        check_flag(option, flag)
     if wal not in (None, "zone", "shared"):
         raise invalid_option("wal", '"zone" or "shared"', repr(wal))
-    check_flag("repair_across_zones", repair_across_zones)
     if window is not None and not isinstance(window, dt.timedelta):
         raise invalid_option("window", "a datetime.timedelta", window)
-    check_flag("shared", shared)
     _check_replicas(replicas, detection, shared=shared)
     sharing = shared_options(
         shared=shared, role=role, name=name, tier=tier, writers=writers, lease=None if remote else lease,
@@ -280,6 +282,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         restore_bytes_per_s=restore_bytes_per_s,
     )
     cluster.set_parallel_query(parallel_query, instance_class)
+    cluster._set_opens_any_past(unlimited_read_at)  # noqa: SLF001
     if placed is not None:
         there = [(node.az, node.path) for node in cluster.status().nodes]
         if _resolved(directory, there) != _resolved(directory, placed):

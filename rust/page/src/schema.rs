@@ -211,6 +211,15 @@ impl Schema {
         })
     }
 
+    /// The same schema for a table that replaces one with `old`. It never gives out the id of a column that `old` has had.
+    #[must_use]
+    pub fn succeeding(self, old: &Schema) -> Schema {
+        Schema {
+            next_id: self.next_id.max(old.next_id),
+            ..self
+        }
+    }
+
     /// The id of the next column that is added: ids are never given again.
     pub fn next_id(&self) -> u32 {
         self.next_id

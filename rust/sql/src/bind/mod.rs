@@ -86,6 +86,8 @@ struct Binder<'a> {
     uses: Vec<(Use, Vec<Slot>)>,
     /// The slots that a select list passes on without an expression.
     passed: SlotSet,
+    /// For each table that a query names: the index of its entry in `needs`, and the slots of its columns.
+    scanned: Vec<(usize, Vec<Slot>)>,
     /// The names and types of the fields of the records that select lists have put into slots.
     records: FxHashMap<Slot, Vec<(String, Type)>>,
     /// The innermost query, and those around it, outermost first.
@@ -219,6 +221,7 @@ impl<'a> Binder<'a> {
             copied_parts: 0,
             uses: Vec::new(),
             passed: SlotSet::new(),
+            scanned: Vec::new(),
             records: FxHashMap::default(),
             slot_names: Vec::new(),
             shared: Vec::new(),
@@ -262,7 +265,8 @@ impl<'a> Binder<'a> {
         Ok((Action::Query(rows.into_query()), Some(columns)))
     }
 
-    fn finish(self, action: Action, columns: Option<Vec<OutputColumn>>) -> Statement {
+    fn finish(mut self, mut action: Action, columns: Option<Vec<OutputColumn>>) -> Statement {
+        self.note_columns_read(&mut action);
         let known = |ty| if ty == Type::Unknown { Type::Text } else { ty };
         let forgives = match &action {
             Action::Query(_) => self.is_mysql(),

@@ -222,12 +222,9 @@ impl<'a> Binder<'a> {
         table.map_err(|error| self.locate(error, name))
     }
 
-    /// A sequence is checked by the function that reads it.
+    /// A table is noted with its slots, and a sequence is checked by the function that reads it.
     fn need_to_read(&mut self, found: &Found) {
         match found {
-            Found::Table(table) => {
-                self.need(Guarded::Table(table.table().clone()), Privileges::SELECT)
-            }
             Found::Object(view) if view.as_view().is_some() => {
                 self.need(Guarded::Object(view.clone()), Privileges::SELECT)
             }
@@ -248,6 +245,7 @@ impl<'a> Binder<'a> {
         let (mut rows, target) = match found {
             Found::Table(found) => {
                 let (rows, slots) = self.table_rows(found.clone(), alias);
+                self.need_to_scan(&found, slots.clone());
                 (
                     rows,
                     Used::Table(table.insert((found, slots)).0.table().stable_id().0),
@@ -492,14 +490,7 @@ impl<'a> Binder<'a> {
 
     /// The relations and types that a bound query names, with the columns that it reads.
     pub(super) fn take_uses(&mut self, plan: &Plan) -> Vec<Use> {
-        let read = std::cell::RefCell::new(std::mem::take(&mut self.passed));
-        for plan in self.shared.iter().map(|query| &query.plan).chain([plan]) {
-            plan.contains(&|expr| {
-                read.borrow_mut().extend(expr.as_slot());
-                false
-            });
-        }
-        let (read, mut uses) = (read.into_inner(), Vec::<Use>::new());
+        let (read, mut uses) = (self.slots_in_use(plan), Vec::<Use>::new());
         for (used, slots) in self.uses.drain(..) {
             let at = uses
                 .iter()

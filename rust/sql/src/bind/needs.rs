@@ -1,8 +1,10 @@
 //! Notes the privileges that a statement needs.
 
+use std::cell::RefCell;
+
 use crate::bind::Binder;
-use crate::catalog::{FullName, Guarded, Need, Serial};
-use crate::plan::{Change, ChangeKind, ConflictAction, SlotSet};
+use crate::catalog::{FullName, Guarded, Need, Serial, SqlTable};
+use crate::plan::{Action, Change, ChangeKind, ConflictAction, Expr, Plan, Slot, SlotSet};
 use crate::syntax::Privileges;
 
 impl Binder<'_> {
@@ -17,6 +19,42 @@ impl Binder<'_> {
             view,
             ..Need::new(on, any_of)
         });
+    }
+
+    /// A query needs SELECT on a table whose columns are in these slots.
+    pub(super) fn need_to_scan(&mut self, table: &SqlTable, slots: Vec<Slot>) {
+        self.scanned.push((self.needs.privileges.len(), slots));
+        self.need(Guarded::Table(table.table().clone()), Privileges::SELECT);
+    }
+
+    /// Adds the columns that the statement reads to those needs. The optimizer's plan would not do: it can sort by a
+    /// column through an index, without reading it.
+    pub(super) fn note_columns_read(&mut self, action: &mut Action) {
+        if self.scanned.is_empty() {
+            return;
+        }
+        let read = match action {
+            Action::Query(query) => self.slots_in_use(&query.plan),
+            Action::Change(change) => {
+                let mut read = self.slots_in_use(&change.source.plan);
+                for expr in change.exprs_mut() {
+                    read.extend(slots_found(|note| expr.contains(note)));
+                }
+                read
+            }
+        };
+        for (need, slots) in self.scanned.drain(..) {
+            let positions = (0..slots.len()).filter(|position| read.contains(&slots[*position]));
+            self.needs.privileges[need].columns = positions.collect();
+        }
+    }
+
+    /// The slots that a select list, a WITH query or this plan reads.
+    pub(super) fn slots_in_use(&self, plan: &Plan) -> SlotSet {
+        let mut plans = self.shared.iter().map(|query| &query.plan).chain([plan]);
+        let mut read = slots_found(|note| plans.any(|plan| plan.contains(note)));
+        read.extend(&self.passed);
+        read
     }
 
     pub(super) fn need_passwords(&mut self) {
@@ -88,4 +126,14 @@ fn slots_read(change: &mut Change) -> SlotSet {
             .for_each(|expr| expr.add_slots(&mut read))
     });
     read
+}
+
+/// The slots among all the expressions that a search tests, those of subqueries included.
+fn slots_found(search: impl FnOnce(&dyn Fn(&Expr) -> bool) -> bool) -> SlotSet {
+    let read = RefCell::new(SlotSet::new());
+    search(&|expr| {
+        read.borrow_mut().extend(expr.as_slot());
+        false
+    });
+    read.into_inner()
 }

@@ -1,7 +1,7 @@
 //! Decides what a session may do.
 //!
 //! It judges by the present roles and privileges, also in a transaction whose snapshot is older. Otherwise an open
-//! transaction, or a read of the past, would outlast a REVOKE.
+//! transaction, or a read of the past, would outlast a REVOKE. [`Reach`] keeps a new GRANT from opening the past.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -14,6 +14,7 @@ use super::guarded::{Guarded, Need, Needs};
 use super::identity::Identity;
 use super::names::{ADMIN, FullName, MAINTENANCE_DATABASE, User};
 use super::objects::{OBJECTS_TABLE, Objects, denied};
+use super::reach::{Reach, dropped_column};
 use super::rights::{EVERYONE, Rights};
 use super::role::Role;
 use super::{Catalog, EngineCatalog};
@@ -24,6 +25,7 @@ pub struct Authority<'a, W: Waiter> {
     /// The OID of the current user.
     pub role: u32,
     pub is_superuser: bool,
+    identity: &'a Identity,
     objects: Arc<Objects>,
     /// Where the present rights are, if the statement's own snapshot may not have them.
     present: Option<EngineCatalog<'a, W>>,
@@ -94,6 +96,7 @@ impl<'a, W: Waiter> Authority<'a, W> {
         Ok(Authority {
             role: identity.current().oid,
             is_superuser: living_role(&objects, identity.current())?.is_superuser,
+            identity,
             objects,
             present: (!is_current).then_some(EngineCatalog {
                 db,
@@ -146,7 +149,7 @@ impl<'a, W: Waiter> Authority<'a, W> {
 
     pub fn owns(&self, on: &Guarded) -> Result<bool> {
         Ok(self.is_superuser || {
-            let owner = self.present_rights(on, &on.rights())?.owner;
+            let owner = rights_of(self.as_it_is_now(on)?.as_ref()).owner;
             self.objects.has_privileges_of(self.role, owner)
         })
     }
@@ -164,11 +167,15 @@ impl<'a, W: Waiter> Authority<'a, W> {
     pub fn require(&self, on: Guarded, any_of: Privileges) -> Result<()> {
         match self.is_superuser {
             true => Ok(()),
-            false => self.check(&Need::new(on, any_of)),
+            false => {
+                let present = self.as_it_is_now(&on)?;
+                self.check(&Need::new(on, any_of), present.as_ref())
+            }
         }
     }
 
-    pub fn check_all(&self, needs: &Needs) -> Result<()> {
+    /// `is_time_travel` says that the session has chosen a point in the past to read.
+    pub fn check_all(&self, needs: &Needs, is_time_travel: bool) -> Result<()> {
         if self.is_superuser {
             return Ok(());
         }
@@ -176,14 +183,83 @@ impl<'a, W: Waiter> Authority<'a, W> {
         if readers.any(|role| !self.objects.is_superuser(role)) {
             self.require_superuser("table pg_authid")?;
         }
-        needs
-            .privileges
-            .iter()
-            .try_for_each(|need| self.check(need))
+        let is_limited = self.present.is_some() && !self.identity.reads_any_past;
+        let reach = needs
+            .objects
+            .as_deref()
+            .filter(|_| is_limited)
+            .map(|then| Reach {
+                now: &self.objects,
+                then,
+            });
+        for need in &needs.privileges {
+            let present = self.as_it_is_now(&need.on)?;
+            self.check(need, present.as_ref())?;
+            if let Some(reach) = reach.as_ref().filter(|_| need.any_of == Privileges::SELECT) {
+                self.check_reach(reach, (need, present.as_ref()), is_time_travel)?;
+            }
+        }
+        Ok(())
     }
 
-    fn check(&self, need: &Need) -> Result<()> {
-        let rights = self.present_rights(&need.on, &need.rights)?;
+    /// Refuses a read from before a grant, and one of a dropped column.
+    ///
+    /// A transaction whose snapshot is merely old is refused only for both together. As in PostgreSQL, it can use a new
+    /// grant, and a schema change does not fail the readers that it overtakes.
+    fn check_reach(
+        &self,
+        reach: &Reach<'_>,
+        (need, present): (&Need, Option<&Guarded>),
+        is_time_travel: bool,
+    ) -> Result<()> {
+        let refuse = |what: String| {
+            fail(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                format!("permission denied for {what}"),
+            )
+        };
+        let (on, actor) = (&need.on, self.actor(need.view));
+        let Some(present) = present else {
+            return match is_time_travel {
+                true => refuse(format!(
+                    "{on}, which was dropped or replaced; only a superuser can read it"
+                )),
+                false => Ok(()),
+            };
+        };
+        let dropped = match present {
+            Guarded::Table(table) => dropped_column(need, table),
+            _ => None,
+        };
+        if dropped.is_none() && !is_time_travel {
+            return Ok(());
+        }
+        let owns_table = |role| {
+            matches!(present, Guarded::Table(_))
+                && self.objects.has_privileges_of(role, present.rights().owner)
+        };
+        let session = need.view.map_or(self.identity.session.oid, |_| actor);
+        let has_lasted = reach.did_view_work(need)
+            && (self.objects.is_superuser(actor)
+                || owns_table(actor)
+                || reach.has_lasted((session, actor), need, present));
+        match dropped {
+            _ if owns_table(self.role) => Ok(()),
+            Some(column) if is_time_travel || !has_lasted => refuse(format!(
+                "column \"{column}\" of {on}, which was dropped; name only columns that still exist"
+            )),
+            None if !has_lasted => refuse(format!(
+                "{on} at a point before SELECT was granted; set aurora_read_at to a later point"
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    fn check(&self, need: &Need, present: Option<&Guarded>) -> Result<()> {
+        let rights = match self.present {
+            Some(_) => Cow::Owned(rights_of(present)),
+            None => Cow::Borrowed(&need.rights),
+        };
         let (objects, actor) = (&self.objects, self.actor(need.view));
         match objects.allows(actor, (need.on.kind(), &rights), need.any_of)
             || objects.allows_widely(actor, &need.on, need.any_of)
@@ -203,18 +279,14 @@ impl<'a, W: Waiter> Authority<'a, W> {
         view.map_or(self.role, owner)
     }
 
-    /// What no longer exists is left to superusers.
-    fn present_rights<'r>(&self, on: &Guarded, seen: &'r Rights) -> Result<Cow<'r, Rights>> {
+    /// The present state of what a statement sees at its snapshot, if that still exists.
+    fn as_it_is_now(&self, on: &Guarded) -> Result<Option<Guarded>> {
         let Some(catalog) = &self.present else {
-            return Ok(Cow::Borrowed(seen));
+            return Ok(Some(on.clone()));
         };
-        let rights = match on {
-            Guarded::Table(table) => {
-                successor(catalog, table)?.map(|table| Rights::of_table(&table))
-            }
-            Guarded::Serial(table) => {
-                successor(catalog, table)?.map(|table| Rights::of_serial(&table))
-            }
+        Ok(match on {
+            Guarded::Table(table) => successor(catalog, table)?.map(Guarded::Table),
+            Guarded::Serial(table) => successor(catalog, table)?.map(Guarded::Serial),
             Guarded::Object(object) => self
                 .objects
                 .get(object.oid)
@@ -223,13 +295,19 @@ impl<'a, W: Waiter> Authority<'a, W> {
                     present.as_view().map(|view| &view.query)
                         == object.as_view().map(|view| &view.query)
                 })
-                .map(|object| object.rights.clone()),
-        };
-        Ok(Cow::Owned(rights.unwrap_or(Rights {
-            owner: ADMIN,
-            grants: Some(Vec::new()),
-        })))
+                .cloned()
+                .map(Guarded::Object),
+        })
     }
+}
+
+/// What no longer exists is left to superusers.
+fn rights_of(present: Option<&Guarded>) -> Rights {
+    let nobody = || Rights {
+        owner: ADMIN,
+        grants: Some(Vec::new()),
+    };
+    present.map_or_else(nobody, Guarded::rights)
 }
 
 /// The present definition of a table, whatever its name is by now.

@@ -69,6 +69,8 @@ pub struct Need {
     pub any_of: Privileges,
     /// The view whose owner needs it, in place of the current user.
     pub view: Option<u32>,
+    /// The positions of the columns that a query reads from the table.
+    pub columns: Vec<usize>,
 }
 
 impl Need {
@@ -78,6 +80,7 @@ impl Need {
             on,
             any_of,
             view: None,
+            columns: Vec::new(),
         }
     }
 }

@@ -22,6 +22,8 @@ pub struct Identity {
     pub may_change_database: bool,
     /// The cluster whose roles these are. A statement that reads the past may run in a clone of it.
     pub home: Option<Database>,
+    /// Whether SELECT opens all of a table's past, whenever it was granted.
+    pub reads_any_past: bool,
 }
 
 impl Identity {

@@ -8,7 +8,7 @@ use smallvec::{SmallVec, smallvec};
 use super::names::{ADMIN, FullName, User};
 use super::objects::{Object, Objects, missing};
 use super::rights::Rights;
-use super::role::Role;
+use super::role::{Membership, Role};
 use crate::syntax::{ObjectKind, Privileges, Securable};
 
 /// OIDs of roles.
@@ -42,13 +42,19 @@ impl Objects {
         role == ADMIN || self.role(role).is_some_and(|role| role.is_superuser)
     }
 
-    fn reach(&self, start: u32, follows: impl Fn(&Role) -> bool) -> Roles {
+    /// A role, and those that a chain of accepted memberships leads to. `follows` also gets the member and its OID.
+    pub(super) fn reach(
+        &self,
+        start: u32,
+        follows: impl Fn(u32, &Role, &Membership) -> bool,
+    ) -> Roles {
         let (mut found, mut next): (Roles, _) = (smallvec![start], 0);
         while let Some(&oid) = found.get(next) {
-            let role = self.role(oid).filter(|role| follows(role));
-            for membership in role.iter().flat_map(|role| &role.member_of) {
-                if !found.contains(&membership.role) {
-                    found.push(membership.role);
+            if let Some(role) = self.role(oid) {
+                for membership in &role.member_of {
+                    if follows(oid, role, membership) && !found.contains(&membership.role) {
+                        found.push(membership.role);
+                    }
                 }
             }
             next += 1;
@@ -58,12 +64,12 @@ impl Objects {
 
     /// A role, and all that it is a member of, directly or not.
     pub fn memberships(&self, role: u32) -> Roles {
-        self.reach(role, |_| true)
+        self.reach(role, |_, _, _| true)
     }
 
     /// A role, and those whose privileges it has without SET ROLE.
     pub fn inherited(&self, role: u32) -> Roles {
-        self.reach(role, |role| role.inherits)
+        self.reach(role, |_, member, _| member.inherits)
     }
 
     /// Whether SET ROLE can make `member` into `role`.

@@ -11,6 +11,7 @@ pub mod mysql;
 mod names;
 mod object_reads;
 mod objects;
+mod reach;
 mod rights;
 mod role;
 mod sequence;

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::mysql::WideGrant;
+use super::rights::Since;
 use crate::password::{MySqlVerifier, Verifier};
 use crate::syntax::RoleOptions;
 
@@ -29,6 +30,8 @@ pub struct Membership {
     pub grantor: u32,
     /// Whether the member may grant and revoke the role.
     pub is_admin: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since_us: Since,
 }
 
 impl Role {

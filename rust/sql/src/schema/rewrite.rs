@@ -148,22 +148,15 @@ impl Rewrite {
             .iter()
             .map(|column| column.id)
             .collect();
-        let id_of = |position: usize| match self.parts.get(position).and_then(|part| part.old) {
+        let hidden = self.table.columns.iter().position(|column| column.hidden);
+        let id_of = |position: usize| match self.parts.get(position).map_or(hidden, |of| of.old) {
             Some(old) => ids[old],
             None => {
                 let earlier = self.parts[..position]
                     .iter()
                     .filter(|part| part.old.is_none())
                     .count();
-                let is_free = |id: &u16| {
-                    self.parts
-                        .iter()
-                        .all(|part| part.old.is_none_or(|old| ids[old] < *id))
-                };
-                (0..=u16::MAX)
-                    .filter(is_free)
-                    .nth(earlier)
-                    .unwrap_or_default()
+                u16::try_from(old.schema.next_id() as usize + earlier).unwrap_or(u16::MAX)
             }
         };
         let mut columns: Vec<SqlColumn> =
@@ -217,10 +210,12 @@ impl Rewrite {
 pub(super) fn copy_rows(
     ddl: &Ddl<'_>,
     table: &SqlTable,
-    (spec, columns): (TableSpec, &[SqlColumn]),
+    (mut spec, columns): (TableSpec, &[SqlColumn]),
     mut sources: Vec<Source>,
     start: Option<i64>,
 ) -> Result<()> {
+    // A later column with the id of a dropped one would pass for it in a read of the past.
+    spec.schema = spec.schema.succeeding(&table.table().schema);
     sources.extend(
         columns
             .get(sources.len())

@@ -1,6 +1,7 @@
 //! A database as its sessions share it, in the present or at a point in time, and the transactions that begin on it.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_page::Lsn;
@@ -31,6 +32,7 @@ pub struct SqlDatabase {
     pub(super) defaults: Arc<Settings>,
     /// The same for a statement in MySQL's dialect that has no session.
     pub(super) mysql_defaults: Arc<Settings>,
+    opens_any_past: AtomicBool,
 }
 
 impl SqlDatabase {
@@ -53,7 +55,17 @@ impl SqlDatabase {
                 ..defaults.for_mysql(crate::DEFAULT_DATABASE)
             }),
             defaults,
+            opens_any_past: AtomicBool::new(false),
         }
+    }
+
+    /// Sets whether SELECT reads all of a table's past, whenever it was granted. It applies to later logins.
+    pub fn set_opens_any_past(&self, is_open: bool) {
+        self.opens_any_past.store(is_open, Ordering::Relaxed);
+    }
+
+    pub(super) fn opens_any_past(&self) -> bool {
+        self.opens_any_past.load(Ordering::Relaxed)
     }
 
     /// The cluster that it runs on.

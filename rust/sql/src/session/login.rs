@@ -43,6 +43,7 @@ impl SqlDatabase {
             session: user,
             is_remote: true,
             home: Some(self.db.clone()),
+            reads_any_past: self.opens_any_past(),
             ..Identity::default()
         })
     }
@@ -84,6 +85,7 @@ impl SqlDatabase {
         let mut new = Identity {
             role: None,
             home: Some(self.db.clone()),
+            reads_any_past: self.opens_any_past(),
             ..old.clone()
         };
         let Some(name) = value.filter(|name| !is_role || *name != "none") else {

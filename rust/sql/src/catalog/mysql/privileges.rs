@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::catalog::rights::Since;
 use crate::catalog::{Guarded, Objects, PUBLIC};
 use crate::syntax::{Privileges, Securable};
 
@@ -45,6 +46,19 @@ pub struct WideGrant {
     /// `None` for all of them.
     pub database: Option<String>,
     pub privileges: Vec<String>,
+    /// When SELECT was granted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since_us: Since,
+}
+
+impl WideGrant {
+    pub fn allows_reads(&self) -> bool {
+        self.privileges.iter().any(|own| own == "SELECT")
+    }
+
+    pub fn covers(&self, database: &str) -> bool {
+        self.database.as_ref().is_none_or(|own| own == database)
+    }
 }
 
 impl Objects {
@@ -56,7 +70,7 @@ impl Objects {
             .filter_map(|oid| self.role(oid));
         let grants = roles.flat_map(|role| &role.wide_grants);
         grants
-            .filter(move |grant| grant.database.as_ref().is_none_or(|own| own == database))
+            .filter(move |grant| grant.covers(database))
             .flat_map(|grant| grant.privileges.iter().map(String::as_str))
     }
 

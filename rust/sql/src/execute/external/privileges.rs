@@ -62,7 +62,11 @@ impl<'a, 'p: 'a> Env<'a, 'p> {
     pub(in crate::execute) fn check_privileges(&self) -> Result<()> {
         match self.run.settings.identity.is_admin() {
             true => Ok(()),
-            false => self.authority()?.check_all(&self.run.statement.needs),
+            false => {
+                let is_time_travel = !self.run.settings.read_at.is_empty();
+                self.authority()?
+                    .check_all(&self.run.statement.needs, is_time_travel)
+            }
         }
     }
 

@@ -72,7 +72,8 @@ impl Ddl<'_> {
         check()?;
         grantees.iter().try_for_each(|name| {
             self.change_role(name, |role| {
-                change_wide(role, database.as_deref(), &privileges, to.is_revoke)
+                let now_us = self.context.statement_us;
+                change_wide(role, database.as_deref(), &privileges, to.is_revoke, now_us)
             })
         })
     }
@@ -161,6 +162,7 @@ fn change_wide(
     database: Option<&str>,
     privileges: &[&str],
     is_revoke: bool,
+    now_us: i64,
 ) -> Result<()> {
     let found = role
         .wide_grants
@@ -169,9 +171,10 @@ fn change_wide(
     if is_revoke && found.is_none() && database.is_some() {
         return fault(1141, "There is no such grant defined for this user");
     }
-    let mut held = found
-        .map(|at| role.wide_grants.remove(at).privileges)
-        .unwrap_or_default();
+    let old = found.map(|at| role.wide_grants.remove(at));
+    let reading = old.as_ref().filter(|old| old.allows_reads());
+    let since_us = reading.map_or(Some(now_us), |old| old.since_us);
+    let mut held = old.map(|old| old.privileges).unwrap_or_default();
     held.retain(|own| !privileges.contains(&own.as_str()));
     for privilege in privileges {
         match *privilege {
@@ -188,6 +191,7 @@ fn change_wide(
         .extend((!held.is_empty()).then(|| WideGrant {
             database: database.map(str::to_owned),
             privileges: held,
+            since_us,
         }));
     Ok(())
 }

@@ -107,7 +107,7 @@ impl Ddl<'_> {
     fn mysql_view(&self, def: &ViewDefinition) -> Result<View> {
         let (statement, uses) = self.bind_mysql_query(&def.query)?;
         refuse(&[(statement.writes, "locking rows in a view")])?;
-        self.authority()?.check_all(&statement.needs)?;
+        self.authority()?.check_all(&statement.needs, false)?;
         let (results, mut columns) = (
             result_columns(&statement, Collation::DEFAULT)?,
             Vec::<ViewColumn>::new(),

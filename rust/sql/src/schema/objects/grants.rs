@@ -66,6 +66,7 @@ impl Ddl<'_> {
                     grantor,
                     privileges,
                     options: privileges,
+                    since_us: Some(self.context.statement_us),
                 };
                 match how.is_revoke {
                     true => rights.revoke(

@@ -275,6 +275,7 @@ impl Ddl<'_> {
                     role: parent.oid,
                     grantor: self.settings.identity.current().oid,
                     is_admin: how.is_option,
+                    since_us: Some(self.context.statement_us),
                 }),
             }
             self.store_role(member, role)?;

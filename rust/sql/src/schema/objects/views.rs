@@ -106,7 +106,7 @@ impl Ddl<'_> {
             .privileges
             .retain(|need| need.on.kind() == Securable::Schema);
         needs.password_reads.clear();
-        self.authority()?.check_all(&needs)?;
+        self.authority()?.check_all(&needs, false)?;
         let (results, mut columns) = (
             statement.columns.unwrap_or_default(),
             Vec::<ViewColumn>::new(),

@@ -1,0 +1,129 @@
+//! How far into the past a role may read.
+//!
+//! A grant of SELECT reaches back to the commit that made it, and so does a membership. Each is stored with the time of
+//! its statement. That time is never compared with a clock or an LSN. It only identifies the grant: a present grant
+//! reaches a past state if that state has it too.
+//!
+//! ```text
+//!          GRANT (1)       REVOKE       GRANT (2)      now
+//!   ── a ─────┴───── b ──────┴───── c ─────┴───── d ────┤
+//! ```
+//! The present has grant 2, and only state d shares it. The rule is therefore exact although a grant commits after its
+//! statement, and it holds in a clone, a restore or a region replica, whose LSNs may differ.
+
+use aurora_engine::Table;
+
+use super::guarded::{Guarded, Need};
+use super::membership::Roles;
+use super::names::PUBLIC;
+use super::objects::Objects;
+use super::rights::{EVERYONE, Grant};
+use super::role::{Membership, Role};
+use crate::syntax::{Privileges, Securable};
+
+/// The roles of the present, and those of the state that a statement reads.
+pub(super) struct Reach<'a> {
+    pub now: &'a Objects,
+    pub then: &'a Objects,
+}
+
+impl Reach<'_> {
+    /// Whether a role has held SELECT without a break since the past state. `present` is what `need.on` is today.
+    ///
+    /// `session` is the role that has become `reader` by SET ROLE, or else `reader` itself.
+    pub fn has_lasted(
+        &self,
+        (session, reader): (u32, u32),
+        need: &Need,
+        present: &Guarded,
+    ) -> bool {
+        let roles = self.lasting_roles(session, reader);
+        let lasts = |grant: &Grant| {
+            let is_same = |old: Grant| {
+                old.allows_reads() && (old.grantee, old.since_us) == (grant.grantee, grant.since_us)
+            };
+            grant.since_us.is_none() || need.rights.all(Securable::Table).any(is_same)
+        };
+        let is_granted = present.rights().all(Securable::Table).any(|grant| {
+            let is_held = grant.grantee == EVERYONE || roles.contains(&grant.grantee);
+            is_held && grant.allows_reads() && lasts(&grant)
+        });
+        // MySQL can move a table to another database.
+        is_granted
+            || [&need.on, present]
+                .iter()
+                .all(|on| self.has_lasted_widely(&roles, on))
+    }
+
+    /// Whether the view that reads `need.on` had an owner who could read it. Otherwise a new owner's older grant would
+    /// open the past to the view's readers.
+    pub fn did_view_work(&self, need: &Need) -> bool {
+        let owner = |objects: &Objects| Some(objects.get(need.view?)?.rights.owner);
+        let earlier = owner(self.then).filter(|earlier| Some(*earlier) != owner(self.now));
+        earlier.is_none_or(|earlier| {
+            let on = (Securable::Table, &need.rights);
+            self.then.allows(earlier, on, Privileges::SELECT)
+                || self
+                    .then
+                    .allows_widely(earlier, &need.on, Privileges::SELECT)
+        })
+    }
+
+    /// The roles whose privileges `reader` has had all the time.
+    fn lasting_roles(&self, session: u32, reader: u32) -> Roles {
+        let lasts = |member: u32, _: &Role, of: &Membership| {
+            let mut earlier = self
+                .then
+                .role(member)
+                .into_iter()
+                .flat_map(|role| &role.member_of);
+            of.since_us.is_none()
+                || earlier.any(|old| (old.role, old.since_us) == (of.role, of.since_us))
+        };
+        if !self.now.is_superuser(session) && !self.now.reach(session, lasts).contains(&reader) {
+            return Roles::new();
+        }
+        self.now.reach(reader, |oid, member, of| {
+            member.inherits && lasts(oid, member, of)
+        })
+    }
+
+    /// The same as [`Reach::has_lasted`] for MySQL's grants on a database or on the cluster.
+    fn has_lasted_widely(&self, roles: &[u32], on: &Guarded) -> bool {
+        let schema = on.schema();
+        let times = |objects: &Objects, role: u32| -> Vec<_> {
+            let grants = objects
+                .role(role)
+                .into_iter()
+                .flat_map(|role| &role.wide_grants);
+            let reading =
+                grants.filter(|grant| grant.allows_reads() && grant.covers(&schema.database));
+            reading.map(|grant| grant.since_us).collect()
+        };
+        schema.schema == PUBLIC
+            && roles.iter().any(|role| {
+                let earlier = times(self.then, *role);
+                (times(self.now, *role).iter())
+                    .any(|since| since.is_none() || earlier.contains(since))
+            })
+    }
+}
+
+/// The name of a column that a statement reads from an earlier definition of a table, and that `present` lacks.
+pub(super) fn dropped_column<'n>(need: &'n Need, present: &Table) -> Option<&'n str> {
+    let Guarded::Table(table) = &need.on else {
+        return None;
+    };
+    let mut read = need
+        .columns
+        .iter()
+        .map(|position| &table.schema.columns()[*position]);
+    let dropped = read.find(|old| {
+        present
+            .schema
+            .columns()
+            .iter()
+            .all(|column| column.id != old.id)
+    });
+    dropped.map(|column| column.name.as_str())
+}
