@@ -1788,6 +1788,8 @@ class Cluster:
     def committed(self, token: str) -> Commit | None:
         """Returns the commit that used this token in the last 24 hours, or ``None``."""
     def _own_instance(self) -> tuple[str, bool, bool]: ...
+    def _quorum_fault(self) -> str | None: ...
+    def _set_opens_any_past(self, is_open: bool) -> None: ...
     def _kept_replicas(self) -> list[tuple[str, int, str]]: ...
     def _load(
         self,
@@ -1916,8 +1918,14 @@ def make_certificates(directory: str, hosts: list[str]) -> None:
 
 def survey(
     url: str, tls: str
-) -> tuple[str | None, int | None, list[tuple[str, str, int | None, str, int, str | None]]]:
-    """The writer, the epoch and the servers of a distributed cluster."""
+) -> tuple[
+    str | None,
+    int | None,
+    list[tuple[str, str, int | None, str, int, str | None]],
+    list[tuple[str, str, str, bool]],
+    bool,
+]:
+    """The writer, the epoch, the servers and the instances of a cluster, and whether it has a write quorum."""
 
 @final
 class Listener:

@@ -15,8 +15,10 @@ from aurora_engine._supervisor.instance import InstanceOptions
 from aurora_engine._util.interpreter import module_command
 from aurora_engine.server.options import ServerOptions
 from aurora_engine.server.password import VARIABLE
+from aurora_engine.server.service import HEALTH_S, METRICS_S
 
-_REPORT_S = 5.0
+_REPORT_S = {"health": HEALTH_S + 0.15, "metrics": METRICS_S + 1}
+"""The member's own limits, and the time for its answer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +65,7 @@ class Child:
         with ours, suppress(OSError, ValueError):
             with theirs:
                 self.channel.send(topic, attached=theirs)
-            ours.settimeout(_REPORT_S)
+            ours.settimeout(_REPORT_S[topic])
             with ours.makefile("rb") as answer:
                 return json.load(answer)
         return None

@@ -15,6 +15,7 @@ from typing import Literal
 
 from aurora_engine._supervisor.events import log_events
 from aurora_engine._util.paths import file_path
+from aurora_engine._util.text import printable, printable_lines, takeover_in_flags
 from aurora_engine._util.urls import is_url
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
@@ -45,11 +46,26 @@ class InstanceOptions:
     create: bool = True
     direct_commits: bool = False
     share_queries: bool = False
+    takeover: bool = False
+    unlimited_read_at: bool = False
+
+
+class _Formatter(logging.Formatter):
+    """Keeps each message on one line, and control characters from the terminal. Advice names flags."""
+
+    def formatMessage(self, record: logging.LogRecord) -> str:  # noqa: N802 - an override
+        return printable(takeover_in_flags(super().formatMessage(record)).rstrip())
+
+    def format(self, record: logging.LogRecord) -> str:
+        # A traceback follows the message.
+        return printable_lines(super().format(record))
 
 
 def prepare_process(log_level: str) -> None:
     """Logs to standard error, lets SIGTERM act as Ctrl-C, and allows as many open files as possible."""
-    logging.basicConfig(level=log_level.upper(), format="%(asctime)s [%(process)d] %(levelname)s: %(message)s")
+    handler = logging.StreamHandler()
+    handler.setFormatter(_Formatter("%(asctime)s [%(process)d] %(levelname)s: %(message)s"))
+    logging.basicConfig(level=log_level.upper(), handlers=[handler])
     logging.captureWarnings(capture=True)
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, signal.default_int_handler)
@@ -89,7 +105,8 @@ def _join(options: InstanceOptions) -> tuple[Cluster, str]:
                 options.directory, create=options.create, shared=True, role=options.role or "replica", name=name,
                 tier=options.tier, writers=options.writers, cache_bytes=options.cache_bytes, backup=options.backup,
                 backup_key=key, lease=options.lease, listen=options.listen, direct_commits=options.direct_commits,
-                share_queries=options.share_queries,
+                share_queries=options.share_queries, takeover=options.takeover,
+                unlimited_read_at=options.unlimited_read_at,
             ), name  # fmt: skip
         except InvalidOption as error:
             if error.option != "name" or options.name is not None:

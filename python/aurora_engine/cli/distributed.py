@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from aurora_engine._engine import StorageNode, make_certificates
 from aurora_engine._supervisor.instance import prepare_process
 from aurora_engine._util.arguments import REPLICAS_MAX, check_number, check_size, seconds_of
+from aurora_engine._util.keys import MEMBER_KEY, warn_of_readable_key
 from aurora_engine._util.urls import tls_directory
 from aurora_engine.cli.common import Commands, add_command, add_directory, add_log_level, add_output, add_tls, show
 from aurora_engine.cluster.shared import WRITERS_MAX
@@ -79,6 +80,7 @@ def _node(options: argparse.Namespace) -> int:
     where = {"zone": options.zone, "listen": options.listen, "advertise": options.advertise, "url": options.etcd}
     check_size("cache_bytes", options.cache_bytes)
     tls = tls_directory(options.tls)
+    warn_of_readable_key(Path(tls, MEMBER_KEY))
     try:
         with closing(StorageNode(options.directory, **where, tls=tls, cache_bytes=options.cache_bytes)) as node:
             text = f"Storage node in {options.zone} at {node.address}. Press Ctrl-C to stop."
@@ -133,8 +135,7 @@ def _announce(options: argparse.Namespace, up: LocalCluster) -> None:
 def _show_status(up: LocalCluster, shown: str) -> str:
     """Prints the status if it has changed. On a terminal it replaces the last one."""
     pids = ", ".join(f"{member.name} {member.pid or 'dead'}" for member in up.members)
-    instances = [f"{one['name']}: {one['role']}, process {one['pid']}" for one in up.instances]
-    text = "\n".join([survey(up.url, str(up.tls))["text"], *instances, f"processes: {pids}"])
+    text = f"{survey(up.url, str(up.tls))['text']}\nprocesses: {pids}"
     if text != shown and sys.stdout.isatty():
         # Lines are cut at the edge instead of wrapping, so that their number is known.
         erase = f"\x1b[{shown.count(chr(10)) + 1}F\x1b[J" if shown else ""

@@ -6,8 +6,9 @@ import argparse
 import logging
 import os
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import fields, replace
+from pathlib import Path
 from typing import Any
 
 from aurora_engine._supervisor.instance import NAME, InstanceOptions, open_instance, prepare_process
@@ -18,12 +19,12 @@ from aurora_engine.cli.common import Commands, add_command, add_directory, add_l
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.cluster.shared import WRITERS_MAX
-from aurora_engine.exceptions import InvalidOption
+from aurora_engine.exceptions import AlreadyOpen, InvalidOption
 from aurora_engine.server import Server
 from aurora_engine.server.binding import PORT_MAX, Binding
 from aurora_engine.server.options import HOST, LOGIN_TIMEOUT_S, MAX_CONNECTIONS, MAX_MESSAGE_BYTES, PORT, ServerOptions
 from aurora_engine.server.password import VARIABLE, announcement, provide_password
-from aurora_engine.status.server import live_status
+from aurora_engine.status.server import live_status, owner_pid
 
 _log = logging.getLogger("aurora_engine.server")
 
@@ -55,6 +56,7 @@ def add_commands(commands: Commands) -> None:
     add("--role", choices=["writer", "replica"], help="default: the writer if there is none, else a replica")
     add("--writers", type=int, metavar="N", help=f"admit N writers, up to {WRITERS_MAX}, and be one of them")
     add("--tier", type=int, metavar="N", help="the promotion priority, from 0 (first) to 15 (default: 1)")
+    add("--takeover", action="store_true", help="replace a writer that has not answered for a lease, by killing it")
     add("--cache-bytes", type=int, metavar="N", help="the size of each instance's buffer pool")
     add("--backup", metavar="URL", help="back up continuously to a directory or s3://bucket/prefix")
     add("--backup-key-file", metavar="FILE", help="a file that contains the backup's 32-byte encryption key")
@@ -70,6 +72,7 @@ def add_commands(commands: Commands) -> None:
     add("--trust", action="store_true", help="ask for no password; only on a loopback address")
     add("--tls-cert", metavar="FILE", help="the PEM certificate chain; required except on a loopback address")
     add("--tls-key", metavar="FILE", help="its PEM private key")
+    add("--unlimited-read-at", action="store_true", help="let SELECT read the past before its grant, too")
     add("--max-connections", type=int, default=MAX_CONNECTIONS, metavar="N", help="per instance (default: %(default)s)")
     add("--max-message-bytes", type=int, default=MAX_MESSAGE_BYTES, metavar="N", help="default: %(default)s")
     add("--login-timeout", type=float, default=LOGIN_TIMEOUT_S, metavar="SECONDS", help="default: %(default)s")
@@ -88,8 +91,11 @@ def _serve(options: argparse.Namespace) -> int:
     if is_url(options.directory):
         # The instances that this process starts inherit it.
         os.environ[TLS_VARIABLE] = tls_directory(options.tls)
-    elif options.replicas is not None:
-        _check_not_served(options)
+    else:
+        if options.takeover:
+            _end_silent_owner(options.directory)
+        if options.replicas is not None:
+            _check_not_served(options)
     try:
         with ExitStack() as stack:
             # The ports come first, so that a mistake there neither creates a cluster nor disturbs one.
@@ -147,6 +153,15 @@ def _check_flags(options: argparse.Namespace) -> None:
     elif (options.reader_port, options.mysql_reader_port) != (None, None):
         message = "only a supervised cluster has a reader endpoint; also pass --replicas"
         raise InvalidOption(message, option="reader_port", expected="--replicas", got="none")
+
+
+def _end_silent_owner(directory: str) -> None:
+    """Kills an owner that has not answered for a lease. It may have the ports, so that cannot wait for the open."""
+    if owner_pid(Path(directory)) is None:
+        return
+    # An owner that answers may still refuse this process. The instance's own open reports that.
+    with suppress(AlreadyOpen):
+        open_cluster(directory, create=False, shared=True, takeover=True).close()
 
 
 def _check_not_served(options: argparse.Namespace) -> None:

@@ -6,10 +6,12 @@ import argparse
 import itertools
 import json
 import os
+import sys
 import time
 from typing import Any
 
 from aurora_engine._util.arguments import seconds_of
+from aurora_engine._util.text import printable
 from aurora_engine._util.urls import is_url, tls_directory
 from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, add_tls, is_directory, show
 from aurora_engine.cluster.open import open as open_cluster
@@ -22,10 +24,12 @@ from aurora_engine.status.survey import survey
 def add_commands(commands: Commands) -> None:
     """Adds ``status``."""
     summary = "show a cluster's status, even while another process has it open"
-    command = add_command(commands, "status", _status, summary, "data/shop", "data/shop --watch")
+    command = add_command(commands, "status", _status, summary, "data/shop", "data/shop --watch", "data/shop --check")
     add_directory(command, "the cluster's directory, or the URL of a distributed cluster")
     add_tls(command)
-    command.add_argument("--watch", action="store_true", help="refresh the status until Ctrl-C")
+    mode = command.add_mutually_exclusive_group()
+    mode.add_argument("--watch", action="store_true", help="refresh the status until Ctrl-C")
+    mode.add_argument("--check", action="store_true", help="exit with status 1 if the cluster cannot take commits")
     command.add_argument("--interval", type=float, default=1.0, help="seconds between refreshes with --watch")
     command.add_argument("--count", "--looks", dest="looks", type=int, metavar="N", help="stop --watch after N updates")
     command.add_argument("--events", type=int, default=10, help="the number of recent events to list")
@@ -44,27 +48,36 @@ def _status(options: argparse.Namespace) -> int:
             view = json.loads(json.dumps(view_of(db), default=str))
             kept = db._kept_replicas()  # noqa: SLF001 - made for this
             is_open = db._is_member  # noqa: SLF001
+            if not is_open:
+                # That this open is read-only says nothing about the cluster.
+                view["problems"] = list(filter(None, [db._quorum_fault()]))  # noqa: SLF001
         if not is_open:
             view["kept_replicas"] = [dict(zip(("name", "tier", "instance_class"), one, strict=True)) for one in kept]
             named = ", ".join(f"{name} (tier {tier}, {size})" for name, tier, size in kept)
             waiting = f" Replicas that start when it is opened: {named}." if kept else ""
             view["text"] = f"The cluster is not open.{waiting} Status from a read-only open:\n{view['text']}"
-    if options.json:
-        print(json.dumps(view, indent=2))
-        return 0
-    print(view["text"])
-    for event in view["events"][-options.events :] if options.events else ():
-        print(_line(event))
-    return 0
+    events = view["events"][-options.events :] if options.events else ()
+    show(options, view, "\n".join([view["text"], *map(_line, events)]))
+    return _verdict(options, view)
 
 
 def _survey(options: argparse.Namespace) -> int:
     looks = itertools.islice(itertools.count(), options.looks if options.watch else 1)
+    verdict = 0
     for look in looks:
         time.sleep(seconds_of("interval", options.interval) if look else 0)
         view = survey(options.directory, tls_directory(options.tls))
         show(options, view, view["text"])
-    return 0
+        verdict = _verdict(options, view)
+    return verdict
+
+
+def _verdict(options: argparse.Namespace, view: dict[str, Any]) -> int:
+    """Reports the problems that fail ``--check``, and returns the exit status."""
+    problems = view.get("problems", []) if options.check else []
+    for problem in problems:
+        print(f"Check failed: {printable(problem)}", file=sys.stderr)
+    return 1 if problems else 0
 
 
 def _watch(options: argparse.Namespace) -> int:
@@ -87,4 +100,4 @@ def _watch(options: argparse.Namespace) -> int:
 def _line(event: dict[str, Any]) -> str:
     took = "" if event["took_s"] is None else f" in {event['took_s'] * 1000:.1f} ms"
     detail = "" if event["detail"] is None else f": {event['detail']}"
-    return f"  {event['time']}  {standard_event(event['what'])} {event['who']}{took}{detail}"
+    return printable(f"  {event['time']}  {standard_event(event['what'])} {event['who']}{took}{detail}")

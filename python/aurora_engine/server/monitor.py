@@ -57,7 +57,7 @@ class _Monitor(ThreadingTCPServer):
             return HTTPStatus.OK, _TEXT, prometheus_text(self._metrics)
         except InvalidOption as missing_library:
             return HTTPStatus.NOT_IMPLEMENTED, _TEXT, f"{missing_library}\n".encode()
-        except AuroraError as error:
+        except (AuroraError, TimeoutError) as error:
             return HTTPStatus.SERVICE_UNAVAILABLE, _TEXT, f"{error}\n".encode()
 
     def handle_error(self, request: object, client_address: object) -> None:  # noqa: ARG002 - an override

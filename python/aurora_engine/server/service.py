@@ -8,12 +8,17 @@ from collections.abc import Callable, Sequence
 from typing import Any, Protocol, cast
 
 from aurora_engine import _engine
+from aurora_engine._util.text import printable
 from aurora_engine.exceptions import AuroraError, ClusterClosed
 from aurora_engine.server.binding import Binding
 from aurora_engine.server.options import ServerOptions
-from aurora_engine.status import Monitored
+from aurora_engine.server.probe import Probe
+from aurora_engine.status import Monitored, problem_of
 from aurora_engine.status.metrics import INSTANCE, Metric, metrics_of
 
+HEALTH_S = 0.7
+"""An instance that cannot find out its health within this time is unhealthy. Load balancers wait about a second."""
+METRICS_S = 4.0
 _ROLE_POLL_S = 0.05
 _log = logging.getLogger("aurora_engine.server")
 
@@ -47,7 +52,10 @@ class Service:
         must_own: bool = False,
     ) -> None:
         self._cluster, self._options, self._tls = cluster, options, options.read_tls()
-        self._monitored = cast("Monitored", cluster)
+        options.warn_of_readable_key()
+        monitored = cast("Monitored", cluster)
+        self._problem = Probe(lambda: problem_of(monitored, monitored.status()), HEALTH_S)
+        self._cluster_metrics = Probe(lambda: metrics_of(monitored), METRICS_S)
         self._bindings, self._peers, self._must_own = bindings, peers, must_own
         self._lock, self._stopped = threading.Lock(), threading.Event()
         self.name, self.is_writer = self._role()
@@ -82,15 +90,15 @@ class Service:
             )
             for name, count in self._listener.statistics().items()
         ]  # fmt: skip
-        return metrics_of(self._monitored) + own if of_cluster else own
+        return self._cluster_metrics() + own if of_cluster else own
 
     def health(self) -> dict[str, Any]:
         """Returns the answer to a health check. Its ``status`` is ``ok``, or says what is wrong."""
         try:
-            state = self._monitored.status().state
-        except AuroraError as error:
-            state = str(error)
-        return {"status": "ok" if state == "open" else state, "instance": self.name, "role": self.role}
+            problem = self._problem()
+        except (AuroraError, TimeoutError) as error:
+            problem = str(error)
+        return {"status": problem or "ok", "instance": self.name, "role": self.role}
 
     def stop(self) -> None:
         """Ends all connections, and rolls their transactions back."""
@@ -148,6 +156,6 @@ class Service:
     def _report(self, listener: _engine.Listener) -> None:
         for kind, number, text in iter(listener.next_event, None):
             if kind == "log":
-                _log.log(number, "%s", text)
+                _log.log(number, "%s", printable(text))
             elif self._peers is not None:
                 self._peers.relay_cancel(number, text)

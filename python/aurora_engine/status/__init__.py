@@ -10,7 +10,7 @@ from dataclasses import dataclass, fields
 from typing import Any, Protocol
 
 from aurora_engine._util import html
-from aurora_engine._util.text import plural
+from aurora_engine._util.text import plural, printable
 from aurora_engine.backup import BackupStatus, DrillReport, RestoreStatus
 from aurora_engine.history import BacktrackWindow
 from aurora_engine.replication.state import ReplicationStatus
@@ -327,7 +327,7 @@ class Status:
                 f" in {plural(node.layers, 'layer')}, complete to LSN {node.complete_to:,}"
                 f"{groups}{filled}{tail}{draining}"
             )
-        return "\n".join(lines)
+        return "\n".join(map(printable, lines))
 
     def _repr_html_(self) -> str:
         summary = [
@@ -368,6 +368,12 @@ class Monitored(Protocol):
     def events(self) -> list[Event]: ...  # noqa: D102
     def parallel_query_counters(self) -> dict[str, int]: ...  # noqa: D102
     def _activity(self, seconds: int) -> dict[str, float]: ...
+    def _quorum_fault(self) -> str | None: ...
+
+
+def problem_of(cluster: Monitored, status: Status) -> str | None:
+    """Returns why an open cluster cannot take commits, if it cannot."""
+    return cluster._quorum_fault() if status.state == "open" else status.state  # noqa: SLF001 - made for this
 
 
 def status_of(raw: dict[str, Any], drill: DrillReport | None = None) -> Status:

@@ -25,7 +25,7 @@ from pathlib import Path
 from typing import Any
 
 from aurora_engine.exceptions import AlreadyOpen, AuroraError, OwnerUnavailable
-from aurora_engine.status import Monitored
+from aurora_engine.status import Monitored, problem_of
 
 SOCKET = "status.sock"
 """The name of the socket in the cluster's directory."""
@@ -46,6 +46,7 @@ def view_of(cluster: Monitored) -> dict[str, Any]:
     return {
         **dataclasses.asdict(status),
         "text": repr(status),
+        "problems": list(filter(None, [problem_of(cluster, status)])),
         "pid": os.getpid(),
         "events": [dataclasses.asdict(event) for event in cluster.events()[-EVENTS:]],
     }
@@ -61,7 +62,7 @@ def live_status(directory: str | os.PathLike[str], open_cluster: Callable[..., A
         AuroraError: The owner does not respond.
     """
     view = fetch_status(directory)
-    if view is not None or (pid := _owner_pid(Path(directory))) is None:
+    if view is not None or (pid := owner_pid(Path(directory))) is None:
         return view
     # The owner may close the cluster at any time.
     with contextlib.suppress(AlreadyOpen, OwnerUnavailable), open_cluster(directory, read_only=True) as db:
@@ -70,8 +71,8 @@ def live_status(directory: str | os.PathLike[str], open_cluster: Callable[..., A
     return None
 
 
-def _owner_pid(directory: Path) -> int | None:
-    """The process to which a reader would attach."""
+def owner_pid(directory: Path) -> int | None:
+    """Returns the process to which a reader would attach, if there is one."""
     try:
         with _address(directory, _OWNER_SOCKET) as address, socket.socket(socket.AF_UNIX) as caller:
             caller.settimeout(_PATIENCE_S)

@@ -23,7 +23,8 @@ pub const MANIFEST_KEY: &str = "manifest";
 pub const WRITER_KEY: &str = "writer";
 /// Each running storage server holds a key that consists of this and its address.
 pub const NODES_KEY: &str = "nodes/";
-/// Each member of a shared cluster that could become its writer holds a key that starts with this.
+/// Each member of a shared cluster that could become its writer holds a key that starts with this. Its value is a
+/// [`MemberEntry`].
 pub const MEMBERS_KEY: &str = "members/";
 /// The deadline of one request to one member.
 pub(crate) const REQUEST_LIMIT: Duration = Duration::from_secs(5);
@@ -72,6 +73,43 @@ impl WriterEntry {
     /// The value.
     pub fn encode(&self) -> Vec<u8> {
         format!("{}\n{}\n{}", self.process, self.instance, self.address).into()
+    }
+}
+
+/// The holder of a key below [`MEMBERS_KEY`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemberEntry {
+    /// Its process and host, for messages.
+    pub process: String,
+    /// The [`WriterEntry::instance`] with which it became the writer last, or 0.
+    pub instance: u64,
+    /// `writer`, `replica` or `worker`.
+    pub role: String,
+    /// Its name in the cluster.
+    pub name: String,
+}
+
+impl MemberEntry {
+    /// Reads the value, which has a line for each field. An earlier release wrote only the first.
+    pub fn of(entry: &Entry) -> MemberEntry {
+        let text = String::from_utf8_lossy(&entry.value);
+        let mut lines = text.splitn(4, '\n');
+        let mut next = || lines.next().unwrap_or_default().to_owned();
+        MemberEntry {
+            process: next(),
+            instance: next().parse().unwrap_or(0),
+            role: next(),
+            name: next(),
+        }
+    }
+
+    /// The value.
+    pub fn encode(&self) -> Vec<u8> {
+        format!(
+            "{}\n{}\n{}\n{}",
+            self.process, self.instance, self.role, self.name
+        )
+        .into()
     }
 }
 
@@ -293,6 +331,11 @@ impl Claim {
             seconds: lease.as_secs_f64().ceil() as i64,
             lease: 0,
         }
+    }
+
+    /// Changes the value that the next [`Claim::hold`] stores. That takes the old value for another holder's.
+    pub fn set_value(&mut self, value: Vec<u8>) {
+        self.value = value;
     }
 
     /// Takes the key or renews it. Returns the entry of another holder, unless `may_replace` it.

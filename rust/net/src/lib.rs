@@ -37,7 +37,9 @@ mod url;
 
 pub use connection::{Body, Frame};
 pub use error::NetError;
-pub use etcd::{Claim, Entry, Etcd, MANIFEST_KEY, MEMBERS_KEY, NODES_KEY, WRITER_KEY, WriterEntry};
+pub use etcd::{
+    Claim, Entry, Etcd, MANIFEST_KEY, MEMBERS_KEY, MemberEntry, NODES_KEY, WRITER_KEY, WriterEntry,
+};
 pub use fault::LinkFault;
 pub use link::{Dialer, Link, LinkState};
 pub use metadata::{METADATA_FILE, MetadataServer};

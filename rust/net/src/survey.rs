@@ -9,7 +9,7 @@ use aurora_proto::Manifest;
 
 use crate::connection::Frame;
 use crate::error::NetError;
-use crate::etcd::{Etcd, MANIFEST_KEY, NODES_KEY};
+use crate::etcd::{Etcd, MANIFEST_KEY, MEMBERS_KEY, MemberEntry, NODES_KEY};
 use crate::link::{Dialer, LinkState};
 use crate::tls::Tls;
 use crate::url::ClusterUrl;
@@ -25,6 +25,8 @@ pub struct Survey {
     pub manifest: Option<Manifest>,
     /// The process that holds the writer's lease.
     pub writer: Option<String>,
+    /// The instances that may become the writer, each with whether it holds the lease.
+    pub instances: Vec<(MemberEntry, bool)>,
     /// By address: the report of each server that is registered or in the manifest, or why there is none.
     pub servers: BTreeMap<String, Result<Report, String>>,
 }
@@ -70,8 +72,16 @@ pub fn survey(url: ClusterUrl, tls: Tls) -> Result<Survey, NetError> {
             servers.insert(address, Ok(report));
         }
     }
+    let (writer, listed) = (etcd.writer()?, etcd.list(MEMBERS_KEY)?);
+    let instances = listed.iter().map(MemberEntry::of).map(|member| {
+        let holds_lease = writer
+            .as_ref()
+            .is_some_and(|it| it.instance == member.instance);
+        (member, holds_lease)
+    });
     Ok(Survey {
-        writer: etcd.writer()?.map(|it| it.process),
+        instances: instances.collect(),
+        writer: writer.map(|it| it.process),
         manifest,
         servers,
     })

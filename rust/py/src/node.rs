@@ -119,16 +119,26 @@ type Server = (
     Option<String>,
 );
 
-/// The writer, the epoch and the servers of a distributed cluster.
+/// An instance's name, role and process, and whether it holds the writer's lease.
+type Instance = (String, String, String, bool);
+
+/// The writer, the epoch, the servers, the instances, and whether there is a write quorum.
+type Surveyed = (
+    Option<String>,
+    Option<u64>,
+    Vec<Server>,
+    Vec<Instance>,
+    bool,
+);
+
+/// Asks etcd and the storage servers of a distributed cluster.
 #[pyfunction]
-pub fn survey(
-    py: Python<'_>,
-    url: &str,
-    tls: PathBuf,
-) -> PyResult<(Option<String>, Option<u64>, Vec<Server>)> {
+pub fn survey(py: Python<'_>, url: &str, tls: PathBuf) -> PyResult<Surveyed> {
     let found = py.detach(|| aurora_runtime::survey(url, &tls));
     let ClusterState {
         writer,
+        instances,
+        has_write_quorum,
         epoch,
         servers,
     } = found.map_err(|error| raise(py, error))?;
@@ -136,5 +146,13 @@ pub fn survey(
         let number = it.node.map(|node| node.0);
         (it.address, it.zone, number, it.state, it.bytes, it.detail)
     });
-    Ok((writer, epoch, servers.collect()))
+    let instances =
+        (instances.into_iter()).map(|(it, is_owner)| (it.name, it.role, it.process, is_owner));
+    Ok((
+        writer,
+        epoch,
+        servers.collect(),
+        instances.collect(),
+        has_write_quorum,
+    ))
 }

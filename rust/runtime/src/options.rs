@@ -179,6 +179,18 @@ pub enum MemberRole {
     Reader,
 }
 
+impl MemberRole {
+    /// The role as a status shows it.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            MemberRole::Writer => "writer",
+            MemberRole::Replica => "replica",
+            MemberRole::Worker => "worker",
+            MemberRole::Reader => "reader",
+        }
+    }
+}
+
 /// How a process takes part in a shared cluster.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct SharedOptions {

@@ -22,6 +22,8 @@ owner_calls! {
         }
         status
     };
+    /// Why the nodes cannot take a commit.
+    Read QuorumFault {} -> Option<String> = |at| at.cluster.quorum_fault();
     /// The event log.
     Status Events {} -> Vec<runtime::Event> = |at| at.cluster.events();
     /// The volume's recent activity.

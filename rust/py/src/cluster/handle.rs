@@ -266,6 +266,20 @@ impl Cluster {
         Ok((name, !aurora_sql::is_standby(cluster), is_owner))
     }
 
+    /// Why the nodes cannot take a commit, if so. `None` also means that this process has caught up with the owner.
+    fn _quorum_fault(&self, py: Python<'_>) -> PyResult<Option<String>> {
+        let fault = self.db.ask(py, admin::QuorumFault {})?;
+        if fault.is_none() {
+            self.db.sync(Gil(py)).or_raise(py)?;
+        }
+        Ok(fault)
+    }
+
+    /// Sets whether SELECT reads all of a table's past, whenever it was granted.
+    fn _set_opens_any_past(&self, is_open: bool) {
+        self.db.sql.set_opens_any_past(is_open);
+    }
+
     /// The cluster's directory or URL; None in memory.
     #[getter]
     fn path(&self) -> Option<&str> {

@@ -10,7 +10,7 @@ use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
 use aurora_control::placement::{COPIES_PER_ZONE, without_spare};
 use aurora_page::Lsn;
 use aurora_page::wire::{self, StaticText};
-use aurora_proto::{Manifest, NodeId, NodeInfo, Points, Volume};
+use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Points, Volume};
 use aurora_redo::{History, Interval};
 use serde::{Deserialize, Serialize};
 
@@ -280,6 +280,21 @@ impl Cluster {
         storage.find_lost();
         let vdl = self.parts().volume.vdl();
         storage.with_recent_manifest(|manifest| self.status_at(manifest, vdl))
+    }
+
+    /// Why the nodes cannot take a commit now, if too few of them answer. A server counts as absent after half a second,
+    /// which is sooner than commits give it up.
+    pub fn quorum_fault(&self) -> Option<String> {
+        let (volume, remote) = (&self.parts().volume, &self.parts().storage.remote);
+        let members: NodeSet = volume.members.read().iter().map(|info| info.id).collect();
+        let silent = remote
+            .as_ref()
+            .map(|it| members.difference(it.responsive()));
+        let absent = volume.mute().union(silent.unwrap_or(NodeSet::EMPTY));
+        volume.is_blocked_without(absent).then(|| {
+            let paths: Vec<String> = absent.iter().map(|node| volume.path_of(node)).collect();
+            format!("no write quorum: {} do not answer", paths.join(", "))
+        })
     }
 
     fn status_at(&self, manifest: &Manifest, vdl: Lsn) -> Status {

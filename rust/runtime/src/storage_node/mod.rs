@@ -12,10 +12,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub use aurora_net::MetadataServer;
-use aurora_net::{ClusterUrl, METADATA_FILE, Server, ServerOptions, Survey, Tls};
+use aurora_net::{ClusterUrl, METADATA_FILE, MemberEntry, Server, ServerOptions, Survey, Tls};
 use aurora_node::Directory;
 use aurora_node::wire::{Identity, Report};
-use aurora_proto::NodeId;
+use aurora_proto::{NodeId, NodeSet};
 use aurora_store::{Disk, is_placeholder};
 
 use crate::error::Error;
@@ -164,6 +164,10 @@ pub struct ServerState {
 pub struct ClusterState {
     /// The process that holds the writer's lease.
     pub writer: Option<String>,
+    /// The instances that may become the writer, each with whether it holds the lease.
+    pub instances: Vec<(MemberEntry, bool)>,
+    /// Whether the nodes that are up form a write quorum of every protection group.
+    pub has_write_quorum: bool,
     /// The volume's epoch, once it is created.
     pub epoch: Option<u64>,
     /// The storage servers.
@@ -178,6 +182,7 @@ pub fn survey(url: &str, tls: &Path) -> Result<ClusterState, Error> {
     let Survey {
         manifest,
         writer,
+        instances,
         servers,
     } = aurora_net::survey(ClusterUrl::parse("path", url)?, Tls::load(tls)?)?;
     let manifest = manifest.as_ref();
@@ -223,10 +228,19 @@ pub fn survey(url: &str, tls: &Path) -> Result<ClusterState, Error> {
             detail,
         }
     };
-    let servers = servers.iter().map(state).collect();
+    let servers: Vec<ServerState> = servers.iter().map(state).collect();
+    // A node that repairs corruption still takes writes.
+    let up = servers
+        .iter()
+        .filter(|it| matches!(it.state, "up" | "corrupt"));
+    let up: NodeSet = up.filter_map(|it| it.node).collect();
+    let has_write_quorum =
+        manifest.is_some_and(|it| it.pgs.iter().all(|pg| pg.write_quorum().satisfied(up)));
     let epoch = manifest.map(|it| it.epoch);
     Ok(ClusterState {
         writer,
+        instances,
+        has_write_quorum,
         epoch,
         servers,
     })

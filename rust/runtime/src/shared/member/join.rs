@@ -126,7 +126,7 @@ impl Seeker {
         self.options.create = false;
         self.options.shared.get_or_insert_default().name = Some(name.to_owned());
         if let Some(locator) = self.locator.as_ref().filter(|_| self.can_own()) {
-            locator.stand(self.session);
+            locator.stand(self.session, name, self.member().role.name());
         }
     }
 
@@ -194,6 +194,7 @@ impl Seeker {
     pub fn try_own(&self, mut options: OpenOptions) -> Result<Option<Owner>, Error> {
         if let Some((remote, locator)) = options.remote.as_mut().zip(self.locator.as_ref()) {
             remote.replaces = locator.dead();
+            locator.free_own_port();
         }
         match Owner::shared(options, self.service, self.session) {
             Ok(owner) => {
@@ -273,7 +274,7 @@ impl Seeker {
 
 pub(super) fn silence(lease: Duration) -> String {
     format!(
-        "has not answered for {lease:?}; continue or kill it, or open with takeover=True to replace it"
+        "has not answered for {lease:?}; continue it, kill it, or replace it: open with takeover=True, or run `aurora-engine serve --takeover`"
     )
 }
 

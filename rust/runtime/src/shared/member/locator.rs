@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::thread::Builder;
 use std::time::{Duration, Instant};
 
-use aurora_net::{Claim, Dialer, Etcd, Inlet, MEMBERS_KEY, WriterEntry};
+use aurora_net::{Claim, Dialer, Etcd, Inlet, MEMBERS_KEY, MemberEntry, WriterEntry};
 use parking_lot::Mutex;
 
 use crate::error::Error;
@@ -23,9 +23,16 @@ pub(super) struct Locator {
     etcd: Arc<Etcd>,
     pub dialer: Dialer,
     state: Mutex<State>,
-    /// Tells newcomers that this process may take over. With the time of its last renewal, unless that failed.
-    candidacy: Mutex<Option<(Claim, Option<Instant>)>>,
+    candidacy: Mutex<Option<Candidacy>>,
     lease: Duration,
+}
+
+/// Tells newcomers that this process may take over, and `status` who it is.
+struct Candidacy {
+    claim: Claim,
+    entry: MemberEntry,
+    /// The time of the last renewal, unless that failed.
+    renewed: Option<Instant>,
 }
 
 struct State {
@@ -40,6 +47,8 @@ struct State {
     given_up: u64,
     /// The port of this process, while it is the owner.
     own: Weak<Inlet>,
+    /// The instance under which this process took the lease last, or 0.
+    own_instance: u64,
     is_stopped: bool,
 }
 
@@ -54,6 +63,7 @@ impl Locator {
             answered: 0,
             given_up: 0,
             own: Weak::new(),
+            own_instance: 0,
             is_stopped: false,
         });
         let locator = Arc::new(Locator {
@@ -87,24 +97,41 @@ impl Locator {
         self.state.lock().is_stopped = true;
         // A close does not wait for an etcd that is unreachable.
         let candidacy = self.candidacy.try_lock_for(LOOK_EVERY.1);
-        if let Some((mut claim, Some(_))) = candidacy.and_then(|mut it| it.take()) {
-            claim.release();
+        if let Some(mut own) = candidacy.and_then(|mut it| it.take())
+            && own.renewed.is_some()
+        {
+            own.claim.release();
         }
     }
 
     /// Registers this process as one that may take over.
-    pub fn stand(&self, session: u64) {
-        let (key, value) = (format!("{MEMBERS_KEY}{session:016x}"), own_process());
-        let claim = Claim::new(self.etcd.clone(), key, value.into(), self.lease);
-        *self.candidacy.lock() = Some((claim, None));
+    pub fn stand(&self, session: u64, name: &str, role: &str) {
+        let entry = MemberEntry {
+            process: own_process(),
+            name: name.to_owned(),
+            role: role.to_owned(),
+            instance: 0,
+        };
+        let key = format!("{MEMBERS_KEY}{session:016x}");
+        *self.candidacy.lock() = Some(Candidacy {
+            claim: Claim::new(self.etcd.clone(), key, entry.encode(), self.lease),
+            entry,
+            renewed: None,
+        });
         self.renew();
     }
 
     fn renew(&self) {
-        if let Some((claim, renewed)) = &mut *self.candidacy.lock()
-            && renewed.is_none_or(|it| it.elapsed() >= self.lease / 4)
-        {
-            *renewed = claim.hold(|_| true).ok().map(|_| Instant::now());
+        let instance = self.state.lock().own_instance;
+        let Some(own) = &mut *self.candidacy.lock() else {
+            return;
+        };
+        if std::mem::replace(&mut own.entry.instance, instance) != instance {
+            own.claim.set_value(own.entry.encode());
+            own.renewed = None;
+        }
+        if own.renewed.is_none_or(|it| it.elapsed() >= self.lease / 4) {
+            own.renewed = own.claim.hold(|_| true).ok().map(|_| Instant::now());
         }
     }
 
@@ -133,6 +160,15 @@ impl Locator {
         };
         let mut state = self.state.lock();
         (state.holder, state.own) = ((Some(entry), Instant::now()), Arc::downgrade(&remote.inlet));
+        state.own_instance = remote.instance;
+    }
+
+    /// Frees the port of this process's last time as the owner. That cluster closes in the background, which takes long
+    /// without a quorum, and the next one may need the same port.
+    pub fn free_own_port(&self) {
+        if let Some(inlet) = self.state.lock().own.upgrade() {
+            inlet.close();
+        }
     }
 
     /// A connection for a link, to the present holder of the lease.

@@ -172,7 +172,7 @@ impl Server {
     /// taken its name or its place.
     fn name_for(&self, hello: &Hello, peers: &[Arc<Peer>], pid: u32) -> Result<String, Error> {
         let (member, is_new) = (&hello.member, hello.returning.is_none());
-        let kind = role_name(member.role);
+        let kind = member.role.name();
         let (option, limit) = match member.role {
             MemberRole::Writer => ("writers", self.settings.writers()),
             MemberRole::Replica => ("replicas", REPLICAS_MAX),
@@ -275,11 +275,7 @@ impl Server {
             let (p50, p99) = report.map_or((0, 0), |report| report.shown_us);
             InstanceStatus {
                 name: peer.name.clone(),
-                role: if is_owner {
-                    "writer"
-                } else {
-                    role_name(peer.role)
-                },
+                role: if is_owner { "writer" } else { peer.role.name() },
                 tier: peer.tier,
                 class: CLASS_DEFAULT.to_owned(),
                 readable,
@@ -296,14 +292,5 @@ impl Server {
             }
         };
         peers.into_iter().map(status).collect()
-    }
-}
-
-fn role_name(role: MemberRole) -> &'static str {
-    match role {
-        MemberRole::Writer => "writer",
-        MemberRole::Replica => "replica",
-        MemberRole::Worker => "worker",
-        MemberRole::Reader => "reader",
     }
 }
