@@ -15,7 +15,7 @@ from rich.progress_bar import ProgressBar
 from rich.table import Column, Table
 from rich.text import Text
 
-from aurora_engine._util.text import plural
+from aurora_engine._util.text import plural, printable
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.status import size, standard_event, standard_state
 from aurora_engine.status.server import live_status
@@ -50,11 +50,21 @@ def _frames(directory: str | os.PathLike[str], every_s: float) -> Iterator[Rende
 
 def draw(view: dict[str, Any], before: dict[str, Any] | None, since_s: float) -> RenderableType:
     """Renders a status and its events. Rates are computed from the previous status, ``before``."""
+    view = _escaped(view)
     return Group(_head(view), _nodes(view), _instances(view), _background(view, before, since_s), _events(view))
 
 
+def _escaped(value: Any) -> Any:
+    """Escapes the control characters in every text of a status."""
+    if isinstance(value, dict):
+        return {key: _escaped(item) for key, item in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [_escaped(item) for item in value]
+    return printable(value) if isinstance(value, str) else value
+
+
 def _nobody(directory: str | os.PathLike[str]) -> Text:
-    return Text(f"{os.fspath(directory)}: the cluster is not open", style="yellow")
+    return Text(f"{printable(os.fspath(directory))}: the cluster is not open", style="yellow")
 
 
 def _head(view: dict[str, Any]) -> Text:
@@ -89,8 +99,9 @@ def _nodes(view: dict[str, Any]) -> Table:
     table = _table(_whole("node"), "zone", "stores", "state", "bytes", "layers", "behind", "rebuilt")
     for node in view["nodes"]:
         table.add_row(
-            node["path"],
-            node["az"],
+            # A plain string would be read as markup, which can make a link.
+            Text(node["path"]),
+            Text(node["az"]),
             "log only" if node["tail"] else "pages",
             Text(standard_state(node["state"]), style=_COLOURS[node["state"]]),
             size(node["bytes"]),
@@ -113,7 +124,7 @@ def _instances(view: dict[str, Any]) -> Table:
     for one in view["instances"]:
         cache = one["cache"]
         table.add_row(
-            one["name"],
+            Text(one["name"]),
             Text(one["role"], style=_ROLES.get(one["role"], "")),
             str(one["tier"]),
             f"{one['lag_ms']:.1f}",
@@ -146,7 +157,6 @@ def _events(view: dict[str, Any]) -> Table:
     for event in reversed(view["events"][-EVENTS_SHOWN:]):
         moment = dt.datetime.fromisoformat(str(event["time"])).astimezone()
         took = "" if event["took_s"] is None else f"{event['took_s'] * 1000:.1f} ms"
-        table.add_row(
-            f"{moment:%d %b %H:%M:%S}", standard_event(event["what"]), event["who"], took, event["detail"] or ""
-        )
+        texts = (standard_event(event["what"]), event["who"], took, event["detail"] or "")
+        table.add_row(f"{moment:%d %b %H:%M:%S}", *map(Text, texts))
     return table

@@ -11,6 +11,7 @@ from contextlib import ExitStack, suppress
 
 from aurora_engine._files.errors import bad_file
 from aurora_engine._files.paths import DECOMPRESSORS, File
+from aurora_engine._util.text import printable
 
 BLOCK_BYTES = 1 << 20
 LINE_END = re.compile(rb"\r\n?|\n")
@@ -120,7 +121,8 @@ class Text:
             raise _Undecodable("the text is not valid UTF-8, and its encoding is ambiguous", text[: foreign.start()])
         if "encoding" not in self._warnings:
             self._warnings.add("encoding")
-            _log.warning("%s is not UTF-8 and is read as Windows-1252; pass encoding= to confirm or change", self.path)
+            name = printable(str(self.path))
+            _log.warning("%s is not UTF-8 and is read as Windows-1252; pass encoding= to confirm or change", name)
 
 
 class _Undecodable(Exception):  # noqa: N818 - never leaves this module

@@ -6,6 +6,8 @@ import unicodedata
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
+from aurora_engine._util.text import printable
+
 if TYPE_CHECKING:
     from aurora_engine._engine import SqlResult
 
@@ -21,7 +23,7 @@ def format_table(
     columns: Sequence[str], types: Sequence[str], rows: Sequence[Sequence[str | None]], count: int, is_complete: bool
 ) -> str:
     """Formats the first rows of a result that has ``count`` rows, or at least that many if it is not complete."""
-    cells = [[_printable(value) for value in row] for row in (columns, *rows)]
+    cells = [["NULL" if value is None else printable(value) for value in row] for row in (columns, *rows)]
     widths = [max(map(_width, column)) for column in zip(*cells, strict=True)]
 
     def line(row: list[str]) -> str:
@@ -35,13 +37,6 @@ def format_table(
     total = f"{'' if is_complete else 'at least '}{count:,} {'row' if count == 1 else 'rows'}"
     lines.append(f"({total})" if len(rows) == count else f"({total}, {len(rows)} shown)")
     return "\n".join(lines)
-
-
-def _printable(value: str | None) -> str:
-    """Escapes control characters, which would break the table or act on the terminal."""
-    if value is None:
-        return "NULL"
-    return value if value.isprintable() else "".join(c if c.isprintable() else repr(c)[1:-1] for c in value)
 
 
 def _width(text: str) -> int:

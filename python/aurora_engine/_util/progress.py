@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from aurora_engine._util.text import plural
+from aurora_engine._util.text import plural, printable
 
 Report = Callable[[str, int, int], None]
 """A callback that receives the phase (``"read"`` or ``"write"``) and the rows and bytes completed."""
@@ -121,7 +121,7 @@ class _Bar:
     def _open(title: str, total: int | None, unit: str) -> Any:
         from tqdm import tqdm  # noqa: PLC0415 - imported where a bar is drawn, as it takes 30 ms
 
-        return tqdm(total=total, desc=title, unit=unit, unit_scale=True, dynamic_ncols=True)
+        return tqdm(total=total, desc=printable(title), unit=unit, unit_scale=True, dynamic_ncols=True)
 
     def __call__(self, phase: str, rows: int, size: int) -> None:
         if phase != self._phase:

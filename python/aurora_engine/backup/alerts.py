@@ -10,6 +10,7 @@ import warnings
 import weakref
 from typing import Any, Protocol
 
+from aurora_engine._util.text import printable
 from aurora_engine.backup import BackupStatus, RestorePlan
 from aurora_engine.exceptions import AuroraError, BackupWarning, ClusterClosed, OwnerUnavailable
 
@@ -82,9 +83,9 @@ class Alerts:
             if status is None:
                 return
             if status.state != state and (fault := _fault(status)) is not None:
-                _LOG.warning(fault)
+                _LOG.warning(printable(fault))
             elif status.state == "running" and state in _FAULTY_STATES:
-                _LOG.info("the backup at %s has resumed", status.url)
+                _LOG.info("the backup at %s has resumed", printable(status.url))
             state = status.state
 
 
@@ -104,6 +105,7 @@ def warn_of_doubts(plan: RestorePlan) -> None:
 
 def warn(message: str) -> None:
     """Logs a message, and issues it as a ``BackupWarning`` at the caller's line."""
+    message = printable(message)
     _LOG.warning(message)
     level, frame = 1, inspect.currentframe()
     while frame is not None and frame.f_globals.get("__name__", "").startswith("aurora_engine."):

@@ -5,8 +5,10 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Sequence
+from typing import NoReturn
 
 from aurora_engine._engine import __version__
+from aurora_engine._util.text import printable_lines
 from aurora_engine.cli import backup, distributed, failover, load, regions, serve, sql, status, time_travel
 from aurora_engine.cli.flags import in_flags
 from aurora_engine.exceptions import AuroraError
@@ -16,9 +18,15 @@ __all__ = ["main"]
 _NOT_DONE, _INTERRUPTED = 2, 130
 
 
+class _Parser(argparse.ArgumentParser):
+    def error(self, message: str) -> NoReturn:
+        """The message may repeat an argument, such as a file's name from a wildcard."""
+        super().error(printable_lines(message))
+
+
 def build_parser() -> argparse.ArgumentParser:
     """The parser of all commands."""
-    parser = argparse.ArgumentParser(
+    parser: argparse.ArgumentParser = _Parser(
         prog="aurora-engine",
         description="Serve, query and operate aurora-engine clusters.",
         epilog="Run 'aurora-engine COMMAND --help' for the options of a command, and examples.",
@@ -31,12 +39,13 @@ def build_parser() -> argparse.ArgumentParser:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Runs a command. Returns 0 on success, 1 for corruption or a failed statement, and 2 if it could not run."""
+    """Runs a command. Returns 0 on success, 1 for corruption, a failed statement or check, and 2 if it cannot run."""
     options = build_parser().parse_args(arguments)
     try:
         return int(options.run(options))
     except (AuroraError, OSError) as error:
-        print(f"{type(error).__name__}: {in_flags(str(error), options.parser)}", file=sys.stderr)
+        message = printable_lines(in_flags(str(error), options.parser))
+        print(f"{type(error).__name__}: {message}", file=sys.stderr)
         return _NOT_DONE
     except KeyboardInterrupt:
         print("Canceled.", file=sys.stderr)

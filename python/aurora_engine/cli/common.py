@@ -13,6 +13,7 @@ from typing import TypeAlias
 from aurora_engine._util.arguments import cluster_path
 from aurora_engine._util.paths import file_path, location
 from aurora_engine._util.progress import time_progress
+from aurora_engine._util.text import printable_lines
 from aurora_engine._util.urls import TLS_VARIABLE, is_url
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
@@ -117,7 +118,7 @@ def read_key(path: str | None) -> bytes | None:
 
 def show(options: argparse.Namespace, result: object, text: str) -> None:
     """Prints a result as JSON or as text. In JSON, a time is in ISO 8601 and a duration is in seconds."""
-    print(json.dumps(result, indent=2, default=_plain) if options.json else text, flush=True)
+    print(json.dumps(result, indent=2, default=_plain) if options.json else printable_lines(text), flush=True)
 
 
 def _plain(value: object) -> object:

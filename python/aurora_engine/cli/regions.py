@@ -10,6 +10,7 @@ from dataclasses import asdict
 from aurora_engine._util.arguments import invalid_option
 from aurora_engine._util.paths import location
 from aurora_engine._util.progress import time_progress
+from aurora_engine._util.text import printable
 from aurora_engine.cli.common import (
     Commands,
     add_command,
@@ -130,7 +131,7 @@ def _list(options: argparse.Namespace) -> int:
         if options.forget is not None:
             db.forget_region_replica(options.forget)
         replicas = db.region_replicas()
-    text = "\n".join(f"{one.cluster}  {one.region}  {one.place}" for one in replicas)
+    text = "\n".join(printable(f"{one.cluster}  {one.region}  {one.place}") for one in replicas)
     show(options, list(map(asdict, replicas)), text or "The cluster has no region replicas.")
     return 0
 

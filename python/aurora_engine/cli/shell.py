@@ -10,6 +10,7 @@ from pathlib import Path
 
 from aurora_engine._engine import SqlSession, split_sql
 from aurora_engine._query.sql_results import format_table
+from aurora_engine._util.text import printable, printable_lines
 from aurora_engine.exceptions import AuroraError, SqlError
 
 _FAILED, _INTERRUPTED = 1, 130
@@ -105,7 +106,7 @@ class Shell:
                 return self._query(_LISTS[command])
             case ["\\d", name]:
                 return self._query(_COLUMNS, [name]) and self._query(_MEMBERS, [name])
-        print(f"ERROR: unknown command {statement}; use {', '.join(_LISTS)} or \\d NAME", file=sys.stderr)
+        print(f"ERROR: unknown command {printable(statement)}; use {', '.join(_LISTS)} or \\d NAME", file=sys.stderr)
         return False
 
     def _query(self, statement: str, parameters: list[str] | None = None) -> bool:
@@ -118,7 +119,7 @@ class Shell:
         if result.columns:
             print(format_table(result.columns, result.types, rows, len(rows), is_complete=True), flush=True)
         if status and (not result.columns or status.startswith(("INSERT", "UPDATE", "DELETE"))):
-            print(status, flush=True)
+            print(printable(status), flush=True)
         return True
 
     def _warn_of_open_transaction(self) -> None:
@@ -146,11 +147,11 @@ def _statements(lines: Iterable[str]) -> Iterator[str]:
 
 def _describe(error: AuroraError, statement: str) -> str:
     """The message, and the line of the statement with a mark under the fault."""
-    message = f"ERROR {error.sqlstate}: {error}" if error.sqlstate else f"ERROR: {error}"
+    message = printable_lines(f"ERROR {error.sqlstate}: {error}" if error.sqlstate else f"ERROR: {error}")
     if not isinstance(error, SqlError) or error.position is None:
         return message
-    before = statement[: error.position - 1].rpartition("\n")[2][-_CONTEXT_CHARS:].expandtabs(1)
-    after = statement[error.position - 1 :].partition("\n")[0][:_CONTEXT_CHARS]
+    before = printable(statement[: error.position - 1].rpartition("\n")[2][-_CONTEXT_CHARS:].expandtabs(1))
+    after = printable(statement[error.position - 1 :].partition("\n")[0][:_CONTEXT_CHARS].expandtabs(1).rstrip("\r"))
     return f"{message}\n  {before}{after}\n  {' ' * len(before)}^"
 
 

@@ -8,6 +8,7 @@ import sys
 from dataclasses import asdict
 
 from aurora_engine._util.paths import location
+from aurora_engine._util.text import printable
 from aurora_engine.cli.common import POINT, Commands, add_command, add_directory, add_output, operating, point, show
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption
@@ -61,7 +62,10 @@ def _snapshot(options: argparse.Namespace) -> int:
         if options.name is None:
             found = db.snapshots()
             lines = [f"{one.created:%Y-%m-%d %H:%M:%S %Z}  LSN {one.lsn:<12}  {one.name}" for one in found]
-            result, text = [asdict(one) for one in found], "\n".join(lines) or "The cluster has no snapshots."
+            result, text = (
+                [asdict(one) for one in found],
+                "\n".join(map(printable, lines)) or "The cluster has no snapshots.",
+            )
         elif options.delete:
             db.delete_snapshot(options.name)
             result, text = {"deleted": options.name}, f"Deleted snapshot {options.name}."
