@@ -1665,6 +1665,7 @@ class Cluster:
         remote: tuple[str, float | None, str | None] | None = None,
         replace_after_s: float | None = None,
         narrow_after_s: float | None = None,
+        recovery_wait_s: float | None = None,
     ) -> Self: ...
     def close(self) -> None:
         """Closes the cluster and releases its directory lock. Acknowledged commits are already durable."""

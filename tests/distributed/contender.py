@@ -23,7 +23,7 @@ def main(url: str, tls: str, workload: str, journal: str, mode: str) -> None:
     for term in itertools.count():
         with (
             contextlib.suppress(*LOST_THE_ROLE, ex.Retryable),
-            au.open(url, tls=tls, lease=1, shared=mode == "shared") as db,
+            au.open(url, tls=tls, lease=1, recovery_wait=1, shared=mode == "shared") as db,
         ):
             db.create_table("accounts", Account, exist_ok=True)
             prepare(db)

@@ -26,6 +26,8 @@ NAME = "instance"
 EXIT_WITH_PARENT = "AURORA_EXIT_WITH_PARENT"
 """If this variable is set, the process stops when its standard input ends."""
 _RETRY_S = 0.2
+_NOTICE_S = 10.0
+_STILL_OPENING = "still opening the cluster; after a crash, it waits for absent nodes (see --recovery-wait)"
 _log = logging.getLogger("aurora_engine.server")
 
 
@@ -48,6 +50,7 @@ class InstanceOptions:
     share_queries: bool = False
     takeover: bool = False
     unlimited_read_at: bool = False
+    recovery_wait: float | None = None
 
 
 class _Formatter(logging.Formatter):
@@ -83,7 +86,13 @@ def _stop_with_parent() -> None:
 
 def open_instance(options: InstanceOptions) -> Cluster:
     """Joins or creates the cluster."""
-    db, name = _join(options)
+    notice = threading.Timer(_NOTICE_S, _log.warning, [_STILL_OPENING])
+    if is_url(options.directory):
+        notice.start()
+    try:
+        db, name = _join(options)
+    finally:
+        notice.cancel()
     if is_url(options.directory):
         log_events(db)
     try:
@@ -106,7 +115,7 @@ def _join(options: InstanceOptions) -> tuple[Cluster, str]:
                 tier=options.tier, writers=options.writers, cache_bytes=options.cache_bytes, backup=options.backup,
                 backup_key=key, lease=options.lease, listen=options.listen, direct_commits=options.direct_commits,
                 share_queries=options.share_queries, takeover=options.takeover,
-                unlimited_read_at=options.unlimited_read_at,
+                unlimited_read_at=options.unlimited_read_at, recovery_wait=options.recovery_wait,
             ), name  # fmt: skip
         except InvalidOption as error:
             if error.option != "name" or options.name is not None:

@@ -58,6 +58,7 @@ def add_commands(commands: Commands) -> None:
     add("--tier", type=int, metavar="N", help="the promotion priority, from 0 (first) to 15 (default: 1)")
     add("--takeover", action="store_true", help="replace a writer that has not answered for a lease, by killing it")
     add("--cache-bytes", type=int, metavar="N", help="the size of each instance's buffer pool")
+    add("--recovery-wait", type=float, metavar="SECONDS", help="after a crash, the wait for absent nodes (default: 30)")
     add("--backup", metavar="URL", help="back up continuously to a directory or s3://bucket/prefix")
     add("--backup-key-file", metavar="FILE", help="a file that contains the backup's 32-byte encryption key")
 

@@ -61,6 +61,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     unlimited_read_at: bool = False,
     private: bool = True,
     salvage: bool = False,
+    recovery_wait: dt.timedelta | float | None = None,
     wal: Literal["zone", "shared"] | None = None,
     region: str | None = None,
     cache_bytes: int | None = None,
@@ -117,7 +118,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             loses its locks, or, if it is the owner, the others raise ``OwnerUnavailable``. The writer of a distributed
             cluster may then be replaced. Defaults to 5 seconds, and is at least 0.5.
         timeout: How long to wait for a cluster that another process has open. Without it, only a shared open waits,
-            up to 30 seconds for an owner that is starting.
+            up to 30 seconds for an owner that is starting, plus ``recovery_wait`` in a distributed cluster.
         tls: The directory with a distributed cluster's certificates. Defaults to the variable ``AURORA_TLS``.
         listen: The ``HOST:PORT`` at which the other processes of a distributed cluster reach this one while it is the
             owner. Defaults to any free port of the address from which it reaches etcd.
@@ -134,9 +135,12 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             umask decides. Existing clusters and backups keep their modes.
         salvage: Open a cluster that has lost too many nodes or WAL files to be sure of its newest commits. It opens
             with what is left, and a ``salvaged`` event says what was lost. Damaged files are kept. Add
-            ``read_only=True`` to look first. The option has no effect on a cluster that opens without it.
-            A distributed cluster cannot be looked at first. It needs an empty node for each missing one, and the old
-            nodes become spares, so copy their directories before you start them again.
+            ``read_only=True`` to look first. It also skips ``recovery_wait``, and has no other effect on a cluster
+            that opens without it. A distributed cluster cannot be looked at first. If it has lost more than three
+            nodes, it needs an empty node for each missing one, and the old nodes become spares.
+        recovery_wait: How long a recovery waits for absent nodes or unmounted disks when the nodes that are there have
+            crashed, and so may have lost the end of their WALs. Defaults to 30 seconds. There is no wait after a clean
+            close, or in a failover whose nodes kept running.
         wal: ``"zone"`` (the default) gives each zone its own WAL, so that no single file can lose a commit.
             ``"shared"`` keeps one WAL for all nodes on the cluster directory's disk: commits are faster, but damage to
             that WAL loses the newest ones. A writable open converts the cluster, and the choice is remembered.
@@ -251,6 +255,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         remote=remote,
         replace_after_s=None if replace_after is None else seconds_of("replace_after", replace_after),
         narrow_after_s=None if exclude_zone_after is None else seconds_of("exclude_zone_after", exclude_zone_after),
+        recovery_wait_s=None if recovery_wait is None else seconds_of("recovery_wait", recovery_wait),
         create=create,
         read_only=read_only,
         shared=sharing,

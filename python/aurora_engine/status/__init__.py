@@ -270,10 +270,15 @@ class Status:
     it is ``None`` just after an open, and when no process has the cluster open for writing."""
     replication: ReplicationStatus | None = None
     """How a region replica follows its source. ``None`` for a writable cluster."""
+    discarded: tuple[str, ...] = ()
+    """An alarm: the folders in which nodes keep records that a recovery has missed, and that may hold acknowledged
+    commits. ``au.open(folder, salvage=True, read_only=True)`` reads one, and removing it ends the alarm. In a
+    distributed cluster, the node's ``HOST:PORT:`` precedes the path."""
 
     def __setstate__(self, state: list[Any]) -> None:
         # The pickles of release 1 end before `history_bytes`.
-        for field, value in zip(fields(self), [*state, None, None], strict=False):
+        defaults = [field.default for field in fields(self)[len(state) :]]
+        for field, value in zip(fields(self), [*state, *defaults], strict=False):
             object.__setattr__(self, field.name, value)
 
     @property
@@ -305,6 +310,7 @@ class Status:
             f"  copies    {self.fault_domains}",
             f"  backup    {self.backup or 'none (losing every copy would lose the data)'}",
         ]
+        lines += [f"  ALARM     possible data loss: see {folder}" for folder in self.discarded]
         if self.restore is not None:
             lines.append(f"  restore   {self.restore}")
         if self.replication is not None:
@@ -337,6 +343,7 @@ class Status:
             ("cache", f"{size(self.cache.bytes)} of {size(self.cache.bytes_max)}, {self.cache.hit_ratio:.1%} hits"),
             ("copies", self.fault_domains),
             ("backup", self.backup or "none (losing every copy would lose the data)"),
+            *(("possible data loss", folder) for folder in self.discarded),
             *([] if self.restore is None else [("restore", self.restore)]),
             *([] if self.replication is None else [("role", self.replication)]),
         ]
@@ -390,6 +397,7 @@ def status_of(raw: dict[str, Any], drill: DrillReport | None = None) -> Status:
                 InstanceStatus(**{**instance, "cache": CacheStatus(**instance["cache"])})
                 for instance in raw["instances"]
             ),
+            "discarded": tuple(raw["discarded"]),
             "nodes": tuple(NodeStatus(**node) for node in raw["nodes"]),
         }
     )

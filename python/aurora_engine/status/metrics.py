@@ -92,6 +92,10 @@ def metrics_of(cluster: Monitored) -> list[Metric]:
         ),
         one("aurora_engine_failovers", "Failovers among the latest 1,000 events", float(events["failover"])),
         one("aurora_engine_nodes_lost", "Storage nodes that have lost their data", float(len(status.missing))),
+        one(
+            "aurora_engine_possible_data_loss", "Folders with records that a recovery has missed",
+            float(len(status.discarded)),
+        ),
         one("aurora_engine_volume_bytes", "Bytes of the segments that are not released", float(status.volume_bytes)),
         one("aurora_engine_segments_released", "Unused segments available for reuse", float(status.segments_released)),
         one("aurora_engine_vdl", "The volume durable LSN", float(status.points.vdl)),

@@ -34,12 +34,12 @@ mod upload;
 pub use group::{CopyStatus, FULL_COPIES_MIN, Group, by_pages, first_request};
 pub use manifest_writer::{ManifestWriter, Register, Written};
 pub use members::{Change, MemberChange, Members, Outcome};
-pub use opener::{Opener, Patience, Progress};
+pub use opener::{Caution, Opener, Patience, Progress};
 pub use questions::{CommitSearch, EpochCheck};
 pub use reads::{Next, Read, read_point};
 pub use rebuild::{Rebuilder, rebuild};
 pub use repairs::{Chunk, RepairQueue, RepairTask, Stepped, Verdict};
-pub use roster::Roster;
+pub use roster::{Roster, ends_of};
 pub use tails::{TailFacts, TailTrim, release_point};
 pub use upload::Upload;
 

@@ -8,7 +8,7 @@ use std::iter::once;
 use std::sync::Arc;
 
 use aurora_node::{Pages, ToNode};
-use aurora_page::Lsn;
+use aurora_page::{Lsn, inject_bug};
 use aurora_proto::{
     Ack, Inventory, Job, Manifest, NodeId, NodeSet, Plan, Recovery, RecoveryError, Replacement,
 };
@@ -29,6 +29,19 @@ pub struct Patience {
     pub write_quorum_us: u64,
     /// For the jobs of its plan.
     pub copying_us: u64,
+}
+
+/// How a recovery treats nodes that may have lost the ends of their logs. Times are in microseconds.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Caution {
+    /// How long it waits for [`Plan::unheard`]. Then it goes on without those nodes.
+    pub crashed_us: u64,
+    /// The nodes that it does not wait for in that way, because the driver has done so, or knows that they are empty.
+    pub given_up: NodeSet,
+    /// How long it waits for any absent node once the answers prove a loss. Then it fails. With `None` it accepts the loss.
+    pub damaged_us: Option<u64>,
+    /// See [`Recovery::closed_at`].
+    pub closed_at: Option<Lsn>,
 }
 
 /// What a tick led to.
@@ -56,6 +69,7 @@ pub struct Opener {
     phase: Phase,
     since_us: u64,
     patience: Patience,
+    caution: Caution,
     epoch: u64,
     tails: NodeSet,
     /// The GC horizon. Full copies may have dropped the records below it.
@@ -116,6 +130,7 @@ impl Opener {
             phase: Phase::Fencing(Recovery::new(recovering, replace)?),
             since_us: now_us,
             patience,
+            caution: Caution::default(),
             epoch: recovering.epoch,
             tails: recovering.tails(),
             floor: recovering.collection_floor,
@@ -129,6 +144,21 @@ impl Opener {
     pub fn accept_loss(&mut self) {
         if let Phase::Fencing(recovery) = &mut self.phase {
             recovery.accept_loss();
+        }
+    }
+
+    /// Sets its caution. By default it has none.
+    pub fn beware(&mut self, caution: Caution) {
+        self.caution = caution;
+        if let (Phase::Fencing(recovery), Some(vdl)) = (&mut self.phase, caution.closed_at) {
+            recovery.closed_at(vdl);
+        }
+    }
+
+    /// See [`Recovery::on_doubt`]. Call it before the node's inventory is passed on.
+    pub fn on_doubt(&mut self, node: NodeId) {
+        if let Phase::Fencing(recovery) = &mut self.phase {
+            recovery.on_doubt(node);
         }
     }
 
@@ -161,7 +191,7 @@ impl Opener {
     /// Adds what is unanswered to `sends`, and takes the next step if it can.
     ///
     /// # Errors
-    /// [`RecoveryError::Hole`] if more is lost than the quorum tolerates.
+    /// [`RecoveryError::Hole`] or [`RecoveryError::Lacking`] if more is lost than the quorum tolerates.
     pub fn tick(&mut self, now_us: u64, sends: &mut Vec<Send>) -> Result<Progress, RecoveryError> {
         let waited_us = now_us - self.since_us;
         match &self.phase {
@@ -238,12 +268,32 @@ impl Opener {
             let mut open = recovery.fences();
             !self.tails.is_empty() && open.any(|(pg, node)| pg == of && !self.tails.contains(node))
         };
-        match recovery.plan() {
+        let missing: NodeSet = recovery.fences().map(|(_, node)| node).collect();
+        let Caution {
+            crashed_us,
+            given_up,
+            damaged_us,
+            ..
+        } = self.caution;
+        inject_bug!(CrashedNodesTrusted => let crashed_us = 0);
+        let awaited = missing.difference(given_up);
+        let is_unsure = |plan: &Plan| !plan.unheard().intersection(awaited).is_empty();
+        let planned = recovery.plan().and_then(|plan| match plan.lacking() {
+            Some(lsn) if damaged_us.is_some() => Err(RecoveryError::Lacking { lsn, missing }),
+            _ => Ok(plan),
+        });
+        match planned {
+            Ok(plan) if waited_us < crashed_us && is_unsure(&plan) => Ok(None),
             Ok(plan) if waited_us < self.patience.write_quorum_us && !plan.can_open() => Ok(None),
             Ok(plan) => Ok(Some(plan)),
             Err(RecoveryError::NotEnough { .. }) => Ok(None),
             // Log-only copies and a full copy that is being filled are a read quorum without pages.
             Err(RecoveryError::Hole { pg, .. }) if awaits_full(pg) => Ok(None),
+            Err(RecoveryError::Hole { .. } | RecoveryError::Lacking { .. })
+                if !missing.is_empty() && Some(waited_us) < damaged_us =>
+            {
+                Ok(None)
+            }
             Err(error) => Err(error),
         }
     }

@@ -190,6 +190,12 @@ impl Roster {
     }
 }
 
+/// The newest record of each group of a node. Whatever the node has acknowledged so far lies at or below these.
+pub fn ends_of(writer: &Writer, node: NodeId) -> Vec<(PgId, Lsn)> {
+    let own = groups_of(writer).filter(|pg| writer.recipients(*pg).contains(node));
+    own.map(|pg| (pg, writer.tail(pg))).collect()
+}
+
 fn groups_of(writer: &Writer) -> impl Iterator<Item = PgId> {
     (0..writer.pgs() as u32).map(PgId)
 }

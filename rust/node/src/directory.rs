@@ -5,6 +5,8 @@
 //!   wal/     the node's WAL
 //!   store/   its identity, layers and blobs
 //!   seed/    the layers and blobs of a restore or a clone, until they become the store
+//!   stopped  empty; there while the node is stopped, if its marks have the exact end of its WAL
+//!   discarded-N/   records that a recovery has missed
 //! ```
 
 use std::collections::BTreeSet;
@@ -24,6 +26,7 @@ use crate::host::{Host, HostConfig};
 use crate::message::HostError;
 use crate::node::Node;
 use crate::space::DiskUsage;
+use crate::suspicion::{DISCARDED_PREFIX, DISCARDING, discarded_in};
 use crate::wire::Identity;
 
 const VOLUME: &str = "volume";
@@ -31,6 +34,7 @@ const VOLUME_TEMP: &str = "volume.tmp";
 const WAL: &str = "wal";
 const STORE: &str = "store";
 const SEED: &str = "seed";
+const STOPPED: &str = "stopped";
 const VOLUME_BYTES_MAX: u64 = 64 << 20;
 /// The size of one message from node to node. Reading it delays the sender's acknowledgements.
 const PART_BYTES: u64 = 4 << 20;
@@ -93,8 +97,11 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// The names that the directory may contain.
-    pub const NAMES: [&str; 5] = [VOLUME, VOLUME_TEMP, WAL, STORE, SEED];
+    /// Whether the directory may contain this name.
+    pub fn is_own(name: &str) -> bool {
+        [VOLUME, VOLUME_TEMP, WAL, STORE, SEED, STOPPED, DISCARDING].contains(&name)
+            || name.starts_with(DISCARDED_PREFIX)
+    }
 
     /// A directory on a disk.
     pub fn new(disk: Arc<dyn Disk>, path: PathBuf) -> Directory {
@@ -104,6 +111,11 @@ impl Directory {
     /// Its path.
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// The folders in which it keeps records that a recovery has missed.
+    pub fn discarded(&self) -> Vec<PathBuf> {
+        discarded_in(&*self.disk, &self.path)
     }
 
     /// The folder of its node's page store.
@@ -176,6 +188,9 @@ impl Directory {
         }
         let mut node = Node::new(id, Some(store.into()));
         node.restore(&wal.entries)?;
+        if !self.take_clean_stop().map_err(io_error(&self.path))? {
+            node.doubt();
+        }
         let identity = Identity {
             cluster,
             node: id,
@@ -186,6 +201,23 @@ impl Directory {
             host(&manifest, wal.set, node).into(),
             marks,
         ))
+    }
+
+    /// Records that the node has all that it acknowledged, that the marks have the end of its WAL, and that it writes no more.
+    pub fn note_clean_stop(&self) -> io::Result<()> {
+        atomic_file::write(&*self.disk, &self.path.join(STOPPED), &[])?.sync_data()?;
+        self.disk.sync_dir(&self.path)
+    }
+
+    /// Whether the node was stopped cleanly. The record goes before the WAL can grow. Removing a file needs no free space.
+    fn take_clean_stop(&self) -> io::Result<bool> {
+        let file = self.path.join(STOPPED);
+        let is_there = self.disk.exists(&file);
+        if is_there {
+            self.disk.remove_file(&file)?;
+            self.disk.sync_dir(&self.path)?;
+        }
+        Ok(is_there)
     }
 
     /// Whether the disk takes writes, one of `needed_bytes` among them. It writes that much, because the free space does
@@ -288,6 +320,7 @@ impl Directory {
                 self.disk.remove_file(&volume)?;
                 self.disk.sync_dir(&self.path)?;
             }
+            self.take_clean_stop()?;
             let dirs = folders.iter().map(|name| self.path.join(name));
             let mut dirs = dirs.filter(|dir| self.disk.exists(dir));
             dirs.try_for_each(|dir| self.disk.remove_dir_all(&dir))

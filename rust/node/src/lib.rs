@@ -20,6 +20,7 @@
 //! | `states` | writing the states of copies, in order |
 //! | `node` | one node: its page store, its copies and the epochs that bind it |
 //! | `replay` | restoring its copies after a restart |
+//! | `suspicion` | whether it holds commits that a recovery has missed |
 //! | `host` | one WAL and the nodes that write to it; handles the messages |
 //! | `corruption` | the scrub, and asking peers for what it finds |
 //! | `space` | measuring disk space and history |
@@ -36,6 +37,7 @@ mod node;
 mod replay;
 mod space;
 mod states;
+mod suspicion;
 #[cfg(test)]
 mod testing;
 pub mod wire;
@@ -55,3 +57,4 @@ pub use message::{
 pub use node::Node;
 pub use space::{DiskUsage, HistoryMeter, Idleness};
 pub use states::{FrozenNode, States, write_layers};
+pub use suspicion::{DISCARDED_PREFIX, DISCARDING, SuspectedLoss, discarded_in};

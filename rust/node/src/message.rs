@@ -347,6 +347,8 @@ pub enum ToInstance {
         inventory: Inventory,
         /// For a log-only copy: it may have dropped the records up to here.
         released: Option<Lsn>,
+        /// See [`Node::is_doubtful`](crate::Node::is_doubtful).
+        is_doubtful: bool,
     },
     /// The node has promised a later epoch.
     Stale {

@@ -48,6 +48,15 @@ pub struct Node {
     owing: BTreeMap<PgId, Owing>,
     /// See [`HostConfig::checks_files`](crate::HostConfig::checks_files).
     pub(crate) checks_directory: bool,
+    doubt: Option<Doubt>,
+}
+
+/// What a node that has crashed must have before it is trusted again.
+#[derive(Debug, Default)]
+struct Doubt {
+    /// The epoch of the writer that named `ends`; 0 until one has.
+    epoch: u64,
+    ends: Vec<(PgId, Lsn)>,
 }
 
 /// A copy that answers nothing until its state is on disk.
@@ -132,6 +141,7 @@ impl Node {
             turns: Turns::default(),
             owing: BTreeMap::new(),
             checks_directory: true,
+            doubt: None,
         }
     }
 
@@ -139,6 +149,40 @@ impl Node {
     #[inline]
     pub fn alive(&self) -> bool {
         (self.store.as_deref()).is_some_and(|it| !self.checks_directory || it.is_alive())
+    }
+
+    /// The node starts after a crash, and nothing shows where its WAL ended.
+    pub fn doubt(&mut self) {
+        self.doubt = Some(Doubt::default());
+    }
+
+    /// Whether it may lack records that it has acknowledged.
+    #[inline]
+    pub fn is_doubtful(&self) -> bool {
+        self.doubt.is_some()
+    }
+
+    /// Takes the ends of its groups, as the writer of `epoch` saw them after the crash. The doubt ends at the first call at which
+    /// the node has reached the first ends of that writer. Later ones would keep ahead of it under load.
+    pub fn vouch(&mut self, epoch: u64, ends: Vec<(PgId, Lsn)>) {
+        let is_current = (self.promised, self.installed) == (epoch, epoch);
+        let Some(mut doubt) = self.doubt.take_if(|_| is_current) else {
+            return;
+        };
+        if doubt.epoch == epoch {
+            // A copy may have moved away since.
+            let is_held = |pg: &PgId| ends.binary_search_by_key(pg, |(pg, _)| *pg).is_ok();
+            doubt.ends.retain(|(pg, _)| is_held(pg));
+        } else {
+            doubt = Doubt { epoch, ends };
+        }
+        doubt.ends.retain(|(pg, end)| self.scl(*pg) < *end);
+        self.doubt = Some(doubt).filter(|it| !it.ends.is_empty());
+    }
+
+    /// The timeline of its newest promise or install. All of its records that count are on it.
+    pub fn timeline(&self) -> &History {
+        &self.aligned
     }
 
     /// Its incarnation, if it has a store.

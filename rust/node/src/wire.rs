@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use aurora_page::Lsn;
 use aurora_proto::{ClusterId, Manifest, NodeId};
+use aurora_redo::PgId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -16,7 +17,7 @@ use crate::message::{Caller, Reply, ToNode};
 use crate::space::DiskUsage;
 
 /// The version of the frames. Peers must have the same one.
-pub const VERSION: u32 = 7;
+pub const VERSION: u32 = 8;
 
 /// The first frame. Its encoding is the same in every version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,6 +92,17 @@ pub enum Request {
         #[serde(with = "aurora_page::wire::bytes")]
         work: Vec<u8>,
     },
+    /// For a node that has crashed: see [`Node::vouch`](crate::Node::vouch).
+    Vouch {
+        /// The [`Report::crashed`] that the writer saw before it took `ends`.
+        crashed: u64,
+        /// The writer's epoch.
+        epoch: u64,
+        /// The newest record of each of the node's groups, ascending by group.
+        ends: Vec<(PgId, Lsn)>,
+    },
+    /// The present manifest, for a node that was replaced: it may hold commits that a recovery has missed.
+    Review(#[serde(with = "codec::shared")] Arc<Manifest>),
 }
 
 /// What a writer tells its nodes with each heartbeat.
@@ -136,6 +148,12 @@ pub struct Report {
     pub repaired: u64,
     /// What it stores, as of its last count.
     pub size: Size,
+    /// While it may lack records that it acknowledged before a crash: a number that differs after each start.
+    pub crashed: Option<u64>,
+    /// The first LSN of the newest timeline's last interval that it has compared its records with.
+    pub reviewed: Lsn,
+    /// The folders in which it keeps records that a recovery has missed.
+    pub discarded: Vec<String>,
 }
 
 /// What a storage server stores.

@@ -195,6 +195,10 @@ pub enum Bug {
     ImageAboveVdl,
     /// Node: a log-only copy acts as if it had dropped nothing.
     TailPassesForFull,
+    /// Node: a node that returns discards what a recovery has missed, and raises no alarm.
+    DiscardedUnnoticed,
+    /// Coordinator: a recovery does not wait for absent nodes, although those that answer have crashed.
+    CrashedNodesTrusted,
     /// Node: a copy serves a read for which it is not complete.
     IncompleteCopyServes,
     /// Coordinator: a late acknowledgement of a lost node counts for its successor.
@@ -233,7 +237,7 @@ pub enum Bug {
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 86] = [
+    pub const ALL: [Bug; 88] = [
         Bug::ReadOnlyAtNumbered,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -303,6 +307,8 @@ impl Bug {
         Bug::GossipWithoutBlob,
         Bug::ImageAboveVdl,
         Bug::TailPassesForFull,
+        Bug::DiscardedUnnoticed,
+        Bug::CrashedNodesTrusted,
         Bug::IncompleteCopyServes,
         Bug::LateAckOfLostNode,
         Bug::LateAckOfMovedCopy,

@@ -19,6 +19,7 @@
 //! | `tails` | which copies keep the end of the log only |
 //! | `spread` | whether groups lie on different nodes |
 //! | `released` | which groups nobody needs |
+//! | `cut` | where recoveries have ended the log without hearing every node |
 //! | [`recovery`] | from whatever a crash left to an open volume [11][12][13] |
 //! | [`volume`] | what the database engine sees of all this |
 //!
@@ -35,6 +36,7 @@
 pub mod answer;
 pub mod codec;
 pub mod copy;
+mod cut;
 mod feature_level;
 pub mod gossip;
 mod group;
@@ -57,6 +59,7 @@ pub use answer::{
 };
 pub use codec::ManifestError;
 pub use copy::Copy;
+pub use cut::Cut;
 pub use feature_level::FeatureLevel;
 pub use gossip::{Answer, Ask, Summary};
 pub use manifest::{

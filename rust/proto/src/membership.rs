@@ -130,6 +130,15 @@ impl Membership {
     /// Places that count at the least: those of two zones.
     pub const COUNTED_MIN: usize = 4;
 
+    /// The members that have not `answered` a recovery, and may have acknowledged records that it does not find. There are none once
+    /// a read quorum has answered without the `doubtful` nodes, which may have lost the ends of their logs.
+    pub fn unheard(&self, answered: NodeSet, doubtful: NodeSet) -> NodeSet {
+        match self.write_quorum().blocked(answered.difference(doubtful)) {
+            true => NodeSet::EMPTY,
+            false => self.nodes().difference(self.out()).difference(answered),
+        }
+    }
+
     /// How many places count: all that are not out.
     pub fn counted(&self) -> usize {
         let out = |place: &&Place| matches!(place, Place::Out(_));

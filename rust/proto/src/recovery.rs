@@ -16,6 +16,9 @@
 //!
 //! Why nothing acknowledged is lost: it lies on a write quorum, each of which meets the fenced copies. Why nothing is
 //! acknowledged behind our back: without an unfenced write quorum the old writer gets none together [12].
+//!
+//! That holds for copies that keep what they acknowledged. After a crash, a log whose end was lost looks whole, so the driver says
+//! which nodes have crashed ([`Recovery::on_doubt`]), waits a while for [`Plan::unheard`], and records [`Plan::cut`] in step 5.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,6 +29,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::answer::{Ack, Inventory};
+use crate::cut::Cut;
 use crate::manifest::{EditError, Manifest, NodeInfo, VolumeState};
 use crate::membership::{Membership, MembershipError};
 use crate::quorum::{NodeId, NodeSet};
@@ -95,6 +99,14 @@ pub enum RecoveryError {
         /// Up to here something is missing.
         upto: Lsn,
     },
+    /// The copies that answered have lost the ends of their logs.
+    #[error("the commit at LSN {lsn} was acknowledged, but is on none of the nodes that responded")]
+    Lacking {
+        /// See [`Plan::lacking`].
+        lsn: Lsn,
+        /// Members that did not answer.
+        missing: NodeSet,
+    },
     /// A replacement that cannot be.
     #[error(transparent)]
     Membership(#[from] MembershipError),
@@ -150,6 +162,10 @@ pub struct Recovery {
     /// Up to where tails have given up the records of a group.
     released: BTreeMap<(PgId, NodeId), Lsn>,
     accepts_loss: bool,
+    /// Nodes that may have lost the ends of their logs.
+    doubtful: NodeSet,
+    /// The VDL at which the last writer closed the volume, if it did.
+    closed_at: Option<Lsn>,
 }
 
 impl Recovery {
@@ -184,6 +200,8 @@ impl Recovery {
             manifest: manifest.clone(),
             released: BTreeMap::new(),
             accepts_loss: false,
+            doubtful: NodeSet::EMPTY,
+            closed_at: None,
         })
     }
 
@@ -191,6 +209,16 @@ impl Recovery {
     /// know by other means that the old writer is gone.
     pub fn accept_loss(&mut self) {
         self.accepts_loss = true;
+    }
+
+    /// A node has crashed, and nothing has shown since that it still has all that it acknowledged.
+    pub fn on_doubt(&mut self, node: NodeId) {
+        self.doubtful.insert(node);
+    }
+
+    /// The last writer closed the volume at this VDL, so nothing later was acknowledged.
+    pub fn closed_at(&mut self, vdl: Lsn) {
+        self.closed_at = Some(vdl);
     }
 
     /// Up to where a tail has given up the records of a group: whoever lacks one of those gets it from others. To be told of every tail
@@ -303,7 +331,13 @@ impl Recovery {
     pub fn plan(&self) -> Result<Plan, RecoveryError> {
         self.check_fenced()?;
         let (vcl, vdl) = self.durable_points();
+        let lacking = self.lacking(vdl);
         let mut plan = Plan {
+            lacking,
+            unheard: self.unheard(lacking.is_some()),
+            is_unanimous: self
+                .members_and_counted()
+                .all(|(pg, counted)| pg.nodes() == counted),
             manifest: self.manifest.clone(),
             opening: self.opening.clone(),
             nodes: self.nodes.clone(),
@@ -380,6 +414,45 @@ impl Recovery {
         Ok(plan)
     }
 
+    fn members_and_counted(&self) -> impl Iterator<Item = (&Membership, NodeSet)> {
+        let counted = self.pgs.iter().map(|fence| fence.counted);
+        self.manifest.pgs.iter().zip(counted)
+    }
+
+    /// See [`Plan::lacking`].
+    fn lacking(&self, vdl: Lsn) -> Option<Lsn> {
+        let inventories = || self.pgs.iter().flat_map(|fence| &fence.inventories);
+        let hints = inventories().map(|inv| self.manifest.history.floor(inv.vdl_hint));
+        let durable = hints.chain(self.closed_at).max()?;
+        let has_it = |inv: &Inventory| {
+            inv.scl >= durable || inv.records.iter().any(|(lsn, ..)| *lsn == durable)
+        };
+        let is_found = durable <= self.settled() || durable <= vdl && inventories().any(has_it);
+        (!is_found).then_some(durable)
+    }
+
+    /// See [`Plan::unheard`].
+    fn unheard(&self, is_lacking: bool) -> NodeSet {
+        if self.closed_at.is_some() && !is_lacking {
+            return NodeSet::EMPTY;
+        }
+        let doubtful = if is_lacking {
+            NodeSet::ALL
+        } else {
+            self.doubtful
+        };
+        let groups = self.members_and_counted();
+        let unheard = groups.map(|(pg, counted)| pg.unheard(counted, doubtful));
+        unheard.fold(NodeSet::EMPTY, NodeSet::union)
+    }
+
+    /// What the manifest alone shows to be durable: everything below the last branch, and up to the collection floor.
+    fn settled(&self) -> Lsn {
+        let history = &self.manifest.history;
+        let branch = history.floor(history.first_new_lsn().prev());
+        branch.max(history.floor(self.manifest.collection_floor))
+    }
+
     /// Up to where every full copy of a group has everything, once those that answered are filled. Where one has not answered, tails know: what
     /// they have given up it has.
     fn shared_by_full(&self, full: NodeSet, holdings: &[Holding], tail: Lsn) -> Lsn {
@@ -407,11 +480,9 @@ impl Recovery {
     fn durable_points(&self) -> (Lsn, Lsn) {
         let history = &self.manifest.history;
         let inventories = || self.pgs.iter().flat_map(|fence| &fence.inventories);
-        let branch = history.floor(history.first_new_lsn().prev());
-        let floor = history.floor(self.manifest.collection_floor);
         let known = inventories()
             .map(|inv| history.floor(inv.vdl_hint))
-            .fold(branch.max(floor), Lsn::max);
+            .fold(self.settled(), Lsn::max);
         let mut records: Vec<(Lsn, bool)> = inventories()
             .flat_map(|inv| &inv.records)
             .filter(|(lsn, ..)| *lsn > known && history.origin_of(*lsn).is_some())
@@ -468,6 +539,10 @@ pub struct Plan {
     filled: Vec<NodeSet>,
     /// Who has nothing, and is filled with pages.
     anew: NodeSet,
+    lacking: Option<Lsn>,
+    unheard: NodeSet,
+    /// Whether every member's answer has counted.
+    is_unanimous: bool,
 }
 
 impl Plan {
@@ -481,6 +556,34 @@ impl Plan {
     pub fn awaited_full(&self, pg: PgId) -> NodeSet {
         let filled = self.filled.get(pg.0 as usize).copied();
         filled.unwrap_or_default().difference(self.complete(pg))
+    }
+
+    /// A commit that is known to be durable, and that no copy which answered has. It proves that some of them are damaged.
+    pub fn lacking(&self) -> Option<Lsn> {
+        self.lacking
+    }
+
+    /// The members whose answers were not counted, and which may have acknowledged commits above the VDL, because those that
+    /// answered may have lost them.
+    pub fn unheard(&self) -> NodeSet {
+        self.unheard
+    }
+
+    /// What the members that took no part must learn when they return, if there are any. See [`Manifest::note_cut`].
+    pub fn cut(&self) -> Option<Cut> {
+        if self.is_unanimous {
+            return None;
+        }
+        let ends = (0..).map(PgId).zip(self.tails.iter().copied());
+        let mut ends: Vec<_> = ends.filter(|_| !self.unheard.is_empty()).collect();
+        ends.sort_by_key(|(_, end)| std::cmp::Reverse(*end));
+        ends.truncate(Cut::ENDS_MAX);
+        Some(Cut {
+            first: self.manifest.history.first_new_lsn(),
+            at: self.vdl,
+            unheard: self.unheard,
+            ends,
+        })
     }
 
     /// The epoch of the recovery, which re-replicated batches carry.

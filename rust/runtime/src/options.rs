@@ -54,6 +54,8 @@ pub const SILENT_AFTER_DEFAULT: Duration = Duration::from_secs(10);
 pub const REPLACE_AFTER_DEFAULT: Duration = Duration::from_secs(60);
 /// A zone that is away for so long may be away for hours, in which one node more may be lost.
 pub const NARROW_AFTER_DEFAULT: Duration = Duration::from_secs(600);
+/// Long enough for the machines of a cluster to start after a power failure, if they are alike.
+pub const RECOVERY_WAIT_DEFAULT: Duration = Duration::from_secs(30);
 /// Storage nodes of a volume at the most.
 pub const NODES_MAX: usize = 60;
 /// The largest volume: 128 TiB, as in Aurora.
@@ -78,6 +80,8 @@ pub struct OpenOptions {
     pub private: bool,
     /// Open what is left of a cluster that has lost too much, though the newest commits may be missing.
     pub salvage: bool,
+    /// How long a recovery waits for absent nodes, if those that answer have crashed and may have lost the ends of their WALs.
+    pub recovery_wait: Duration,
     /// How nodes share WALs. A writable opening converts the cluster. `None` keeps the last choice; the default is one for each zone.
     pub wal: Option<WalMode>,
     /// The one region the cluster lives in; fixed when it is made.
@@ -248,6 +252,7 @@ impl OpenOptions {
             shared: None,
             private: true,
             salvage: false,
+            recovery_wait: RECOVERY_WAIT_DEFAULT,
             wal: None,
             region: None,
             cache_bytes: 64 << 20,

@@ -14,7 +14,8 @@ use crate::fork::watch_forks;
 use crate::step::Waiter;
 use crate::{admin, changes, ddl, load};
 
-/// How long a member looks for an owner, unless the caller says otherwise. It covers the owner's recovery.
+/// How long a member looks for an owner, unless the caller says otherwise. It covers the owner's recovery, apart from a wait for
+/// absent nodes.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// The cache of an attachment, which reads only the change log.
 const ATTACHED_CACHE_BYTES: u64 = 16 << 20;
@@ -31,11 +32,15 @@ impl Database {
         timeout: Option<Duration>,
     ) -> Result<Database> {
         watch_forks();
+        let join_timeout = match options.remote {
+            Some(_) => JOIN_TIMEOUT.saturating_add(options.recovery_wait),
+            None => JOIN_TIMEOUT,
+        };
         let join = |interrupt: &dyn Fn() -> bool| {
             let member = Member::open(
                 options.clone(),
                 serve,
-                timeout.unwrap_or(JOIN_TIMEOUT),
+                timeout.unwrap_or(join_timeout),
                 interrupt,
             );
             member.map(|member| Database::on(Backend::Member(member)))

@@ -10,6 +10,7 @@
 
 mod peers;
 mod requests;
+mod review;
 mod state;
 mod upkeep;
 mod work;
@@ -81,15 +82,16 @@ impl Server {
             cluster: options.url.name,
         };
         let server = Server {
-            state: Arc::new(State::open(directory, options.zone, dialer).map_err(Box::new)?),
+            state: Arc::new(
+                State::open(directory, options.zone, dialer, worker).map_err(Box::new)?,
+            ),
             listener: listener.clone(),
             threads: Mutex::default(),
         };
         server.spawn("aurora-listen", move |state| accept(state, &listener))?;
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         for _ in 0..cores.clamp(WORKERS.0, WORKERS.1) {
-            let worker = worker.clone();
-            server.spawn("aurora-worker", move |state| work::run(state, &*worker))?;
+            server.spawn("aurora-worker", |state| work::run(state))?;
         }
         server.spawn("aurora-upkeep", |state| upkeep::run(state))?;
         server.spawn("aurora-registry", |state| register(state, claim))?;

@@ -4,11 +4,12 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use aurora_node::wire::{Request, Response};
+use aurora_node::wire::{Request, Response, WriterState};
 use aurora_node::{Blob, Caller, Host, Out, ToNode};
 use parking_lot::MutexGuard;
 
 use crate::connection::{Connection, Frame, Input};
+use crate::server::review::{is_premature, review};
 use crate::server::state::{Served, Slot, State};
 use crate::server::work::Work;
 
@@ -50,6 +51,15 @@ impl Session<'_> {
 
     /// Returns whether something waits for the WAL.
     fn handle(&self, request: Request) -> bool {
+        if let Request::Configure(manifest)
+        | Request::Review(manifest)
+        | Request::Assign { manifest, .. } = &request
+            && let Slot::Served(served) = &*self.state.slot.read()
+            && manifest.cluster == served.identity.cluster
+            && !review(self.state, served, manifest)
+        {
+            return false;
+        }
         if let Request::Assign {
             replaces,
             identity,
@@ -61,7 +71,7 @@ impl Session<'_> {
         let slot = self.state.slot.read();
         match (request, &*slot) {
             (Request::Message { to, from, message }, Slot::Served(served))
-                if to == served.identity =>
+                if to == served.identity && !is_premature(served, &message) =>
             {
                 return self.on_message(served, from, message);
             }
@@ -92,13 +102,18 @@ impl Session<'_> {
                 },
                 Slot::Served(served),
             ) if writer.cluster == served.identity.cluster => {
-                let (mut host, epoch) = (served.host.lock(), writer.epoch);
-                let node = host.nodes.get_mut(&served.identity.node);
-                if let Some(node) = node.filter(|it| (it.installed, it.promised) == (epoch, epoch))
-                {
-                    node.hear_vdl(writer.vdl);
-                    (self.state.background_bytes_per_s)
-                        .store(writer.background_bytes_per_s, Ordering::Relaxed);
+                self.on_heartbeat(served, writer);
+            }
+            (
+                Request::Vouch {
+                    crashed,
+                    epoch,
+                    ends,
+                },
+                Slot::Served(served),
+            ) if crashed == served.opening => {
+                if let Some(node) = served.host.lock().nodes.get_mut(&served.identity.node) {
+                    node.vouch(epoch, ends);
                 }
             }
             _ => {}
@@ -106,6 +121,16 @@ impl Session<'_> {
         let report = Response::Report(self.state.report(&slot));
         self.connection.send_all(&Frame::new(&report));
         false
+    }
+
+    fn on_heartbeat(&self, served: &Served, writer: WriterState) {
+        let (mut host, epoch) = (served.host.lock(), writer.epoch);
+        let node = host.nodes.get_mut(&served.identity.node);
+        if let Some(node) = node.filter(|it| (it.installed, it.promised) == (epoch, epoch)) {
+            node.hear_vdl(writer.vdl);
+            (self.state.background_bytes_per_s)
+                .store(writer.background_bytes_per_s, Ordering::Relaxed);
+        }
     }
 
     fn on_message(&self, served: &Served, from: Caller, message: ToNode) -> bool {

@@ -6,13 +6,14 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use aurora_node::wire::{Identity, Report, Size};
 use aurora_node::{
     Checkpoint, CorruptionRepair, Directory, Found, HistoryMeter, Host, HostError, Idleness, Marks,
-    Out, Seed,
+    Node, Out, Seed,
 };
+use aurora_page::Lsn;
 use aurora_proto::{Manifest, VolumeState};
 use aurora_redo::BlobId;
 use parking_lot::{Condvar, Mutex, RwLock};
@@ -20,7 +21,7 @@ use parking_lot::{Condvar, Mutex, RwLock};
 use crate::connection::Connection;
 use crate::link::Dialer;
 use crate::server::peers::Peers;
-use crate::server::work::Queue;
+use crate::server::work::{Queue, Worker};
 
 /// Lines for the log that nobody has taken. Older ones are dropped.
 const EVENTS_MAX: usize = 256;
@@ -44,6 +45,9 @@ pub(super) struct State {
     pub(super) instances: Mutex<BTreeMap<u64, Arc<Connection>>>,
     pub(super) events: Events,
     pub(super) work: Queue,
+    pub(super) worker: Arc<dyn Worker>,
+    /// The folders of discarded records, as of the last look.
+    discarded: Mutex<Vec<String>>,
     is_stopped: Mutex<bool>,
     stopping: Condvar,
 }
@@ -92,6 +96,10 @@ pub(super) struct Served {
     marks: Mutex<Marks>,
     /// Held while they are written.
     pub(super) marking: Mutex<()>,
+    /// See [`Report::reviewed`].
+    pub(super) reviewed: AtomicU64,
+    /// Tells this opening of the node from the others.
+    pub(super) opening: u64,
 }
 
 impl Served {
@@ -117,6 +125,8 @@ impl Served {
             flush_soon: AtomicBool::new(false),
             marks: Mutex::new(marks),
             marking: Mutex::default(),
+            reviewed: AtomicU64::new(0),
+            opening: UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos() as u64,
         })
     }
 
@@ -159,6 +169,21 @@ impl Served {
         let now = host.nodes.values().map(|node| node.promised).max();
         let now = now.unwrap_or(0);
         self.promised.fetch_max(now, Ordering::Relaxed).max(now)
+    }
+
+    /// Whether it may lack records that it has acknowledged. After a failure, nothing is known.
+    fn is_doubtful(&self) -> bool {
+        let host = self.host.lock();
+        (host.nodes.get(&self.identity.node)).is_none_or(Node::is_doubtful)
+    }
+
+    /// Records the end of the WAL, and that no acknowledged record lies beyond it, if that is known.
+    fn note_stop(&self, directory: &Directory) -> io::Result<()> {
+        self.mark(directory, true)?;
+        match self.is_doubtful() {
+            true => Ok(()),
+            false => directory.note_clean_stop(),
+        }
     }
 
     /// Whether it has never installed an epoch, and so has no data.
@@ -206,6 +231,7 @@ impl State {
         directory: Directory,
         zone: String,
         dialer: Dialer,
+        worker: Arc<dyn Worker>,
     ) -> Result<State, HostError> {
         let state = State {
             directory,
@@ -217,11 +243,20 @@ impl State {
             instances: Mutex::default(),
             events: Events::default(),
             work: Queue::default(),
+            worker,
+            discarded: Mutex::default(),
             is_stopped: Mutex::new(false),
             stopping: Condvar::new(),
         };
         state.load(&mut state.slot.write())?;
+        state.list_discarded();
         Ok(state)
+    }
+
+    /// Looks which folders of discarded records there are. The user removes them.
+    pub(super) fn list_discarded(&self) {
+        let folders = self.directory.discarded();
+        *self.discarded.lock() = folders.iter().map(|it| it.display().to_string()).collect();
     }
 
     /// Opens the directory. After an error the slot is unchanged.
@@ -309,11 +344,12 @@ impl State {
     }
 
     pub(super) fn report(&self, slot: &Slot) -> Report {
-        let zone = self.zone.clone();
+        let (zone, discarded) = (self.zone.clone(), self.discarded.lock().clone());
         let Slot::Served(served) = slot else {
             return Report {
                 zone,
                 failure: self.unusable.lock().clone(),
+                discarded,
                 ..Report::default()
             };
         };
@@ -326,6 +362,7 @@ impl State {
             disk.free = self.directory.free_bytes().map(|free| free + arriving);
         }
         let manifest_version = served.peers.lock().version();
+        let crashed = served.is_doubtful().then_some(served.opening);
         Report {
             zone,
             identity: Some(served.identity),
@@ -336,6 +373,9 @@ impl State {
             is_corrupt: served.is_corrupt.load(Ordering::Relaxed),
             repaired: served.repaired.load(Ordering::Relaxed),
             size,
+            crashed,
+            reviewed: Lsn(served.reviewed.load(Ordering::Acquire)),
+            discarded,
         }
     }
 
@@ -363,7 +403,7 @@ impl State {
         self.halt();
         let mut slot = self.slot.write();
         if let Slot::Served(served) = std::mem::replace(&mut *slot, Slot::Blank)
-            && let Err(error) = served.mark(&self.directory, true)
+            && let Err(error) = served.note_stop(&self.directory)
         {
             self.events
                 .warn(format!("cannot record the end of the WAL: {error}"));

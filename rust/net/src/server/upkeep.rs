@@ -48,6 +48,9 @@ pub(super) fn run(state: &State) {
             retry_lost(state);
             retry_unusable(state);
         }
+        if is_slow {
+            state.list_discarded();
+        }
         let failure = match &*state.slot.read() {
             Slot::Blank => None,
             Slot::Served(served) => {

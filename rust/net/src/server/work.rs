@@ -7,8 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use aurora_node::wire::{Called, Identity, Response};
-use aurora_node::{HostError, Seed};
+use aurora_node::{HostError, Node, Seed, SuspectedLoss};
 use aurora_page::Lsn;
+use aurora_proto::Manifest;
 use aurora_redo::{History, PgId};
 use aurora_store::{NodeFile, NodeStore};
 use parking_lot::{Condvar, Mutex};
@@ -23,6 +24,9 @@ const WAITING_MAX: (usize, usize) = (1024, 256 << 20);
 pub trait Worker: Send + Sync {
     /// The encoded result of an encoded request. `None` refuses it.
     fn run(&self, node: &LocalNode<'_>, request: &[u8]) -> Option<Vec<u8>>;
+
+    /// Durably puts what a node has into the folder of a loss, or says why it cannot.
+    fn keep(&self, node: &Node, manifest: &Manifest, loss: &SuspectedLoss) -> Result<(), String>;
 }
 
 /// A request that waits for a worker.
@@ -71,14 +75,14 @@ impl Queue {
 }
 
 /// The body of a worker thread.
-pub(super) fn run(state: &State, worker: &dyn Worker) {
+pub(super) fn run(state: &State) {
     while let Some(work) = state.work.next(state) {
         let node = LocalNode {
             state,
             identity: work.to,
         };
         // One bad plan must not end a node: it would be sent to the other five next.
-        let done = catch_unwind(AssertUnwindSafe(|| worker.run(&node, &work.request)));
+        let done = catch_unwind(AssertUnwindSafe(|| state.worker.run(&node, &work.request)));
         work.answer(done.ok().flatten().map_or(Called::Refused, Called::Done));
     }
 }

@@ -291,7 +291,7 @@ impl Host {
         let (id, pg) = (token.node(), token.pg());
         let is_tail = self.is_tail(id);
         let node = self.nodes.get_mut(&id).filter(|node| node.alive())?;
-        let store = node.store.as_ref()?;
+        let (store, is_doubtful) = (node.store.as_ref()?, node.is_doubtful());
         if let Waiting::Records { fresh, .. } = &waiting
             && !fresh.records.is_empty()
         {
@@ -313,6 +313,7 @@ impl Host {
                 let answer = ToInstance::Inventory {
                     inventory: copy.fenced(token)?,
                     released: is_tail.then(|| store.released(pg)),
+                    is_doubtful,
                 };
                 (Some(reply), answer)
             }

@@ -69,7 +69,7 @@ impl Cluster {
         conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, backup_off=false, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
         tails=None, repair_across_zones=false, private=true, shared_wal=None, salvage=false, shared=None, timeout_s=None, repack=true,
-        remote=None, replace_after_s=None, narrow_after_s=None
+        remote=None, replace_after_s=None, narrow_after_s=None, recovery_wait_s=None
     ))]
     fn new(
         py: Python<'_>,
@@ -112,6 +112,7 @@ impl Cluster {
         remote: Option<(PathBuf, Option<f64>, Option<String>)>,
         replace_after_s: Option<f64>,
         narrow_after_s: Option<f64>,
+        recovery_wait_s: Option<f64>,
     ) -> PyResult<Cluster> {
         let mut options = match &path {
             Some(path) => OpenOptions::at(path),
@@ -132,6 +133,9 @@ impl Cluster {
         }
         if let Some(seconds) = replace_after_s {
             options.replace_after = duration(py, "replace_after", seconds)?;
+        }
+        if let Some(seconds) = recovery_wait_s {
+            options.recovery_wait = duration(py, "recovery_wait", seconds)?;
         }
         options.create = create;
         options.read_only = read_only;

@@ -25,6 +25,7 @@ pub fn status_dict<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py,
     out.set_item("copies", status.copies.iter().copied().into_py_dict(py)?)?;
     out.set_item("devices", status.devices)?;
     out.set_item("fault_domains", status.fault_domains())?;
+    out.set_item("discarded", &status.discarded)?;
     out.set_item("used_bytes", status.used_bytes)?;
     out.set_item("history_bytes", status.history_bytes)?;
     out.set_item("volume_bytes_max", status.volume_bytes_max)?;

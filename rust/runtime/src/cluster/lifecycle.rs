@@ -196,6 +196,8 @@ impl Cluster {
         for Finding { what, who, detail } in site.findings {
             parts.storage.events.note(what, &who, Some(detail), None);
         }
+        parts.storage.note_unheard();
+        parts.storage.note_discarded();
         if unread.is_some() {
             let writer = parts.instances.writer();
             let events = &parts.storage.events;

@@ -192,6 +192,8 @@ pub struct Status {
     pub without_spare: Vec<NodeId>,
     /// Groups with three copies in one zone, because another has too few nodes.
     pub displaced_groups: usize,
+    /// The folders in which nodes keep records that a recovery has missed. They may hold acknowledged commits.
+    pub discarded: Vec<String>,
     /// Bytes of one copy of the volume: layers, blobs, and records that are not yet in layers.
     pub used_bytes: u64,
     /// About how many of these only past versions need; `None` before the first estimate.
@@ -346,6 +348,7 @@ impl Cluster {
                 .iter()
                 .collect(),
             displaced_groups: displaced_groups(manifest),
+            discarded: parts.storage.discarded(&manifest.cuts()),
             used_bytes,
             history_bytes: (parts.maintenance.history_share.lock())
                 .map(|share| (used_bytes as f64 * share) as u64),

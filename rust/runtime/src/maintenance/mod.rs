@@ -195,6 +195,7 @@ impl Maintenance {
         }
         self.timeline.check_clock();
         self.repair.rebuild_lost(false);
+        self.storage.note_discarded();
         let away = self.repair.away_for(self.storage.options.narrow_after);
         let adjusted = self.repair.adjust_quorum(away);
         let rebalanced = adjusted.and_then(|()| self.repair.rebalance());

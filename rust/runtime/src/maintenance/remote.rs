@@ -30,6 +30,7 @@ impl Maintenance {
             }
         }
         self.report_repairs(remote, turn);
+        self.storage.note_discarded();
         if self.storage.has_tails() {
             remote.trim_tails(&self.volume, self.is_loading());
         }

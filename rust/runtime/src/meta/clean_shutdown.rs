@@ -6,7 +6,7 @@
 //! ```
 
 use aurora_page::Lsn;
-use aurora_proto::Manifest;
+use aurora_proto::{Manifest, VolumeState};
 
 use crate::error::Error;
 
@@ -23,13 +23,22 @@ pub(crate) fn forget(manifest: &mut Manifest) {
     manifest.config.remove(CLOSED_KEY);
 }
 
+fn noted(manifest: &Manifest) -> Option<Lsn> {
+    let noted = manifest.config.get(CLOSED_KEY)?;
+    // A clone has the settings of its parent, and a name of its own.
+    let own = noted.strip_prefix(&format!("{} ", manifest.cluster))?;
+    own.parse().ok().map(Lsn)
+}
+
+/// The VDL of the close, if no writer has opened the volume since. Earlier releases left the note in a distributed cluster's manifest.
+pub(crate) fn closed_at(manifest: &Manifest) -> Option<Lsn> {
+    let is_kept = |vdl: &Lsn| manifest.history.floor(*vdl) == *vdl;
+    noted(manifest).filter(|vdl| manifest.state != VolumeState::Open && is_kept(vdl))
+}
+
 /// Refuses to open with less than there was at the close: what is missing would be gone for good.
 pub(crate) fn check(manifest: &Manifest, vdl: Lsn) -> Result<(), Error> {
-    let noted = manifest.config.get(CLOSED_KEY);
-    // A clone has the settings of its parent, and a name of its own.
-    let own = noted.and_then(|noted| noted.strip_prefix(&format!("{} ", manifest.cluster)));
-    let closed = own.and_then(|closed| closed.parse().ok()).map(Lsn);
-    match closed {
+    match noted(manifest) {
         Some(closed) if vdl < closed => Err(Error::Corrupt {
             detail: format!(
                 "this directory is damaged or a stale copy: it ends at LSN {vdl}, but the cluster was closed at LSN \

@@ -28,6 +28,14 @@ use crate::meta::layout;
 /// The setting that keeps the read window, in microseconds.
 pub(crate) const WINDOW_KEY: &str = "window_us";
 
+/// The settings that a volume needs if it begins with the data of another.
+pub(crate) const INHERITED_KEYS: [&str; 4] = [
+    WINDOW_KEY,
+    Manifest::COLUMN_RUNS_KEY,
+    Manifest::SQL_DECLARATIONS_KEY,
+    Manifest::CHANGE_LOG_KEY,
+];
+
 /// First part of the name of every version.
 const PREFIX: &str = "manifest-";
 /// A version that is being written.

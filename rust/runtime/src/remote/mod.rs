@@ -16,6 +16,7 @@
 //! | `faults` | injected faults of the links and of the servers' disks |
 //! | `create` | creating a volume, empty or from the files of another |
 //! | `drop` | deleting a volume |
+//! | `absent` | the wait for absent nodes after a crash |
 //! | `recover` | recovery |
 //! | `rebuild` | replacing lost nodes beside the writer |
 //! | `moves` | adding nodes, and the writer's part in moving a copy |
@@ -25,6 +26,7 @@
 //!
 //! Lock order: `phase`, then the volume's writer. The other locks are leaves.
 
+mod absent;
 mod calls;
 pub(crate) mod client;
 pub(crate) mod courier;
@@ -84,6 +86,7 @@ pub(crate) struct Remote {
     pub(crate) inlet: Arc<Inlet>,
     lease: Duration,
     silent_after: Duration,
+    recovery_wait: Duration,
     background_bytes_per_s: u64,
     /// The local directory for sorts and caches, which goes with the process's handle.
     pub(crate) scratch: PathBuf,
@@ -138,6 +141,7 @@ impl Remote {
             inlet,
             lease,
             silent_after: options.silent_after,
+            recovery_wait: options.recovery_wait,
             background_bytes_per_s: options.background_bytes_per_s,
             scratch: std::env::temp_dir().join(format!("aurora-{instance:016x}")),
             claim: Mutex::new(claim),

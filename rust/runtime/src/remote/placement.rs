@@ -154,8 +154,18 @@ impl Remote {
         }
     }
 
+    /// Shows a manifest to the nodes that it has replaced, because they may hold commits that a recovery has missed.
+    fn inform_replaced(&self, manifest: &Manifest) {
+        for Spare { endpoint, report } in self.spares_of(manifest) {
+            if report.identity.is_some() && report.reviewed < manifest.history.first_new_lsn() {
+                endpoint.request(&Request::Review(manifest.clone().into()));
+            }
+        }
+    }
+
     /// Sends a manifest to the nodes that have not reported it yet.
     pub(super) fn configure(&self, manifest: &Manifest) {
+        self.inform_replaced(manifest);
         for route in self.client.members().1.iter() {
             let lacks = |it: Report| {
                 it.identity == Some(route.identity) && it.manifest_version < manifest.version

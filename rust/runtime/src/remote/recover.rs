@@ -4,12 +4,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_backup::record_salvage;
-use aurora_coordinator::{Opener, Patience, Progress};
+use aurora_coordinator::{Caution, Opener, Patience, Progress};
 use aurora_node::wire::Request;
 use aurora_node::{Caller, Reply, ToInstance};
-use aurora_proto::{Manifest, Membership, MetaStore, NodeInfo, NodeSet, Replacement, WriterStart};
+use aurora_proto::{
+    Manifest, Membership, MetaStore, NodeInfo, NodeSet, Plan, RecoveryError, Replacement,
+    WriterStart,
+};
 
 use crate::error::Error;
+use crate::meta::clean_shutdown;
 use crate::meta::manifest_store::Meta;
 use crate::remote::client::Routes;
 use crate::remote::placement::Spare;
@@ -31,6 +35,7 @@ const FRUITLESS_ATTEMPTS_MAX: u32 = 2;
 const START_NODES: &str = "start these nodes; if half of all nodes are left, an empty node in the zone of a missing one will do";
 const START_OR_SALVAGE: &str = "start these nodes, or restore a backup; as a last resort, start an empty node in the zone of \
                                 each and open with salvage=True, which may lose the newest commits";
+const START_OR_ACCEPT: &str = "start these nodes, or restore a backup; as a last resort, open with salvage=True, which loses commits";
 const START_OR_RESTORE: &str =
     "no node with the pages answers; start these nodes, or restore a backup";
 
@@ -56,7 +61,8 @@ impl Remote {
 
     /// Fences the last writer and opens the volume under a new epoch. Lost nodes are rebuilt on the way.
     ///
-    /// With `salvage`, fewer nodes than a read quorum will do. The loss is then passed to that function.
+    /// With `salvage`, fewer nodes than a read quorum will do, or nodes that are known to lack commits, and absent nodes are not waited
+    /// for. A loss is then passed to that function.
     pub(crate) fn recover(
         &self,
         meta: &mut Meta,
@@ -65,10 +71,21 @@ impl Remote {
     ) -> Result<WriterStart, Error> {
         *self.phase.lock() = Phase::Idle;
         let mut fruitless = 0;
+        let mut wait =
+            match salvage.is_some() || clean_shutdown::closed_at(&meta.manifest).is_some() {
+                true => Duration::ZERO,
+                false => self.recovery_wait,
+            };
         for attempt in 0..ATTEMPTS_MAX {
             self.list_servers()?;
+            self.find_nodes(&meta.manifest)?;
+            let given_up = self.await_absent(&meta.manifest, std::mem::take(&mut wait));
             let (replace, spares, loss) = self.survey(&meta.manifest, salvage.is_some())?;
             let (mut recovering, accepts_loss) = (meta.manifest.recovering(), loss.is_some());
+            let closed_at = clean_shutdown::closed_at(&meta.manifest);
+            if closed_at.is_none() {
+                clean_shutdown::forget(&mut recovering);
+            }
             if let Some((loss, accept)) = loss.zip(salvage.as_mut()) {
                 record_salvage(&mut recovering);
                 accept(loss);
@@ -104,12 +121,25 @@ impl Remote {
             if accepts_loss {
                 opener.accept_loss();
             }
+            let limit_us = u64::try_from(self.absent_limit().as_micros()).unwrap_or(u64::MAX);
+            opener.beware(Caution {
+                crashed_us: limit_us,
+                given_up,
+                damaged_us: salvage.is_none().then_some(limit_us),
+                closed_at,
+            });
             let stored = self.stored_bytes();
             let peers = self.addressed(opening, meta.manifest.version);
             if let Some(opener) = self.drive(opener, &peers)?
                 && let Some(plan) = opener.plan()
             {
-                meta.advance(plan.opened().map_err(Error::corrupt)?)?;
+                let mut opened = opened_by(plan)?;
+                if let Some((lsn, accept)) = plan.lacking().zip(salvage.filter(|_| !accepts_loss)) {
+                    record_salvage(&mut opened);
+                    let missing = plan.unheard();
+                    accept(self.refusal(&peers, RecoveryError::Lacking { lsn, missing }));
+                }
+                meta.advance(opened)?;
                 return Ok(plan.writer_start(&meta.manifest, in_flight_max));
             }
             fruitless += u32::from(self.stored_bytes() == stored);
@@ -120,6 +150,30 @@ impl Remote {
         Err(self.unavailable(
             "the nodes cannot copy records to each other; check the network between them",
         ))
+    }
+
+    /// How long a fence waits for a node that may have what the others have lost. One that has just reported gets time to answer
+    /// even if the user wants no wait.
+    fn absent_limit(&self) -> Duration {
+        self.recovery_wait.max(ANSWER_LIMIT)
+    }
+
+    fn refusal(&self, manifest: &Manifest, error: RecoveryError) -> Error {
+        match error {
+            RecoveryError::Lacking { missing, .. } if !missing.is_empty() => {
+                let hint = format!("{error}; {START_OR_ACCEPT}");
+                let mut refusal =
+                    self.too_few(manifest, manifest.members().difference(missing), &hint);
+                if let Error::QuorumLost { have, need, .. } = &mut refusal {
+                    *need = (*need).max(*have + 1);
+                }
+                refusal
+            }
+            RecoveryError::Lacking { .. } => Error::corrupt(format!(
+                "{error}; restore a backup, or pass salvage=True to open what is left"
+            )),
+            other => Error::corrupt(other),
+        }
     }
 
     fn stored_bytes(&self) -> u64 {
@@ -164,22 +218,22 @@ impl Remote {
         }
     }
 
-    /// Finds the nodes, and the spares to rebuild those that are missing. Nothing is changed if they are too few.
+    /// Waits for the reports of the nodes, and checks the manifest against them.
+    fn find_nodes(&self, manifest: &Manifest) -> Result<(), Error> {
+        let serving =
+            |remote: &Remote| Remote::serving(&remote.routes_of(manifest), self.silent_after);
+        serving(self);
+        self.probe(|remote| is_write_quorum(manifest, serving(remote)));
+        self.check_is_newest(manifest)
+    }
+
+    /// Chooses the spares to rebuild the nodes that have not reported. Nothing is changed if they are too few.
     ///
     /// Also returns the loss that it has accepted, if it `may_salvage`.
     fn survey(&self, manifest: &Manifest, may_salvage: bool) -> Result<Surveyed, Error> {
-        let serving =
-            |remote: &Remote| Remote::serving(&remote.routes_of(manifest), self.silent_after);
-        let is_quorum = |nodes| {
-            manifest
-                .pgs
-                .iter()
-                .all(|pg| pg.write_quorum().satisfied(nodes))
-        };
-        serving(self);
-        self.probe(|remote| is_quorum(serving(remote)));
+        // More nodes may have reported during a wait.
         self.check_is_newest(manifest)?;
-        let alive = serving(self);
+        let alive = Remote::serving(&self.routes_of(manifest), self.silent_after);
         let (mut groups, full) = (manifest.pgs.iter(), alive.difference(manifest.tails()));
         let has_copies = (groups.clone()).all(|pg| !pg.nodes().intersection(full).is_empty());
         let can_read = has_copies && groups.all(|pg| pg.write_quorum().blocked(alive));
@@ -211,7 +265,7 @@ impl Remote {
                 }
             }
         }
-        if can_read && is_quorum(members) {
+        if can_read && is_write_quorum(manifest, members) {
             return Ok((replace, chosen, None));
         }
         let hint = match (can_read, has_copies) {
@@ -229,7 +283,8 @@ impl Remote {
 
     /// Whether a recovery could bring back a write quorum that the writer has lost, by rebuilding nodes.
     pub(super) fn can_recover(&self, manifest: &Manifest) -> bool {
-        self.survey(manifest, false)
+        self.find_nodes(manifest)
+            .and_then(|()| self.survey(manifest, false))
             .is_ok_and(|(replace, ..)| !replace.is_empty())
     }
 
@@ -260,7 +315,10 @@ impl Remote {
     /// Runs an attempt until its plan is ready. `None` if it has stalled.
     fn drive(&self, opener: Opener, manifest: &Manifest) -> Result<Option<Box<Opener>>, Error> {
         *self.phase.lock() = Phase::Recovering(Box::new(opener), None);
-        let begun = Instant::now();
+        let (begun, limit) = (
+            Instant::now(),
+            ATTEMPT_LIMIT.max(self.absent_limit().saturating_add(ANSWER_LIMIT)),
+        );
         let outcome = loop {
             let (mut phase, mut sends) = (self.phase.lock(), Vec::new());
             let opener = match &mut *phase {
@@ -270,8 +328,7 @@ impl Remote {
             };
             match opener.tick(begun.elapsed().as_micros() as u64, &mut sends) {
                 Ok(Progress::Planned) => continue,
-                Ok(Progress::Waiting)
-                    if opener.plan().is_some() || begun.elapsed() < ATTEMPT_LIMIT => {}
+                Ok(Progress::Waiting) if opener.plan().is_some() || begun.elapsed() < limit => {}
                 Ok(Progress::Waiting) => {
                     let silent: NodeSet = opener.unfenced().iter().map(|(_, node)| *node).collect();
                     break Err(self.too_few(
@@ -281,7 +338,7 @@ impl Remote {
                     ));
                 }
                 Ok(progress) => break Ok(progress == Progress::Ready),
-                Err(error) => break Err(Error::corrupt(error)),
+                Err(error) => break Err(self.refusal(manifest, error)),
             }
             drop(phase);
             self.configure(manifest);
@@ -315,8 +372,29 @@ impl Remote {
             ToInstance::Inventory {
                 inventory,
                 released,
-            } => drop(opener.on_inventory(inventory, released)),
+                is_doubtful,
+            } => {
+                if is_doubtful {
+                    opener.on_doubt(reply.node);
+                }
+                let _ = opener.on_inventory(inventory, released);
+            }
             _ => {}
         }
     }
+}
+
+fn is_write_quorum(manifest: &Manifest, nodes: NodeSet) -> bool {
+    let mut groups = manifest.pgs.iter();
+    groups.all(|pg| pg.write_quorum().satisfied(nodes))
+}
+
+/// The manifest that ends a recovery.
+fn opened_by(plan: &Plan) -> Result<Manifest, Error> {
+    let mut opened = plan.opened().map_err(Error::corrupt)?;
+    clean_shutdown::forget(&mut opened);
+    if let Some(cut) = plan.cut() {
+        opened.note_cut(cut);
+    }
+    Ok(opened)
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_coordinator::Roster;
+use aurora_coordinator::{Roster, ends_of};
 use aurora_node::wire::{Report, Request, WriterState};
 use aurora_node::{Reply, ToInstance, ToNode};
 use aurora_page::Lsn;
@@ -79,6 +79,8 @@ impl Remote {
             roster.remind_of_epoch(&volume.writer.lock(), &mut sends);
         }
         self.route(&roster);
+        // A node takes no timeline before it has the manifest.
+        self.configure(&roster.manifest);
         *self.phase.lock() = Phase::Writing(Box::new(roster));
         volume.update_lost();
         self.remind(sends);
@@ -210,6 +212,7 @@ impl Remote {
         };
         *self.recent_pgcls.lock() = std::mem::replace(&mut watch.pgcls, pgcls);
         let is_stalled = vdl == points.0 && vdl < numbered;
+        let mut vouchers = Vec::new();
         for route in self.client.members().1.iter() {
             let report = route.endpoint.report(TICK * 5);
             let Some(report) = report.filter(|it| it.identity == Some(route.identity)) else {
@@ -217,6 +220,18 @@ impl Remote {
             };
             if report.promised > manifest.epoch {
                 volume.fenced(report.promised);
+            }
+            if let Some(crashed) = report.crashed {
+                let ends = ends_of(&volume.writer.lock(), route.identity.node);
+                let epoch = manifest.epoch;
+                vouchers.push((
+                    route.endpoint.clone(),
+                    Request::Vouch {
+                        crashed,
+                        epoch,
+                        ends,
+                    },
+                ));
             }
             roster.ask_if_behind(&volume.writer.lock(), route.identity.node, &mut sends);
         }
@@ -241,6 +256,11 @@ impl Remote {
         drop(phase);
         sends.retain(|(node, _)| self.responsive().contains(*node));
         self.remind(sends);
+        for (endpoint, voucher) in vouchers {
+            if endpoint.link(Lane::Log).is_idle() {
+                endpoint.request(&voucher);
+            }
+        }
         volume.send_next();
         Some(heartbeat)
     }

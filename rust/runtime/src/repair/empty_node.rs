@@ -9,10 +9,11 @@ use aurora_proto::{Manifest, NodeInfo, VolumeState};
 use aurora_store::{NodeIdentity, NodeStore};
 
 use crate::error::Error;
-use crate::meta::layout;
 use crate::meta::mounts::Mount;
+use crate::meta::{layout, wal_layout};
 use crate::node::Node;
 use crate::repair::set_aside::set_aside;
+use crate::storage::discarded;
 use crate::storage::site::{Site, identity, node_config};
 
 /// What is where a node should be. A node is lost, and may be rebuilt, only if its disk or a replacement is mounted.
@@ -53,7 +54,10 @@ pub(crate) fn create_empty_node(
     let dir = layout::node_dir(&site.dir, info);
     let io = |source| Error::io(&dir, source);
     if site.disk.exists(&dir) {
-        make_way(site, manifest, info, &dir).map_err(io)?;
+        match keep_missed(site, manifest, info, &dir)? {
+            true => layout::clear_node(&*site.disk, &dir).map_err(io)?,
+            false => make_way(site, manifest, info, &dir).map_err(io)?,
+        }
     }
     layout::make_dir(&*site.disk, &dir).map_err(io)?;
     let device = site.disk.device_of(&dir).map_err(io)?;
@@ -73,6 +77,35 @@ pub(crate) fn create_empty_node(
         // Half a node would be set aside as if it had been one; when it cannot even be removed, it is.
         let _ = layout::clear_node(&*site.disk, &dir);
     })
+}
+
+/// Keeps the records of a node whose disk has come back, if a recovery has missed them. Returns whether it has kept the node.
+fn keep_missed(
+    site: &Site,
+    manifest: &Manifest,
+    info: &NodeInfo,
+    dir: &Path,
+) -> Result<bool, Error> {
+    if !manifest
+        .cuts()
+        .iter()
+        .any(|it| it.unheard.contains(info.id))
+    {
+        return Ok(false);
+    }
+    // What cannot be opened is set aside.
+    let open = || {
+        let (disk, config) = (site.disk.clone(), node_config(manifest));
+        let store = NodeStore::open(disk, dir, manifest.cluster, info.id, config).ok()?;
+        let mut devices = wal_layout::devices(&site.dir, manifest).into_iter();
+        let wals = devices.find(|it| !it.is_home && it.all_nodes().contains(info.id))?;
+        let entries = site.wal_layout(manifest, &wals).readable_entries();
+        let mut node = aurora_node::Node::new(info.id, Some(store.into()));
+        node.restore_members(manifest, &entries).ok()?;
+        Some(node)
+    };
+    let review = |node| discarded::review((&site.disk, dir), &node, manifest);
+    Ok(open().map_or(Ok(None), review)?.is_some())
 }
 
 /// Sets aside what is in the way of a rebuilt node. Only what an earlier attempt at rebuilding left is removed.

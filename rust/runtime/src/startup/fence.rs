@@ -49,6 +49,7 @@ impl Recovering<'_> {
             if let ToInstance::Inventory {
                 inventory,
                 released,
+                ..
             } = answer
                 && !faulty.contains(node)
             {

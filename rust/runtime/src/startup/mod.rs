@@ -1,5 +1,6 @@
 //! From a directory to a volume that has every acknowledged commit: open, create, recover [11][13].
 
+mod absent;
 pub(crate) mod clone_links;
 pub(crate) mod create;
 mod fence;

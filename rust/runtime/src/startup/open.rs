@@ -21,7 +21,7 @@ use crate::meta::{layout, mounts};
 use crate::node::Node;
 use crate::options::OpenOptions;
 use crate::startup::create::create;
-use crate::startup::{loss, recover};
+use crate::startup::{absent, loss, recover};
 use crate::storage::site::Site;
 use crate::storage::stale_copy;
 use crate::util::text::plural;
@@ -268,6 +268,7 @@ pub(crate) fn clear_unfinished(site: &Site) -> Result<(), Error> {
 /// Opens a cluster that exists, with whatever of it is left.
 fn open_existing(mut site: Site, known: Manifest, options: &OpenOptions) -> Result<Opened, Error> {
     check_against(&known, options)?;
+    absent::await_disks(&site, &known, options);
     let (meta, manifest) = match options.salvage {
         true => salvage_manifest(&site, known, options)?,
         false => {

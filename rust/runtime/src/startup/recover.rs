@@ -21,6 +21,7 @@ use crate::node::Node;
 use crate::options::OpenOptions;
 use crate::repair::empty_node::{create_empty_node, probe_node};
 use crate::repair::exchange::Exchange;
+use crate::startup::absent;
 use crate::startup::fence::{Recovering, replicate};
 use crate::startup::loss::{
     Consent, is_read_quorum, note_salvage, refused, too_few, too_much_lost,
@@ -28,7 +29,7 @@ use crate::startup::loss::{
 use crate::startup::open::Opened;
 use crate::startup::wals::{self, OpenWals};
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
-use crate::storage::stale_copy;
+use crate::storage::{discarded, stale_copy};
 use crate::volume::log_device::{device_of, join_hosts};
 
 /// Brings the cluster of a manifest to work again, or opens it for reading where too few copies are left to write.
@@ -60,6 +61,8 @@ pub(crate) fn recover(
         let reason = "it was opened with read_only=True".into();
         return open_for_reading(site, (meta, manifest), found, logs, reason, consent);
     }
+    let found = review(&site, &manifest, found)?;
+    let doubtful = absent::doubtful(&site, &manifest, manifest.members().difference(ids(&found)));
     // Six directories of one machine are rebuilt as soon as a read quorum is there: waiting would not bring them back.
     let policy = Policy {
         rebuild_from_read_quorum: true,
@@ -117,6 +120,7 @@ pub(crate) fn recover(
     if accept_loss {
         opener.accept_loss();
     }
+    doubtful.iter().for_each(|node| opener.on_doubt(node));
     let mut local = Recovering {
         nodes: &nodes,
         devices: &devices,
@@ -151,6 +155,10 @@ pub(crate) fn recover(
     let jobs = plan.open_jobs().copied().collect();
     let mut opened = plan.opened().map_err(Error::corrupt)?;
     clean_shutdown::forget(&mut opened);
+    let is_unsure = accept_loss || !doubtful.is_empty();
+    if let Some(cut) = plan.cut().filter(|it| is_unsure && !it.unheard.is_empty()) {
+        opened.note_cut(cut);
+    }
     stale_copy::note_opened(&mut opened, &site.dir, &devices, ids(&nodes));
     mounts::note(&mut opened, &*site.disk, &site.dir, ids(&nodes));
     record_writer_end(&mut opened, &manifest, plan.vdl());
@@ -182,6 +190,24 @@ fn survey(site: &Site, manifest: &Manifest, logs: &[OpenWals]) -> Result<Vec<Arc
         }
     }
     Ok(nodes)
+}
+
+/// Keeps what the nodes have beyond an earlier recovery that missed them. Returns those that can take part in this one.
+fn review(
+    site: &Site,
+    manifest: &Manifest,
+    found: Vec<Arc<Node>>,
+) -> Result<Vec<Arc<Node>>, Error> {
+    let mut usable = Vec::new();
+    for node in found {
+        let place = (&site.disk, node.dir.as_path());
+        let loss = node.with_state(|state| discarded::review(place, state, manifest))?;
+        // The others count as lost. Their rebuild leaves the kept records in place.
+        if loss.is_none_or(|it| !it.conflicts) {
+            usable.push(node);
+        }
+    }
+    Ok(usable)
 }
 
 /// A node as its directory has it; `None` when the directory is gone, damaged, or of another node or making of it: a lost copy.

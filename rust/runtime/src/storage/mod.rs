@@ -3,6 +3,7 @@
 pub(crate) mod abandoned_blobs;
 pub(crate) mod blob_transfer;
 pub(crate) mod blob_upload;
+pub(crate) mod discarded;
 pub(crate) mod disk_cache;
 pub(crate) mod fault_disk;
 pub(crate) mod fetch;

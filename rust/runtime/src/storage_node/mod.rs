@@ -76,7 +76,7 @@ impl StorageNode {
             .then(|| disk.list(dir))
             .transpose()
             .map_err(io)?;
-        let is_own = |name: &str| name == LOCK_FILE || Directory::NAMES.contains(&name);
+        let is_own = |name: &str| name == LOCK_FILE || Directory::is_own(name);
         let names = names.unwrap_or_default();
         let was_node = names.iter().any(|name| name == LOCK_FILE);
         let is_foreign = |name: &&String| !(was_node && is_own(name) || is_placeholder(name));
@@ -92,8 +92,10 @@ impl StorageNode {
         crate::meta::layout::sync_name(&disk, &dir).map_err(io)?;
         let lock = DirectoryLock::take(&dir, false, FileMode::PRIVATE)?;
         let disk = FaultDisk::over(Arc::new(disk));
+        let place = (disk.0.clone(), dir.clone());
         let directory = Directory::new(disk.0.clone(), dir);
-        let worker = NodeWorker::new(cache_bytes, ServerFaults::new(directory.clone(), disk));
+        let faults = ServerFaults::new(directory.clone(), disk);
+        let worker = NodeWorker::new(cache_bytes, place, faults);
         // The writer would go on counting it for its old zone [10].
         if let Some(zone) = directory.zone().filter(|zone| *zone != options.zone) {
             let expected =
@@ -155,7 +157,7 @@ pub struct ServerState {
     pub state: &'static str,
     /// Bytes of its layers and blobs.
     pub bytes: u64,
-    /// Why it is unreachable or has failed.
+    /// Why it is unreachable or has failed, or what else needs attention.
     pub detail: Option<String>,
 }
 
@@ -172,6 +174,14 @@ pub struct ClusterState {
     pub epoch: Option<u64>,
     /// The storage servers.
     pub servers: Vec<ServerState>,
+}
+
+/// What an operator must know of a server that works.
+fn remark(report: &Report) -> Option<String> {
+    match &report.discarded[..] {
+        [] => (report.crashed).map(|_| "has crashed; no writer has checked its log yet".into()),
+        folders => Some(format!("possible data loss: see {}", folders.join(", "))),
+    }
 }
 
 /// Asks etcd and the storage servers. Nothing is opened or changed.
@@ -214,6 +224,7 @@ pub fn survey(url: &str, tls: &Path) -> Result<ClusterState, Error> {
             }
             Ok(_) => (if expected.is_some() { "lost" } else { "spare" }, None),
         };
+        let detail = detail.or_else(|| report.as_ref().ok().and_then(remark));
         let zone = report
             .as_ref()
             .ok()

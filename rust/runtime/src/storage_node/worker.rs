@@ -1,17 +1,20 @@
 //! Runs the requests for a storage server's worker threads.
 
 use std::collections::VecDeque;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_net::{LocalNode, NodeView, Worker};
-use aurora_node::wire;
+use aurora_node::{Node, SuspectedLoss, wire};
 use aurora_page::Lsn;
+use aurora_proto::Manifest;
 use aurora_redo::{BlobId, History};
-use aurora_store::{Roots, Sealed, SealedFile};
+use aurora_store::{Disk, Roots, Sealed, SealedFile};
 use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::remote::work::{Bytes, Needs, SealedLayers, Work};
+use crate::storage::discarded;
 use crate::storage_node::faults::ServerFaults;
 use crate::storage_node::fold::Scanner;
 use crate::storage_node::rows::rows;
@@ -25,12 +28,19 @@ type Done<T> = Option<Result<T, String>>;
 
 pub(super) struct NodeWorker {
     scanner: Scanner,
+    /// The server's directory.
+    place: (Arc<dyn Disk>, PathBuf),
     faults: ServerFaults,
     /// The epoch, the number and the files of each seal, oldest first.
     seals: Mutex<VecDeque<(u64, u64, Arc<Sealed>)>>,
 }
 
 impl Worker for NodeWorker {
+    fn keep(&self, node: &Node, manifest: &Manifest, loss: &SuspectedLoss) -> Result<(), String> {
+        let (disk, dir) = &self.place;
+        discarded::keep((disk, dir), node, manifest, loss).map_err(|it| it.to_string())
+    }
+
     fn run(&self, node: &LocalNode<'_>, request: &[u8]) -> Option<Vec<u8>> {
         match wire::decode(request).ok()? {
             Work::Fold(fold) => {
@@ -110,9 +120,14 @@ impl Worker for NodeWorker {
 }
 
 impl NodeWorker {
-    pub(super) fn new(cache_bytes: u64, faults: ServerFaults) -> NodeWorker {
+    pub(super) fn new(
+        cache_bytes: u64,
+        place: (Arc<dyn Disk>, PathBuf),
+        faults: ServerFaults,
+    ) -> NodeWorker {
         NodeWorker {
             scanner: Scanner::new(cache_bytes),
+            place,
             faults,
             seals: Mutex::default(),
         }

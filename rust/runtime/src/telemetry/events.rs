@@ -114,6 +114,17 @@ impl Events {
         }
     }
 
+    /// Notes a lasting condition, unless the latest events have it.
+    pub(crate) fn note_once(&self, what: &'static str, who: &str, detail: &str) {
+        let is_same = |event: &Event| {
+            event.what == what && event.who == who && event.detail.as_deref() == Some(detail)
+        };
+        let is_noted = self.kept.lock().events.iter().any(is_same);
+        if !is_noted {
+            self.note(what, who, Some(detail.into()), None);
+        }
+    }
+
     /// Writes down what was not. A disk that refuses keeps nobody from anything: it is tried again with the next event.
     pub(crate) fn write(&self) {
         let mut place = self.file.lock();

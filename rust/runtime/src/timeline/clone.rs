@@ -17,7 +17,7 @@ use aurora_redo::{History, PgId};
 use aurora_store::{Fork, ForkTarget, NodeStore, StoreError, fork_linked};
 
 use crate::error::Error;
-use crate::meta::manifest_store::{DirMetaStore, WINDOW_KEY};
+use crate::meta::manifest_store::{DirMetaStore, INHERITED_KEYS};
 use crate::meta::{layout, mounts, wal_layout};
 use crate::node::Node;
 use crate::options::OpenOptions;
@@ -223,12 +223,7 @@ pub(crate) fn branch_manifest(
     nodes: Vec<NodeInfo>,
 ) -> Result<Manifest, Error> {
     let mut config = BTreeMap::new();
-    for key in [
-        WINDOW_KEY,
-        Manifest::COLUMN_RUNS_KEY,
-        Manifest::SQL_DECLARATIONS_KEY,
-        Manifest::CHANGE_LOG_KEY,
-    ] {
+    for key in INHERITED_KEYS {
         config.extend(
             parent
                 .config

@@ -47,6 +47,8 @@ pub enum Kind {
     /// A world like `Wide` whose nodes act as storage servers: they drop copies by a manifest that they hear late, and
     /// the writers ask them for their epochs and for commits.
     Servers,
+    /// Bare pages on six machines that lose their power together, and with it the ends of one zone's WALs.
+    Outages,
 }
 
 impl Kind {
@@ -72,6 +74,7 @@ impl Kind {
             Kind::ZoneWals,
             Kind::Shared,
             Kind::Servers,
+            Kind::Outages,
         ])
     }
 
@@ -81,6 +84,7 @@ impl Kind {
             Kind::Pages | Kind::Backup | Kind::Wide | Kind::Managed | Kind::Servers => None,
             Kind::Branches | Kind::Tails | Kind::WideTails | Kind::Mending => None,
             Kind::MendingTails | Kind::Embedded | Kind::ZoneWals | Kind::Shared => None,
+            Kind::Outages => None,
             Kind::Database(workload) => Some(workload),
             Kind::Together | Kind::Service => Some(Workload::Replicas),
             Kind::Elastic => Some(Workload::Endpoints),
@@ -155,6 +159,7 @@ impl Kind {
             Kind::ZoneWals => "zonewals".to_owned(),
             Kind::Shared => "shared".to_owned(),
             Kind::Servers => "servers".to_owned(),
+            Kind::Outages => "outages".to_owned(),
             Kind::Database(workload) => format!("{workload:?}").to_lowercase(),
         }
     }
@@ -289,6 +294,11 @@ impl Config {
                 kind,
                 machines: 1,
                 chaos_us: 20_000,
+                ..Config::draw(seed)
+            },
+            Kind::Outages => Config {
+                kind,
+                machines: 6,
                 ..Config::draw(seed)
             },
             Kind::Shared => Config {

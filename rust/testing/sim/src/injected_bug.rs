@@ -165,6 +165,9 @@ impl InjectedBug {
             InjectedBug::In(
                 Bug::EpochConfirmedByOne | Bug::AnyNodeKnowsTheCommit | Bug::AdmittedUntold,
             ) => Some(Kind::Servers),
+            InjectedBug::In(Bug::CrashedNodesTrusted | Bug::DiscardedUnnoticed) => {
+                Some(Kind::Outages)
+            }
             InjectedBug::TierIgnored => Some(Kind::Service),
             InjectedBug::SilenceUnnoticed
             | InjectedBug::HangUnnoticed

@@ -24,7 +24,7 @@ const fn known(bug: InjectedBug, kind: Kind, seed: u64, says: &'static str) -> K
 
 /// One world for each mistake, found by `aurora-sim --mutations --planted NAME --kind KIND`. What a seed means changes with whatever
 /// changes a history: then another is looked for, and the checker that finds it is compared with the one that did.
-const KNOWN: [Known; 122] = [
+const KNOWN: [Known; 124] = [
     known(
         InjectedBug::In(Bug::EpochConfirmedByOne),
         Kind::Servers,
@@ -114,6 +114,18 @@ const KNOWN: [Known; 122] = [
         Kind::Shared,
         0,
         "[19] shared: a snapshot was collected",
+    ),
+    known(
+        InjectedBug::In(Bug::CrashedNodesTrusted),
+        Kind::Outages,
+        3,
+        "[10] i# has lost LSN #, and did not wait for the absent nodes",
+    ),
+    known(
+        InjectedBug::In(Bug::DiscardedUnnoticed),
+        Kind::Outages,
+        3,
+        "[10] LSN # is lost, and no node says so",
     ),
     known(
         InjectedBug::In(Bug::ShortestWalWins),

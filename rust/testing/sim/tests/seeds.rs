@@ -224,6 +224,10 @@ fn groups_move_and_nothing_is_lost() {
         &[("MTRs", &|report| report.acknowledged as u64, 500)],
     );
     cover(
+        worlds(Kind::Outages, 0..20),
+        &[("recoveries", &|report| report.opened, 20)],
+    );
+    cover(
         worlds(Kind::Together, 0..4),
         &[("commits", &|report| report.clients[0], 400)],
     );

@@ -11,6 +11,7 @@ use aurora_redo::{BlobId, History, PgId};
 use aurora_store::{NodeStore, StoreError};
 
 use crate::check::model::{Content, read};
+use crate::config::Kind;
 use crate::database::Base;
 use crate::world::World;
 use crate::world::messages::Event;
@@ -23,6 +24,9 @@ impl World {
     pub(crate) fn on_check(&mut self) {
         if !self.ending && self.queue.now_us() >= self.config.end_us {
             self.begin_end();
+        }
+        if self.config.kind == Kind::Outages {
+            self.vouch_for_crashed();
         }
         self.tend_loads();
         self.tend_clones();
@@ -425,6 +429,10 @@ impl World {
             }
         }
         drop(writer);
+        let mut nodes = self.machines.iter().flat_map(|it| it.nodes.values());
+        if let Some(node) = nodes.find(|node| node.is_doubtful()) {
+            return format!("{} is still in doubt, so a failover would wait", node.id);
+        }
         if self.config.kind.is_managed()
             && let Some(why) = self.why_not_balanced()
         {

@@ -1,6 +1,7 @@
 //! Injects faults within the fault model: at most one zone and one more node lose data, and
 //! everything else recovers.
 
+mod outage;
 pub(crate) mod transient;
 mod wals;
 
@@ -35,6 +36,7 @@ impl World {
             _ if self.is_database() && self.chaos.chance(450) => self.lasting_fault(),
             _ if self.backup.is_some() && self.chaos.chance(400) => self.backup_fault(),
             _ if self.config.kind.travels() && self.chaos.chance(400) => self.travel_fault(),
+            0..30 if self.config.kind == Kind::Outages => self.begin_outage(),
             60..82 if self.config.kind == Kind::ZoneWals => self.damage_wal(),
             0..20 => self.crash_some_machine(),
             20..30 => self.doom(),

@@ -20,6 +20,8 @@ pub(crate) enum End {
     FastDisk(usize),
     Room(usize),
     Power(usize),
+    /// The isolation of this zone ends with a power failure of all machines.
+    Outage(u16),
 }
 
 /// What can be paused.
@@ -50,6 +52,7 @@ impl World {
             End::Room(machine) => self.machines[machine].disk.mem().set_capacity(None),
             End::Power(machine) if self.machines[machine].up => self.crash(machine),
             End::Power(_) => {}
+            End::Outage(zone) => self.fail_power(zone),
         }
     }
 

@@ -421,6 +421,7 @@ impl<'a> Volume<'a> {
                 ToInstance::Inventory {
                     inventory,
                     released,
+                    ..
                 } => {
                     costs.listed += inventory.records.len() as u64;
                     checked(self.instance.on_inventory(inventory, released))?;

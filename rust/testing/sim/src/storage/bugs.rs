@@ -76,6 +76,7 @@ impl Machine {
                     message: ToInstance::Inventory {
                         inventory,
                         released,
+                        is_doubtful: false,
                     },
                 })));
                 (self.bugs.unfenced).push((UNFENCED_MESSAGES, id, from, message));

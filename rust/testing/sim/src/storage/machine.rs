@@ -15,7 +15,7 @@ use aurora_store::{
     Disk, LayerKind, LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalSet,
 };
 
-use crate::config::Config;
+use crate::config::{Config, Kind};
 use crate::env::digest::Contents;
 use crate::env::disk::LyingDisk;
 use crate::injected_bug::InjectedBug;
@@ -277,7 +277,11 @@ impl Machine {
             self.nodes.values_mut().for_each(|node| node.store = None);
             return Ok(notes);
         };
+        let is_doubtful = self.config.kind == Kind::Outages;
         for node in self.nodes.values_mut() {
+            if is_doubtful {
+                node.doubt();
+            }
             // Without its links a copy does not know what it has: it is lost.
             if let Err(error) = node.restore(&entries) {
                 notes.push(format!("{} is lost: {error}", node.id));

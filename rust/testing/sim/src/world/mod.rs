@@ -378,8 +378,12 @@ impl World {
             }
             _ => {
                 let (now, fate) = (self.queue.now_us(), self.fate_of_write());
+                let is_judged = self.config.kind == Kind::Outages && self.is_opening(id);
                 if let Some(instance) = self.instances.get_mut(&id) {
                     step = instance.tick(MetaLink(&self.meta, fate), now, &mut sends);
+                }
+                if is_judged && !self.check_recovery_after_outage(id) {
+                    return;
                 }
             }
         }
@@ -398,6 +402,7 @@ impl World {
     pub(crate) fn start_instance(&mut self) -> InstanceId {
         let id = InstanceId(self.newest_instance().0 + 1);
         let mut instance = Instance::new(id, self.config.bug, self.config.pace);
+        instance.is_cautious = self.config.kind == Kind::Outages;
         instance.awaits_quorum = self.config.kind.is_managed();
         self.instances.insert(id, instance);
         let delay = self.chaos.between(100, 5_000) * self.config.pace;

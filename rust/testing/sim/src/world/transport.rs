@@ -181,7 +181,11 @@ impl World {
             ToInstance::Inventory {
                 inventory,
                 released,
+                is_doubtful,
             } => {
+                if is_doubtful {
+                    instance.on_doubt(node);
+                }
                 let what = format!(
                     "inventory {} scl {} hint {}, released to {released:?}",
                     inventory.pg, inventory.scl, inventory.vdl_hint

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_coordinator::{
-    ManifestWriter, Opener, Patience, Progress, Roster, Send, TailTrim, Written,
+    Caution, ManifestWriter, Opener, Patience, Progress, Roster, Send, TailTrim, Written,
 };
 use aurora_node::{Caller, Reply, ToInstance, ToNode};
 use aurora_page::Lsn;
@@ -22,6 +22,8 @@ use crate::writer::volume::SimVolume;
 
 /// How long a recovery waits for copies that do not answer, once it has enough.
 pub(crate) const PATIENCE_US: u64 = 30_000;
+/// How long a cautious one waits for them if those that answer have crashed.
+pub(crate) const CRASHED_US: u64 = 120_000;
 /// How long it goes on copying before it starts over.
 const COPYING_US_MAX: u64 = 200_000;
 
@@ -98,6 +100,12 @@ pub struct Instance {
     /// Whether it goes on fencing while those that have answered are too few to open the volume. Otherwise it plans with them, and
     /// starts over much later: as safe, and too slow for a bound on failovers.
     pub(crate) awaits_quorum: bool,
+    /// Whether it reckons with WALs that have lost their ends.
+    pub(crate) is_cautious: bool,
+    /// When it took its epoch.
+    pub(crate) began_us: u64,
+    /// The last record of each group that its recovery has found.
+    pub(crate) found: Vec<Lsn>,
     manifests: ManifestWriter,
     /// The manifest that it has read, and will replace to take the next epoch.
     read: Option<Manifest>,
@@ -193,8 +201,15 @@ impl Instance {
             copying_us: COPYING_US_MAX * self.pace.min(20),
         };
         match Opener::new(&next, replace, patience, now_us) {
-            Ok(opener) => {
-                self.epoch = next.epoch;
+            Ok(mut opener) => {
+                if self.is_cautious {
+                    opener.beware(Caution {
+                        crashed_us: CRASHED_US,
+                        damaged_us: Some(CRASHED_US),
+                        ..Caution::default()
+                    });
+                }
+                (self.epoch, self.began_us) = (next.epoch, now_us);
                 self.phase = Phase::Recovering(Box::new(opener));
                 Step::Note(format!(
                     "{} takes e{} of {} replacing {replace:?}",
@@ -236,6 +251,12 @@ impl Instance {
             Ok(Progress::Stalled) => {
                 self.phase = Phase::Start;
                 Step::Note(format!("{id} starts over"))
+            }
+            Err(error @ (RecoveryError::Hole { .. } | RecoveryError::Lacking { .. }))
+                if self.is_cautious =>
+            {
+                self.phase = Phase::Start;
+                Step::Note(format!("{id} starts over: {error}"))
             }
             Err(error @ RecoveryError::Hole { pg, after, .. }) => {
                 let what = format!("[10] {id} cannot recover: {error}");
@@ -288,9 +309,15 @@ impl Instance {
             let kept = opened.history.clip(plan.vdl());
             opened.history = kept.branch(plan.vdl(), opened.origin, 0);
         }
+        if let Some(cut) = plan.cut().filter(|_| self.is_cautious) {
+            opened.note_cut(cut);
+        }
+        let groups = (0..opened.pgs.len() as u32).map(PgId);
+        let found = groups.map(|pg| plan.tail(pg)).collect();
         let vdl = plan.vdl();
         let start = plan.writer_start(&opened, BYTES_IN_FLIGHT_MAX);
         let assumed = self.assumed_acks(plan, &opened);
+        self.found = found;
         if let Err(step) = self.write_manifest(meta, &opened) {
             return step;
         }
@@ -316,6 +343,13 @@ impl Instance {
             })
         });
         acks.collect()
+    }
+
+    /// A node that answers a fence has crashed.
+    pub fn on_doubt(&mut self, node: NodeId) {
+        if let Phase::Recovering(opener) = &mut self.phase {
+            opener.on_doubt(node);
+        }
     }
 
     /// An answer to a fence.

@@ -1,0 +1,59 @@
+//! Keeps records that may have been acknowledged, before the node takes a timeline that lacks them.
+
+use std::sync::atomic::Ordering;
+
+use aurora_node::{Host, Node, ToNode};
+use aurora_proto::Manifest;
+
+use crate::server::state::{Served, State};
+
+/// Compares a node with a manifest. Returns whether it may follow that manifest, or be erased for it.
+pub(super) fn review(state: &State, served: &Served, manifest: &Manifest) -> bool {
+    let first = manifest.history.first_new_lsn().0;
+    if served.reviewed.load(Ordering::Acquire) >= first {
+        return true;
+    }
+    let id = served.identity.node;
+    let suspected = |host: &Host| host.nodes.get(&id)?.suspected_loss(manifest);
+    let is_suspect = suspected(&served.host.lock()).is_some();
+    if is_suspect {
+        let _still = (
+            served.background.lock(),
+            served.marking.lock(),
+            served.wal.lock(),
+        );
+        let mut host = served.host.lock();
+        if let Some((node, loss)) = host.nodes.get(&id).zip(suspected(&host)) {
+            if let Err(fault) = state.worker.keep(node, manifest, &loss) {
+                let fault = format!("{loss}; its records cannot be kept: {fault}");
+                served.fail(&mut host, fault);
+                return false;
+            }
+            let folder = loss.folder(state.directory.path());
+            state.events.warn(format!(
+                "{loss}; its records are kept in {}, which opens with salvage=True",
+                folder.display()
+            ));
+            state.list_discarded();
+            if loss.conflicts {
+                let erased = state.directory.clear().err().map(|it| it.to_string());
+                let conflict = "the node's records conflict with the cluster's, so it is rebuilt";
+                served.fail(&mut host, erased.as_deref().unwrap_or(conflict));
+                return false;
+            }
+        }
+    }
+    served.reviewed.fetch_max(first, Ordering::AcqRel);
+    true
+}
+
+/// Whether a message brings a timeline whose manifest has not been reviewed. The sender repeats it after that manifest.
+pub(super) fn is_premature(served: &Served, message: &ToNode) -> bool {
+    let (ToNode::Fence { history, .. } | ToNode::Install { history, .. }) = message else {
+        return false;
+    };
+    let first = history.first_new_lsn();
+    let is_older = |node: &Node| node.timeline().first_new_lsn() < first;
+    served.reviewed.load(Ordering::Acquire) < first.0
+        && served.host.lock().nodes.values().any(is_older)
+}

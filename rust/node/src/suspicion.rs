@@ -1,0 +1,88 @@
+//! Whether a node holds commits that a recovery has missed.
+//!
+//! A node that was absent from a recovery often has records above its VDL. Mostly they never reached a write quorum, and are
+//! discarded without a word. These are the cases in which they may have been acknowledged.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use aurora_page::{Lsn, inject_bug};
+use aurora_proto::{Copy, Manifest};
+use aurora_redo::PgId;
+use aurora_store::{Disk, NodeStore};
+
+use crate::node::Node;
+
+/// The name of each folder with such records begins with this, and ends with the LSN of the cut.
+pub const DISCARDED_PREFIX: &str = "discarded-";
+/// Such a folder while it is being written.
+pub const DISCARDING: &str = "discarding";
+
+/// Records of a node that the volume lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SuspectedLoss {
+    /// The VDL of the recovery that missed them.
+    pub cut: Lsn,
+    /// The newest LSN that the node knows of.
+    pub newest: Lsn,
+    /// Whether some were certainly durable. Otherwise they may have been in flight.
+    pub is_certain: bool,
+    /// Whether the new timeline does not exclude them all. The node would then serve other pages than its peers, so it must
+    /// be rebuilt.
+    pub conflicts: bool,
+}
+
+impl SuspectedLoss {
+    /// The folder in a node's directory that keeps the records.
+    pub fn folder(&self, dir: &Path) -> PathBuf {
+        dir.join(format!("{DISCARDED_PREFIX}{}", self.cut.0))
+    }
+}
+
+impl fmt::Display for SuspectedLoss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (cut, newest) = (self.cut, self.newest);
+        let were = if self.is_certain { "were" } else { "may be" };
+        write!(
+            f,
+            "acknowledged commits {were} lost: the cluster recovered at LSN {cut} without this node, whose log reaches LSN {newest}"
+        )
+    }
+}
+
+/// The folders of discarded records in a node's directory.
+pub fn discarded_in(disk: &dyn Disk, dir: &Path) -> Vec<PathBuf> {
+    let names = disk.list(dir).unwrap_or_default().into_iter();
+    let kept = names.filter(|name| name.starts_with(DISCARDED_PREFIX));
+    kept.map(|name| dir.join(name)).collect()
+}
+
+impl Node {
+    /// What the node would lose to the timeline of a manifest. Ask before a fence or an install brings that timeline.
+    pub fn suspected_loss(&self, manifest: &Manifest) -> Option<SuspectedLoss> {
+        let first = self.timeline().first_new_lsn();
+        let cut = manifest.cuts().into_iter().find(|cut| cut.first == first)?;
+        let is_unheard = cut.unheard.contains(self.id);
+        inject_bug!(DiscardedUnnoticed => return None);
+        // The VDL of one group's copy can hide that the last records of another group were on none that answered.
+        let has_more = |&(pg, end): &(PgId, Lsn)| {
+            let after = end.max(first.prev());
+            let found = |store: &NodeStore| store.records(pg, after, cut.at, 1);
+            let store = self.store.as_deref().filter(|_| after < cut.at);
+            self.copies.contains_key(&pg)
+                && store.is_some_and(|it| found(it).is_ok_and(|records| !records.is_empty()))
+        };
+        let has_skipped = is_unheard && cut.ends.iter().any(has_more);
+        let highest = self.copies.values().map(Copy::highest_on_disk).max();
+        let highest = self.timeline().floor(highest.unwrap_or_default());
+        let is_certain = has_skipped || self.vdl_hint() > cut.at;
+        // The next interval begins one window above the cut, or above the start of an interval without commits.
+        let is_reused = highest.0 > cut.at.max(first.prev()).0.saturating_add(manifest.window);
+        (is_certain || is_unheard && highest > cut.at).then(|| SuspectedLoss {
+            cut: cut.at,
+            newest: highest.max(self.vdl_hint()),
+            is_certain,
+            conflicts: has_skipped || is_reused,
+        })
+    }
+}

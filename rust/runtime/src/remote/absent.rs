@@ -1,0 +1,80 @@
+//! The wait for absent nodes after a crash. It comes before anything is changed, because a recovery may replace those nodes.
+
+use std::time::Duration;
+
+use aurora_node::wire::Report;
+use aurora_proto::{Manifest, NodeSet};
+
+use crate::remote::Remote;
+use crate::remote::client::Route;
+
+/// What the servers of a volume report.
+#[derive(Default)]
+struct Attendance {
+    serving: NodeSet,
+    /// Those of them whose WALs may have lost their ends.
+    crashed: NodeSet,
+    /// The nodes whose servers answer without their data.
+    emptied: NodeSet,
+}
+
+impl Attendance {
+    /// The nodes that may still come, and may have commits which a crash has cost the others.
+    fn awaited(&self, manifest: &Manifest) -> NodeSet {
+        if self.crashed.is_empty() {
+            return NodeSet::EMPTY;
+        }
+        let unheard = manifest.unheard(self.serving, self.crashed);
+        unheard.difference(self.emptied)
+    }
+}
+
+impl Remote {
+    fn attendance(&self, manifest: &Manifest) -> Attendance {
+        let mut found = Attendance::default();
+        for Route { identity, endpoint } in self.routes_of(manifest) {
+            let (node, report) = (identity.node, endpoint.report(self.silent_after));
+            let Some(report) = report.filter(|it: &Report| it.failure.is_none()) else {
+                continue;
+            };
+            if report.identity == Some(identity) {
+                found.serving.insert(node);
+                if report.crashed.is_some() {
+                    found.crashed.insert(node);
+                }
+            } else if report.identity.is_none_or(|it| it.node == node) {
+                found.emptied.insert(node);
+            }
+        }
+        found
+    }
+
+    /// Waits up to `limit` for a read quorum, and from then on up to `limit` for the other nodes, as long as they may have commits
+    /// that the present ones have lost. Returns the nodes that the recovery need not wait for again.
+    pub(super) fn await_absent(&self, manifest: &Manifest, limit: Duration) -> NodeSet {
+        let is_complete = || self.attendance(manifest).awaited(manifest).is_empty();
+        let can_read = || {
+            let (serving, mut groups) = (self.attendance(manifest).serving, manifest.pgs.iter());
+            groups.all(|pg| pg.write_quorum().blocked(serving))
+        };
+        if self.wait_for(limit, |_| is_complete() || can_read()) {
+            self.wait_for(limit, |_| is_complete());
+        }
+        let found = self.attendance(manifest);
+        found.awaited(manifest).union(found.emptied)
+    }
+
+    /// The folders in which the servers keep discarded records, each as `HOST:PORT:PATH`.
+    pub(crate) fn discarded(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        for endpoint in self.all_endpoints() {
+            let folders = endpoint.report(Duration::MAX).unwrap_or_default().discarded;
+            all.extend(
+                folders
+                    .iter()
+                    .map(|it| format!("{}:{it}", endpoint.address)),
+            );
+        }
+        all
+    }
+}

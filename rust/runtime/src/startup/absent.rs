@@ -1,0 +1,52 @@
+//! After a crash, an embedded cluster waits for disks that are not mounted, if they may have commits that the others have lost.
+
+use std::time::{Duration, Instant};
+
+use aurora_proto::{Manifest, NodeInfo, NodeSet};
+
+use crate::meta::{clean_shutdown, layout, mounts, wal_layout};
+use crate::options::OpenOptions;
+use crate::storage::site::Site;
+
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+/// The nodes whose WALs are alone on their disks, so that zeros over their ends go unnoticed. Empty if that cannot matter: after a
+/// clean close, or when no `absent` node has a WAL of its own.
+pub(crate) fn doubtful(site: &Site, manifest: &Manifest, absent: NodeSet) -> NodeSet {
+    let devices = wal_layout::devices(&site.dir, manifest);
+    let mut elsewhere = devices.iter().filter(|wals| !wals.is_home);
+    let is_absent = elsewhere.any(|wals| !wals.all_nodes().intersection(absent).is_empty());
+    if !is_absent || clean_shutdown::closed_at(manifest).is_some() {
+        return NodeSet::EMPTY;
+    }
+    let alone = devices.iter().filter(|wals| wals.places.len() == 1);
+    alone.flat_map(|wals| wals.all_nodes()).collect()
+}
+
+/// Waits up to the option `recovery_wait`. A disk that was handed in is never mounted later.
+pub(crate) fn await_disks(site: &Site, manifest: &Manifest, options: &OpenOptions) {
+    if options.read_only || options.salvage || site.lock.is_none() {
+        return;
+    }
+    let all: NodeSet = manifest.nodes.iter().map(|info| info.id).collect();
+    // Most clusters have no WAL outside the home disk, and need no look at their mounts.
+    if doubtful(site, manifest, all).is_empty() {
+        return;
+    }
+    let begun = Instant::now();
+    while begun.elapsed() < options.recovery_wait {
+        let unmounted = mounts::unmounted(&*site.disk, manifest, &site.dir);
+        let is_absent = |info: &&NodeInfo| unmounted.contains(&layout::node_dir(&site.dir, info));
+        let absent = manifest.nodes.iter().filter(is_absent);
+        let absent: NodeSet = absent.map(|info| info.id).collect();
+        let doubtful = doubtful(site, manifest, absent);
+        if doubtful.is_empty()
+            || manifest
+                .unheard(all.difference(absent), doubtful)
+                .is_empty()
+        {
+            return;
+        }
+        std::thread::sleep(LOOK_EVERY);
+    }
+}

@@ -1,0 +1,160 @@
+//! A power failure of all machines, after which the WALs of one zone have lost their ends, and the zone that still has the newest
+//! commits starts late.
+
+use std::io;
+use std::path::PathBuf;
+
+use aurora_coordinator::ends_of;
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, NodeId, VolumeState};
+use aurora_redo::PgId;
+use aurora_store::{Disk, MemDisk, OpenMode};
+
+use crate::env::net::{InstanceId, Way};
+use crate::faults::transient::End;
+use crate::storage::machine::LOG_DIR;
+use crate::world::World;
+use crate::world::messages::Event;
+use crate::writer::instance::{CRASHED_US, Instance, Phase};
+
+const BLOCK_BYTES: usize = 4096;
+const BLOCK_MAGIC: &[u8] = b"AUlb";
+
+impl World {
+    /// Cuts a zone off, so that the commits until the power fails are only on the other two.
+    pub(super) fn begin_outage(&mut self) {
+        let zone = self.chaos.below(3) as u16;
+        let delay = self.chaos.between(2_000, 20_000);
+        self.cut_for(self.nodes_of_zone(zone), &[Way::In, Way::Out], delay);
+        self.ends_after(delay, End::Outage(zone));
+    }
+
+    /// The power fails everywhere. `behind` is the zone that was cut off.
+    pub(super) fn fail_power(&mut self, behind: u16) {
+        self.note(format_args!("the power fails everywhere"));
+        let damaged = (behind + 1 + self.chaos.below(2) as u16) % 3;
+        let late = self.nodes_of_zone(3 - behind - damaged);
+        let late_us = match self.chaos.chance(150) {
+            true => 3 * CRASHED_US,
+            false => self.chaos.between(CRASHED_US / 3, CRASHED_US * 3 / 4),
+        };
+        for (id, machine) in self.home.clone() {
+            if self.machines[machine].up {
+                self.machines[machine].crash(self.chaos.bits());
+                let delay = if late.contains(id) { late_us } else { 1_000 };
+                self.queue.after(delay, Event::Boot { machine });
+            }
+        }
+        for id in self.nodes_of_zone(damaged) {
+            if self.chaos.chance(900) && !self.harmed.contains(id) && self.bears(id) {
+                self.lose_wal_end(id);
+            }
+        }
+        self.writer_dies();
+    }
+
+    fn lose_wal_end(&mut self, id: NodeId) {
+        self.harmed.insert(id);
+        let machine = &mut self.machines[self.home[&id]];
+        machine.forget(id);
+        let disk = machine.disk.mem().clone();
+        let bytes = self.chaos.between(1, 2 * BLOCK_BYTES as u64) as usize;
+        let filler = *self.chaos.pick(&[0, 0, 0xa5]);
+        overwrite_end(&disk, bytes, filler).expect("a crashed disk has no faults");
+        self.note(format_args!(
+            "the last {bytes} bytes of {id}'s WAL read as {filler}"
+        ));
+    }
+
+    /// The writer tells each node that has crashed what it must have to be trusted again.
+    pub(crate) fn vouch_for_crashed(&mut self) {
+        let writing = self.writer().and_then(|id| self.instances[&id].written());
+        let Some(writing) = writing else { return };
+        for (id, machine) in &self.home {
+            if let Some(node) = self.machines[*machine].alive(*id) {
+                let ends = ends_of(&writing.writer(), *id);
+                node.vouch(writing.roster.manifest.epoch, ends);
+            }
+        }
+    }
+
+    /// Judges a recovery that has just taken effect. It may have lost commits only after its whole wait, and a node must then raise
+    /// the alarm, with which the run ends. Without a loss, no node may be certain of one. Returns whether the run goes on.
+    pub(crate) fn check_recovery_after_outage(&mut self, id: InstanceId) -> bool {
+        let (latest, instance) = (self.meta.latest(), &self.instances[&id]);
+        if latest.state != VolumeState::Open || latest.epoch != instance.epoch {
+            return true;
+        }
+        let has_waited = self.queue.now_us() - instance.began_us >= CRASHED_US;
+        let lost = self.lost_to(&latest, instance);
+        if let Some(lsn) = lost.filter(|_| !has_waited) {
+            self.fail(format!(
+                "[10] {id} has lost LSN {lsn}, and did not wait for the absent nodes"
+            ));
+            return false;
+        }
+        if lost.is_some() {
+            (0..self.machines.len()).for_each(|machine| self.boot(machine));
+        }
+        let nodes = self.machines.iter().flat_map(|it| it.nodes.values());
+        let alarms: Vec<_> = nodes.filter_map(|it| it.suspected_loss(&latest)).collect();
+        match (lost, alarms.iter().find(|it| it.is_certain)) {
+            (Some(lsn), _) if alarms.is_empty() => {
+                self.fail(format!("[10] LSN {lsn} is lost, and no node says so"));
+            }
+            (Some(lsn), _) => self.report.stopped = Some(format!("an alarm for LSN {lsn}")),
+            (None, Some(alarm)) => self.fail(format!("a false alarm: {alarm}")),
+            (None, None) => return true,
+        }
+        false
+    }
+
+    /// An LSN that was durable, and that a recovery has not found.
+    fn lost_to(&self, opened: &Manifest, instance: &Instance) -> Option<Lsn> {
+        let is_kept = |origin, lsn| opened.histories().any(|it| it.contains(origin, lsn));
+        let mut acknowledged = self.model.mtrs().filter(|mtr| mtr.acknowledged);
+        let cut_off = acknowledged.find(|mtr| !is_kept(mtr.origin, mtr.last));
+        let vdl = opened.history.floor(opened.history.first_new_lsn().prev());
+        let skipped = |(pg, found): (u32, &Lsn)| {
+            let pages = self.pages_of(PgId(pg));
+            Some(self.model.tail(pages, vdl, &opened.history)).filter(|last| last > found)
+        };
+        let cut_off = cut_off.map(|mtr| mtr.last);
+        cut_off.or_else(|| (0..).zip(&instance.found).find_map(skipped))
+    }
+
+    /// Whether an instance is about to write the manifest that ends its recovery.
+    pub(crate) fn is_opening(&self, id: InstanceId) -> bool {
+        let phase = &self.instances[&id].phase;
+        matches!(phase, Phase::Recovering(it) if it.plan().is_some_and(|plan| plan.ready()))
+    }
+}
+
+/// Overwrites the last bytes that a WAL with one block in each stripe has written.
+fn overwrite_end(disk: &MemDisk, mut bytes: usize, filler: u8) -> io::Result<()> {
+    let mut blocks: Vec<(u64, PathBuf, usize, usize)> = Vec::new();
+    for path in disk.files(LOG_DIR.as_ref()) {
+        let file = disk.open(&path, OpenMode::Read)?;
+        let mut content = vec![0; file.len()? as usize];
+        file.read_exact_at(&mut content, 0)?;
+        for (index, block) in content.chunks_exact(BLOCK_BYTES).enumerate() {
+            if block.starts_with(BLOCK_MAGIC) {
+                let stripe = u64::from_le_bytes(std::array::from_fn(|at| block[16 + at]));
+                let used = block.iter().rposition(|it| *it != 0).map_or(0, |at| at + 1);
+                blocks.push((stripe, path.clone(), index * BLOCK_BYTES, used));
+            }
+        }
+    }
+    blocks.sort();
+    for (_, path, start, used) in blocks.into_iter().rev() {
+        let lost = bytes.min(used);
+        let file = disk.open(&path, OpenMode::ReadWrite)?;
+        file.write_all_at(&vec![filler; lost], (start + used - lost) as u64)?;
+        file.sync_data()?;
+        bytes -= lost;
+        if bytes == 0 {
+            break;
+        }
+    }
+    Ok(())
+}
