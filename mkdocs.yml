@@ -97,6 +97,7 @@ nav:
       - design/storage-node.md
       - design/engine.md
       - design/runtime.md
+      - design/memory.md
       - design/repair-and-membership.md
       - design/replicas-and-failover.md
       - design/shared-mode.md

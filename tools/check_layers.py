@@ -40,22 +40,23 @@ ALLOWED: dict[str, set[str]] = {
     "node": {"page", "redo", "proto", "store"},
     "coordinator": {"page", "redo", "proto", "control", "node"},
     "fork": set(),
+    "memory": set(),
     "net": {"page", "redo", "proto", "store", "node", "fork"},
     "scan": {"page"},
     "files": {"page", "scan"},
     "engine": {"page", "redo", "proto", "control", "scan"},
     "backup": {"page", "redo", "proto", "control", "store"},
-    "runtime": _BELOW_SHELL | {"backup", "fork", "net"},
+    "runtime": _BELOW_SHELL | {"backup", "fork", "memory", "net"},
     "sim": _BELOW_SHELL,
     "fuzz": _BELOW_SHELL | {"sim"},
     "shuttle": _BELOW_SHELL | {"runtime"},
-    "session": _BELOW_SHELL | {"runtime"},
-    "datum": set(),
-    "sql": _BELOW_SHELL | {"runtime", "session", "datum"},
-    "server": _BELOW_SHELL | {"runtime", "session", "datum", "sql"},
-    "py": _BELOW_SHELL | {"files", "runtime", "session", "datum", "sql", "server"},
+    "session": _BELOW_SHELL | {"memory", "runtime"},
+    "datum": {"memory"},
+    "sql": _BELOW_SHELL | {"memory", "runtime", "session", "datum"},
+    "server": _BELOW_SHELL | {"memory", "runtime", "session", "datum", "sql"},
+    "py": _BELOW_SHELL | {"files", "memory", "runtime", "session", "datum", "sql", "server"},
 }
-SHELLS = {"backup", "files", "fork", "net", "runtime", "session", "datum", "sql", "server", "shuttle", "py"}
+SHELLS = {"backup", "files", "fork", "memory", "net", "runtime", "session", "datum", "sql", "server", "shuttle", "py"}
 TESTING = {"sim", "fuzz", "shuttle"}
 # Crates that must list their modules in order.
 LAYERED = set("store node coordinator net scan files engine backup runtime session datum sql server py".split())

@@ -88,6 +88,7 @@ __all__ = [
     "count",
     "create_index",
     "create_table",
+    "default_memory_bytes",
     "drop_column",
     "drop_constraint",
     "drop_distributed",
@@ -300,6 +301,7 @@ class MySqlApplier:
     ) -> Self: ...
     def apply(self, most: int) -> int | None: ...
 
+def default_memory_bytes() -> int: ...
 def is_binlog_position(text: str) -> bool: ...
 def change_log(db: Cluster) -> tuple[int, int, int, int] | None: ...
 def change_log_at(view: View) -> tuple[int, int, int, int] | None: ...
@@ -1632,6 +1634,7 @@ class Cluster:
         takeover: bool = False,
         region: str | None = None,
         cache_bytes: int | None = None,
+        memory_bytes: int | None = None,
         scan_cache_bytes: int | None = None,
         disk_cache_bytes: int | None = None,
         page_bytes: int | None = None,

@@ -449,7 +449,7 @@ class KeyUpdate(UsageError):
 
 
 class TransactionTooLarge(UsageError):
-    """The transaction exceeds a size limit. Use smaller transactions, or ``Cluster.load`` for bulk data."""
+    """The transaction exceeds a size limit or the memory budget. Use smaller transactions, or ``Cluster.load``."""
 
     what: str
     limit: int

@@ -51,6 +51,7 @@ class InstanceOptions:
     takeover: bool = False
     unlimited_read_at: bool = False
     recovery_wait: float | None = None
+    memory_bytes: int | None = None
 
 
 class _Formatter(logging.Formatter):
@@ -114,7 +115,7 @@ def _join(options: InstanceOptions) -> tuple[Cluster, str]:
                 options.directory, create=options.create, shared=True, role=options.role or "replica", name=name,
                 tier=options.tier, writers=options.writers, cache_bytes=options.cache_bytes, backup=options.backup,
                 backup_key=key, lease=options.lease, listen=options.listen, direct_commits=options.direct_commits,
-                share_queries=options.share_queries, takeover=options.takeover,
+                share_queries=options.share_queries, takeover=options.takeover, memory_bytes=options.memory_bytes,
                 unlimited_read_at=options.unlimited_read_at, recovery_wait=options.recovery_wait,
             ), name  # fmt: skip
         except InvalidOption as error:

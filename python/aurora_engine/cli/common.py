@@ -57,6 +57,12 @@ def add_tls(command: argparse.ArgumentParser) -> None:
     command.add_argument("--tls", metavar="DIR", help=text)
 
 
+def add_memory(command: argparse.ArgumentParser) -> None:
+    """Adds ``--memory-bytes``."""
+    text = "the memory budget of an instance (default: from the available memory)"
+    command.add_argument("--memory-bytes", type=int, metavar="N", help=text)
+
+
 def add_log_level(command: argparse.ArgumentParser) -> None:
     """Adds ``--log-level``."""
     levels = ["debug", "info", "warning", "error"]
@@ -82,17 +88,19 @@ def operating(options: argparse.Namespace, title: str) -> Iterator[Cluster]:
         yield db
 
 
-def join_or_open(directory: str, *, create: bool = False, shared: bool = False) -> Cluster:
+def join_or_open(
+    directory: str, *, create: bool = False, shared: bool = False, memory_bytes: int | None = None
+) -> Cluster:
     """Opens a closed cluster for this process alone, and joins one that others share."""
     # An exclusive open during a failover would keep the instances of a distributed cluster out.
     if not shared and not is_url(directory):
         try:
-            return open_cluster(directory, create=create)
+            return open_cluster(directory, create=create, memory_bytes=memory_bytes)
         except AlreadyOpen:
             # A cluster that was never shared has nobody to wait for.
             if not Path(directory, _MEMBERS_FILE).exists():
                 raise
-    return open_cluster(directory, create=create, shared=True)
+    return open_cluster(directory, create=create, shared=True, memory_bytes=memory_bytes)
 
 
 def point(text: str | None, snapshots: Callable[[], Iterable[str]]) -> int | dt.datetime | str | None:

@@ -15,7 +15,16 @@ from aurora_engine._supervisor.instance import prepare_process
 from aurora_engine._util.arguments import REPLICAS_MAX, check_number, check_size, seconds_of
 from aurora_engine._util.keys import MEMBER_KEY, warn_of_readable_key
 from aurora_engine._util.urls import tls_directory
-from aurora_engine.cli.common import Commands, add_command, add_directory, add_log_level, add_output, add_tls, show
+from aurora_engine.cli.common import (
+    Commands,
+    add_command,
+    add_directory,
+    add_log_level,
+    add_memory,
+    add_output,
+    add_tls,
+    show,
+)
 from aurora_engine.cluster.shared import WRITERS_MAX
 from aurora_engine.exceptions import AlreadyOpen
 from aurora_engine.server.options import PORT
@@ -45,6 +54,7 @@ def add_commands(commands: Commands) -> None:
     up.add_argument(
         "--restart-after", type=float, default=1.0, metavar="SECONDS", help="for a dead node (default: %(default)s)"
     )
+    add_memory(up)
     add_output(up)
 
     node = add_command(
@@ -106,7 +116,7 @@ def _up(options: argparse.Namespace) -> int:
     check_number("replicas", options.replicas, 0, REPLICAS_MAX)
     check_number("writers", options.writers, 1, WRITERS_MAX)
     serve = ["--trust"] if options.trust else []
-    for flag in ("pg_port", "mysql_port", "replicas", "writers", "backup"):
+    for flag in ("pg_port", "mysql_port", "replicas", "writers", "backup", "memory_bytes"):
         if (value := getattr(options, flag)) is not None:
             serve += [f"--{flag.replace('_', '-')}", str(value)]
     with suppress(KeyboardInterrupt), LocalCluster(Path(options.directory), None if options.no_writer else serve) as up:

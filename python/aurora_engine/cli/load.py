@@ -12,6 +12,7 @@ from aurora_engine.cli.common import (
     Commands,
     add_command,
     add_directory,
+    add_memory,
     add_output,
     is_directory,
     join_or_open,
@@ -38,6 +39,7 @@ def add_commands(commands: Commands) -> None:
     add("--type", dest="types", action="append", default=[], type=_typed, metavar="NAME=TYPE", help="such as zip=text")
     add("--on-conflict", choices=["error", "replace", "skip"], default="error", help="what to do if a key exists")
     add("--shared", action="store_true", help="open a closed cluster in shared mode, so that others can join")
+    add_memory(command)
     add_output(command, progress=True)
     add("--format", choices=["csv", "jsonl", "parquet"], help="the format, whatever the file's name")
     add("--recursive", action=either, help="whether subfolders are read")
@@ -64,7 +66,10 @@ def _load(options: argparse.Namespace) -> int:
     if not (options.key or is_url(options.directory) or is_directory(options.directory)):
         raise NotADirectoryError(f"{options.directory} is not a directory; pass --key to create a cluster and a table")
     with join_or_open(
-        options.directory, create=bool(options.key) or not is_url(options.directory), shared=options.shared
+        options.directory,
+        create=bool(options.key) or not is_url(options.directory),
+        shared=options.shared,
+        memory_bytes=options.memory_bytes,
     ) as db:
         rows = db.load(
             _target(db, options), options.files, key=tuple(options.key) if options.key else None,

@@ -15,6 +15,7 @@ from aurora_engine.cli.common import (
     Commands,
     add_command,
     add_directory,
+    add_memory,
     add_output,
     join_or_open,
     operating,
@@ -66,6 +67,7 @@ def add_commands(commands: Commands) -> None:
     )  # fmt: skip
     add_directory(command, "the cluster's directory; with --dump it may be new")
     command.add_argument("url", help="the server, as mysql://user@host:3306")
+    add_memory(command)
     start = command.add_mutually_exclusive_group()
     start.add_argument("--dump", metavar="FILE", help="restore this output of mysqldump, and continue from it")
     start.add_argument("--after", metavar="POSITION", help="continue after a GTID set, or after FILE:OFFSET")
@@ -139,7 +141,7 @@ def _list(options: argparse.Namespace) -> int:
 def _follow_mysql(options: argparse.Namespace) -> int:
     with (
         time_progress("follow", shown=shows_progress(options)),
-        join_or_open(options.directory, create=options.dump is not None) as db,
+        join_or_open(options.directory, create=options.dump is not None, memory_bytes=options.memory_bytes) as db,
     ):
         # No password can be set once the cluster is read-only.
         if db.replication() is None and not has_password(db) and (password := provide_password(db, None, trust=False)):

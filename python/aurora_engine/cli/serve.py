@@ -11,6 +11,7 @@ from dataclasses import fields, replace
 from pathlib import Path
 from typing import Any
 
+from aurora_engine._engine import default_memory_bytes
 from aurora_engine._supervisor.instance import NAME, InstanceOptions, open_instance, prepare_process
 from aurora_engine._supervisor.supervisor import Supervisor
 from aurora_engine._util.arguments import REPLICAS_MAX, check_number
@@ -26,6 +27,7 @@ from aurora_engine.server.options import HOST, LOGIN_TIMEOUT_S, MAX_CONNECTIONS,
 from aurora_engine.server.password import VARIABLE, announcement, provide_password
 from aurora_engine.status.server import live_status, owner_pid
 
+_SHARE_BYTES_MIN = 256 << 20
 _log = logging.getLogger("aurora_engine.server")
 
 
@@ -57,6 +59,7 @@ def add_commands(commands: Commands) -> None:
     add("--writers", type=int, metavar="N", help=f"admit N writers, up to {WRITERS_MAX}, and be one of them")
     add("--tier", type=int, metavar="N", help="the promotion priority, from 0 (first) to 15 (default: 1)")
     add("--takeover", action="store_true", help="replace a writer that has not answered for a lease, by killing it")
+    add("--memory-bytes", type=int, metavar="N", help="each instance's memory budget (default: from the machine)")
     add("--cache-bytes", type=int, metavar="N", help="the size of each instance's buffer pool")
     add("--recovery-wait", type=float, metavar="SECONDS", help="after a crash, the wait for absent nodes (default: 30)")
     add("--backup", metavar="URL", help="back up continuously to a directory or s3://bucket/prefix")
@@ -213,6 +216,9 @@ def _run_supervisor(
     # A single writer has no fixed role, so that it becomes a replica in a failover.
     roles = [instance.role] * writers + [None if writers == 1 else "replica"] * options.replicas
     names = _member_names(options)
+    if instance.memory_bytes is None and instance.cache_bytes is None:
+        # The instances share this machine and its cgroup.
+        instance = replace(instance, memory_bytes=max(default_memory_bytes() // len(names), _SHARE_BYTES_MIN))
     first, *others = (replace(instance, name=name, role=role) for name, role in zip(names, roles, strict=True))
     pairs = [(options.reader_port, options.pg_port), (options.mysql_reader_port, options.mysql_port)]
     ports = [given if given is not None else of_writer and of_writer + 1 for given, of_writer in pairs]

@@ -6,7 +6,7 @@ import argparse
 import sys
 
 from aurora_engine._util.urls import is_url
-from aurora_engine.cli.common import Commands, add_command, add_directory, is_directory, join_or_open
+from aurora_engine.cli.common import Commands, add_command, add_directory, add_memory, is_directory, join_or_open
 from aurora_engine.cli.shell import Shell
 from aurora_engine.cluster.open import open as open_cluster
 
@@ -24,15 +24,17 @@ def add_commands(commands: Commands) -> None:
     add("--create", action="store_true", help="create the cluster if there is none")
     add("--shared", action="store_true", help="open a closed cluster in shared mode, so that others can join")
     add("--read-only", action="store_true", help="open the cluster read-only, even while another process has it open")
+    add_memory(command)
 
 
 def _sql(options: argparse.Namespace) -> int:
     if not (options.create or is_url(options.directory) or is_directory(options.directory)):
         raise NotADirectoryError(f"{options.directory} is not a directory; pass --create to create a cluster")
+    how = {"create": options.create, "shared": options.shared, "memory_bytes": options.memory_bytes}
     if options.read_only:
-        cluster = open_cluster(options.directory, create=options.create, shared=options.shared, read_only=True)
+        cluster = open_cluster(options.directory, read_only=True, **how)
     else:
-        cluster = join_or_open(options.directory, create=options.create, shared=options.shared)
+        cluster = join_or_open(options.directory, **how)
     with cluster as db, db.sql_session(database=options.database) as session:
         shell = Shell(session)
         if options.commands:

@@ -64,6 +64,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     recovery_wait: dt.timedelta | float | None = None,
     wal: Literal["zone", "shared"] | None = None,
     region: str | None = None,
+    memory_bytes: int | None = None,
     cache_bytes: int | None = None,
     scan_cache_bytes: int | None = None,
     disk_cache_bytes: int | None = None,
@@ -145,9 +146,12 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             ``"shared"`` keeps one WAL for all nodes on the cluster directory's disk: commits are faster, but damage to
             that WAL loses the newest ones. A writable open converts the cluster, and the choice is remembered.
         region: The region of a new cluster (``"local"`` by default), or the expected region of an existing one.
+        memory_bytes: The memory budget of the engine in this process: at least 64 MiB, and twice the caches. Work that
+            does not fit spills, waits or fails. Defaults to the available memory within the cgroup's limit. If several
+            open clusters name one, the least applies to all.
         cache_bytes: The most memory for the buffer pool, at least 4 MiB. The pool grows as it is used. Defaults to a
-            quarter of the available memory within the cgroup's limit, and to at most 256 MiB for a replica. In a
-            shared cluster the owner has the large pool, and other processes have at most 256 MiB.
+            quarter of ``memory_bytes`` less 16 MiB, and to at most 256 MiB for a replica. In a shared cluster the
+            owner has the large pool, and other processes have at most 256 MiB.
         scan_cache_bytes: The size of the storage nodes' scan cache, in addition to ``cache_bytes``. By default the scan
             cache borrows the unused part of the writer's buffer pool, and returns it as the pool grows.
         disk_cache_bytes: The most disk space for a temporary file of pages that the buffer pool keeps missing. Defaults
@@ -179,7 +183,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             less. It has no effect in a distributed cluster.
         parallel_query: Whether queries run on the storage nodes: never, when it is cheaper, or always.
         instance_class: An instance class such as ``db.r6g.large``. ``cache_bytes`` then defaults to three quarters of
-            its memory. The ``db.t2`` and ``db.t3`` families do not support parallel query.
+            its memory, unless ``memory_bytes`` is given. The ``db.t2`` and ``db.t3`` families do not support parallel
+            query.
         replicas: The minimum number of replicas, up to 15. Missing replicas are added until the cluster closes. Use
             ``Cluster.add_replica`` for a permanent one.
         detection: How long after a writer crash a replica takes over: 1 second by default, and at least 10 ms.
@@ -222,13 +227,14 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     cluster_class = None if instance_class is None else instance(instance_class)
     if parallel_query not in ("off", "auto", "force"):
         raise invalid_option("parallel_query", '"off", "auto" or "force"', parallel_query)
-    cache_bytes = cluster_class.cache_bytes if cache_bytes is None and cluster_class is not None else cache_bytes
+    cache_bytes = cluster_class.cache_bytes if cluster_class and cache_bytes is memory_bytes is None else cache_bytes
     for option, size in (
         ("cache_bytes", cache_bytes), ("page_bytes", page_bytes), ("segment_bytes", segment_bytes),
         ("background_bytes_per_s", background_bytes_per_s), ("conflict_bytes", conflict_bytes),
         ("backup_bytes_per_s", backup_bytes_per_s), ("restore_bytes_per_s", restore_bytes_per_s),
         ("volume_bytes_max", volume_bytes_max), ("scan_cache_bytes", scan_cache_bytes),
         ("repair_bytes_per_s", repair_bytes_per_s), ("disk_cache_bytes", disk_cache_bytes),
+        ("memory_bytes", memory_bytes),
     ):  # fmt: skip
         check_size(option, size)
     for option, flag in (
@@ -265,6 +271,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         salvage=salvage,
         shared_wal=None if wal is None else wal == "shared",
         region=region,
+        memory_bytes=memory_bytes,
         cache_bytes=cache_bytes,
         scan_cache_bytes=scan_cache_bytes,
         disk_cache_bytes=disk_cache_bytes,

@@ -249,11 +249,20 @@ impl std::error::Error for Error {
     }
 }
 
-/// Refuses a value of `bytes` bytes if it is beyond the limit of one value.
+impl From<aurora_memory::Shortage> for Error {
+    fn from(shortage: aurora_memory::Shortage) -> Error {
+        SqlState::OUT_OF_MEMORY.error(shortage.to_string())
+    }
+}
+
+/// Refuses a value of `bytes` bytes if it is beyond the limit of one value, or if the memory budget has no room for it.
+///
+/// Call it before the value is built, or with the size so far while it grows.
 pub(crate) fn check_size(bytes: usize) -> Result<()> {
     if bytes >= 1 << 30 {
         return Err(SqlState::PROGRAM_LIMIT_EXCEEDED
             .error("the result exceeds the limit of 1 GB for one value"));
     }
-    Ok(())
+    // A value is built in a buffer and then copied, and a full buffer moves to one of twice its size.
+    Ok(aurora_memory::reserve(2 * bytes)?)
 }

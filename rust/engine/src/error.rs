@@ -536,7 +536,7 @@ pub enum EngineError {
         "transaction too large: expected at most {limit} {what}, got {got}; use smaller transactions, or bulk load"
     )]
     TransactionTooLarge {
-        /// `bytes` or `changes`.
+        /// `bytes`, `changes` or [`EngineError::FREE_MEMORY`].
         #[serde(with = "wire::static_text")]
         what: StaticText,
         /// The limit.
@@ -685,6 +685,9 @@ pub enum EngineError {
 }
 
 impl EngineError {
+    /// The `what` of a [`EngineError::TransactionTooLarge`] whose pages do not fit in the memory that is free.
+    pub const FREE_MEMORY: &str = "bytes of memory";
+
     /// What the caller does next.
     pub fn class(&self) -> ErrorClass {
         use EngineError::*;

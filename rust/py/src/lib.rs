@@ -80,6 +80,8 @@ mod _engine {
     #[pymodule_export]
     use super::cluster::backup::{backups, copy_snapshot, explain_restore};
     #[pymodule_export]
+    use super::cluster::budget::default_memory_bytes;
+    #[pymodule_export]
     use super::cluster::faults::Faults;
     #[pymodule_export]
     use super::cluster::handle::Cluster;

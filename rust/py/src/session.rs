@@ -138,6 +138,8 @@ pub fn raise_session(py: Python<'_>, error: Error) -> PyErr {
         }
         classes {
             Error::Forked { opened_by, pid } | Error::Inherited { opened_by, pid } => ForkedProcess { opened_by, pid },
+            Error::OutOfMemory(shortage) =>
+                TransactionTooLarge { what: aurora_engine::EngineError::FREE_MEMORY, limit: shortage.limit, got: shortage.needed },
             Error::NotBegun | Error::AlreadyBegun | Error::Ended => TransactionClosed {},
             Error::ForeignTable { table } => InvalidOption {
                 option: "table", expected: "a table of this cluster", got: format!("table {table:?} of another cluster"),

@@ -10,7 +10,6 @@ use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
-use crate::io::memory;
 use crate::meta::layout::NodePlacement;
 use crate::meta::placement::ALL_HOLD;
 use crate::meta::wal_layout::WalMode;
@@ -283,12 +282,8 @@ impl OpenOptions {
         }
     }
 
-    /// Sizes the buffer pool from the available memory, within the limits of the process's cgroups.
-    pub fn fit_cache_to_machine(&mut self) {
-        self.fit_cache_to(memory::available_bytes(Path::new("/")));
-    }
-
-    fn fit_cache_to(&mut self, available_bytes: Option<u64>) {
+    /// Sizes the buffer pool from the memory that the process may use, if that is known.
+    pub fn fit_cache_to(&mut self, available_bytes: Option<u64>) {
         let share = available_bytes.map_or(ONE_OF_MANY_CACHE_BYTES, |bytes| bytes / MEMORY_PART);
         self.cache_bytes = share.max(CACHE_BYTES_MIN);
         self.cache_fits_machine = true;
@@ -311,10 +306,10 @@ impl OpenOptions {
         }
     }
 
-    /// The buffer pool that a writer may have at most, whatever its class.
+    /// The buffer pool that a writer may have at most, whatever its class: half of the memory, so that statements have room.
     pub(crate) fn cache_bytes_max(&self) -> u64 {
         match self.cache_fits_machine {
-            true => self.cache_bytes.saturating_mul(MEMORY_PART - 1),
+            true => self.cache_bytes.saturating_mul(MEMORY_PART / 2),
             false => u64::MAX,
         }
     }

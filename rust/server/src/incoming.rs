@@ -8,6 +8,9 @@ const READ_BYTES_MAX: usize = 128 << 10;
 /// The largest message before the end of a login.
 pub(crate) const LOGIN_BYTES_MAX: usize = 10_000;
 
+/// How often a message is copied until its values are parameters.
+pub(crate) const MESSAGE_COPIES: usize = 2;
+
 pub(crate) fn violation(message: impl Into<String>) -> Error {
     Error::new(SqlState::PROTOCOL_VIOLATION, message)
 }
@@ -34,6 +37,10 @@ impl Incoming {
             let known = self.bytes.len();
             let more = (2 * wanted - known).clamp(READ_BYTES_MIN, READ_BYTES_MAX);
             self.has_grown |= more > READ_BYTES_MIN;
+            // A full buffer moves to one of twice its size.
+            if known + more > self.bytes.capacity() {
+                aurora_memory::reserve(2 * known)?;
+            }
             self.bytes.resize(known + more, 0);
             let read = source(&mut self.bytes[known..]);
             self.bytes

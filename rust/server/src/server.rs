@@ -158,9 +158,11 @@ fn adopt(shared: &Arc<Shared>, stream: TcpStream, protocol: Protocol) {
     let Ok(place) = shared.admit(peer, wake) else {
         return;
     };
-    let thread = thread::Builder::new()
-        .name("aurora-client".into())
-        .stack_size(STACK_BYTES);
+    let mut thread = thread::Builder::new().name("aurora-client".into());
+    // A few such stacks would use up a limited address space.
+    if aurora_memory::address_space::limit().is_none() {
+        thread = thread.stack_size(STACK_BYTES);
+    }
     let serve = match protocol {
         Protocol::Postgres => postgres::serve,
         Protocol::MySql => mysql::serve,

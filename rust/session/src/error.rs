@@ -39,6 +39,9 @@ pub enum Error {
         /// This process.
         pid: u32,
     },
+    /// The memory budget of the process has no room.
+    #[error(transparent)]
+    OutOfMemory(#[from] aurora_memory::Shortage),
     /// The transaction was used before it began.
     #[error("the transaction has not begun")]
     NotBegun,

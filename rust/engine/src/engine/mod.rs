@@ -37,7 +37,7 @@ use crate::txn::read_set::Reads;
 use crate::txn::{Commit, Isolation, Mode, Txn};
 
 /// Limits of an engine.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub struct EngineConfig {
     /// Bytes of page versions in memory.
     pub cache_bytes: u64,
@@ -53,6 +53,8 @@ pub struct EngineConfig {
     pub last_time_us: i64,
     /// Whether the volume may have a change log, or be a region replica. If not, the engine never looks.
     pub replication: bool,
+    /// The bytes that the process has free now for the pages of a commit.
+    pub free_memory: fn() -> usize,
 }
 
 impl Default for EngineConfig {
@@ -65,6 +67,7 @@ impl Default for EngineConfig {
             conflict_bytes: 16 * 1024 * 1024,
             last_time_us: 0,
             replication: false,
+            free_memory: || usize::MAX,
         }
     }
 }

@@ -19,7 +19,7 @@ use aurora_proto::Volume;
 use smallvec::SmallVec;
 
 use crate::engine::{Engine, Prefetch};
-use crate::error::{Attempt, Stop};
+use crate::error::{Attempt, EngineError, Stop};
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::storage::btree::{Fences, LEVELS_MAX, Pages, descend_within, tree_page};
@@ -201,6 +201,9 @@ impl<V: Volume> Engine<V> {
             return Ok(());
         }
         while let Some(gathering) = &mut txn.gathering {
+            if txn.applied.is_none() {
+                self.check_memory(txn.pins.count(), gathering)?;
+            }
             self.await_next(gathering)?;
             let missing = self.missing_for(&txn.writes, &txn.probes.lock());
             if missing.is_empty() {
@@ -216,6 +219,23 @@ impl<V: Volume> Engine<V> {
             };
         }
         Ok(())
+    }
+
+    /// Refuses a commit whose pages do not fit in memory. A few scattered rows may need far more than their own size:
+    /// each page stays pinned, beyond the pool's budget if need be, and gets a draft.
+    fn check_memory(&self, pinned: usize, gathering: &Gathering) -> Attempt<()> {
+        const PINNED_ALWAYS_MAX: usize = 128;
+        if pinned <= PINNED_ALWAYS_MAX {
+            return Ok(());
+        }
+        let bytes = |pages: usize| (pages * self.geometry.page_bytes) as u64;
+        let beyond_pool = bytes(pinned).saturating_sub(self.config.cache_bytes);
+        let got = bytes(pinned) + bytes(gathering.missing.len() - gathering.come).min(beyond_pool);
+        let (what, limit) = (EngineError::FREE_MEMORY, (self.config.free_memory)() as u64);
+        match got > limit {
+            true => Err(EngineError::TransactionTooLarge { what, limit, got }.into()),
+            false => Ok(()),
+        }
     }
 
     /// Stops for the next page that has not come, and tells the shell of those after it.

@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
 
+use crate::cluster::budget::Budget;
 use crate::cluster::instance::Instance;
 use crate::cluster::{backup, shared};
 use crate::convert::errors::raise;
@@ -54,6 +55,8 @@ pub struct Cluster {
     _named_tables: Arc<Py<PyDict>>,
     path: Option<String>,
     restored: Option<RestorePlan>,
+    /// `None` once the cluster is closed.
+    budget: Mutex<Option<Budget>>,
 }
 
 #[pymethods]
@@ -69,7 +72,7 @@ impl Cluster {
         conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, backup_off=false, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
         tails=None, repair_across_zones=false, private=true, shared_wal=None, salvage=false, shared=None, timeout_s=None, repack=true,
-        remote=None, replace_after_s=None, narrow_after_s=None, recovery_wait_s=None
+        remote=None, replace_after_s=None, narrow_after_s=None, recovery_wait_s=None, memory_bytes=None
     ))]
     fn new(
         py: Python<'_>,
@@ -113,6 +116,7 @@ impl Cluster {
         replace_after_s: Option<f64>,
         narrow_after_s: Option<f64>,
         recovery_wait_s: Option<f64>,
+        memory_bytes: Option<u64>,
     ) -> PyResult<Cluster> {
         let mut options = match &path {
             Some(path) => OpenOptions::at(path),
@@ -168,12 +172,9 @@ impl Cluster {
                 .map(|(az, path)| NodePlacement { az, path })
                 .collect()
         });
-        match cache_bytes {
-            Some(bytes) => options.cache_bytes = bytes,
-            None => options.fit_cache_to_machine(),
-        }
         options.disk_cache_bytes = disk_cache_bytes.unwrap_or(options.disk_cache_bytes);
         options.scan_cache_bytes = scan_cache_bytes;
+        let budget = Budget::apply(py, &mut options, memory_bytes, cache_bytes)?;
         options.conflict_bytes = conflict_bytes.unwrap_or(options.conflict_bytes);
         options.repair_bytes_per_s = repair_bytes_per_s.unwrap_or(options.repair_bytes_per_s);
         options.background_bytes_per_s =
@@ -215,6 +216,7 @@ impl Cluster {
             db,
             path,
             restored,
+            budget: Mutex::new(Some(budget)),
         })
     }
 
@@ -232,6 +234,7 @@ impl Cluster {
         let pending = Mutex::new(None);
         let closed = py.detach(|| cluster.close_unless(&|| signalled(&pending)));
         self.in_flight.close(py, fd);
+        self.budget.lock().take();
         match pending.into_inner() {
             Some(signal) => Err(signal),
             None => closed.map_err(|error| raise(py, error)),

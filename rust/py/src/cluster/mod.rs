@@ -1,6 +1,7 @@
 //! The cluster, its instances and their administration.
 
 pub(crate) mod backup;
+pub(crate) mod budget;
 pub(crate) mod faults;
 pub(crate) mod handle;
 pub(crate) mod history;

@@ -3,12 +3,13 @@
 use std::ffi::{c_int, c_long};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use aurora_memory::Counting;
 use mimalloc::MiMalloc;
 
 /// Page versions come and go by the commit, 32 KiB each: the C library's allocator gives such memory back to the system and takes
 /// it again, zeroed, every time.
 #[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;
+static ALLOCATOR: Counting<MiMalloc> = Counting(MiMalloc);
 
 /// `mi_option_purge_delay` of mimalloc.h: for how many milliseconds memory that is free stays with the process.
 const PURGE_DELAY: c_int = 15;
@@ -25,12 +26,19 @@ const COLLECT_EVERY: c_long = 500;
 
 unsafe extern "C" {
     fn mi_option_set_default(option: c_int, value: c_long);
+    fn mi_collect(force: bool);
 }
 
 /// Called when the module is loaded.
 pub fn configure() {
     set(GENERIC_COLLECT, COLLECT_EVERY);
     set(PURGE_DELAY, PURGE_DELAY_MS);
+    aurora_memory::purge_with(give_back_now);
+}
+
+fn give_back_now() {
+    // SAFETY: a function of the allocator that is linked in, which any thread may call at any time.
+    unsafe { mi_collect(true) };
 }
 
 /// Whether a query or a load has begun since the last commit.

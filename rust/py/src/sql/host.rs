@@ -94,6 +94,7 @@ pub fn with_host<T: Send>(
     call: impl FnOnce(&dyn Host) -> aurora_datum::Result<T> + Send,
 ) -> PyResult<T> {
     protect_thread();
+    let _statement = aurora_memory::Statement::begin();
     let pending = Mutex::new(None);
     let gil = GilState::default();
     let result = call(&LazyGil {

@@ -24,6 +24,11 @@ const V2: Interface = Interface {
     cache: ["inactive_file", "active_file"],
 };
 
+/// The bytes that this process can still use; `None` if the system does not say.
+pub fn available_memory() -> Option<u64> {
+    available_bytes(Path::new("/"))
+}
+
 /// The available bytes; `None` if the system does not say. `root` holds `proc` and `sys`.
 pub(crate) fn available_bytes(root: &Path) -> Option<u64> {
     let meminfo = read_to_string(root.join("proc/meminfo")).unwrap_or_default();

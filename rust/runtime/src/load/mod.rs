@@ -24,6 +24,7 @@ mod small;
 use std::sync::Arc;
 
 use aurora_engine::{Commit, Engine, EngineError, ErrorClass, Mode, Table};
+use aurora_memory::Allowance;
 use aurora_page::{KeyBuf, Value};
 
 use crate::cluster::Cluster;
@@ -40,6 +41,8 @@ use serde::{Deserialize, Serialize};
 const LOOK_ROWS: u64 = 50_000;
 /// And bytes, where rows are long.
 const LOOK_BYTES: u64 = 8 << 20;
+/// What a load may use for sorting however short memory is.
+const SORT_BYTES_MIN: usize = 4 << 20;
 /// A load of at most so many rows and bytes goes into a table with rows by one transaction.
 const FEW_ROWS: u64 = 100_000;
 const FEW_BYTES: u64 = 32 << 20;
@@ -120,6 +123,7 @@ pub struct Ingest {
     cluster: Cluster,
     table: Arc<Table>,
     options: LoadOptions,
+    _allowance: Allowance,
     state: State,
     rows: u64,
     bytes: u64,
@@ -161,12 +165,14 @@ impl Cluster {
         let storage = &self.parts().storage;
         let empty = self.run(interrupt, |engine| engine.is_empty(table))?;
         let head = self.run(interrupt, |engine| engine.head_table(table))?;
+        let allowance = Allowance::new(options.memory_bytes);
+        let sort_bytes = (options.memory_bytes).min(allowance.bytes().max(SORT_BYTES_MIN));
         // Rows wait sorted while entries of indexes are being sorted.
         let following_bytes = match head.indexes.len() {
             0 => 0,
-            _ => options.memory_bytes / 2,
+            _ => sort_bytes / 2,
         };
-        let memory_bytes = options.memory_bytes - following_bytes;
+        let memory_bytes = sort_bytes - following_bytes;
         let sorter = || Sorter::new(storage.disk.clone(), &storage.dir, memory_bytes);
         let by_transaction = self.run(interrupt, |engine| {
             engine.loads_by_transaction(&head, false)
@@ -182,6 +188,7 @@ impl Cluster {
             _ => State::Sorting(sorter()),
         };
         Ok(Ingest {
+            _allowance: allowance,
             cluster: self.clone(),
             table: table.clone(),
             options,

@@ -60,7 +60,7 @@ impl StorageNode {
             return Err(Error::invalid("zone", "a name of 1 to 63 bytes", got));
         }
         let mut fitted = OpenOptions::memory();
-        fitted.fit_cache_to_machine();
+        fitted.fit_cache_to(crate::io::memory::available_memory());
         let cache_bytes = options.cache_bytes.unwrap_or(fitted.cache_bytes);
         let options = ServerOptions {
             zone: options.zone.into(),

@@ -17,7 +17,7 @@ use crate::util::waiters::Parker;
 
 /// How often one who sleeps looks whether it still is a follower.
 const IDLE: Duration = Duration::from_millis(50);
-/// Bytes of MTRs that are kept for replicas that are behind.
+/// Bytes of MTRs that are kept for replicas that are behind, unless the memory budget is small.
 const STREAM_BYTES_MAX: usize = 64 << 20;
 
 struct Inner {
@@ -51,7 +51,7 @@ impl Stream {
         Stream {
             on: AtomicBool::new(false),
             inner: Mutex::new(Inner {
-                log: RedoLog::new(STREAM_BYTES_MAX, tip),
+                log: RedoLog::new(STREAM_BYTES_MAX.min(aurora_memory::limit() / 16), tip),
                 followers: Vec::new(),
             }),
             sleepers: Mutex::default(),

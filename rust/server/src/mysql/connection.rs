@@ -20,7 +20,7 @@ use super::rows::{NULL, RowFormat, encoded};
 use super::statement::{Statement, check_ascii, malformed};
 use crate::binlog::dump;
 use crate::conversation::{self, survivable, timed, within_login_timeout};
-use crate::incoming::violation;
+use crate::incoming::{MESSAGE_COPIES, violation};
 use crate::shared::Place;
 
 const QUIT: u8 = 1;
@@ -87,6 +87,7 @@ impl Connection<'_> {
             let limit = self.session.await_mysql_client();
             peer.end_answer()?;
             peer.out().sequence = 0;
+            let _statement = aurora_memory::Statement::begin();
             let Some(request) =
                 peer.await_request(limit, || peer.message(peer.max_message_bytes))?
             else {
@@ -126,6 +127,9 @@ impl Connection<'_> {
     fn handle(&mut self, request: &[u8]) -> Result<()> {
         let (&command, rest) = request.split_first().ok_or_else(malformed)?;
         let mut body = ParseBuf(rest);
+        if matches!(command, QUERY | STMT_EXECUTE | STMT_PREPARE) {
+            aurora_memory::reserve(MESSAGE_COPIES * rest.len())?;
+        }
         match command {
             QUERY => return self.query(&self.text(rest)?),
             STMT_EXECUTE => return self.execute(body),

@@ -37,6 +37,9 @@ impl Incoming {
                 return Err(violation(message).mysql(1153));
             }
             self.fill(source, length)?;
+            if !message.is_empty() {
+                aurora_memory::reserve(2 * (message.len() + length))?;
+            }
             message.unsplit(self.bytes.split_to(length));
             if length < PACKET_BYTES_MAX {
                 return Ok(message);

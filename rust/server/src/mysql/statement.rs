@@ -9,7 +9,7 @@ use mysql_common::io::ParseBuf;
 use mysql_common::value::{BinValue, Value, ValueDeserializer};
 use rustc_hash::FxHashMap;
 
-use crate::incoming::violation;
+use crate::incoming::{MESSAGE_COPIES, violation};
 
 const UNSIGNED: u8 = 0x80;
 
@@ -53,11 +53,14 @@ impl Statement {
         let number = request.checked_eat_u16_le().map(usize::from);
         let fault = match number.filter(|number| *number < self.prepared.parameters.len()) {
             Some(number) if request.len() <= room => {
-                self.long_data
-                    .entry(number)
-                    .or_default()
-                    .extend_from_slice(request.0);
-                return request.len();
+                let data = self.long_data.entry(number).or_default();
+                match aurora_memory::reserve(MESSAGE_COPIES * (data.len() + request.len())) {
+                    Ok(()) => {
+                        data.extend_from_slice(request.0);
+                        return request.len();
+                    }
+                    Err(shortage) => shortage.into(),
+                }
             }
             Some(_) => {
                 violation("the parameters are longer than 'max_allowed_packet' bytes").mysql(1105)

@@ -17,7 +17,7 @@ use super::login::log_in;
 use super::outgoing::Bare;
 use super::peer::Peer;
 use crate::conversation;
-use crate::incoming::violation;
+use crate::incoming::{MESSAGE_COPIES, violation};
 use crate::shared::Place;
 
 /// Serves a client until it leaves.
@@ -51,6 +51,7 @@ impl Connection<'_> {
     fn run(mut self) -> Result<()> {
         self.ready()?;
         loop {
+            let _statement = aurora_memory::Statement::begin();
             let frame = self.next_frame()?;
             let kind = frame[0];
             match kind {
@@ -92,6 +93,7 @@ impl Connection<'_> {
         if frame[0] == b'F' {
             return Err(Error::unsupported("the protocol's function call"));
         }
+        aurora_memory::reserve(MESSAGE_COPIES * frame.len())?;
         let name = |name: &Option<String>| name.clone().unwrap_or_default();
         match decode(frame)? {
             Request::Query(query) => self.query(&query.query)?,

@@ -27,6 +27,9 @@ const REBUILD_ROWS_MIN: usize = 16_384;
 /// Rows are added to a table that has some as ordinary writes, up to about half of what a transaction may hold.
 const WRITTEN_CHANGES_MAX: usize = 400_000;
 const WRITTEN_BYTES_MAX: usize = 48 << 20;
+/// Under a small memory budget the load begins sooner, because it can spill.
+const BUDGET_PER_CHANGE: usize = 4096;
+const BUDGET_PER_BYTE: usize = 32;
 
 fn weight(row: &[Value]) -> usize {
     let bytes = |value: &Value| match value {
@@ -269,8 +272,9 @@ impl<'t, W: Waiter> Appender<'t, W> {
         self.bytes += weight(&row);
         self.rows.push(row);
         let changes = self.rows.len() * (1 + self.table.indexes.len());
-        if changes >= WRITTEN_CHANGES_MAX
-            || self.bytes >= WRITTEN_BYTES_MAX
+        let budget = aurora_memory::limit();
+        if changes >= WRITTEN_CHANGES_MAX.min(budget / BUDGET_PER_CHANGE)
+            || self.bytes >= WRITTEN_BYTES_MAX.min(budget / BUDGET_PER_BYTE)
             || self.rows.len() == LOAD_ROWS_MIN && self.is_own_and_empty()?
         {
             self.begin_load(self.table.is_draft())?;

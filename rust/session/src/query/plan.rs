@@ -12,7 +12,7 @@ use crate::error::{Error, Result, column_names, comma_separated};
 
 /// The most columns, constants and operations in one expression. More would take too long per row.
 pub const EXPR_PARTS_MAX: usize = 20_000;
-/// The default memory limit for the groups, sorted rows and join keys of one query.
+/// The default memory limit for the groups, sorted rows and join keys of one query, unless the process's budget is small.
 const MEMORY_BYTES: usize = 1 << 30;
 /// Rows per record batch.
 pub(super) const BATCH_ROWS: usize = 64 << 10;
@@ -105,7 +105,8 @@ pub(super) struct Prepared {
 
 impl Query {
     pub fn memory_bytes(&self) -> usize {
-        self.memory.unwrap_or(MEMORY_BYTES)
+        let default = || MEMORY_BYTES.min(aurora_memory::limit() / 4);
+        self.memory.unwrap_or_else(default)
     }
 
     /// The same query without its conditions on rows and groups.

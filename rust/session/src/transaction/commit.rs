@@ -8,6 +8,7 @@ use crate::backend::Backend;
 use crate::database::Commit;
 use crate::error::{Error, Result};
 use crate::step::{Engine, Progress, Tried, Wait, Waiter};
+use crate::transaction::memory::has_large_commit;
 use crate::transaction::{State, Transaction};
 
 /// A commit that may not be durable yet.
@@ -79,17 +80,22 @@ impl Transaction {
             if matches!(*state, State::New) {
                 state.open(&self.db)?;
             }
+            if has_large_commit(&state) {
+                self.claim_commit_memory(waiter, &mut state)?;
+            }
             if let Some(forwarded) = self.forward(&mut state) {
                 return Ok(Submitted(Stage::Forwarded(forwarded)));
             }
             std::mem::replace(&mut *state, State::Ended)
         };
         let txn = ended.open(&self.db)?;
-        self.db.step(waiter, |engine| match engine.is_large(txn) {
-            // The caller's other threads run meanwhile.
-            true => waiter.block(|_| Ok(self.submit_at(engine, txn)))?,
-            false => self.submit_at(engine, txn),
-        })
+        self.db
+            .step(waiter, |engine| match engine.is_large(txn) {
+                // The caller's other threads run meanwhile.
+                true => waiter.block(|_| Ok(self.submit_at(engine, txn)))?,
+                false => self.submit_at(engine, txn),
+            })
+            .inspect_err(|_| *self.commit_memory.lock() = None)
     }
 
     /// As [`Transaction::submit`], without blocking. It never returns `Lock`.
@@ -100,7 +106,9 @@ impl Transaction {
         let Some(mut state) = self.state.try_lock() else {
             return Ok(Progress::Blocked);
         };
-        if matches!(&*state, State::Open(txn) if txn.has_pending_checks()) {
+        if has_large_commit(&state)
+            || matches!(&*state, State::Open(txn) if txn.has_pending_checks())
+        {
             return Ok(Progress::Blocked);
         }
         if let Some(forwarded) = self.forward(&mut state) {
@@ -184,6 +192,7 @@ impl Transaction {
         submitted: Submitted,
         outcome: Result<(), aurora_runtime::Error>,
     ) -> Result<&Commit> {
+        self.commit_memory.lock().take();
         let unknown = |lsn, source| Error::CommitUnknown {
             lsn,
             token: self.token.clone(),

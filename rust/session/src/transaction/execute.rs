@@ -23,6 +23,9 @@ impl Transaction {
         mut statement: S,
     ) -> Result<S::Output> {
         self.admit(&statement)?;
+        if statement.writes() {
+            self.check_memory(waiter)?;
+        }
         if statement.may_cascade() {
             self.step(waiter, |engine, txn| {
                 engine.begin_statement(txn);
@@ -47,6 +50,9 @@ impl Transaction {
     ) -> Result<Progress<S::Output>> {
         let cluster = self.db.cluster()?;
         self.admit(statement)?;
+        if statement.writes() && aurora_memory::is_short() {
+            return Ok(Progress::Blocked);
+        }
         let is_behind = !call.begun && self.reads_newest() && !cluster.is_current();
         let Some(mut state) = self.state.try_lock().filter(|_| !is_behind) else {
             return Ok(Progress::Blocked);
@@ -72,6 +78,9 @@ impl Transaction {
         call: &mut Call,
         statement: &mut S,
     ) -> Result<Progress<S::Output>> {
+        if statement.writes() && !call.begun {
+            self.check_memory(waiter)?;
+        }
         let mut state = waiter.lock(&self.state);
         let txn = state.open(&self.db)?;
         if !call.begun && self.reads_newest() {

@@ -7,6 +7,7 @@
 
 pub(crate) mod commit;
 pub(crate) mod execute;
+mod memory;
 mod savepoint;
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -86,6 +87,8 @@ pub struct Transaction {
     id: OnceLock<u64>,
     first_snapshot: OnceLock<Lsn>,
     parallel_query: Mutex<Option<PqMode>>,
+    /// The memory for a large commit, until that is acknowledged.
+    commit_memory: Mutex<Option<aurora_memory::Claim>>,
 }
 
 impl Transaction {
@@ -109,6 +112,7 @@ impl Transaction {
             id: OnceLock::new(),
             first_snapshot: OnceLock::new(),
             parallel_query: Mutex::new(None),
+            commit_memory: Mutex::new(None),
         }
     }
 

@@ -16,7 +16,7 @@ const CANNOT_CONNECT_NOW: SqlState = SqlState("57P03");
 
 /// Converts the result of a lower layer.
 pub trait OrSql<T> {
-    /// The value, or an error with a SQLSTATE. Its cause is always an [`aurora_session::Error`].
+    /// The value, or an error with a SQLSTATE. Its cause, if any, is an [`aurora_session::Error`].
     fn or_sql(self) -> Result<T>;
 }
 
@@ -30,6 +30,7 @@ impl<T, E: Into<SessionError>> OrSql<T> for Result<T, E> {
 #[cold]
 fn from_session(error: SessionError) -> Error {
     let message = match &error {
+        SessionError::OutOfMemory(shortage) => return (*shortage).into(),
         // Formatting the caller's error would run the caller's code.
         SessionError::Caller(_) | SessionError::Cluster(ClusterError::Interrupted) => {
             "the statement was canceled".to_owned()
@@ -65,7 +66,7 @@ fn session_state(error: &SessionError) -> SqlState {
         E::Evaluation { source, .. } | E::Scan(ScanError::Eval { source, .. }) => {
             evaluation_state(source)
         }
-        E::Scan(ScanError::Memory { .. }) => SqlState::OUT_OF_MEMORY,
+        E::OutOfMemory(_) | E::Scan(ScanError::Memory { .. }) => SqlState::OUT_OF_MEMORY,
         E::Scan(_) => SqlState::DATA_CORRUPTED,
         E::InvalidArgument { .. } => SqlState::INVALID_PARAMETER_VALUE,
         E::Expression { .. } | E::JoinInput(_) => SqlState::DATATYPE_MISMATCH,
@@ -130,6 +131,7 @@ fn engine_state(error: &EngineError) -> SqlState {
         E::IndexKey { source, .. } => key_state(source),
         E::IndexExpr { .. } => SqlState::DATA_EXCEPTION,
         E::AutoIncrementEnd { .. } => SqlState::SEQUENCE_GENERATOR_LIMIT_EXCEEDED,
+        E::TransactionTooLarge { what, .. } if *what == E::FREE_MEMORY => SqlState::OUT_OF_MEMORY,
         E::ValueTooLarge { .. }
         | E::RowTooLarge { .. }
         | E::TransactionTooLarge { .. }

@@ -131,7 +131,7 @@ pub(super) fn read_chunks<'p>(
     shape: &impl Shape<'p>,
     mut take: impl FnMut(&mut Env<'_, 'p>, &mut [&mut Chunk]) -> Result<()>,
 ) -> Result<()> {
-    let bytes_max = env.run.settings.memory_bytes / MEMORY_SHARE;
+    let bytes_max = env.run.memory.for_buffers() / MEMORY_SHARE;
     if input.fork().is_some() && is_shareable(shape.exprs()) {
         return read_in_lanes(env, input, shape, bytes_max, take);
     }

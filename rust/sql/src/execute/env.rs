@@ -13,6 +13,7 @@ use rustc_hash::FxHashMap;
 
 use super::Inputs;
 use super::host::Timed;
+use super::large_values::reserve_copies;
 use super::operator::Spool;
 use super::read_locks::ReadLocks;
 use super::rows::{KeySet, Memory, Rows};
@@ -168,7 +169,7 @@ impl<'a, 'p> Env<'a, 'p> {
     #[inline]
     pub fn tick(&mut self) -> Result<()> {
         self.caches.ticks = self.caches.ticks.wrapping_add(1);
-        if self.caches.ticks.is_multiple_of(TICKS_PER_CHECK) {
+        if self.caches.ticks.is_multiple_of(TICKS_PER_CHECK) || aurora_memory::is_short() {
             return self.check_interrupt();
         }
         Ok(())
@@ -176,6 +177,7 @@ impl<'a, 'p> Env<'a, 'p> {
 
     #[cold]
     pub fn check_interrupt(&self) -> Result<()> {
+        aurora_memory::end_promise();
         self.waiter.check()
     }
 
@@ -253,6 +255,9 @@ impl<'a, 'p> Env<'a, 'p> {
         position: usize,
         (row, at): (&RowView, Lsn),
     ) -> Result<Datum> {
+        if let Ok(ValueRef::Overflow(reference)) = row.value(position) {
+            reserve_copies(reference.len as usize)?;
+        }
         let mut long = LongValues::default();
         let value = self.step(|engine, _| match row.value(position)? {
             ValueRef::Overflow(reference) => {
@@ -264,7 +269,8 @@ impl<'a, 'p> Env<'a, 'p> {
             }
             value => Ok(value.to_owned()),
         })?;
-        self.check_interrupt()?;
-        column.to_datum(value.as_ref())
+        let datum = column.to_datum(value.as_ref());
+        drop((long, value));
+        self.check_interrupt().and(datum)
     }
 }

@@ -4,10 +4,11 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use aurora_datum::{
-    Array, Body, Datum, Error, Function, Record, Result, SqlState, apply_modifier, cast,
+    Array, Body, Datum, Error, Function, Record, Result, SqlState, Type, apply_modifier, cast,
 };
 
 use super::env::{Env, address, internal};
+use super::large_values::prepare_result;
 use super::rows::KeySet;
 use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Slot};
 
@@ -136,9 +137,12 @@ impl<'p> Env<'_, 'p> {
 
     fn compute(&mut self, expr: &'p Expr) -> Result<Datum> {
         match &expr.kind {
-            ExprKind::Call(function, arguments) => self.call(function, arguments),
+            ExprKind::Call(function, arguments) => self.call(function, arguments, expr.ty),
             ExprKind::Cast(operand) => {
-                cast(&self.run.context, self.value(operand)?, operand.ty, expr.ty)
+                let value = self.value(operand)?;
+                // The error of a cast to any type quotes the value.
+                prepare_result(std::slice::from_ref(&value), Type::Text)?;
+                cast(&self.run.context, value, operand.ty, expr.ty)
             }
             ExprKind::Modify(operand, modifier, coercion) => {
                 apply_modifier(self.value(operand)?, *modifier, *coercion)
@@ -240,14 +244,14 @@ impl<'p> Env<'_, 'p> {
         Ok(verdict.truth)
     }
 
-    fn call(&mut self, function: &Function, arguments: &'p [Expr]) -> Result<Datum> {
+    fn call(&mut self, function: &Function, arguments: &'p [Expr], ty: Type) -> Result<Datum> {
         let Body::Scalar(body) = function.body else {
             return self.call_external(function, arguments);
         };
         let context = &self.run.context;
         let apply = |values: &[Datum]| match function.strict && values.iter().any(Datum::is_null) {
             true => Ok(Datum::Null),
-            false => body(context, values),
+            false => prepare_result(values, ty).and_then(|()| body(context, values)),
         };
         match arguments {
             [only] => apply(&[self.value(only)?]),

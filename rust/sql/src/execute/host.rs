@@ -94,7 +94,7 @@ impl Timed<'_> {
         result.or_sql().map_err(|error| self.explain(error))
     }
 
-    /// Fails if the statement was interrupted or is past its deadline.
+    /// Fails if the statement was interrupted or is past its deadline. If memory is short, it may wait or fail.
     pub fn check(self) -> Result<()> {
         self.finish(Waiter::check_interrupt(self))
     }
@@ -132,9 +132,12 @@ impl Waiter for Timed<'_> {
     }
 
     fn check_interrupt(self) -> aurora_session::Result<()> {
-        if is_past(self.deadline) {
-            return Err(aurora_runtime::Error::Interrupted.into());
-        }
-        self.host.check_interrupt()
+        let check = || match is_past(self.deadline) {
+            true => Err(aurora_runtime::Error::Interrupted.into()),
+            false => self.host.check_interrupt(),
+        };
+        let room = aurora_memory::check(&|| check().is_err());
+        check()?;
+        Ok(room?)
     }
 }

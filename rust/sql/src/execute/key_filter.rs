@@ -39,7 +39,7 @@ impl KeyFilter {
         let slot = target.as_slot()?;
         let keys_max = keys_max
             .min(KEYS_MAX)
-            .min(run.settings.memory_bytes / MEMORY_BYTES_PER_KEY);
+            .min(run.memory.for_pushed() / MEMORY_BYTES_PER_KEY);
         // Integers are the usual keys, and a set of them need not fetch the values that it compares.
         let (mut integers, mut others) = (FxHashSet::default(), FxHashSet::default());
         let mut keys = Vec::new();

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `host` | how the caller blocks, and time limits |
 //! | `rows` | rows in memory, their hash table and the memory limit |
+//! | `large_values` | room in the process's budget for copies of large values |
 //! | `env` | the slots and everything else that operators share |
 //! | `external` | the functions that need the database |
 //! | `expression`, `subquery` | the values of expressions |
@@ -31,6 +32,7 @@ mod host;
 mod join;
 mod key_filter;
 mod key_ranges;
+mod large_values;
 mod lock;
 mod operator;
 mod push_down;
@@ -70,9 +72,13 @@ use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};
 use crate::recurse;
 use crate::settings::Settings;
 use env::{Caches, Env, Run};
+use large_values::reserve_for;
 use operator::Node;
-use rows::Rows;
+use rows::{Rows, bytes_of};
 use work::Meter;
+
+/// A fetch ends once its rows have so many bytes, so that wide rows are streamed too.
+const FETCH_BYTES_MAX: usize = 16 << 20;
 
 /// What one execution of a statement is given.
 pub struct Inputs {
@@ -129,7 +135,7 @@ impl Execution {
         Ok(execution)
     }
 
-    /// Appends the values of up to `rows_max` rows, and returns their count. Fewer rows mean the end.
+    /// Appends the values of up to `rows_max` rows, and returns their count. Wide rows come fewer at a time.
     pub fn fetch(
         &mut self,
         host: &dyn Host,
@@ -139,11 +145,16 @@ impl Execution {
         let fetched = self
             .state
             .enter(host, |env, output| output.fetch(env, rows_max, out));
-        if !matches!(fetched, Ok(count) if count == rows_max) {
+        if fetched.is_err() || self.has_ended() {
             self.state.output = Output::Ended;
             self.state.caches.release();
         }
         fetched
+    }
+
+    /// Whether a fetch has found the end of the rows, or has failed.
+    pub fn has_ended(&self) -> bool {
+        matches!(self.state.output, Output::Ended)
     }
 
     /// The rows that it inserted, updated or deleted.
@@ -164,7 +175,9 @@ pub fn explain(inputs: Inputs, explained: &Explained, host: &dyn Host) -> Result
     }
     let meter = Meter::start(true);
     let mut execution = Execution::start(inputs, host)?;
-    while execution.fetch(host, ROWS, &mut Vec::new())? == ROWS {}
+    while !execution.has_ended() {
+        execution.fetch(host, ROWS, &mut Vec::new())?;
+    }
     let ran = Some((meter.stop(), execution.changed_rows()));
     let state = &mut execution.state;
     state.enter(host, |env, _| explain::statement(env, explained, ran))
@@ -270,6 +283,7 @@ impl<'p> State<'p> {
         let deadline = self
             .time_left
             .and_then(|left| Instant::now().checked_add(left));
+        self.run.settings.apply_memory_limit();
         let mut env = Env::new(self.run, &mut self.slots, &mut self.caches, host, deadline);
         let result = recurse(|| work(&mut env, &mut self.output));
         self.time_left =
@@ -285,21 +299,41 @@ impl<'p> Output<'p> {
         rows_max: usize,
         out: &mut Vec<Datum>,
     ) -> Result<usize> {
-        let mut count = 0;
-        match self {
-            Output::Streamed(root, slots) => {
-                while count < rows_max && root.next(env)? {
-                    out.extend(slots.iter().map(|slot| env.slots[*slot].clone()));
-                    count += 1;
-                }
+        let bytes_max = FETCH_BYTES_MAX.min(aurora_memory::limit() / 1024);
+        let (mut count, mut bytes) = (0, 0);
+        while count < rows_max && bytes < bytes_max {
+            let start = out.len();
+            if !self.next(env, out)? {
+                *self = Output::Ended;
+                break;
             }
-            Output::Stored(rows, fetched) => {
-                count = rows_max.min(rows.len() - *fetched);
-                (*fetched..*fetched + count).for_each(|row| out.extend_from_slice(rows.row(row)));
-                *fetched += count;
+            let row_bytes = bytes_of(&out[start..]);
+            if row_bytes >= aurora_memory::LARGE_BYTES {
+                // The caller converts the row, perhaps after a commit, when it is too late to fail.
+                reserve_for(&out[start..])?;
             }
-            Output::Ended => {}
+            bytes += row_bytes;
+            count += 1;
         }
         Ok(count)
+    }
+
+    /// Appends the values of the next row, if there is one.
+    #[inline]
+    fn next(&mut self, env: &mut Env<'_, 'p>, out: &mut Vec<Datum>) -> Result<bool> {
+        match self {
+            Output::Streamed(root, slots) => {
+                if !root.next(env)? {
+                    return Ok(false);
+                }
+                out.extend(slots.iter().map(|slot| env.slots[*slot].clone()));
+            }
+            Output::Stored(rows, fetched) if *fetched < rows.len() => {
+                out.extend_from_slice(rows.row(*fetched));
+                *fetched += 1;
+            }
+            Output::Stored(..) | Output::Ended => return Ok(false),
+        }
+        Ok(true)
     }
 }

@@ -94,7 +94,7 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
             Order::Key,
             range,
         );
-        let limited = whole.memory_bytes(Some(run.settings.memory_bytes.max(MEMORY_BYTES_MIN)));
+        let limited = whole.memory_bytes(Some(run.memory.for_pushed().max(MEMORY_BYTES_MIN)));
         let (mut pushed, mut remaining) = (
             self.env
                 .waiter

@@ -1,9 +1,11 @@
 //! Rows in memory, a hash table of them, and the limit on their size.
 
 use std::hash::{Hash, Hasher};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_memory::Allowance;
 use rustc_hash::FxHasher;
 
 use crate::plan::Slot;
@@ -11,10 +13,14 @@ use crate::plan::Slot;
 /// A reservation takes at most this much more than it needs, so that threads seldom touch the shared counter.
 const SPARE_BYTES_MAX: usize = 64 << 10;
 
+/// Buffers are sized as if so many statements shared the budget of the process.
+const STATEMENTS_AT_ONCE: usize = 64;
+
 /// The memory of one statement.
 pub(super) struct Memory {
     used: AtomicUsize,
     limit: usize,
+    pushed: OnceLock<Allowance>,
 }
 
 impl Memory {
@@ -22,14 +28,28 @@ impl Memory {
         Memory {
             used: AtomicUsize::new(0),
             limit,
+            pushed: OnceLock::new(),
         }
     }
 
+    /// The size from which those of buffers and caches follow. They cannot spill, so all statements' must fit at once.
+    pub fn for_buffers(&self) -> usize {
+        self.limit.min(aurora_memory::limit() / STATEMENTS_AT_ONCE)
+    }
+
+    /// The limit of the work that is pushed down to parallel query.
+    pub fn for_pushed(&self) -> usize {
+        self.pushed
+            .get_or_init(|| Allowance::new(self.limit))
+            .bytes()
+    }
+
     /// Whether an operator that holds so many bytes must spill. It may keep as much as it leaves free, so the operators
-    /// that start after it always find room.
+    /// that start after it always find room. The same holds for the budget of the process.
     #[inline]
     pub fn is_crowded_by(&self, bytes: usize) -> bool {
         bytes > self.limit.saturating_sub(self.used.load(Ordering::Relaxed))
+            || aurora_memory::is_crowded_by(bytes)
     }
 
     #[cold]

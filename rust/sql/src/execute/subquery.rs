@@ -190,7 +190,7 @@ impl<'p> Memo<'p> {
             };
         }
         if self.keys.bytes() + self.result_bytes
-            > MEMO_BYTES_MAX.min(env.run.settings.memory_bytes / MEMO_SHARE)
+            > MEMO_BYTES_MAX.min(env.run.memory.for_buffers() / MEMO_SHARE)
         {
             self.keys.clear();
             self.results.clear();

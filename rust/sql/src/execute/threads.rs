@@ -2,12 +2,13 @@
 //!
 //! The threads end before the call returns. So a statement that waits to be fetched has none, and a fork inherits none.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 
 use aurora_datum::{Error, Result};
+use aurora_memory::{Statement, held};
 use aurora_runtime::Error::Interrupted;
 use aurora_session::Waiter;
 use parking_lot::Mutex;
@@ -73,16 +74,20 @@ pub(super) fn in_parallel<T: Send>(
         }
     };
     let (deadline, lock_timeout) = (waiter.deadline, waiter.lock_timeout);
+    let (held_before, held_by_helpers) = (held(), &AtomicUsize::new(0));
     std::thread::scope(|scope| {
         let (running, ended) = channel::<()>();
         for _ in 1..count {
             let (running, take_tasks, host) = (running.clone(), &take_tasks, Helper(&has_failed));
             let help = move || {
+                let _part = Statement::holding(held_before);
+                run.settings.apply_memory_limit();
                 take_tasks(Timed {
                     host: &host,
                     deadline,
                     lock_timeout,
                 });
+                held_by_helpers.fetch_add(held().saturating_sub(held_before), Ordering::Relaxed);
                 drop(running);
             };
             // If the system refuses a thread, the others do its share.
@@ -97,5 +102,6 @@ pub(super) fn in_parallel<T: Send>(
             note(waiter.check());
         }
     });
+    Statement::adopt(held_by_helpers.load(Ordering::Relaxed));
     failure.into_inner().map_or(Ok(()), Err)
 }

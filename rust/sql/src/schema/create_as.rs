@@ -159,7 +159,7 @@ impl Ddl<'_> {
             let fetched = execution.fetch(self.waiter.0, BATCH_ROWS, &mut data)?;
             (0..fetched).try_for_each(|row| visit(&data[row * width..][..width]))?;
             count += fetched as u64;
-            if fetched < BATCH_ROWS {
+            if execution.has_ended() {
                 return Ok(count);
             }
         }

@@ -17,6 +17,9 @@ use super::request::Request;
 const TEXT_BYTES_MAX: u64 = 1 << 20;
 /// What each entry counts for in addition to its text. It limits the cache to about 1,000 plans.
 const ENTRY_BYTES: u64 = 1 << 10;
+/// A constant that was computed for a plan can be far larger than its text. So a plan's memory counts too, at a rate
+/// that keeps the cache within one part in so many of the memory budget.
+const BUDGET_PART: usize = 32;
 /// Longer statements are usually lists of literals, which run once.
 const STATEMENT_BYTES_MAX: usize = 32 << 10;
 
@@ -49,16 +52,19 @@ impl Equivalent<Key> for Lookup<'_> {
     }
 }
 
-#[derive(Clone)]
-struct ByText;
+/// A plan and its weight.
+type Entry = (Arc<Prepared>, u64);
 
-impl Weighter<Key, Arc<Prepared>> for ByText {
-    fn weight(&self, key: &Key, _: &Arc<Prepared>) -> u64 {
-        ENTRY_BYTES + key.text.len() as u64
+#[derive(Clone)]
+struct BySize;
+
+impl Weighter<Key, Entry> for BySize {
+    fn weight(&self, _: &Key, (_, weight): &Entry) -> u64 {
+        *weight
     }
 }
 
-type Plans = Cache<Key, Arc<Prepared>, ByText, FxBuildHasher>;
+type Plans = Cache<Key, Entry, BySize, FxBuildHasher>;
 
 pub(super) struct PlanCache(Mutex<Plans>);
 
@@ -69,7 +75,7 @@ impl PlanCache {
         PlanCache(Mutex::new(Cache::with(
             entries,
             TEXT_BYTES_MAX,
-            ByText,
+            BySize,
             FxBuildHasher,
             lifecycle,
         )))
@@ -82,18 +88,24 @@ impl PlanCache {
 
     #[inline]
     pub fn get(&self, request: Request<'_>) -> Option<Arc<Prepared>> {
-        self.lock()?.get(&Lookup(request)).cloned()
+        self.lock()?
+            .get(&Lookup(request))
+            .map(|(prepared, _)| prepared.clone())
     }
 
-    pub fn insert(&self, request: Request<'_>, prepared: &Arc<Prepared>) {
+    /// Keeps a plan that takes about so many bytes, if there is room.
+    pub fn insert(&self, request: Request<'_>, prepared: &Arc<Prepared>, bytes: usize) {
+        let rate = (aurora_memory::limit() / BUDGET_PART / TEXT_BYTES_MAX as usize).max(1);
+        let weight = ENTRY_BYTES + request.text.len().max(bytes / rate) as u64;
         if request.text.len() <= STATEMENT_BYTES_MAX
+            && !aurora_memory::is_crowded_by(bytes)
             && let Some(mut plans) = self.lock()
         {
             let key = Key {
                 text: request.text.into(),
                 types: request.types().collect(),
             };
-            plans.insert(key, prepared.clone());
+            plans.insert(key, (prepared.clone(), weight));
         }
     }
 }

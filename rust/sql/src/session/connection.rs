@@ -236,6 +236,7 @@ impl Session {
         let (txn, settings) = (block.txn.clone(), block.after_commit.clone());
         self.detach_cursors(host)?;
         if let Some(txn) = txn {
+            self.settings.apply_memory_limit();
             commit(&txn, host)?;
         }
         self.block = None;

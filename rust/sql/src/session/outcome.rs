@@ -9,7 +9,7 @@ use super::locked_rows::LockedRows;
 use crate::execute::{Execution, Host};
 use crate::plan::{Action, ChangeKind, OutputColumn, Statement};
 
-/// The number of rows that are fetched at a time.
+/// The most rows that are fetched at a time.
 const BATCH_ROWS: usize = 1000;
 const INVALID_CURSOR_STATE: SqlState = SqlState("24000");
 
@@ -112,7 +112,7 @@ impl Outcome {
         };
         if has_rows {
             outcome.end_row = execution.fetch(host, BATCH_ROWS, &mut outcome.values)?;
-            if outcome.end_row == BATCH_ROWS {
+            if !execution.has_ended() {
                 outcome.rest = Rest::Unread(Box::new(execution));
             }
         }
@@ -255,7 +255,7 @@ impl Outcome {
         };
         let fetched = execution.fetch(host, BATCH_ROWS, &mut self.values);
         match fetched {
-            Ok(BATCH_ROWS) => {}
+            Ok(_) if !execution.has_ended() => {}
             Ok(_) => self.rest = Rest::None,
             Err(_) => self.rest = Rest::Failed(None),
         }

@@ -120,6 +120,7 @@ impl SqlDatabase {
             },
         };
         tree.with(|tree| {
+            let held = aurora_memory::held();
             let prepared = Arc::new(Prepared::new(
                 self.statistics(request.host),
                 request,
@@ -129,7 +130,8 @@ impl SqlDatabase {
                 context,
             )?);
             if prepared.explain.is_none() {
-                self.with_plans(path, |plans| plans.insert(request, &prepared));
+                let bytes = aurora_memory::held().saturating_sub(held);
+                self.with_plans(path, |plans| plans.insert(request, &prepared, bytes));
             }
             Ok(prepared)
         })

@@ -27,6 +27,8 @@ pub struct Portal {
     pub binary: Vec<bool>,
     parameters: Vec<Parameter>,
     parameter_bytes: usize,
+    /// The memory that its statement had when it gave its first rows.
+    cursor_bytes: usize,
     /// `None` until it starts.
     cursor: Option<Cursor>,
     /// Whether it outlives the commit of its transaction.
@@ -86,6 +88,14 @@ impl Portals {
                 SqlState::PROGRAM_LIMIT_EXCEEDED,
                 "the parameters of the session's open portals exceed 64 MiB; close some",
             );
+        }
+        // The unnamed one replaces itself, and may be the COMMIT or the CLOSE that frees the others.
+        if !name.is_empty() && aurora_memory::is_short() {
+            let sizes = self
+                .by_name
+                .values()
+                .map(|portal| portal.parameter_bytes + portal.cursor_bytes);
+            aurora_memory::check_holder(sizes.sum(), &|| false)?;
         }
         self.next += 1;
         Ok(self.next - 1)
@@ -182,6 +192,7 @@ impl Session {
             .collect::<Result<Vec<_>>>()?;
         let portal = Portal {
             parameter_bytes: bytes_of(&parameters),
+            cursor_bytes: 0,
             statement,
             binary,
             parameters,
@@ -271,6 +282,7 @@ impl Session {
                 };
                 let outcome = self.run(request)?;
                 request.check_columns(outcome.columns())?;
+                portal.cursor_bytes = aurora_memory::held();
                 portal.cursor.insert(Cursor::new(outcome))
             }
         };
@@ -378,6 +390,7 @@ impl Session {
             binary: Vec::new(),
             parameters: Vec::new(),
             parameter_bytes: bytes_of(query.parameters),
+            cursor_bytes: aurora_memory::held(),
             cursor: Some(cursor),
             is_held,
             number,

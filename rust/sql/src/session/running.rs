@@ -278,6 +278,8 @@ impl SqlDatabase {
                 ));
             }
             self.db.cluster().or_sql()?.check_writable().or_sql()?;
+            settings.apply_memory_limit();
+            txn.check_memory(Via(request.host)).or_sql()?;
         }
         let (statement, host) = (&prepared.statement, request.host);
         if prepared.explain.is_none() {

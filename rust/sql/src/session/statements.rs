@@ -247,6 +247,9 @@ impl Session {
             let message = "the session's prepared statements exceed 64 MiB; deallocate some";
             return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).mysql(1461));
         }
+        if !name.is_empty() {
+            aurora_memory::check_holder(bytes, &|| false)?;
+        }
         self.statements.bytes = bytes;
         self.statements
             .by_name

@@ -105,6 +105,19 @@ impl Session {
         })
     }
 
+    /// Refuses new settings that lift the memory budget, unless a superuser makes them.
+    pub(super) fn check_query_memory(&self, new: &Settings) -> Result<()> {
+        let is_raised = new.exceeds_budget && new.memory_bytes != self.settings.memory_bytes;
+        if !is_raised || self.is_superuser() {
+            return Ok(());
+        }
+        let message = format!(
+            "permission denied to raise aurora_query_memory beyond the memory budget of {} bytes; choose less, or ask a superuser",
+            aurora_memory::limit()
+        );
+        Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1227))
+    }
+
     /// Changes the settings. A local change lasts until the end of the transaction.
     pub(super) fn set(
         &mut self,
@@ -113,6 +126,7 @@ impl Session {
     ) -> Result<()> {
         let mut changed = Settings::clone(&self.settings);
         change(&mut changed)?;
+        self.check_query_memory(&changed)?;
         let Some(block) = &mut self.block else {
             if !local {
                 self.restore(Arc::new(changed));

@@ -34,6 +34,8 @@ pub struct Settings {
     pub parallel_query: Option<PqMode>,
     /// The memory limit of one statement.
     pub memory_bytes: usize,
+    /// Whether it was set beyond the budget of the process, and so replaces that.
+    pub exceeds_budget: bool,
     /// Whether `COPY FROM` holds its table from the start, and may rewrite an empty one.
     pub bulk_copy: bool,
     pub application_name: String,
@@ -87,7 +89,8 @@ impl Default for Settings {
             statement_timeout: None,
             lock_timeout: None,
             parallel_query: None,
-            memory_bytes: 2 << 30,
+            memory_bytes: (aurora_memory::limit() >> 20 << 20).min(2 << 30),
+            exceeds_budget: false,
             bulk_copy: true,
             application_name: String::new(),
             modes,
@@ -151,6 +154,14 @@ impl Settings {
     /// Tells the client that `IF EXISTS` or `IF NOT EXISTS` has taken effect.
     pub fn notify_skipped(&self, reason: impl std::fmt::Display) {
         self.notify("NOTICE", SqlState("00000"), format!("{reason}, skipping"));
+    }
+
+    /// Lets this thread's statement go beyond the memory budget, if a superuser has asked for that.
+    #[inline]
+    pub fn apply_memory_limit(&self) {
+        if self.exceeds_budget {
+            aurora_memory::raise_limit(self.memory_bytes);
+        }
     }
 
     /// The value of a setting as text.
@@ -280,6 +291,7 @@ impl Settings {
                 let bytes =
                     bytes.ok_or_else(|| invalid("a size such as '512MB', of at least 64kB"))?;
                 self.memory_bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
+                self.exceeds_budget = self.memory_bytes > aurora_memory::limit();
             }
             "aurora_bulk_copy" => {
                 self.bulk_copy = boolean()?;

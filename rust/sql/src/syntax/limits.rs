@@ -4,6 +4,7 @@
 //! `a + b + c` as deep as it is long. So the depth is bounded from the tokens, before a tree exists.
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_memory::address_space::Turn;
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
@@ -18,7 +19,29 @@ pub(super) const RECURSION_MAX: usize = 4 * NESTING_MAX;
 /// Runs a call on a stack that holds any recursion over a tree within the limits.
 pub fn with_large_stack<T>(call: impl FnOnce() -> T) -> T {
     // Only the pages that are touched take memory. The margin lets nested calls share one stack.
-    stacker::maybe_grow(224 << 20, 256 << 20, call)
+    const NEEDED_BYTES: usize = 224 << 20;
+    const MAPPED_BYTES: usize = 256 << 20;
+    if stacker::remaining_stack().is_some_and(|bytes| bytes >= NEEDED_BYTES) {
+        return call();
+    }
+    let turn = Turn::for_mapping(MAPPED_BYTES);
+    stacker::grow(MAPPED_BYTES, || {
+        drop(turn);
+        call()
+    })
+}
+
+/// Asks the memory budget for the tokens, the tree and the plan of a long statement.
+pub(super) fn reserve_memory(text: &str, count_tokens: impl FnOnce(&str) -> usize) -> Result<()> {
+    const SHORT_BYTES_MAX: usize = 1 << 10;
+    const TOKEN_BYTES: usize = 450;
+    const TEXT_COPIES: usize = 5;
+    if text.len() <= SHORT_BYTES_MAX {
+        return Ok(());
+    }
+    check_size(text)?;
+    let bytes = TOKEN_BYTES * count_tokens(text) + TEXT_COPIES * text.len();
+    Ok(aurora_memory::reserve(bytes)?)
 }
 
 pub(super) fn check_size(text: &str) -> Result<()> {

@@ -70,6 +70,13 @@ pub enum Parsed {
 impl Dialect {
     /// Parses one statement. Call it, and drop the tree, inside `with_large_stack`.
     pub(crate) fn parse(self, text: &str) -> Result<Parsed> {
+        limits::reserve_memory(
+            text,
+            match self {
+                Dialect::Postgres => script::token_count,
+                Dialect::MySql => mysql::token_count,
+            },
+        )?;
         match self {
             Dialect::Postgres => parse(text),
             Dialect::MySql => mysql::parse(text),
@@ -125,7 +132,7 @@ fn parse_statement(text: &str) -> Result<Parsed> {
 
 /// Fails if a statement has a syntax error.
 pub fn check_syntax(text: &str) -> Result<()> {
-    match with_large_stack(|| parse(text).map(drop)) {
+    match with_large_stack(|| Dialect::Postgres.parse(text).map(drop)) {
         Err(error) if error.state() == SqlState::SYNTAX_ERROR => Err(error),
         _ => Ok(()),
     }

@@ -62,6 +62,20 @@ pub fn highest_placeholder(text: &str) -> usize {
     highest
 }
 
+/// About the number of tokens. White space takes less memory than other tokens, and so counts less.
+pub(super) fn token_count(text: &str) -> usize {
+    let (mut rest, mut tokens, mut spaces) = (text.as_bytes(), 0, 0);
+    while let Some(length) = token_length(rest) {
+        match rest {
+            [b'0'..=b'9' | b'.', b'0'..=b'9' | b'.', ..] => {}
+            [b' ' | b'\t'..=b'\r', ..] => spaces += 1,
+            _ => tokens += 1,
+        }
+        rest = &rest[length..];
+    }
+    tokens + spaces / 2
+}
+
 /// The first word outside of comments. It is empty if there is none.
 pub fn first_word(text: &str) -> &str {
     let mut at = 0;

@@ -69,12 +69,15 @@ impl Accumulator for Join {
         };
         let separator = arguments[1].non_null().filter(|_| self.bytes.is_some());
         let bytes = self.bytes.get_or_insert_default();
-        bytes.extend_from_slice(separator.map_or(&[], Datum::bytes));
+        let separator = separator.map_or(&[][..], Datum::bytes);
+        check_size(bytes.len() + separator.len() + value.bytes().len())?;
+        bytes.extend_from_slice(separator);
         bytes.extend_from_slice(value.bytes());
-        check_size(bytes.len())
+        Ok(())
     }
 
     fn result(&self, _: &Context) -> Result<Datum> {
+        check_size(self.bytes.as_ref().map_or(0, Vec::len))?;
         Ok(self.bytes.as_deref().map_or(Datum::Null, self.finish))
     }
 }
@@ -108,6 +111,7 @@ impl Accumulator for Gather {
         if self.values.is_empty() {
             Ok(Datum::Null)
         } else {
+            check_size(self.bytes)?;
             (self.finish)(context, &self.values)
         }
     }

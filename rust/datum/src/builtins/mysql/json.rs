@@ -52,7 +52,10 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
     scalar("json_valid(any) bool", |_, a| {
         Ok(Datum::Bool(match &a[0] {
-            Datum::Text(text) => reader::parse(text).is_ok(),
+            Datum::Text(text) => match reader::parse(text) {
+                Err(error) if error.state() == SqlState::OUT_OF_MEMORY => return Err(error),
+                parsed => parsed.is_ok(),
+            },
             other => matches!(other, Datum::Jsonb(_)),
         }))
     }),

@@ -187,6 +187,7 @@ pub(super) fn within_packet(
     build: impl FnOnce() -> String,
 ) -> Result<Datum> {
     if bytes <= RESULT_BYTES_MAX {
+        crate::error::check_size(bytes)?;
         return Ok(Datum::text(build()));
     }
     let message =

@@ -48,7 +48,7 @@ impl<'p> TempFile<'p> {
     }
 
     pub(super) fn block_bytes(&self) -> usize {
-        (self.run.settings.memory_bytes / BLOCK_SHARE).clamp(BLOCK_BYTES_MIN, BLOCK_BYTES_MAX)
+        (self.run.memory.for_buffers() / BLOCK_SHARE).clamp(BLOCK_BYTES_MIN, BLOCK_BYTES_MAX)
     }
 
     /// Returns the offset of the bytes.
@@ -63,6 +63,8 @@ impl<'p> TempFile<'p> {
     }
 
     pub(super) fn read(&self, offset: u64, bytes: &mut [u8]) -> Result<()> {
+        // A merge decodes a block of each run, and a block has at least one row, however large.
+        aurora_memory::reserve(bytes.len())?;
         let read = self.file.read_exact_at(bytes, offset);
         read.map_err(|error| failed(&self.dir, &error))
     }

@@ -9,6 +9,9 @@ pub(super) const BAD_FORMAT: SqlState = SqlState("22P04");
 
 /// These bound the memory that malformed data takes.
 pub(super) const RECORD_BYTES_MAX: usize = 256 << 20;
+/// A long line is read in pieces, between which it asks the memory budget for so many copies.
+const PIECE_BYTES: usize = 256 << 10;
+const RECORD_COPIES: usize = 4;
 const FIELDS_MAX: usize = 2048;
 
 /// A field's text, or `None` for null.
@@ -98,10 +101,18 @@ impl<R: BufRead> Records<'_, R> {
     /// Appends the next line with its ending. Returns false at the end of the file.
     fn read_line(&mut self, into: &mut Vec<u8>) -> Result<bool> {
         let room = RECORD_BYTES_MAX.saturating_sub(into.len());
-        let read = (&mut self.input)
-            .take(room as u64)
-            .read_until(b'\n', into)
-            .map_err(|error| io_error(error, self.path))?;
+        let mut read = 0;
+        while read < room {
+            let piece = (&mut self.input)
+                .take((room - read).min(PIECE_BYTES) as u64)
+                .read_until(b'\n', into)
+                .map_err(|error| io_error(error, self.path))?;
+            read += piece;
+            aurora_memory::reserve(RECORD_COPIES * into.len())?;
+            if piece == 0 || into.ends_with(b"\n") {
+                break;
+            }
+        }
         if read == room {
             return Err(Error::new(
                 SqlState::PROGRAM_LIMIT_EXCEEDED,

@@ -149,9 +149,12 @@ impl Session {
                     self.past = None;
                     settings.set_mysql(name, text)?;
                 }
+                // Its default follows the memory budget.
+                "aurora_query_memory" if value.is_none() => settings.set(name, None)?,
                 _ => settings.set_mysql(name, text)?,
             }
         }
+        self.check_query_memory(&settings)?;
         self.assign_user_variables(of_user)?;
         self.settings = Arc::new(settings);
         if let Some(id) = insert_id {
@@ -199,10 +202,14 @@ impl Session {
         let all = variables
             .iter()
             .map(|(name, (value, _))| bytes_of(name, value));
-        if all.chain(new).sum::<usize>() > BYTES_MAX + old.sum::<usize>() {
+        let bytes = all.chain(new).sum::<usize>().saturating_sub(old.sum());
+        if bytes > BYTES_MAX {
             let message =
                 "the session's user variables exceed 64 MiB; keep large values in a table";
             return Err(Error::new(SqlState::OUT_OF_MEMORY, message));
+        }
+        if !values.is_empty() {
+            aurora_memory::check_holder(bytes, &|| false)?;
         }
         for (name, value) in values {
             let ty = match value {

@@ -226,6 +226,11 @@ fn token_of(kind: Kind, written: &str, placeholders: &mut usize) -> Option<Token
     })
 }
 
+/// The number of tokens.
+pub fn token_count(text: &str) -> usize {
+    Lexer::new(text.as_bytes()).count()
+}
+
 /// The tokens of a single statement, without white space, comments and final semicolons.
 pub fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
     limits::check_size(text)?;

@@ -18,7 +18,7 @@ use sqlparser::ast;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-pub use lexer::{decode, placeholder_count, source, statements, tokens};
+pub use lexer::{decode, placeholder_count, source, statements, token_count, tokens};
 pub use literals::lift_literals;
 pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};
 pub use variables::{Scope, Variable, variables_in};

@@ -1,0 +1,34 @@
+//! The memory budget of the process.
+//!
+//! The allocator counts, so nothing can be left out. An allocation cannot fail, so work asks at points where it can:
+//!
+//! | in use | what happens |
+//! |---|---|
+//! | towards 5/8 of the budget | Operators that can spill do: [`is_crowded_by`]. |
+//! | 3/4 | Large work waits, and then the largest fails: [`check`], [`reserve`]. Small work goes on. |
+//!
+//! These are parts of what the interpreter and the code leave. The last quarter is for small work, for stacks, and for
+//! what the allocator wastes.
+//! Without [`set_limit`] and the [`Counting`] allocator, everything is granted.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `ledger` | the bytes in use, and the limits |
+//! | `allocator` | how allocations are counted |
+//! | `shortage` | who waits and who fails |
+//! | `statement` | the work of a thread |
+//! | `claims` | memory for work that other threads do |
+//! | `address_space` | limits on mappings |
+
+pub mod address_space;
+mod allocator;
+mod claims;
+mod ledger;
+mod shortage;
+mod statement;
+
+pub use allocator::{Counting, purge_with};
+pub use claims::{Allowance, Claim};
+pub use ledger::{PROCESS_BYTES, free, is_crowded_by, is_short, limit, set_limit, used};
+pub use shortage::{Shortage, check_holder};
+pub use statement::{LARGE_BYTES, Statement, check, end_promise, held, raise_limit, reserve};

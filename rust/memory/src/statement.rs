@@ -1,0 +1,116 @@
+//! The statement that a thread runs. Its size is what the thread has allocated and not freed since it began.
+
+use std::marker::PhantomData;
+use std::time::Duration;
+
+use crate::allocator::purge_if_due;
+use crate::ledger::{self, ACCOUNT, Account};
+use crate::shortage::{Shortage, check_holder, take};
+
+/// Smaller values need no [`reserve`]: the next [`check`] comes soon enough.
+pub const LARGE_BYTES: usize = 64 << 10;
+/// [`reserve`] cannot be interrupted, and a cancel must take less than a second.
+const RESERVE_WAIT_MAX: Duration = Duration::from_millis(800);
+
+/// While it lives, the thread's work can be refused.
+pub struct Statement {
+    was_statement: bool,
+    _stays_on_its_thread: PhantomData<*const ()>,
+}
+
+impl Statement {
+    /// Begins a statement that holds nothing yet.
+    #[inline]
+    pub fn begin() -> Statement {
+        Statement::holding(0)
+    }
+
+    /// Begins a statement, or a helper thread's part of one, that holds so many bytes.
+    #[inline]
+    pub fn holding(bytes: usize) -> Statement {
+        Statement {
+            was_statement: ACCOUNT.with(|account| {
+                account.held.set(bytes);
+                account.is_statement.replace(true)
+            }),
+            _stays_on_its_thread: PhantomData,
+        }
+    }
+
+    /// Charges this thread's statement with what its helper threads have allocated.
+    pub fn adopt(bytes: usize) {
+        ACCOUNT.with(|account| account.held.set(account.held.get().saturating_add(bytes)));
+    }
+}
+
+impl Drop for Statement {
+    #[inline]
+    fn drop(&mut self) {
+        ACCOUNT.with(|account| {
+            withdraw_promise(account);
+            account.raised_limit.set(0);
+            account.is_statement.set(self.was_statement);
+        });
+    }
+}
+
+#[inline]
+fn withdraw_promise(account: &Account) {
+    let promised = account.promised.take();
+    if promised > 0 {
+        ledger::subtract(promised);
+    }
+}
+
+/// The size of this thread's statement.
+#[inline]
+pub fn held() -> usize {
+    ACCOUNT.with(|account| account.held.get())
+}
+
+/// Lets this thread's statement act as if the budget were so large.
+pub fn raise_limit(bytes: usize) {
+    ACCOUNT.with(|account| account.raised_limit.set(bytes));
+}
+
+/// A point at which a statement can wait or fail.
+pub fn check(interrupted: &dyn Fn() -> bool) -> Result<(), Shortage> {
+    purge_if_due(0);
+    if !ledger::is_short() {
+        return Ok(());
+    }
+    ACCOUNT.with(|account| {
+        withdraw_promise(account);
+        match account.is_statement.get() {
+            true => check_holder(account.held.get(), interrupted),
+            false => Ok(()),
+        }
+    })
+}
+
+/// Gives up what [`reserve`] has promised and the statement has not allocated.
+pub fn end_promise() {
+    ACCOUNT.with(withdraw_promise);
+}
+
+/// Asks before the statement allocates so many bytes. They count as used at once, so that many threads cannot all be
+/// granted the same room. The promise replaces the last one, and the thread's allocations use it up.
+#[inline]
+pub fn reserve(bytes: usize) -> Result<(), Shortage> {
+    match bytes < LARGE_BYTES {
+        true => Ok(()),
+        false => ACCOUNT.with(|account| promise(account, bytes)),
+    }
+}
+
+fn promise(account: &Account, bytes: usize) -> Result<(), Shortage> {
+    if !account.is_statement.get() || bytes <= account.promised.get() {
+        return Ok(());
+    }
+    withdraw_promise(account);
+    // With some spare, a value that grows in a loop seldom gets this far.
+    let bytes = bytes.saturating_add(bytes / 32);
+    take(account.held.get(), bytes, RESERVE_WAIT_MAX, &|| false)?;
+    account.promised.set(bytes);
+    Ok(())
+}

@@ -1,0 +1,233 @@
+"""The memory budget: a real server stays within it whatever its clients ask for, and small commits go on."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import psycopg
+import pymysql
+import pytest
+
+from tests.cli.serving import PROGRAM, Served, ask, connect, serving
+from tests.support import eventually, size
+
+MIB = 1 << 20
+BUDGET = 128 * MIB
+FLAGS = ("--trust", "--mysql-port", "0")
+MYSQL_OUT_OF_MEMORY = 1037
+
+
+def status_bytes(served: Served, name: str) -> int:
+    status = Path(f"/proc/{served.process.pid}/status").read_text()
+    return int(re.search(rf"{name}:\s*(\d+) kB", status)[1]) << 10
+
+
+class Watched:
+    """A server, and what it takes when it is idle."""
+
+    def __init__(self, served: Served) -> None:
+        self.served = served
+        with connect(served.url) as admin:
+            admin.execute("CREATE TABLE beats (id bigint PRIMARY KEY, n bigint); INSERT INTO beats VALUES (1, 0)")
+            admin.execute("CREATE TABLE notes (id bigint PRIMARY KEY, body text)")
+            admin.execute("CREATE ROLE guest LOGIN; GRANT ALL ON notes TO guest")
+        self.idle_bytes = status_bytes(served, "VmRSS")
+
+    def guest(self) -> psycopg.Connection:
+        return connect(self.served.url, user="guest")
+
+    def mysql(self) -> pymysql.Connection:
+        port = int(re.search(r":(\d+)/", self.served.announced["mysql_url"])[1])
+        return pymysql.connect(host="127.0.0.1", port=port, user="guest", database="aurora", autocommit=True)
+
+    @contextlib.contextmanager
+    def within_budget(self) -> Iterator[Callable[[], None]]:
+        """Another client commits meanwhile, and never fails. The function waits for its next commit."""
+        Path(f"/proc/{self.served.process.pid}/clear_refs").write_text("5")
+        stop, commits = threading.Event(), []
+
+        def commit() -> None:
+            with connect(self.served.url) as connection:
+                while not stop.wait(0.02):
+                    commits.append(connection.execute("UPDATE beats SET n = n + 1 WHERE id = 1").rowcount)
+
+        def await_commit() -> None:
+            wanted = len(commits) + 2
+            assert eventually(lambda: len(commits) >= wanted or committer.done())
+
+        with ThreadPoolExecutor(1) as pool:
+            committer = pool.submit(commit)
+            try:
+                await_commit()
+                yield await_commit
+                await_commit()
+            finally:
+                stop.set()
+            committer.result()
+        assert set(commits) == {1}
+        assert status_bytes(self.served, "VmHWM") < self.idle_bytes + BUDGET
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Watched]:
+    with serving(tmp_path_factory.mktemp("memory") / "db", *FLAGS, "--memory-bytes", str(BUDGET)) as served:
+        yield Watched(served)
+
+
+def at_once(count: int, work: Callable[[int], object]) -> list:
+    with ThreadPoolExecutor(count) as pool:
+        return list(pool.map(work, range(count)))
+
+
+WIDE = "SELECT n, repeat('x', 20000) || n AS v FROM generate_series(1, 15000) n"
+TOO_LARGE = {
+    "repeat": "SELECT length(repeat('x', 1000000000))",
+    "pad": "SELECT length(lpad('x', 200000000))",
+    "string_agg": f"SELECT length(string_agg(v, ',')) FROM ({WIDE}) w",
+    "array_agg": f"SELECT cardinality(array_agg(v)) FROM ({WIDE}) w",
+    "jsonb_agg": f"SELECT jsonb_agg(v) IS NULL FROM ({WIDE}) w",
+    "jsonb": "WITH RECURSIVE r (j) AS (SELECT '[1]'::jsonb UNION ALL SELECT j || j FROM r) SELECT count(j) FROM r",
+    "doubling": "WITH RECURSIVE r (s) AS (SELECT 'x' UNION ALL SELECT s || s FROM r) SELECT max(length(s)) FROM r",
+    "window": f"SELECT max(v) FROM (SELECT lag(v) OVER () AS v FROM ({WIDE}) w) l",
+    "wide row": f"SELECT {', '.join(['v'] * 100)} FROM (SELECT repeat('x', 5000000) AS v OFFSET 0) w",
+    "text of a row": f"SELECT length(ROW({', '.join(['v'] * 100)})::text) FROM repeat('x', 5000000) v",
+    "scrolling cursor": f"DECLARE c SCROLL CURSOR WITH HOLD FOR {WIDE}",
+    "write buffer": f"INSERT INTO notes {WIDE} ON CONFLICT DO NOTHING",
+    "long statement": f"SELECT 0 IN ({'1,' * 1_000_000} 1)",
+}
+
+
+@pytest.mark.parametrize("kind", TOO_LARGE)
+def test_a_statement_that_does_not_fit_fails_alone(server: Watched, kind: str) -> None:
+    with server.within_budget(), server.guest() as connection:
+        with pytest.raises(psycopg.errors.OutOfMemory):
+            connection.execute(TOO_LARGE[kind])
+        assert connection.execute("SELECT length(repeat('x', 10000000))").fetchone() == (10_000_000,)
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "SELECT length(repeat('x', 60000000))",
+        "SELECT length(concat(v, v, v, v, v, v, v, v, v, v)) FROM (SELECT repeat('x', 9000000) AS v) w",
+    ],
+)
+def test_mysql_gets_its_own_error(server: Watched, statement: str) -> None:
+    with server.within_budget(), server.mysql() as connection, connection.cursor() as cursor:
+        with pytest.raises(pymysql.MySQLError) as raised:
+            cursor.execute(statement)
+        assert raised.value.args[0] == MYSQL_OUT_OF_MEMORY
+        assert cursor.execute("SELECT 1") == 1
+
+
+def test_many_sorts_spill(server: Watched) -> None:
+    rows = 2000
+    query = f"""SELECT n FROM (SELECT n, repeat('x', 10000) || n AS v FROM generate_series(1, {rows}) n ORDER BY -n, v
+                OFFSET {rows - 1}) s"""
+
+    def sort(_: int) -> list:
+        with server.guest() as connection:
+            return connection.execute(query).fetchall()
+
+    clients = size(quick=20, full=100)
+    with server.within_budget():
+        assert at_once(clients, sort) == [[(1,)]] * clients
+
+
+def test_large_values_wait_for_each_other(server: Watched) -> None:
+    def build(_: int) -> int | None:
+        with server.guest() as connection, contextlib.suppress(psycopg.errors.OutOfMemory):
+            return connection.execute("SELECT length(repeat('x', 20000000))").fetchone()[0]
+        return None
+
+    with server.within_budget():
+        assert set(at_once(16, build)) - {None} == {20_000_000}
+
+
+def test_wide_rows_are_streamed(server: Watched) -> None:
+    query = "SELECT repeat('x', 1000000) || n FROM generate_series(1, 200) n"
+    with server.within_budget(), server.guest() as connection:
+        assert sum(len(value) > 1_000_000 for (value,) in connection.cursor().stream(query)) == 200
+
+
+def test_held_cursors_are_charged(server: Watched) -> None:
+    def declare_many(connection: psycopg.Connection) -> None:
+        # Each has a plan of its own with a large constant, which the cache of plans must not keep either.
+        for number in range(900):
+            connection.execute(f"DECLARE c{number} CURSOR WITH HOLD FOR SELECT repeat('x', 200000 + {number})")
+
+    with server.within_budget() as await_commit, server.guest() as connection:
+        with pytest.raises(psycopg.errors.OutOfMemory):
+            declare_many(connection)
+        await_commit()
+        connection.execute("CLOSE ALL")
+        assert connection.execute("SELECT length(repeat('x', 10000000))").fetchone() == (10_000_000,)
+
+
+def test_open_transactions_are_charged(server: Watched) -> None:
+    def write_in_many(stack: contextlib.ExitStack) -> None:
+        for client in range(30):
+            connection = stack.enter_context(contextlib.closing(server.guest()))
+            connection.execute("BEGIN")
+            for row in range(100):
+                connection.execute("INSERT INTO notes VALUES (%s, repeat('x', 60000))", [client * 100 + row])
+
+    with server.within_budget() as await_commit, contextlib.ExitStack() as stack:
+        with pytest.raises(psycopg.errors.OutOfMemory):
+            write_in_many(stack)
+        await_commit()
+    assert ask(server.served.url, "SELECT count(*) FROM notes") == 0
+
+
+def test_a_commit_is_charged_for_its_pages(tmp_path: Path) -> None:
+    with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(BUDGET)) as served:
+        server = Watched(served)
+        with server.within_budget(), connect(served.url) as connection:
+            connection.execute("CREATE TABLE pages (id int PRIMARY KEY, n int, body text)")
+            with connection.cursor().copy("COPY pages FROM STDIN") as copy:
+                copy.write("".join(f"{row}\t0\t{row}{'x' * 3500}\n" for row in range(24_000)))
+            # These few rows lie in all pages of the table.
+            with pytest.raises(psycopg.errors.OutOfMemory):
+                connection.execute("UPDATE pages SET n = 1 WHERE id % 9 = 0")
+            assert connection.execute("UPDATE pages SET n = 1 WHERE id % 240 = 0").rowcount == 100
+            assert connection.execute("SELECT sum(n) FROM pages").fetchone() == (100,)
+
+
+def test_a_message_that_does_not_fit_ends_only_its_connection(server: Watched) -> None:
+    with server.within_budget(), server.guest() as connection, pytest.raises(psycopg.OperationalError):
+        connection.execute("SELECT length(%b)", [bytes(150 * MIB)])
+
+
+def test_only_a_superuser_goes_beyond_the_budget(server: Watched) -> None:
+    with server.guest() as guest:
+        assert guest.execute("SHOW aurora_query_memory").fetchone() == ("128MB",)
+        guest.execute("SET aurora_query_memory = '1MB'; RESET aurora_query_memory")
+        for statement in ("SET aurora_query_memory = '1GB'", "SELECT set_config('aurora_query_memory', '1GB', false)"):
+            with pytest.raises(psycopg.errors.InsufficientPrivilege):
+                guest.execute(statement)
+    with pytest.raises(psycopg.OperationalError, match="permission denied"):
+        connect(server.served.url, user="guest", options="-c aurora_query_memory=1GB")
+    with server.mysql() as connection, connection.cursor() as cursor:
+        cursor.execute("SET aurora_query_memory = DEFAULT")
+        with pytest.raises(pymysql.MySQLError, match="1227"):
+            cursor.execute("SET aurora_query_memory = '1GB'")
+    with connect(server.served.url) as admin:
+        with pytest.raises(psycopg.errors.OutOfMemory):
+            admin.execute("SELECT length(repeat('x', 70000000))")
+        admin.execute("SET aurora_query_memory = '1GB'")
+        assert admin.execute("SELECT length(repeat('x', 70000000))").fetchone() == (70_000_000,)
+
+
+def test_the_default_follows_a_limit_on_the_address_space(tmp_path: Path) -> None:
+    limited = ("sh", "-c", f'ulimit -v {2 << 20} && exec "$@"', "sh", *PROGRAM)
+    with serving(tmp_path / "db", "--trust", program=limited) as served, contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(connect(served.url)) for _ in range(40)]
+        assert connections[0].execute("SHOW aurora_query_memory").fetchone() == ("1GB",)
+        with pytest.raises(psycopg.errors.OutOfMemory):
+            connections[0].execute("SELECT length(repeat('x', 1000000000))")
+        assert at_once(40, lambda n: connections[n].execute(f"VALUES ({n})").fetchone()[0]) == list(range(40))

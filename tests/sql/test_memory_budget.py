@@ -1,0 +1,69 @@
+"""The memory budget of a program that opens a cluster. Each test has a process, because the budget is the process's."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import aurora_engine as au
+from aurora_engine.exceptions import InvalidOption
+
+MIB = 1 << 20
+START = """
+import sys, pytest, aurora_engine as au
+from aurora_engine.exceptions import SqlError, TransactionTooLarge
+db = au.open(sys.argv[1] + "/db", memory_bytes=96 << 20)
+db.sql("CREATE TABLE notes (id bigint PRIMARY KEY, body text)")
+"""
+
+
+def run(tmp_path: Path, program: str) -> None:
+    subprocess.run([sys.executable, "-c", f"{START}{program}\ndb.close()", tmp_path], check=True)
+
+
+def test_statements_are_charged_until_the_cluster_closes(tmp_path: Path) -> None:
+    program = """
+assert db.status().cache.bytes_max == 8 << 20
+large = "SELECT length(repeat('x', 60000000))"
+other = au.open(memory=True)
+for dialect in ("postgresql", "mysql"):
+    with pytest.raises(SqlError, match="memory_bytes") as raised:
+        other.sql(large, dialect=dialect)
+    assert raised.value.sqlstate == "53200"
+wide = "SELECT repeat('x', 1000000) || n FROM generate_series(1, 200) n"
+with pytest.raises(SqlError, match="memory"):
+    db.sql(wide).to_list()
+assert sum(1 for _ in db.sql(wide)) == 200
+db.close()
+assert other.sql(large).to_list() == [(60000000,)]
+other.close()
+"""
+    run(tmp_path, program)
+
+
+def test_write_buffers_and_commits_are_charged(tmp_path: Path) -> None:
+    program = """
+for rows in (1100, 300):
+    with pytest.raises(TransactionTooLarge, match="memory_bytes"), db.transaction() as tx:
+        for number in range(rows):
+            tx.insert("notes", {"id": number, "body": "x" * 100_000})
+    # The first fails while it writes, and the second at its commit.
+    assert (number == rows - 1) == (rows == 300)
+with db.transaction() as tx:
+    tx.insert("notes", {"id": 0, "body": "x" * 1_000_000})
+assert db.sql("SELECT count(*) FROM notes").to_list() == [(1,)]
+"""
+    run(tmp_path, program)
+
+
+@pytest.mark.parametrize(
+    "options",
+    [{"memory_bytes": MIB}, {"memory_bytes": -1}, {"memory_bytes": 100 * MIB, "cache_bytes": 60 * MIB}],
+)
+def test_a_budget_that_is_too_small_is_refused(options: dict[str, int]) -> None:
+    with pytest.raises(InvalidOption) as raised:
+        au.open(memory=True, **options)
+    assert raised.value.option == "memory_bytes"
