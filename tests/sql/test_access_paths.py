@@ -137,9 +137,20 @@ def test_two_subqueries_without_an_index_are_not_run_for_each_row(session):
     assert session.sql(query).to_list() == [(4003,)]
 
 
-def test_a_left_join_that_nothing_reads_is_left_out(session):
-    plan = analyzed(session, "SELECT count(*) FROM u LEFT JOIN t ON t.id = u.t_id")
-    assert {scan.get("Relation Name") for scan in operators(plan)} == {None, "u"}
+@pytest.mark.parametrize(
+    ("query", "tables"),
+    [
+        ("SELECT count(*) FROM u LEFT JOIN t ON t.id = u.t_id", {"u"}),
+        ("SELECT count(*) FROM t LEFT JOIN totals ON totals.t_id = t.id", {"t"}),
+        ("SELECT t.id FROM t LEFT JOIN totals ON totals.t_id = t.id ORDER BY t.id LIMIT 5", {"t"}),
+        (
+            "SELECT t.id FROM t LEFT JOIN (SELECT t_id FROM u GROUP BY t_id, code) g ON g.t_id = t.id LIMIT 5",
+            {"t", "u"},
+        ),
+    ],
+)
+def test_a_left_join_with_one_match_that_nothing_reads_is_left_out(session, query, tables):
+    assert {scan.get("Relation Name") for scan in operators(analyzed(session, query))} == {None, *tables}
 
 
 def test_ten_thousand_pairs_find_their_rows(session):

@@ -71,18 +71,11 @@ fn passed_slots(plan: &Plan) -> Vec<Slot> {
     }
 }
 
-/// Whether a join finds at most one right row for each left row, because its equalities fix a unique key.
-fn has_one_match(join: &Join) -> bool {
-    let mut right = &join.right;
-    while let Plan::Compute { input, .. } = right {
-        right = input;
-    }
-    let Plan::Scan(scan) = right else {
-        return false;
-    };
+/// The expressions of a join's right side that its equalities, and those among `conditions`, tie to one value.
+fn fixed_by<'p>(join: &'p Join, conditions: &'p [Expr]) -> Vec<&'p Expr> {
     let own = join.right.slots();
     let mut fixed: Vec<&Expr> = join.keys.iter().map(|(_, right)| right).collect();
-    for condition in &scan.conditions {
+    for condition in conditions {
         if let ExprKind::Compare(Comparison::Eq, a, b) = &condition.kind {
             let sides = [(&**a, &**b), (&**b, &**a)].into_iter();
             fixed.extend(
@@ -92,6 +85,31 @@ fn has_one_match(join: &Join) -> bool {
             );
         }
     }
+    fixed
+}
+
+/// Whether a join finds at most one right row for each left row, because its equalities fix a unique key or a group.
+fn has_one_match(join: &Join) -> bool {
+    let mut right = &join.right;
+    while let Plan::Compute { input, .. } = right {
+        right = input;
+    }
+    let scan = match right {
+        Plan::Scan(scan) => scan,
+        Plan::Aggregate(aggregate) if aggregate.sets.len() == 1 => {
+            // A lookup has the join's equalities in the scan below the groups.
+            let fixed = match &aggregate.input {
+                Plan::Scan(scan) => fixed_by(join, &scan.conditions),
+                _ => fixed_by(join, &[]),
+            };
+            let is_fixed = |(slot, key): &(Slot, Expr)| {
+                (fixed.iter()).any(|fixed| fixed.as_slot() == Some(*slot) || *fixed == key)
+            };
+            return aggregate.keys.iter().all(is_fixed);
+        }
+        _ => return false,
+    };
+    let fixed = fixed_by(join, &scan.conditions);
     let fixed: Vec<_> = fixed
         .iter()
         .filter_map(|column| scan.position_of(column.as_slot()?))
