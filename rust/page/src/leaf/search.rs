@@ -178,17 +178,13 @@ impl LeafRef<'_> {
     fn compare(&self, rank: usize, key: &[u8], scratch: &mut KeyBuf) -> Ordering {
         let (slot, mut rest) = (self.slot(rank), key);
         for part in 0..self.shape.key_parts {
-            if let Some(text) = self.plain_text(slot, part) {
-                if let Some(unequal) = compare_first_bytes(text, rest) {
-                    return unequal;
-                }
-                if !text.contains(&0) {
-                    match compare_text(text, rest) {
-                        Ok(tail) => rest = tail,
-                        Err(unequal) => return unequal,
-                    }
+            match self.compare_in_place(slot, part, rest) {
+                Some(Ok(tail)) => {
+                    rest = tail;
                     continue;
                 }
+                Some(Err(unequal)) => return unequal,
+                None => {}
             }
             scratch.clear();
             self.encode_key_part(scratch, slot, part);
@@ -207,17 +203,50 @@ impl LeafRef<'_> {
         }
     }
 
-    /// The bytes of a part of the key that stand in the encoded key as they are, but for zeros and the end mark.
+    /// Compares a part of a row's key with the front of an encoded key, and gives what follows if they are equal. `None` if
+    /// the part has to be encoded for that.
     #[inline]
-    fn plain_text(&self, slot: u16, part: usize) -> Option<&[u8]> {
+    fn compare_in_place<'k>(
+        &self,
+        slot: u16,
+        part: usize,
+        key: &'k [u8],
+    ) -> Option<Result<&'k [u8], Ordering>> {
         let (column, descending) = self.shape.key_part(self.bytes, part);
-        let descriptor = self.descriptor(column);
-        if descending || descriptor.nullable || !descriptor.is_var() {
-            return None;
+        let (descriptor, slot) = (self.descriptor(column), usize::from(slot));
+        let key = match descriptor.nullable {
+            true if descriptor.is_null(self.bytes, slot) => return None,
+            true => key.strip_prefix(&[if descending { !1 } else { 1 }])?,
+            false => key,
+        };
+        macro_rules! by {
+            ($number:ty, $from:ident, $flip:expr) => {{
+                let (front, rest) = key.split_first_chunk()?;
+                let at = descriptor.values_at + slot * size_of::<$number>();
+                let flip = if descending { !$flip } else { $flip };
+                let own = <$number>::$from(array_at(self.bytes, at)) ^ flip;
+                Some(match own.cmp(&<$number>::from_be_bytes(*front)) {
+                    Ordering::Equal => Ok(rest),
+                    unequal => Err(unequal),
+                })
+            }};
         }
-        let (offset, len, in_overflow) = self.pointer(descriptor, usize::from(slot));
-        let text = slice_at(self.bytes, offset, len);
-        (!in_overflow).then_some(text)
+        match descriptor.code {
+            code::INT64 | code::TIME | code::TIMESTAMP => by!(u64, from_le_bytes, SIGN64),
+            code::INT32 | code::DATE => by!(u32, from_le_bytes, SIGN32),
+            code::INT16 => by!(u16, from_le_bytes, SIGN16),
+            code::DECIMAL => by!(u128, from_le_bytes, SIGN128),
+            code::UUID => by!(u128, from_be_bytes, 0),
+            _ if descriptor.is_var() && !descending => {
+                let (offset, len, in_overflow) = self.pointer(descriptor, slot);
+                let text = (!in_overflow).then(|| slice_at(self.bytes, offset, len))?;
+                match compare_first_bytes(text, key) {
+                    Some(unequal) => Some(Err(unequal)),
+                    None => (!text.contains(&0)).then(|| compare_text(text, key)),
+                }
+            }
+            _ => None,
+        }
     }
 }
 
