@@ -134,6 +134,7 @@ fn value_expr(schema: &Schema) -> BoxedStrategy<Expr> {
                 Arithmetic::Sub,
                 Arithmetic::Mul,
                 Arithmetic::Mod,
+                Arithmetic::FloorDiv,
             ]);
             (operator, inner.clone(), inner).prop_map(|(o, a, b)| a.arithmetic(o, b))
         })

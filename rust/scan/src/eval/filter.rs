@@ -3,7 +3,7 @@
 
 use std::cmp::Ordering;
 
-use aurora_page::{SealedColumn, SealedData, ValueRef, VarCell, zone_prefix};
+use aurora_page::{LeafRef, SealedColumn, SealedData, ValueRef, VarCell, zone_prefix};
 use memchr::memmem::Finder;
 
 use crate::cpu::kernels;
@@ -168,23 +168,17 @@ fn keep_listed_texts(page: &PageView<'_>, place: usize, list: &[Datum<'_>], mask
             Datum::Text(listed) => listed.as_bytes().cmp(text),
             _ => Ordering::Equal,
         };
-        u8::from(list.binary_search_by(order).is_ok())
+        list.binary_search_by(order).is_ok()
     };
-    let rows = mask.iter_mut().enumerate().filter(|(_, keep)| **keep != 0);
-    if let PageView::Leaf(leaf) = page
-        && let Some(texts) = leaf.var_column(place)
-    {
-        for (at, keep) in rows {
-            if let VarCell::Bytes(text) = texts.get(at as u16) {
-                *keep = is_listed(text);
-            }
-        }
+    if let PageView::Leaf(leaf) = page {
+        keep_leaf_texts(leaf, place, mask, is_listed);
     } else if let Some(sealed) = page.column(place).sealed
         && let SealedData::Var { offsets, bytes } = sealed.data
     {
+        let rows = mask.iter_mut().enumerate().filter(|(_, keep)| **keep != 0);
         for (at, keep) in rows.filter(|(at, _)| !sealed.is_overflow(*at)) {
             let text = bytes.get(offsets.get(at) as usize..offsets.get(at + 1) as usize);
-            *keep = text.map_or(1, is_listed);
+            *keep = u8::from(text.is_none_or(is_listed));
         }
     }
 }
@@ -194,16 +188,28 @@ fn keep_with_needles(page: &PageView<'_>, place: usize, needles: &[Finder<'_>], 
     let Some((longest, others)) = needles.split_first() else {
         return;
     };
-    if let PageView::Leaf(leaf) = page
-        && let Some(texts) = leaf.var_column(place)
-    {
-        for (at, keep) in mask.iter_mut().enumerate().filter(|(_, keep)| **keep != 0) {
-            if let VarCell::Bytes(text) = texts.get(at as u16) {
-                *keep = u8::from(has_all(text, needles));
-            }
-        }
+    if let PageView::Leaf(leaf) = page {
+        keep_leaf_texts(leaf, place, mask, |text| has_all(text, needles));
     } else if let Some(sealed) = page.column(place).sealed {
         keep_sealed_with_needles(&sealed, longest, others, mask);
+    }
+}
+
+/// Takes the texts of a leaf that fail a test out of the mask. Nulls and long values stay.
+#[inline]
+fn keep_leaf_texts(
+    leaf: &LeafRef<'_>,
+    place: usize,
+    mask: &mut [u8],
+    passes: impl Fn(&[u8]) -> bool,
+) {
+    let Some(texts) = leaf.var_column(place) else {
+        return;
+    };
+    for (at, keep) in mask.iter_mut().enumerate().filter(|(_, keep)| **keep != 0) {
+        if let VarCell::Bytes(text) = texts.get(at as u16) {
+            *keep = u8::from(passes(text));
+        }
     }
 }
 

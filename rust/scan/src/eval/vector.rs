@@ -108,6 +108,25 @@ impl<'a, 'p> Rows<'a, 'p> {
         match &typed.node {
             Node::Column(column) => Ok(self.column(*column)),
             Node::Literal(Datum::Exact(v)) => Ok(Some(Vector::constant(*v))),
+            Node::Arithmetic(operator @ (Arithmetic::Mod | Arithmetic::FloorDiv), left, right)
+                if (left.kind, right.kind) == (Kind::Int, Kind::Int) =>
+            {
+                let both = self.fast(left)?.zip(self.fast(right)?);
+                Ok(both.and_then(|(a, b)| divided(*operator, a, &b.values)))
+            }
+            // SQL's division has a branch for negative numbers, which most columns lack.
+            Node::Case(branches, Some(otherwise)) if otherwise.kind == typed.kind => {
+                for (condition, _) in branches {
+                    let Node::Compare(comparison, left, right) = &condition.node else {
+                        return Ok(None);
+                    };
+                    let passes = self.compare(*comparison, left, right)?;
+                    if passes.is_none_or(|passes| passes.contains(&1)) {
+                        return Ok(None);
+                    }
+                }
+                self.fast(otherwise)
+            }
             Node::Arithmetic(operator, left, right)
                 if matches!(typed.kind, Kind::Int | Kind::Decimal { .. })
                     && left.kind.scale().is_some()
@@ -565,6 +584,37 @@ fn exact(operator: Arithmetic, a: Vector, b: Vector) -> Option<Vector> {
     Some(Vector {
         values: Values::Small { values, low, high },
         nulls,
+    })
+}
+
+/// The quotient or the remainder of integers of 64 bits and a positive constant; `None` for anything else.
+fn divided(operator: Arithmetic, dividend: Vector, divisor: &Values) -> Option<Vector> {
+    let (
+        Values::Small {
+            mut values,
+            low,
+            high,
+        },
+        &Values::Constant(wide @ 1..),
+    ) = (dividend.values, divisor)
+    else {
+        return None;
+    };
+    let divisor = i64::try_from(wide).ok()?;
+    let (low, high) = if operator == Arithmetic::Mod {
+        values
+            .iter_mut()
+            .for_each(|value| *value = value.rem_euclid(divisor));
+        (0, wide - 1)
+    } else {
+        values
+            .iter_mut()
+            .for_each(|value| *value = value.div_euclid(divisor));
+        (low.div_euclid(wide), high.div_euclid(wide))
+    };
+    Some(Vector {
+        values: Values::Small { values, low, high },
+        nulls: dividend.nulls,
     })
 }
 
