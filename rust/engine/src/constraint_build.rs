@@ -24,7 +24,7 @@ use crate::schema::constraints::{Check, Reference, check_values, constraint_faul
 use crate::schema::evolve::NewRule;
 use crate::schema::index::Index;
 use crate::schema::table::{Table, same_definition, show_values};
-use crate::storage::btree::descend_above;
+use crate::storage::btree::descend_to_prefix;
 use crate::storage::edit::{Edit, View};
 use crate::storage::overflow::Chains;
 use crate::storage::row::RowView;
@@ -331,15 +331,11 @@ impl<V: Volume> Engine<V> {
         let Ok(prefix) = index.tree.key(&parent.key_values(key)?) else {
             return Ok(());
         };
-        let Some((page, rank)) = descend_above(view, &index.tree, &prefix)? else {
+        let Some((page, rank)) = descend_to_prefix(view, &index.tree, &prefix)? else {
             return Ok(());
         };
-        let entry = LeafRef::new(&page)?.key_at(rank);
-        if !entry.starts_with(&prefix) {
-            return Ok(());
-        }
-        let values = index.tree.key_values(&entry)?;
-        let child = index.row_key(table, &values)?;
+        let leaf = LeafRef::new(&page)?;
+        let child = index.row_key(table, |at| Ok(leaf.value_at(rank, at)))?;
         let source = table.parent_missing(index.name(), parent, parent.show_key(key));
         Err(row_breaks(table, &child, source).into())
     }

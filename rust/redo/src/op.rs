@@ -204,6 +204,18 @@ mod tag {
     pub const FREE: u8 = 64;
 }
 
+/// The bytes of [`Op::LeafDelete`] for the usual ranks. A large delete has an op for each row and each index entry, and
+/// several parts of the engine hold each op. These need no allocation and no reference count.
+static LEAF_DELETES: [[u8; 3]; 4096] = {
+    let (mut all, mut rank) = ([[0; 3]; 4096], 0);
+    while rank < all.len() {
+        let more = if rank < 0x80 { 0 } else { 0x80 };
+        all[rank] = [tag::LEAF_DELETE, rank as u8 | more, (rank >> 7) as u8];
+        rank += 1;
+    }
+    all
+};
+
 /// Tag and small fields; the longest (`Reference`) has 1 + 10 + 5 + 16 bytes.
 type Head = SmallVec<[u8; 36]>;
 
@@ -348,8 +360,13 @@ impl<'a> Op<'a> {
         }
     }
 
-    /// The op's bytes, in exactly one allocation.
+    /// The op's bytes, in at most one allocation.
     pub fn encode(&self) -> Bytes {
+        if let Op::LeafDelete { rank } = *self
+            && let Some(bytes) = LEAF_DELETES.get(usize::from(rank))
+        {
+            return Bytes::from_static(if rank < 0x80 { &bytes[..2] } else { bytes });
+        }
         let mut head = Head::new();
         head.push(self.tag());
         self.fields(&mut head);

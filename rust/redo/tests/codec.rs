@@ -290,3 +290,11 @@ fn an_object_is_kept_whole() {
     };
     assert_eq!(Op::parse(&op.encode()), Ok(op));
 }
+
+#[test]
+fn a_delete_of_every_rank_is_read_back() {
+    for rank in 0..=u16::MAX {
+        let op = Op::LeafDelete { rank };
+        assert_eq!(Op::parse(&op.encode()).unwrap(), op);
+    }
+}

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, ObjectId, PageId, Schema, VolumeId, wire};
+use aurora_page::{Lsn, ObjectId, Page, PageId, Schema, VolumeId, wire};
 use aurora_proto::{Numbered, Volume};
 use aurora_redo::{History, Mtr};
 use serde::{Deserialize, Serialize};
@@ -14,6 +14,7 @@ use crate::engine::Engine;
 use crate::schema::table::Table;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::txn::conflicts::ChangedKeys;
 use crate::txn::{Forwarded, Writes};
 
 /// Receives the feed. It is called under the commit lock, so it must not block.
@@ -40,7 +41,10 @@ pub struct MtrUpdate {
     pub numbered: Numbered,
     pub(crate) origin: VolumeId,
     pub(crate) mtr: Mtr,
-    pub(crate) keys: Vec<TreeKey>,
+    /// The pages as a large MTR has left them. A follower in the sequencer's process takes them, and need not apply the redo.
+    #[serde(skip)]
+    pub(crate) pages: Vec<Arc<Page>>,
+    pub(crate) keys: ChangedKeys,
     pub(crate) catalog: Vec<CatalogChange>,
     /// The auto-increment values of its rows, by table. One that a user chose may lie in another follower's range.
     pub(crate) numbers: Vec<(ObjectId, i64)>,
@@ -75,10 +79,6 @@ pub struct BranchUpdate {
     /// The branch point.
     pub at: Lsn,
 }
-
-/// A key of a table or of an index.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct TreeKey(pub ObjectId, #[serde(with = "wire::bytes")] pub KeyBuf);
 
 /// A change that affects a whole table.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -129,7 +129,7 @@ pub(crate) struct Feed {
 struct State {
     subscriber: Option<Arc<dyn Subscriber>>,
     /// What the MTR that is being made has noted so far.
-    keys: Vec<TreeKey>,
+    keys: ChangedKeys,
     catalog: Vec<CatalogChange>,
     numbers: Vec<(ObjectId, i64)>,
     renumbered: Vec<ObjectId>,
@@ -146,16 +146,10 @@ impl Feed {
         self.on.load(Ordering::Acquire)
     }
 
-    pub fn note_keys(
-        &self,
-        keys: &[(ObjectId, KeyBuf)],
-        writes: &Writes,
-        forwarded: Option<&Forwarded>,
-    ) {
+    pub fn note_keys(&self, keys: ChangedKeys, writes: &Writes, forwarded: Option<&Forwarded>) {
         if self.is_on() {
             let mut state = self.state.lock();
-            let keys = keys.iter().map(|(tree, key)| TreeKey(*tree, key.clone()));
-            state.keys.extend(keys);
+            state.keys = keys;
             if let Some(forwarded) = forwarded {
                 state.writer = Some(forwarded.writer.clone());
                 state.numbers.clone_from(&forwarded.numbers);
@@ -192,7 +186,13 @@ impl Feed {
     }
 
     /// Publishes an MTR with what was noted since the last one.
-    pub fn publish_mtr(&self, numbered: Numbered, origin: VolumeId, mtr: Mtr) {
+    pub fn publish_mtr(
+        &self,
+        numbered: Numbered,
+        origin: VolumeId,
+        mtr: Mtr,
+        pages: Vec<Arc<Page>>,
+    ) {
         let mut state = self.state.lock();
         if !state.catalog.is_empty() {
             state.catalog_changed = numbered.last;
@@ -201,6 +201,7 @@ impl Feed {
             numbered,
             origin,
             mtr,
+            pages,
             keys: std::mem::take(&mut state.keys),
             catalog: std::mem::take(&mut state.catalog),
             numbers: std::mem::take(&mut state.numbers),

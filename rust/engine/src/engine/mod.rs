@@ -552,8 +552,8 @@ impl<V: Volume> Engine<V> {
             }
             let mtr = self.feed.is_on().then(|| edit.work.mtr(time_us));
             let mtr = mtr.transpose()?;
-            let numbered = edit.work.append(&*self.volume, time_us)?;
-            fed = mtr.map(|mtr| (numbered, mtr));
+            let (numbered, pages) = edit.work.append(&*self.volume, time_us)?;
+            fed = mtr.map(|mtr| (numbered, mtr, pages));
             *last_time_us = time_us;
             counts.add(&edit.counted);
             self.advance_log(log, appended, edit.effects.changes_policy);
@@ -576,8 +576,9 @@ impl<V: Volume> Engine<V> {
         };
         if let Some(commit) = commit {
             noted(conflicts, commit.lsn, &made);
-            if let Some((numbered, mtr)) = fed {
-                self.feed.publish_mtr(numbered, self.volume.origin(), mtr);
+            if let Some((numbered, mtr, pages)) = fed {
+                self.feed
+                    .publish_mtr(numbered, self.volume.origin(), mtr, pages);
             }
             // From here on transactions begin after this commit: all its pages are in the pool.
             self.published.store(commit.lsn.0, Ordering::Release);

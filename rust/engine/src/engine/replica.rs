@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, PageId, inject_bug, skip_if_bug};
+use aurora_page::{KeyBuf, Lsn, Page, PageId, inject_bug, skip_if_bug};
 use aurora_proto::{Next, Redo, Volume};
 use aurora_redo::{History, Op, Record};
 use rustc_hash::FxHashMap;
@@ -241,6 +241,14 @@ impl<V: Volume> Engine<V> {
     /// Applies one MTR to the pages that are cached, then lets readers see it. MTRs come in order, each once, and none
     /// before its pages can be fetched. Gives the number of pages that were changed.
     pub fn apply(&self, redo: &Redo) -> usize {
+        self.apply_with(redo, Vec::new())
+    }
+
+    /// The same, given some of the pages as the MTR has left them.
+    pub(crate) fn apply_with(&self, redo: &Redo, results: Vec<Arc<Page>>) -> usize {
+        let mut results: FxHashMap<_, _> = (results.into_iter())
+            .map(|page| (page.id(), page))
+            .collect();
         let mut by_page: SmallVec<[(PageId, SmallVec<[Record; 2]>); 4]> = SmallVec::new();
         let mut places = FxHashMap::default();
         for record in redo.records() {
@@ -256,7 +264,10 @@ impl<V: Volume> Engine<V> {
             let refers = |record: &Record| Op::blob_in(&record.op).is_some() && !record.is_repack();
             if records.iter().any(refers) {
                 self.pool.forget(page, redo.numbered.last);
-            } else if self.pool.apply(page, records.into_vec()) {
+            } else if self
+                .pool
+                .apply(page, records.into_vec(), results.remove(&page))
+            {
                 changed += 1;
             }
         }

@@ -1,6 +1,9 @@
 //! Buffers index entries for a transaction's own writes, so that its index reads see them.
 //!
 //! They are for its own reads and checks only. The commit derives the entries anew, from the rows at the head.
+//!
+//! The first change of a stored row does not buffer the removal of its entries, which would be most of the work of a large
+//! `DELETE`. So a reader of an index checks each entry against its row, if the transaction has changed that row.
 
 use std::sync::Arc;
 
@@ -16,10 +19,7 @@ use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
 use crate::txn::deferred::Violation;
-use crate::txn::{Isolation, Row, Txn, Write};
-
-/// Changes of entries that follow from one change of a row.
-pub(crate) type EntryWrites = Vec<(Arc<Table>, KeyBuf, Write)>;
+use crate::txn::{EntryWrites, Isolation, Row, Txn, Write};
 
 /// Entries of unique indexes whose values another row had when they came. Rows that are written together may exchange
 /// values: what counts is what is there after all of them.
@@ -48,6 +48,14 @@ impl<V: Volume> Engine<V> {
         parents: bool,
         mut contested: Option<&mut Contested>,
     ) -> Attempt<EntryWrites> {
+        let mut entries = EntryWrites::default();
+        // The commit applies the buffered entries of a draft's new index as they are.
+        let buffers_removals = txn.has_drafted(table) || txn.writes.get(table, key).is_some();
+        if !buffers_removals && matches!(write, Write::Delete) {
+            let has_every_row = |index: &&Arc<Index>| index.filter().is_none();
+            entries.unbuffered = table.indexes.iter().filter(has_every_row).count();
+            return Ok(entries);
+        }
         // The transaction has the row's lock, and has seen that the row is as it is at its snapshot.
         let before = self.current(txn, table, key)?;
         let after = self.written(txn, table, key, write)?;
@@ -57,7 +65,6 @@ impl<V: Volume> Engine<V> {
                 self.check_parents(txn, table, key, before.as_ref(), row)?;
             }
         }
-        let mut writes = EntryWrites::new();
         for index in table.indexes.iter().filter(|index| write.may_change(index)) {
             let leaving = before
                 .as_ref()
@@ -87,7 +94,7 @@ impl<V: Volume> Engine<V> {
                     )
                 };
                 if coming.unique_prefix() != same
-                    && self.is_taken(txn, index, coming)?
+                    && self.is_taken(txn, table, index, coming)?
                     && !postpone()
                 {
                     match &mut contested {
@@ -102,13 +109,20 @@ impl<V: Volume> Engine<V> {
                 }
             }
             let tree = &index.tree;
-            writes.extend(leaving.map(|entry| (tree.clone(), entry.key, Write::Delete)));
-            writes.extend(coming.map(|entry| {
+            match leaving {
+                Some(entry) if buffers_removals => {
+                    let removal = (tree.clone(), entry.key, Write::Delete);
+                    entries.writes.push(removal);
+                }
+                Some(_) => entries.unbuffered += 1,
+                None => {}
+            }
+            entries.writes.extend(coming.map(|entry| {
                 let row = Row::Inline(encode_row(&tree.schema, &entry.values));
                 (tree.clone(), entry.key, Write::Put { row, new: false })
             }));
         }
-        Ok(writes)
+        Ok(entries)
     }
 
     /// At READ COMMITTED, whoever writes a value of a unique index locks it first: the second waits for the first to end, and
@@ -125,10 +139,10 @@ impl<V: Volume> Engine<V> {
         {
             return Ok(());
         }
-        let before = self.current(txn, table, key)?;
         let Some(after) = self.written(txn, table, key, write)? else {
             return Ok(());
         };
+        let before = self.current(txn, table, key)?;
         for index in table.indexes.iter().filter(is_unique) {
             let coming = self.entry_of(txn, table, index, &after)?;
             let Some(prefix) = coming.as_ref().and_then(Entry::unique_prefix) else {
@@ -150,7 +164,8 @@ impl<V: Volume> Engine<V> {
 
     /// Puts the entries into the buffer; there is room for them.
     pub(crate) fn put_entries(&self, txn: &mut Txn, entries: EntryWrites) -> Attempt<()> {
-        for (tree, key, write) in entries {
+        txn.writes.unbuffered += entries.unbuffered;
+        for (tree, key, write) in entries.writes {
             txn.writes.put(&tree, key, write, (u64::MAX, u64::MAX))?;
         }
         Ok(())
@@ -179,7 +194,7 @@ impl<V: Volume> Engine<V> {
         index: &Index,
         entry: &Entry,
     ) -> Attempt<()> {
-        match self.is_taken(txn, index, entry)? {
+        match self.is_taken(txn, table, index, entry)? {
             true => Err(index.duplicate(table, entry, txn.newest_read()).into()),
             false => Ok(()),
         }
@@ -187,15 +202,18 @@ impl<V: Volume> Engine<V> {
 
     /// Whether another row that the transaction sees has the entry's values. An index that it cannot read is left to the
     /// commit, which asks the head.
-    fn is_taken(&self, txn: &Txn, index: &Index, entry: &Entry) -> Attempt<bool> {
+    fn is_taken(&self, txn: &Txn, table: &Table, index: &Index, entry: &Entry) -> Attempt<bool> {
         let Some(prefix) = entry.unique_prefix() else {
             return Ok(false);
         };
         if !index.is_readable(txn.snapshot()) {
             return Ok(false);
         }
-        let keys = self.first_keys(txn, &index.tree, KeyBuf::from_slice(prefix), 2)?;
-        Ok(keys.iter().any(|key| *key != entry.key))
+        match &self.first_rows(txn, (table, index), prefix, 2)?[..] {
+            [] => Ok(false),
+            [only] => Ok(*only != index.row_key(table, |at| Ok(entry.values[at].as_ref()))?),
+            _ => Ok(true),
+        }
     }
 
     /// The key of a row that has the same values as `row` in a unique index.
@@ -211,30 +229,59 @@ impl<V: Volume> Engine<V> {
         let Some(prefix) = entry.as_ref().and_then(Entry::unique_prefix) else {
             return Ok(None);
         };
-        let found = self
-            .first_keys(txn, &index.tree, KeyBuf::from_slice(prefix), 1)?
-            .pop();
-        found
-            .map(|entry| index.row_key(table, &index.tree.key_values(&entry)?))
-            .transpose()
+        Ok(self.first_rows(txn, (table, index), prefix, 1)?.pop())
     }
 
-    /// The first keys of a tree that have a prefix, as the transaction sees them.
-    pub(crate) fn first_keys(
+    /// The keys of the first rows whose entries in an index begin with `prefix`, as the transaction sees them.
+    pub(crate) fn first_rows(
         &self,
         txn: &Txn,
-        tree: &Arc<Table>,
-        prefix: KeyBuf,
+        (table, index): (&Table, &Index),
+        prefix: &[u8],
         most: usize,
     ) -> Attempt<Vec<KeyBuf>> {
-        let spec = RangeSpec {
-            limit: Some(most),
-            ..RangeSpec::prefix(prefix)
-        };
-        let (mut cursor, mut keys) = (self.range(txn, tree, spec)?, Vec::new());
-        while let Some(block) = cursor.next_block(self)? {
-            keys.extend(block.keys(tree)?);
+        let mut limit = most;
+        loop {
+            let spec = RangeSpec {
+                limit: Some(limit),
+                ..RangeSpec::prefix(KeyBuf::from_slice(prefix))
+            };
+            let mut cursor = self.range(txn, &index.tree, spec)?;
+            let (mut keys, mut read) = (Vec::new(), 0);
+            while let Some(block) = cursor.next_block(self)? {
+                read += block.len();
+                for entry in block.rows()? {
+                    let key = index.row_key(table, |at| entry.value(at))?;
+                    if self.is_current(txn, (table, index), &key, &entry)? {
+                        keys.push(key);
+                    }
+                }
+            }
+            if read < limit || keys.len() >= most {
+                keys.truncate(most);
+                return Ok(keys);
+            }
+            limit = limit.saturating_mul(4);
         }
-        Ok(keys)
+    }
+
+    /// Whether an entry is still that of the row with this key, after the transaction's changes.
+    fn is_current(
+        &self,
+        txn: &Txn,
+        (table, index): (&Table, &Index),
+        key: &[u8],
+        entry: &RowView,
+    ) -> Attempt<bool> {
+        let write = txn.writes.get(table, key);
+        let Some(write) = write.filter(|write| write.may_change(index)) else {
+            return Ok(true);
+        };
+        let Some(row) = self.written(txn, table, key, write)? else {
+            return Ok(false);
+        };
+        let found = index.tree.key_of(&entry.values()?)?;
+        let now = self.entry_of(txn, table, index, &row)?;
+        Ok(now.is_some_and(|now| now.key == found))
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, LeafRef, Lsn, Page, Value};
+use aurora_page::{KeyBuf, LeafRef, Lsn, Page};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -25,8 +25,10 @@ pub struct IndexCursor {
     entries: Cursor,
     /// Entries that were read, and whose rows were not.
     pending: Pending,
-    /// The next rows' keys, with those of their entries.
-    round: Vec<(KeyBuf, KeyBuf)>,
+    /// The keys of the next rows.
+    round: Vec<KeyBuf>,
+    /// The entry that led to each of them.
+    sources: Vec<RowView>,
     /// Most rows of the next round.
     round_rows: usize,
     /// Rows of the round that were found before a stop.
@@ -113,6 +115,7 @@ impl<V: Volume> Engine<V> {
             pending: Pending::Rows(VecDeque::new()),
             had_own: !txn.writes.is_empty(),
             round: Vec::new(),
+            sources: Vec::new(),
             round_rows: ROUND,
             found: Vec::new(),
             left,
@@ -152,8 +155,8 @@ impl<V: Volume> Engine<V> {
             .and_then(|rows| rows.into_iter().next()))
     }
 
-    /// The index has every row that the transaction sees.
-    pub(crate) fn check_readable(&self, txn: &Txn, table: &Table, index: &Index) -> Attempt<()> {
+    /// Fails unless the index has every row that the transaction sees.
+    pub fn check_readable(&self, txn: &Txn, table: &Table, index: &Index) -> Attempt<()> {
         txn.check_open("index")?;
         // Changes made before the index was there, or after it was dropped, have left no entries in the buffer.
         let unseen = txn.writes.lack_entries(table.id, index.tree.id);
@@ -231,9 +234,8 @@ impl IndexCursor {
             if self.round.is_empty() {
                 return Ok(None);
             }
-            let keys: Vec<KeyBuf> = self.round.iter().map(|(key, _)| key.clone()).collect();
-            let point = self.entries.point();
-            let looked_up = engine.get_many_at(txn, point, &self.table, &keys, &mut self.found);
+            let (keys, point) = (&self.round, self.entries.point());
+            let looked_up = engine.get_many_at(txn, point, &self.table, keys, &mut self.found);
             if let Err(Stop::NeedPage { page, .. }) = &looked_up {
                 // The rows of a round lie anywhere: they are all fetched at one time.
                 let missing = keys.get(self.found.len()..).unwrap_or_default();
@@ -241,7 +243,7 @@ impl IndexCursor {
             }
             looked_up?;
             let mut rows = Vec::with_capacity(self.found.len());
-            for (row, (key, entry)) in self.found.iter().zip(&self.round) {
+            for ((row, key), entry) in self.found.iter().zip(keys).zip(&self.sources) {
                 rows.extend(match (txn.writes.get(&self.table, key), row) {
                     // It may have been changed since it was found, between a stop and the next try.
                     (Some(_), _) => {
@@ -254,6 +256,7 @@ impl IndexCursor {
             }
             self.found.clear();
             self.round.clear();
+            self.sources.clear();
             if !rows.is_empty() {
                 self.left -= rows.len();
                 return Ok(Some(rows));
@@ -268,19 +271,20 @@ impl IndexCursor {
         engine: &Engine<V>,
         txn: &Txn,
         row: Option<RowView>,
-        entry: &KeyBuf,
+        entry: &RowView,
     ) -> Attempt<Option<RowView>> {
+        let entry = || Attempt::Ok(self.index.tree.key_of(&entry.values()?)?);
         let moved = self.had_own || !txn.writes.is_empty();
         match row {
             Some(row) => {
                 let now = engine.entry_of(txn, &self.table, &self.index, &row)?;
-                Ok(now.is_some_and(|now| now.key == *entry).then_some(row))
+                Ok((now.map(|now| now.key) == Some(entry()?)).then_some(row))
             }
             None if moved => Ok(None),
             None => {
                 let fault = format!(
                     "entry {} of index {:?} has no row",
-                    self.index.tree.show_key(entry),
+                    self.index.tree.show_key(&entry()?),
                     self.index.tree.name
                 );
                 let (root, at) = (self.table.root, txn.snapshot());
@@ -313,34 +317,30 @@ impl IndexCursor {
         let count = self.round_rows.min(self.left);
         self.round_rows = ROUND.min(self.round_rows * 2);
         let (table, index, reverse) = (&self.table, &self.index, self.entries.is_reverse());
-        let mut round = Vec::with_capacity(count);
         match &mut self.pending {
             Pending::Leaf { page, ranks } => {
                 let leaf = LeafRef::new(page)?;
-                while round.len() < count {
+                while self.round.len() < count {
                     let next = if reverse {
                         ranks.next_back()
                     } else {
                         ranks.next()
                     };
                     let Some(rank) = next else { break };
-                    let values: Vec<Value> = index
-                        .key_columns()
-                        .iter()
-                        .map(|column| leaf.value_at(rank, *column).to_owned())
-                        .collect();
-                    round.push((table.key(&values)?, leaf.key_at(rank)));
+                    let slot = leaf.slot(rank);
+                    self.round
+                        .push(index.row_key(table, |at| Ok(leaf.value(slot, at)))?);
+                    self.sources.push(RowView::stored(page.clone(), slot));
                 }
             }
             Pending::Rows(rows) => {
-                while round.len() < count {
-                    let Some(row) = rows.pop_front() else { break };
-                    let values = row.values()?;
-                    round.push((index.row_key(table, &values)?, index.tree.key_of(&values)?));
+                while self.round.len() < count {
+                    let Some(entry) = rows.pop_front() else { break };
+                    self.round.push(index.row_key(table, |at| entry.value(at))?);
+                    self.sources.push(entry);
                 }
             }
         }
-        self.round = round;
         Ok(())
     }
 }

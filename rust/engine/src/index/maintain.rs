@@ -19,10 +19,11 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::Reference;
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
-use crate::storage::btree::{Found, Pages, column_map, descend_to};
+use crate::storage::btree::{Found, Pages, column_map, descend_to_prefix};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::read_chain;
 use crate::txn::Probes;
+use crate::txn::conflicts::TreeKey;
 
 /// What a row is to indexes and foreign keys.
 #[derive(Default)]
@@ -36,7 +37,7 @@ pub(crate) struct Seen {
 /// The changes of entries that follow from changes of rows, and what must hold after them.
 #[derive(Default)]
 pub(crate) struct Derived<'t> {
-    leaving: Vec<(&'t Table, &'t Index, Entry)>,
+    leaving: Vec<(&'t Index, KeyBuf)>,
     coming: Vec<(&'t Table, &'t Index, Entry)>,
     /// Rows that are referred to anew, by the values of their keys.
     parents: Vec<(&'t Reference, Vec<Value>)>,
@@ -100,7 +101,7 @@ impl<'t> Derived<'t> {
             }
             if !self.skipped.contains(&index.tree.id) {
                 self.leaving
-                    .extend(before.map(|entry| (&**table, &**index, entry)));
+                    .extend(before.map(|entry| (&**index, entry.key)));
                 self.coming
                     .extend(after.map(|entry| (&**table, &**index, entry)));
             }
@@ -116,10 +117,14 @@ impl<'t> Derived<'t> {
 
     /// The keys that [`Derived::apply`] looks up. Those of a table whose definition is not at hand are left out.
     pub fn probes(&self, edit: &Edit<'_>, heads: &Heads<'_>) -> Probes {
-        let entries = self.leaving.iter().chain(&self.coming);
-        let of_entry =
-            |(_, index, entry): &(_, &Index, Entry)| (index.tree.clone(), entry.key.clone());
-        let mut probes: Probes = entries.map(of_entry).collect();
+        let leaving = self.leaving.iter().map(|(index, key)| (index, key));
+        let coming = self
+            .coming
+            .iter()
+            .map(|(_, index, entry)| (index, &entry.key));
+        let mut probes: Probes = (leaving.chain(coming))
+            .map(|(index, key)| (index.tree.clone(), key.clone()))
+            .collect();
         let mut probe = |tree: &Arc<Table>, values: &[Value]| {
             probes.extend(tree.key(values).ok().map(|key| (tree.clone(), key)));
         };
@@ -146,23 +151,22 @@ impl<'t> Derived<'t> {
         &mut self,
         edit: &mut Edit<'_>,
         snapshot: Lsn,
-        noted: &mut Vec<(ObjectId, KeyBuf)>,
+        noted: &mut Vec<TreeKey>,
         heads: &Heads<'_>,
     ) -> Attempt<()> {
-        // In key order, the changes of a leaf follow each other.
-        for entries in [&mut self.leaving, &mut self.coming] {
-            entries.sort_unstable_by(|(_, of_a, a), (_, of_b, b)| {
-                (of_a.def.id, &a.key[..]).cmp(&(of_b.def.id, &b.key[..]))
-            });
-        }
-        for (_, index, entry) in &self.leaving {
-            edit.remove_entry(index, entry)?;
-            noted.push((index.tree.id, entry.key.clone()));
+        sort_entries(&mut self.leaving, |(index, key)| (index.tree.id, key));
+        sort_entries(&mut self.coming, |(_, index, entry)| {
+            (index.tree.id, &entry.key)
+        });
+        noted.reserve(self.leaving.len() + self.coming.len());
+        for (index, key) in &self.leaving {
+            edit.remove_entry(index, key)?;
+            noted.push(TreeKey(index.tree.id, key.clone()));
         }
         for (table, index, entry) in &self.coming {
             edit.check_unique(table, index, entry, snapshot)?;
             edit.add_entry(index, entry)?;
-            noted.push((index.tree.id, entry.key.clone()));
+            noted.push(TreeKey(index.tree.id, entry.key.clone()));
         }
         for (reference, values) in &self.parents {
             let parent = heads(edit, &reference.def.parent)?;
@@ -172,6 +176,21 @@ impl<'t> Derived<'t> {
             edit.check_unreferenced((table, *index), values, snapshot, heads)?;
         }
         Ok(())
+    }
+}
+
+/// Sorts by tree and key, so that the changes of a leaf follow each other.
+fn sort_entries<T>(entries: &mut [T], place: impl Fn(&T) -> (ObjectId, &KeyBuf)) {
+    // Long keys lie on the heap, where each comparison would miss the CPU's cache. Their first bytes decide most of them.
+    let head = |entry: &T| {
+        let ((tree, key), mut first) = (place(entry), [0; 16]);
+        let length = key.len().min(first.len());
+        first[..length].copy_from_slice(&key[..length]);
+        (tree, u128::from_be_bytes(first))
+    };
+    entries.sort_by_cached_key(head);
+    for ties in entries.chunk_by_mut(|a, b| head(a) == head(b)) {
+        ties.sort_unstable_by(|a, b| place(a).1[..].cmp(&place(b).1[..]));
     }
 }
 
@@ -284,13 +303,13 @@ impl Edit<'_> {
         }
     }
 
-    fn remove_entry(&mut self, index: &Index, entry: &Entry) -> Attempt<()> {
-        let found = self.find(&index.tree, &entry.key)?;
+    fn remove_entry(&mut self, index: &Index, key: &[u8]) -> Attempt<()> {
+        let found = self.find(&index.tree, key)?;
         match found.rank {
             Ok(rank) => self.delete_at(&index.tree, &found, rank),
             // Its row has not been added yet.
             Err(_) if !index.is_ready() => Ok(()),
-            Err(_) => Err(self.inconsistent(index, entry, found.leaf, "is missing")),
+            Err(_) => Err(self.inconsistent(index, key, found.leaf, "is missing")),
         }
     }
 
@@ -303,7 +322,7 @@ impl Edit<'_> {
                 self.insert_at(&index.tree, &entry.key, &found, rank, &row)
             }
             Ok(_) if !index.is_ready() => Ok(()),
-            Ok(_) => Err(self.inconsistent(index, entry, found.leaf, "already exists")),
+            Ok(_) => Err(self.inconsistent(index, &entry.key, found.leaf, "already exists")),
         }
     }
 
@@ -339,8 +358,8 @@ impl Edit<'_> {
         Err(index.duplicate(table, entry, self.at).into())
     }
 
-    fn inconsistent(&self, index: &Index, entry: &Entry, leaf: PageId, fault: &str) -> Stop {
-        let (name, key) = (&index.tree.name, index.tree.show_key(&entry.key));
+    fn inconsistent(&self, index: &Index, key: &[u8], leaf: PageId, fault: &str) -> Stop {
+        let (name, key) = (&index.tree.name, index.tree.show_key(key));
         let fault = format!("entry {key} of index {name:?} {fault}");
         EngineError::inconsistent(leaf, self.at, fault)
     }
@@ -359,21 +378,11 @@ fn references_to<'t>(
 
 /// The first key of a tree that begins with `prefix`, and the newest change of its leaf before the MTR.
 fn first_from(edit: &Edit<'_>, tree: &Table, prefix: &[u8]) -> Attempt<Option<(KeyBuf, Lsn)>> {
-    let mut from = KeyBuf::from_slice(prefix);
-    loop {
-        let (page, fences) = descend_to(edit, tree, &from)?;
-        let leaf = LeafRef::new(&page)?;
-        let rank = leaf.lower_bound(prefix);
-        if rank < leaf.len() {
-            let (found, seen) = (leaf.key_at(rank), edit.work.seen(page.id(), &page));
-            return Ok(found.starts_with(prefix).then_some((found, seen)));
-        }
-        // The next leaf may not be in memory, and its separator nearly always shows that it has no such key.
-        match fences.upper.filter(|upper| upper.starts_with(prefix)) {
-            Some(upper) => from = upper,
-            None => return Ok(None),
-        }
-    }
+    let Some((page, rank)) = descend_to_prefix(edit, tree, prefix)? else {
+        return Ok(None);
+    };
+    let key = LeafRef::new(&page)?.key_at(rank);
+    Ok(Some((key, edit.work.seen(page.id(), &page))))
 }
 
 /// As [`first_from`], for a row whose key begins with these values. Values that the tree's types cannot hold find none.

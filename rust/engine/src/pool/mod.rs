@@ -300,7 +300,9 @@ impl Pool {
 
     /// Applies the records of one MTR to a page that is cached; whether it was. They are durable. What was there before stays for
     /// older read points. A page to which they do not apply is dropped: storage has it as it should be.
-    pub fn apply(&self, page: PageId, records: Vec<Record>) -> bool {
+    ///
+    /// `result` is the page after the records, if another pool has made it already.
+    pub fn apply(&self, page: PageId, records: Vec<Record>, result: Option<Arc<Page>>) -> bool {
         let Some((first, last)) = records
             .first()
             .zip(records.last())
@@ -315,15 +317,18 @@ impl Pool {
             Follow::Absent => return false,
             Follow::Change(head, base) => (head, base),
         };
-        let made = match begins {
+        let replayed = || match begins {
             Some(start) => replay(Page::empty(page, self.page_bytes), &records[start..]),
             None => replay(draft_of(&head, base), &records),
         };
-        match made {
+        // The head becomes the base of older versions, so the records must follow it.
+        let follows = begins.is_some() || records[0].prev_page == head.lsn();
+        match result
+            .filter(|_| follows)
+            .or_else(|| replayed().map(Arc::new))
+        {
             Some(new) => {
-                slot.shard
-                    .write()
-                    .publish(Some(head), Arc::new(new), records, last);
+                slot.shard.write().publish(Some(head), new, records, last);
                 true
             }
             None => {

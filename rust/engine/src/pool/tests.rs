@@ -263,7 +263,7 @@ fn a_page_whose_head_is_never_durable_keeps_a_short_tail() {
 #[test]
 fn a_fetch_that_redo_overtakes_is_brought_up_to_date() {
     let pool = pool();
-    let passes = |lsn: usize| pool.apply(ID, vec![history(ID).swap_remove(lsn / 10 - 1)]);
+    let passes = |lsn: usize| pool.apply(ID, vec![history(ID).swap_remove(lsn / 10 - 1)], None);
     let arrives = |at| {
         pool.install(ID, version(ID, at), Lsn(at), Lsn(50), 0)
             .unwrap()

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::catalog::table_of;
 use crate::engine::Engine;
-use crate::engine::feed::{BranchUpdate, CatalogChange, MtrUpdate, TreeKey};
+use crate::engine::feed::{BranchUpdate, CatalogChange, MtrUpdate};
 use crate::error::{Attempt, EngineError, Stop};
 use crate::locks::remote::{LockReply, RemoteLocks};
 use crate::remote::write_set::WriteSet;
@@ -48,9 +48,7 @@ impl<V: Volume> Engine<V> {
                 }
             }
         }
-        for TreeKey(tree, key) in &update.keys {
-            conflicts.note(*tree, key, lsn);
-        }
+        conflicts.note(&update.keys, lsn);
         conflicts.trim(oldest);
         for (id, number) in update.numbers {
             self.pass_reserved_number(id, number);
@@ -61,7 +59,8 @@ impl<V: Volume> Engine<V> {
         if let Some(writer) = update.writer {
             conflicts.note_writer(update.numbered, writer);
         }
-        Ok(self.apply(&Redo::new(update.numbered, update.origin, update.mtr)))
+        let redo = Redo::new(update.numbered, update.origin, update.mtr);
+        Ok(self.apply_with(&redo, update.pages))
     }
 
     /// Switches to another branch. `switch` makes the volume report the branch point as numbered and durable.
@@ -130,6 +129,9 @@ impl<V: Volume> Engine<V> {
         let heads = self.heads_of(&txn.writes, at)?.into_iter();
         for (id, head) in heads.filter(|(_, head)| !txn.has_drafted(head)) {
             let load = conflicts.load_since(id, since);
+            if load.is_none() && conflicts.tree_since(id, txn.snapshot()) == Verdict::Unchanged {
+                continue;
+            }
             for (key, _) in txn.writes.of(id) {
                 let changed = match conflicts.since(key_hash(id, key), txn.snapshot()) {
                     Verdict::Changed(by) => Some(by),

@@ -13,11 +13,12 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    Column, KEY_BYTES_MAX, KeyBuf, KeyError, KeyPart, Lsn, ObjectId, Schema, Value,
+    Column, KEY_BYTES_MAX, KeyBuf, KeyError, KeyPart, Lsn, ObjectId, Schema, Value, ValueRef,
     encode_key_values, row_heap_max,
 };
 use aurora_scan::expr::{BoundExpr, Expr, Function};
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 
 use crate::error::{Attempt, EngineError};
 use crate::schema::definition::{IndexDef, IndexPart, IndexState, Timing};
@@ -339,18 +340,16 @@ impl Index {
     }
 
     /// The primary key of the row of an entry.
-    pub(crate) fn row_key(&self, table: &Table, entry: &[Value]) -> Attempt<KeyBuf> {
-        let values: Vec<Value> = self
-            .key
-            .iter()
-            .map(|column| entry[*column].clone())
-            .collect();
+    pub(crate) fn row_key<'v>(
+        &self,
+        table: &Table,
+        entry: impl Fn(usize) -> Attempt<ValueRef<'v>>,
+    ) -> Attempt<KeyBuf> {
+        let mut values: SmallVec<[Value; 4]> = SmallVec::new();
+        for column in &self.key {
+            values.push(entry(*column)?.to_owned());
+        }
         Ok(table.key(&values)?)
-    }
-
-    /// Columns of the tree that hold the primary key, in the order of the key.
-    pub(crate) fn key_columns(&self) -> &[usize] {
-        &self.key
     }
 
     pub(crate) fn key_error(&self, table: &Table, source: KeyError) -> EngineError {

@@ -4,6 +4,7 @@
 //! `redo::apply_op`, the function by which storage nodes replay it, so what is published here is what storage will
 //! have [5].
 
+use std::cell::RefCell;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -15,10 +16,15 @@ use smallvec::SmallVec;
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::pool::Pool;
+use crate::storage::btree::Path;
 use crate::storage::deferred::Claimant;
 
 /// LSNs of records that have no number yet: this plus their index in the MTR. No volume gives so many.
 const UNNUMBERED: u64 = 1 << 63;
+
+/// From this many pages on, an MTR offers them to a follower. A small one does not: a pool reuses the memory of a hot page's
+/// older version only while nobody shares it.
+const OFFERED_PAGES_MIN: usize = 64;
 
 /// A page that this MTR changes.
 struct Draft {
@@ -71,6 +77,14 @@ pub(crate) struct Built {
     records: Vec<MtrRecord>,
 }
 
+/// The leaf in which the last search ended, and the way to it.
+pub(crate) struct LastLeaf {
+    /// The id and the root of its tree.
+    pub tree: (ObjectId, PageId),
+    pub path: Path,
+    pub leaf: PageId,
+}
+
 /// Drafts and records of one MTR. It lives under the commit lock, or claims each page that it reads.
 pub(crate) struct Work<'p> {
     pool: &'p Pool,
@@ -81,6 +95,8 @@ pub(crate) struct Work<'p> {
     drafts: FxHashMap<PageId, Draft>,
     records: Vec<MtrRecord>,
     run: Option<Run>,
+    /// It is forgotten at any change other than that of one row.
+    pub last_leaf: RefCell<Option<LastLeaf>>,
 }
 
 impl<'p> Work<'p> {
@@ -96,6 +112,7 @@ impl<'p> Work<'p> {
             drafts,
             records,
             run: None,
+            last_leaf: RefCell::default(),
         }
     }
 
@@ -120,6 +137,7 @@ impl<'p> Work<'p> {
     /// Continues what was built without the commit lock. Nothing must have been changed here.
     pub fn resume(&mut self, built: Built) {
         debug_assert!(self.is_empty());
+        self.last_leaf.take();
         (self.drafts, self.records) = (built.drafts, built.records);
     }
 
@@ -175,6 +193,12 @@ impl<'p> Work<'p> {
     }
 
     fn record(&mut self, id: PageId, op: &Op<'_>) -> Attempt<()> {
+        if !matches!(
+            op,
+            Op::LeafInsert { .. } | Op::LeafUpdate { .. } | Op::LeafDelete { .. }
+        ) {
+            self.last_leaf.take();
+        }
         if self.join_run(id, op)? {
             return Ok(());
         }
@@ -237,6 +261,7 @@ impl<'p> Work<'p> {
 
     /// Logs that the page's content is that of a blob. The content itself does not pass through here.
     pub fn reference(&mut self, id: PageId, op: &Op<'_>) {
+        self.last_leaf.take();
         let op = op.encode();
         self.records.push(MtrRecord {
             page: id,
@@ -264,6 +289,7 @@ impl<'p> Work<'p> {
         if let Some(lsn) = self.pool.newest_above(id, self.vdl) {
             return Err(Stop::WaitLsn(lsn));
         }
+        self.last_leaf.take();
         self.drafts.remove(&id);
         let begun = self.records.len() as u32;
         let begin = Op::FormatOverflow {
@@ -313,16 +339,19 @@ impl<'p> Work<'p> {
     }
 
     /// Numbers the records, hands them to the volume and makes the new versions the heads of their pages.
-    /// A refusal changes nothing.
-    pub fn append<V: Volume + ?Sized>(&mut self, volume: &V, time_us: i64) -> Attempt<Numbered> {
+    /// A refusal changes nothing. A large MTR also returns those heads.
+    pub fn append<V: Volume + ?Sized>(
+        &mut self,
+        volume: &V,
+        time_us: i64,
+    ) -> Attempt<(Numbered, Vec<Arc<Page>>)> {
         let numbered = volume
             .append(self.mtr(time_us)?)
             .map_err(|refused| refusal(refused, volume))?;
-        self.publish(numbered, volume.vdl(), time_us);
-        Ok(numbered)
+        Ok((numbered, self.publish(numbered, volume.vdl(), time_us)))
     }
 
-    fn publish(&mut self, numbered: Numbered, vdl: Lsn, time_us: i64) {
+    fn publish(&mut self, numbered: Numbered, vdl: Lsn, time_us: i64) -> Vec<Arc<Page>> {
         let mut by_page: SmallVec<[(PageId, Vec<Record>); 4]> = SmallVec::new();
         let mut place: FxHashMap<PageId, usize> = FxHashMap::default();
         for (index, record) in std::mem::take(&mut self.records).into_iter().enumerate() {
@@ -348,17 +377,20 @@ impl<'p> Work<'p> {
             });
             by_page[at].1.push(record);
         }
+        let (mut offered, offers) = (Vec::new(), self.drafts.len() >= OFFERED_PAGES_MIN);
         for (id, records) in by_page {
             match self.drafts.remove(&id) {
                 Some(mut draft) => {
                     self.number(&mut draft.page, numbered.base);
-                    self.pool
-                        .publish(draft.before, Arc::new(draft.page), records, vdl);
+                    let head = Arc::new(draft.page);
+                    offered.extend(offers.then(|| head.clone()));
+                    self.pool.publish(draft.before, head, records, vdl);
                 }
                 // References have no draft, nor have pages that were cleared.
                 None => self.pool.supersede(id, numbered.last, vdl),
             }
         }
+        offered
     }
 
     /// Replaces the provisional LSNs of a page's header: what stamping each record with its number would have left.

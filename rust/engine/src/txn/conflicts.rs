@@ -8,9 +8,10 @@ use std::hash::{Hash, Hasher};
 use std::ops::Range;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, ObjectId};
+use aurora_page::{KeyBuf, Lsn, ObjectId, wire};
 use aurora_proto::Numbered;
 use rustc_hash::{FxHashMap, FxHasher};
+use serde::{Deserialize, Serialize};
 
 use crate::error::EngineError;
 
@@ -27,6 +28,17 @@ pub(crate) enum Verdict {
     /// The index no longer reaches back to the snapshot, but to this LSN.
     Unknown(Lsn),
 }
+
+/// The keys that a commit changes, each with its tree.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct ChangedKeys {
+    pub rows: Vec<TreeKey>,
+    pub entries: Vec<TreeKey>,
+}
+
+/// A key of a table or of an index.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct TreeKey(pub ObjectId, #[serde(with = "wire::bytes")] pub KeyBuf);
 
 /// Key hash -> newest commit that changed it, within a byte budget.
 #[derive(Debug, Default)]
@@ -280,18 +292,32 @@ impl Conflicts {
         watch.keys.replace(BTreeSet::new())
     }
 
-    /// A commit at `lsn` changed the key.
-    pub fn note(&mut self, object: ObjectId, key: &KeyBuf, lsn: Lsn) {
-        let hash = key_hash(object, key);
+    /// A commit at `lsn` changed these keys.
+    pub fn note(&mut self, keys: &ChangedKeys, lsn: Lsn) {
+        for TreeKey(table, key) in &keys.rows {
+            self.note_row(*table, key, lsn);
+        }
+        // An index is read only in ranges, so nobody asks for the hash of an entry.
+        for TreeKey(index, key) in &keys.entries {
+            self.note_in_tree(*index, key, lsn);
+        }
+    }
+
+    fn note_in_tree(&mut self, object: ObjectId, key: &KeyBuf, lsn: Lsn) {
         if self.ordered.is_some() {
             self.note_in_order(object, key, lsn);
-        }
-        if !self.load_watches.is_empty() {
-            self.note_for_loads(object, key);
         }
         if self.last_tree.replace((object, lsn)) != Some((object, lsn)) {
             self.trees.insert(object, lsn);
         }
+    }
+
+    fn note_row(&mut self, object: ObjectId, key: &KeyBuf, lsn: Lsn) {
+        self.note_in_tree(object, key, lsn);
+        if !self.load_watches.is_empty() {
+            self.note_for_loads(object, key);
+        }
+        let hash = key_hash(object, key);
         self.newest.insert(hash, lsn);
         self.log.push_back((lsn, hash));
         while self.log.len() > self.entries_max {
@@ -362,7 +388,7 @@ mod tests {
     impl Conflicts {
         fn note_key(&mut self, key: u8, lsn: u64) {
             let key = KeyBuf::from_slice(&[key]);
-            self.note(ObjectId(1), &key, Lsn(lsn));
+            self.note_row(ObjectId(1), &key, Lsn(lsn));
         }
 
         fn key_since(&self, key: u8, snapshot: u64) -> Verdict {
@@ -451,6 +477,23 @@ mod tests {
         assert_eq!(conflicts.key_since(2, 12), Verdict::Changed(Lsn(13)));
         assert_eq!(conflicts.key_since(1, 12), Verdict::Unchanged);
         assert_eq!(conflicts.log.len(), 1);
+    }
+
+    #[test]
+    fn index_entries_count_in_ranges_and_take_no_room_from_rows() {
+        let mut conflicts = Conflicts::new(1 << 20, Lsn(10));
+        let _watch = conflicts.watch(Lsn(10));
+        let keys = ChangedKeys {
+            rows: Vec::new(),
+            entries: vec![TreeKey(ObjectId(1), KeyBuf::from_slice(&[7]))],
+        };
+        conflicts.note(&keys, Lsn(11));
+        assert_eq!(conflicts.range(0, None, 10), Verdict::Changed(Lsn(11)));
+        assert_eq!(
+            conflicts.tree_since(ObjectId(1), Lsn(10)),
+            Verdict::Changed(Lsn(11))
+        );
+        assert!(conflicts.log.is_empty());
     }
 
     #[test]

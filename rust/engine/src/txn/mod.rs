@@ -108,6 +108,14 @@ pub(crate) enum Row {
     Spilled { values: Vec<Value>, spill: Spill },
 }
 
+/// The changes of index entries that follow from one change of a row.
+#[derive(Default)]
+pub(crate) struct EntryWrites {
+    pub writes: Vec<(Arc<Table>, KeyBuf, Write)>,
+    /// The number of further entries that the commit will remove.
+    pub unbuffered: usize,
+}
+
 /// A table that a transaction changes.
 #[derive(Clone)]
 pub(crate) struct Written {
@@ -139,6 +147,8 @@ pub(crate) struct Writes {
     rows: BTreeMap<(ObjectId, KeyBuf), Write>,
     tables: FxHashMap<ObjectId, Written>,
     bytes: u64,
+    /// The index entries that the commit will remove and that `rows` lacks. They count towards the limit on changes.
+    pub unbuffered: usize,
     /// Savepoints, the newest last.
     pub marks: Vec<Mark>,
     /// Savepoints that were ever made.
@@ -337,7 +347,7 @@ impl Txn {
 
     /// Rows that it has changed, and entries of indexes that follow from them.
     pub fn changes(&self) -> usize {
-        self.writes.rows.len()
+        self.writes.len()
     }
 
     /// Whether its commit with this token would write nothing.
@@ -459,7 +469,7 @@ impl Writes {
 
     /// How many rows and entries of indexes are changed.
     pub fn len(&self) -> usize {
-        self.rows.len()
+        self.rows.len() + self.unbuffered
     }
 
     #[inline]
@@ -478,7 +488,7 @@ impl Writes {
         write: Write,
         limits: (u64, u64),
     ) -> Result<(), EngineError> {
-        let (place, count) = ((table.id, key), self.rows.len() as u64);
+        let (place, count) = ((table.id, key), self.len() as u64);
         let entry = self.rows.entry((table.id, KeyBuf::from_slice(&place.1)));
         let replaced = match &entry {
             Entry::Occupied(old) => Some(weight(&place.1, old.get())),
@@ -549,15 +559,16 @@ impl Writes {
         table: &Table,
         key: &KeyBuf,
         write: &Write,
-        entries: &[(Arc<Table>, KeyBuf, Write)],
+        entries: &EntryWrites,
         limits: (u64, u64),
     ) -> Result<(), EngineError> {
         let more: u64 = entries
+            .writes
             .iter()
             .map(|(_, key, write)| weight(key, write))
             .sum();
         let bytes = self.bytes + self.saved + weight(key, write) + more;
-        let count = (self.rows.len() + 1 + entries.len()) as u64;
+        let count = (self.len() + 1 + entries.writes.len() + entries.unbuffered) as u64;
         // What it replaces matters only near the limit, and costs a search.
         check_limits(bytes, count, limits).or_else(|_| {
             let replaced = self.get(table, key).map_or(0, |old| weight(key, old));
@@ -571,7 +582,7 @@ impl Writes {
         // A savepoint keeps at the most the key of what was not there, or what was.
         let kept = if self.marks.is_empty() { 0 } else { all };
         self.bytes + self.saved + all + kept <= bytes_max
-            && (self.rows.len() + count) as u64 <= count_max
+            && (self.len() + count) as u64 <= count_max
     }
 
     /// Puts back what a change was before another one took its place.

@@ -16,6 +16,8 @@ pub(crate) struct Mark {
     id: u64,
     name: Option<String>,
     replaced: FxHashMap<(ObjectId, KeyBuf), Option<Write>>,
+    /// [`Writes::unbuffered`] when it was made.
+    unbuffered: usize,
     /// The definitions before the first schema change since.
     pub schema: Option<(Vec<Draft>, FxHashMap<ObjectId, Written>)>,
 }
@@ -46,6 +48,7 @@ impl Txn {
             id,
             name,
             replaced: FxHashMap::default(),
+            unbuffered: self.writes.unbuffered,
             schema: None,
         });
         Ok(Savepoint(id))
@@ -77,6 +80,7 @@ impl Txn {
             }
         }
         self.writes.marks.truncate(at + 1);
+        self.writes.unbuffered = self.writes.marks[at].unbuffered;
         for losses in [&mut self.deferred.waiting, &mut self.deferred.losses] {
             losses.truncate(losses.partition_point(|(_, savepoints)| *savepoints < savepoint.0));
         }

@@ -17,14 +17,12 @@ use crate::schema::table::Table;
 use crate::storage::btree::{Found, Pages};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::{Chains, var_bytes};
+use crate::txn::conflicts::{ChangedKeys, TreeKey};
 use crate::txn::{Isolation, Row, Txn, Write};
 use crate::write::publish::Published;
 
 /// The newest definitions of the tables that a transaction has written.
 pub(crate) type Definitions = FxHashMap<ObjectId, Arc<Table>>;
-
-/// The keys that a commit changes, those of index entries included.
-pub(crate) type ChangedKeys = Vec<(ObjectId, KeyBuf)>;
 
 impl<V: Volume> Engine<V> {
     /// Changes the rows and their index entries, and checks unique indexes and foreign keys.
@@ -36,7 +34,7 @@ impl<V: Volume> Engine<V> {
         published: &Published,
     ) -> Attempt<ChangedKeys> {
         let (writes, since) = (&txn.writes, txn.loads_since());
-        let mut noted = Vec::with_capacity(writes.len());
+        let mut noted = ChangedKeys::default();
         let mut derived = Derived::without(writes.drafts.iter().flat_map(|draft| &draft.fresh));
         let mut changes = writes.iter();
         // An update has two images, and they include the columns that it leaves.
@@ -55,7 +53,7 @@ impl<V: Volume> Engine<V> {
                 if taken > 0 {
                     let others = changes.by_ref().take(taken - 1);
                     for (_, key, write) in std::iter::once((object, key, write)).chain(others) {
-                        noted.push((object, key.clone()));
+                        noted.rows.push(TreeKey(object, key.clone()));
                         if is_logged {
                             edit.log_row(head, (None, new_row(write)), log_bytes_max)?;
                         }
@@ -86,7 +84,7 @@ impl<V: Volume> Engine<V> {
                 };
                 edit.log_row(head, (old.as_deref(), new.as_deref()), log_bytes_max)?;
             }
-            noted.push((object, key.clone()));
+            noted.rows.push(TreeKey(object, key.clone()));
             if let Some(before) = before {
                 let after = match write {
                     Write::Delete => Seen::default(),
@@ -108,7 +106,7 @@ impl<V: Volume> Engine<V> {
             new.map_or_else(|| self.head_in(edit, name), |new| Ok(new.clone()))
         };
         inject_bug!(IndexNotKept => return Ok(noted));
-        let applied = derived.apply(edit, seen, &mut noted, &head_of);
+        let applied = derived.apply(edit, seen, &mut noted.entries, &head_of);
         if let Err(Stop::NeedPage { .. }) = applied {
             let probes = derived.probes(edit, &head_of);
             *txn.probes.lock() = probes;

@@ -20,7 +20,7 @@ use smallvec::SmallVec;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::index::buffered::{Contested, EntryWrites};
+use crate::index::buffered::Contested;
 use crate::lock_wait::TxnId;
 use crate::locks::LockWaiting;
 use crate::read::row_values;
@@ -29,7 +29,7 @@ use crate::storage::btree::descend_with;
 use crate::storage::overflow::{spill, var_bytes};
 use crate::storage::row::RowView;
 use crate::txn::conflicts::key_hash;
-use crate::txn::{Isolation, Row, Txn, Write, check_limits};
+use crate::txn::{EntryWrites, Isolation, Row, Txn, Write, check_limits};
 
 /// The commit needs the pages that a write of many rows has fetched. Up to this many stay pinned for it.
 const PINS_FOR_COMMIT_MAX: usize = 2048;
@@ -444,7 +444,7 @@ impl<V: Volume> Engine<V> {
         if self.locks.remote.is_some() && txn.isolation == Isolation::ReadCommitted {
             self.expect_uniques(txn, table, rows);
         }
-        let mut undo = Vec::with_capacity(rows.len());
+        let (mut undo, unbuffered) = (Vec::with_capacity(rows.len()), txn.writes.unbuffered);
         let done = self.put_checked(txn, table, rows, new, &mut undo);
         if done.is_err() || txn.pins.count() > PINS_FOR_COMMIT_MAX {
             self.keep_awaited_by(txn, &done);
@@ -455,6 +455,7 @@ impl<V: Volume> Engine<V> {
                 for (table, key, before) in undo.into_iter().rev() {
                     txn.writes.put_back(&table, key, before);
                 }
+                txn.writes.unbuffered = unbuffered;
                 rows.progress.is_cold = !matches!(stop, Stop::Failed(_));
                 return Err(stop);
             }
@@ -537,10 +538,11 @@ impl<V: Volume> Engine<V> {
             self.lock_uniques(txn, table, key, &write)?;
             self.follow_row(txn, table, key, &write, false, Some(contested))?
         } else {
-            EntryWrites::new()
+            EntryWrites::default()
         };
         txn.writes
             .check_room(table, key, &write, &entries, limits)?;
+        txn.writes.unbuffered += entries.unbuffered;
         let mut put = |table: &Arc<Table>, key: KeyBuf, write| -> Attempt<()> {
             let before = txn.writes.get(table, &key).cloned();
             undo.push((table.clone(), key.clone(), before));
@@ -548,6 +550,7 @@ impl<V: Volume> Engine<V> {
         };
         put(table, key.clone(), write)?;
         entries
+            .writes
             .into_iter()
             .try_for_each(|(tree, key, write)| put(&tree, key, write))
     }

@@ -23,6 +23,7 @@
 //! come through, and the attempt starts again. Before that all other pages that it will need are gathered, without the lock
 //! (`read::prefetch`): an attempt for each of them would cost the square of their number.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId, inject_bug, skip_if_bug};
@@ -37,10 +38,10 @@ use crate::storage::edit::Edit;
 use crate::storage::effects::Effects;
 use crate::storage::free_space::Space;
 use crate::storage::overflow::Chains;
-use crate::txn::conflicts::{Conflicts, Verdict};
+use crate::txn::conflicts::{ChangedKeys, Conflicts, Verdict};
 use crate::txn::read_set::Reads;
 use crate::txn::{Commit, Forwarded, Txn, Writes};
-use crate::write::apply::{ChangedKeys, Definitions};
+use crate::write::apply::Definitions;
 use crate::write::publish::Published;
 use crate::write::tokens;
 
@@ -174,10 +175,12 @@ impl<V: Volume> Engine<V> {
         // Trimmed by what nobody can still ask about: read before the lock, so that it can only be too old.
         let oldest = self.points.oldest_writer(self.published());
         let forwarded = txn.forwarded.as_deref();
+        let changed = Cell::<ChangedKeys>::default();
         let make = |edit: &mut Edit<'_>, conflicts: &Conflicts| {
             edit.check_branch(txn.branch)?;
             let mut heads = self.check_commit(txn, conflicts, edit.at)?;
-            let noted = change(edit, conflicts, &mut heads)?;
+            let (keys, published) = change(edit, conflicts, &mut heads)?;
+            changed.set(keys);
             inject_bug!(TokenNotWritten => let token = None);
             if let Some(token) = token {
                 tokens::insert(edit, token)?;
@@ -191,19 +194,14 @@ impl<V: Volume> Engine<V> {
             if let Some(forwarded) = forwarded {
                 skip_if_bug!(IdentityNotStored, tokens::stamp(edit, &forwarded.identity)?);
             }
-            Ok((noted, renumbered))
+            Ok((published, renumbered))
         };
-        let note = |conflicts: &mut Conflicts,
-                    lsn: Lsn,
-                    made: &((ChangedKeys, Published), Vec<ObjectId>)| {
-            let ((noted, published), renumbered) = made;
+        let note = |conflicts: &mut Conflicts, lsn: Lsn, made: &(Published, Vec<ObjectId>)| {
+            let ((published, renumbered), keys) = (made, changed.take());
             self.note_published(published, lsn);
-            for (object, key) in noted {
-                inject_bug!(ConflictNotNoted => continue);
-                conflicts.note(*object, key, lsn);
-            }
+            skip_if_bug!(ConflictNotNoted, conflicts.note(&keys, lsn));
             conflicts.trim(oldest);
-            self.feed.note_keys(noted, &txn.writes, forwarded);
+            self.feed.note_keys(keys, &txn.writes, forwarded);
             renumbered
                 .iter()
                 .for_each(|id| self.forget_numbers(*id, lsn));
@@ -265,7 +263,7 @@ impl<V: Volume> Engine<V> {
             (forwarded.keys.iter().map(key)).chain(forwarded.ranges.iter().map(range));
         let is_valid = conflicts.covers(snapshot)
             && self.feed.catalog_changed() <= snapshot
-            && verdicts.all(|verdict| verdict == Verdict::Unchanged);
+            && (snapshot >= at || verdicts.all(|verdict| verdict == Verdict::Unchanged));
         match is_valid {
             true => Ok(()),
             false => Err(EngineError::SnapshotTooOld {

@@ -100,10 +100,10 @@ impl<V: Volume> Engine<V> {
         if !txn.locks_parents_of(table) {
             return Ok(());
         }
-        let before = self.current(txn, table, key)?;
         let Some(after) = self.written(txn, table, key, write)? else {
             return Ok(());
         };
+        let before = self.current(txn, table, key)?;
         for reference in &table.references {
             if let Some(values) =
                 self.newly_referred(txn, table, reference, before.as_ref(), &after)?
@@ -140,19 +140,13 @@ impl<V: Volume> Engine<V> {
         parent: &Arc<Table>,
         values: &[Value],
     ) -> Attempt<Option<KeyBuf>> {
-        let tree = reference.target(parent)?;
-        let index = reference
-            .def
-            .parent_index
-            .as_ref()
-            .and_then(|name| parent.index(name));
-        match (tree.key(values).ok(), index) {
+        // A value that the parent's column cannot hold has no key.
+        let key = reference.target(parent)?.key(values).ok();
+        let index = reference.def.parent_index.as_ref();
+        match (key, index.and_then(|name| parent.index(name))) {
             (Some(prefix), Some(index)) => {
                 self.check_readable(txn, parent, index)?;
-                let entry = self.first_keys(txn, tree, prefix, 1)?.pop();
-                entry
-                    .map(|entry| index.row_key(parent, &tree.key_values(&entry)?))
-                    .transpose()
+                Ok(self.first_rows(txn, (parent, index), &prefix, 1)?.pop())
             }
             (key, _) => Ok(key),
         }
@@ -221,17 +215,11 @@ impl<V: Volume> Engine<V> {
         parent: &Arc<Table>,
         values: &[Value],
     ) -> Attempt<bool> {
-        let tree = reference.target(parent)?;
-        match (tree.key(values), &reference.def.parent_index) {
-            // The parent's column is narrower than the value.
-            (Err(_), _) => Ok(false),
-            (Ok(key), None) => Ok(self.get(txn, parent, &key)?.is_some()),
-            (Ok(prefix), Some(name)) => {
-                if let Some(index) = parent.index(name) {
-                    self.check_readable(txn, parent, index)?;
-                }
-                Ok(!self.first_keys(txn, tree, prefix, 1)?.is_empty())
+        match self.parent_key(txn, reference, parent, values)? {
+            Some(key) if reference.def.parent_index.is_none() => {
+                Ok(self.get(txn, parent, &key)?.is_some())
             }
+            found => Ok(found.is_some()),
         }
     }
 
@@ -276,9 +264,7 @@ impl<V: Volume> Engine<V> {
         let Ok(prefix) = index.tree.key(values) else {
             return Ok(Vec::new());
         };
-        let entries = self.first_keys(txn, &index.tree, prefix, most)?;
-        let row_key = |entry: &KeyBuf| index.row_key(&link.child, &index.tree.key_values(entry)?);
-        entries.iter().map(row_key).collect()
+        self.first_rows(txn, (&link.child, index), &prefix, most)
     }
 
     /// Ends a statement: runs the actions of foreign keys, and checks the postponed violations of all constraints that do not wait for the commit.
@@ -351,10 +337,7 @@ impl<V: Volume> Engine<V> {
                 else {
                     return Ok(());
                 };
-                match self
-                    .first_keys(txn, &index.tree, KeyBuf::from_slice(prefix), 2)?
-                    .len()
-                {
+                match self.first_rows(txn, (table, index), prefix, 2)?.len() {
                     0 | 1 => Ok(()),
                     _ => Err(index.duplicate(table, entry, txn.newest_read()).into()),
                 }

@@ -140,14 +140,11 @@ impl<V: Volume> Engine<V> {
     /// say.
     pub fn delete(&self, txn: &mut Txn, table: &Arc<Table>, key: &[u8]) -> Attempt<bool> {
         let table = &self.prepare(txn, table, "delete")?;
-        self.lock(txn, table, key, LockWaiting::Wait)?;
-        if !table.definition.referenced.is_empty() {
-            if self.current(txn, table, key)?.is_none() {
-                return Ok(false);
-            }
-            return self.delete_with_actions(txn, table, key);
+        if table.definition.referenced.is_empty() {
+            return self.delete_row(txn, table, key);
         }
-        self.delete_row(txn, table, key)
+        self.lock(txn, table, key, LockWaiting::Wait)?;
+        self.delete_with_actions(txn, table, key)
     }
 
     /// Deletes a row and leaves those that refer to it.

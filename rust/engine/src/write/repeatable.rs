@@ -16,7 +16,7 @@ use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::storage::btree::descend;
 use crate::storage::row::RowView;
-use crate::txn::{Row, Snapshot, Txn, Write};
+use crate::txn::{EntryWrites, Row, Snapshot, Txn, Write};
 use crate::write::buffered_row;
 
 impl<V: Volume> Engine<V> {
@@ -72,16 +72,18 @@ impl<V: Volume> Engine<V> {
         let Some(row) = self.current(txn, table, key)? else {
             return Ok(());
         };
-        let mut entries = Vec::new();
+        let mut entries = EntryWrites::default();
         for index in &table.indexes {
-            entries.extend(self.entry_of(txn, table, index, &row)?.map(|entry| {
-                let row = Row::Inline(encode_row(&index.tree.schema, &entry.values));
-                (
-                    index.tree.clone(),
-                    entry.key,
-                    Write::Put { row, new: false },
-                )
-            }));
+            entries
+                .writes
+                .extend(self.entry_of(txn, table, index, &row)?.map(|entry| {
+                    let row = Row::Inline(encode_row(&index.tree.schema, &entry.values));
+                    (
+                        index.tree.clone(),
+                        entry.key,
+                        Write::Put { row, new: false },
+                    )
+                }));
         }
         let mut values = row.values()?;
         for (column, value) in (0..).zip(&mut values) {

@@ -37,9 +37,20 @@ pub(super) fn key_in_slots(
 /// Locks a row and writes it to `slots`. Returns its read point, or `None` if it is gone or was skipped.
 pub(super) fn lock_row(
     env: &mut Env<'_, '_>,
+    target: (&SqlTable, &[Slot]),
+    key: &[u8],
+    how: (LockMode, LockWaiting),
+) -> Result<Option<Lsn>> {
+    lock_row_known_at(env, target, key, how, None)
+}
+
+/// As [`lock_row`], but `slots` stay as they are if the read point is the one at which the caller has read all that it needs.
+pub(super) fn lock_row_known_at(
+    env: &mut Env<'_, '_>,
     (table, slots): (&SqlTable, &[Slot]),
     key: &[u8],
     how: (LockMode, LockWaiting),
+    known_at: Option<Lsn>,
 ) -> Result<Option<Lsn>> {
     let (row, at) = env.step(|engine, txn| {
         Ok((
@@ -48,7 +59,9 @@ pub(super) fn lock_row(
         ))
     })?;
     let Some(row) = row else { return Ok(None) };
-    env.decode(table, (&row, at), slots.iter().copied().enumerate())?;
+    if known_at != Some(at) {
+        env.decode(table, (&row, at), slots.iter().copied().enumerate())?;
+    }
     Ok(Some(at))
 }
 

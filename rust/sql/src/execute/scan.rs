@@ -15,7 +15,7 @@ use super::pushed::PushedRows;
 use super::rows::KeySet;
 use super::scan_method::starts_pushed;
 use crate::error::is_data_exception;
-use crate::plan::{Reordered, Scan, SlotSet};
+use crate::plan::{Expr, Reordered, Scan, SlotSet};
 
 pub(super) struct TableScan<'p> {
     scan: &'p Scan,
@@ -27,6 +27,8 @@ pub(super) struct TableScan<'p> {
     given: Option<Box<KeySet<'p>>>,
     /// For each column, whether a condition reads it. It is empty until a row has been decoded in vain.
     is_tested: Vec<bool>,
+    /// The conditions with a subquery that are the same for all rows.
+    gates: Vec<&'p Expr>,
 }
 
 /// Reads through the engine, one leaf or one key at a time.
@@ -61,7 +63,13 @@ enum RangeCursor {
 
 impl<'p> TableScan<'p> {
     pub fn new(scan: &'p Scan) -> TableScan<'p> {
+        // The planner puts subqueries last.
+        let conditions = scan.conditions.iter().rev();
+        let gates = conditions
+            .take_while(|condition| condition.has_subquery())
+            .filter(|condition| condition.slots().is_empty() && !condition.is_volatile());
         TableScan {
+            gates: gates.collect(),
             scan,
             is_pushed: None,
             pushed: None,
@@ -120,14 +128,10 @@ fn tested_columns(scan: &Scan) -> Vec<bool> {
         .collect()
 }
 
-/// Whether a subquery that is the same for all rows lets none of them pass. The planner puts subqueries last.
-fn is_shut<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<bool> {
-    let conditions = scan.conditions.iter().rev();
-    for condition in conditions.take_while(|condition| condition.has_subquery()) {
-        if !condition.slots().is_empty() || condition.is_volatile() {
-            continue;
-        }
-        match env.passes(std::slice::from_ref(condition)) {
+/// Whether one of these conditions, which are the same for all rows, lets no row pass.
+fn is_shut<'p>(env: &mut Env<'_, 'p>, gates: &[&'p Expr]) -> Result<bool> {
+    for condition in gates {
+        match env.passes([*condition]) {
             Ok(false) => return Ok(true),
             // Another condition may keep every row from reaching this fault.
             Err(error)
@@ -158,7 +162,7 @@ impl<'p> Operator<'p> for TableScan<'p> {
             None => *self.is_pushed.insert(starts_pushed(env, self.scan)?),
         };
         self.pushed = None;
-        if is_shut(env, self.scan)? {
+        if is_shut(env, &self.gates)? {
             *self.reader.get_mut() = Reader::default();
             return Ok(());
         }
@@ -272,8 +276,7 @@ impl Reader {
             ..interval.range(reverse)
         };
         if let Some(index) = &search.index {
-            // It refuses an index that lacks rows of this transaction's snapshot.
-            engine.index_range(txn, scan.table.table(), index, interval.range(reverse))?;
+            engine.check_readable(txn, scan.table.table(), index)?;
         }
         let mut entries = engine.range(txn, search.tree(&scan.table), first)?;
         let entry = loop {

@@ -150,6 +150,31 @@ pub(crate) fn descend_above<'a, P: Pages>(
     table: &Table,
     key: &[u8],
 ) -> Attempt<Option<(P::Ref<'a>, usize)>> {
+    first_above(pages, table, key, |_| true)
+}
+
+/// The leaf and the rank of the first row whose key begins with `prefix`.
+pub(crate) fn descend_to_prefix<'a, P: Pages>(
+    pages: &'a P,
+    table: &Table,
+    prefix: &[u8],
+) -> Attempt<Option<(P::Ref<'a>, usize)>> {
+    // The next leaf may not be in memory, and its separator nearly always shows that it has no such key.
+    let may_have = |separator: &KeyBuf| separator.starts_with(prefix);
+    let Some((page, rank)) = first_above(pages, table, prefix, may_have)? else {
+        return Ok(None);
+    };
+    let has_prefix = LeafRef::new(&page)?.key_at(rank).starts_with(prefix);
+    Ok(has_prefix.then_some((page, rank)))
+}
+
+/// As [`descend_above`]. It goes on to a next leaf only if `enters` accepts the separator before that leaf.
+fn first_above<'a, P: Pages>(
+    pages: &'a P,
+    table: &Table,
+    key: &[u8],
+    enters: impl Fn(&KeyBuf) -> bool,
+) -> Attempt<Option<(P::Ref<'a>, usize)>> {
     let mut from = KeyBuf::from_slice(key);
     loop {
         let (page, fences) = descend_to(pages, table, &from)?;
@@ -158,7 +183,7 @@ pub(crate) fn descend_above<'a, P: Pages>(
         if rank < leaf.len() {
             return Ok(Some((page, rank)));
         }
-        match fences.upper {
+        match fences.upper.filter(&enters) {
             Some(upper) => from = upper,
             None => return Ok(None),
         }

@@ -8,6 +8,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::Table;
 use crate::storage::btree::Pages;
 use crate::storage::edit::Edit;
+use crate::storage::mtr::LastLeaf;
 
 /// A row that was looked for at the head.
 pub(crate) struct Found {
@@ -23,16 +24,32 @@ impl Edit<'_> {
     /// Looks for a key.
     #[inline]
     pub fn find(&self, table: &Table, key: &[u8]) -> Attempt<Found> {
+        let (tree, mut last) = ((table.id, table.root), self.work.last_leaf.borrow_mut());
+        // A commit changes keys in their order, so the next one often lies among the rows of the last leaf.
+        if let Some(last) = last.as_ref().filter(|last| last.tree == tree) {
+            let (found, rows) = self.find_in(last.path.clone(), last.leaf, key)?;
+            if found.rank.err().is_none_or(|rank| 0 < rank && rank < rows) {
+                return Ok(found);
+            }
+        }
         let (path, leaf) = path_to(self, table, key, 0)?;
+        let (found, _) = self.find_in(path.clone(), leaf, key)?;
+        *last = Some(LastLeaf { tree, path, leaf });
+        Ok(found)
+    }
+
+    /// Looks for a key in one leaf. Also returns the number of its rows.
+    #[inline]
+    fn find_in(&self, path: Path, leaf: PageId, key: &[u8]) -> Attempt<(Found, usize)> {
         let page = self.page(leaf)?;
-        let rank = LeafRef::new(&page)?.search(key);
-        let seen = self.work.seen(leaf, &page);
-        Ok(Found {
+        let rows = LeafRef::new(&page)?;
+        let found = Found {
             path,
             leaf,
-            rank,
-            seen,
-        })
+            rank: rows.search(key),
+            seen: self.work.seen(leaf, &page),
+        };
+        Ok((found, rows.len()))
     }
 
     /// Inserts a row whose key is not there.

@@ -11,7 +11,7 @@ use aurora_page::{KeyBuf, Lsn, Value};
 use rustc_hash::FxHashSet;
 
 use super::env::{Env, Run};
-use super::lock::{key_in_slots, lock_row, still_passes};
+use super::lock::{key_in_slots, lock_row, lock_row_known_at, still_passes};
 use super::operator::Node;
 use super::rows::{Reservation, Rows, bytes_of, is_identical, restore};
 use super::write::{Write, apply_all, check_row, number_row, stored_value};
@@ -299,7 +299,10 @@ impl<'p> Changer<'p> {
         else {
             return Ok(None);
         };
-        let Some(at) = lock_row(env, (self.table, self.slots), &key, FOR_UPDATE)? else {
+        let needs_only_key = matches!(self.change.kind, ChangeKind::Delete { .. })
+            && self.change.returning.is_empty();
+        let (target, known_at) = ((self.table, self.slots), needs_only_key.then_some(read_at));
+        let Some(at) = lock_row_known_at(env, target, &key, FOR_UPDATE, known_at)? else {
             self.missed_a_row |= env.snapshot()? != read_at;
             return Ok(None);
         };
