@@ -20,8 +20,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 const LENGTH_BYTES: usize = 4;
-/// A frame holds at least the largest transaction. Memory is taken only as its bytes arrive.
+/// A frame holds at least the largest transaction. Memory is touched only as its bytes arrive.
 const FRAME_BYTES_MAX: usize = 2 << 30;
+/// Room for so much of a frame is reserved when its length is known.
+const RESERVED_BYTES_MAX: usize = 128 << 20;
 /// The limit until the peer has introduced itself.
 const HELLO_BYTES_MAX: usize = 1 << 10;
 /// A frame is dropped if the queue holds this much already.
@@ -192,6 +194,14 @@ impl Input {
             }
         }
         self.bytes.drain(..std::mem::take(&mut self.taken));
+        if let Some((length, arrived)) = self.bytes.split_first_chunk() {
+            // A buffer that doubles would copy a large frame several times.
+            let length = (u32::from_le_bytes(*length) as usize).min(RESERVED_BYTES_MAX);
+            if length > READ_BYTES_MAX && self.bytes.capacity() < length {
+                self.bytes
+                    .reserve(length.saturating_sub(arrived.len()) + 2 * READ_BYTES_MAX);
+            }
+        }
         if self.bytes.is_empty() {
             self.bytes.shrink_to(2 * READ_BYTES_MAX);
         }

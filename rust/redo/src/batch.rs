@@ -106,14 +106,15 @@ impl PgBatch {
 
     /// The packed form.
     pub fn encode(&self) -> Bytes {
-        let payload: usize = self.records.iter().map(|r| r.op.len() + 16).sum();
-        let mut out = Vec::with_capacity(24 + payload);
+        let mut out = Vec::new();
         self.encode_into(&mut out);
         Bytes::from(out)
     }
 
     /// Appends the packed form: the hot log packs straight into its frame.
     pub fn encode_into(&self, out: &mut Vec<u8>) {
+        let payload: usize = self.records.iter().map(|r| r.op.len() + 16).sum();
+        out.reserve(24 + payload);
         out.push(BATCH_FORMAT);
         put_u64(out, self.pg.0.into());
         put_u64(out, self.epoch);

@@ -24,6 +24,9 @@ const INSTALL_LIMIT: Duration = Duration::from_secs(30);
 /// How long a backtrack waits for the slower nodes, so that they count as having what it abandons.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
 
+/// The nodes get one more heartbeat for so many bytes in flight, before the batches count as lost.
+const BYTES_PER_TICK: u64 = 2 << 20;
+
 /// What the watching thread remembers from one heartbeat to the next.
 #[derive(Default)]
 pub(super) struct Watch {
@@ -31,6 +34,21 @@ pub(super) struct Watch {
     points: (Lsn, Lsn),
     /// By group.
     pgcls: Vec<Lsn>,
+    /// The heartbeats since the VDL has moved, or the batches were sent again.
+    stalled_ticks: u64,
+}
+
+impl Watch {
+    /// Counts a heartbeat, and returns whether to send the batches in flight again. A large batch takes long to write, and a
+    /// second copy of it would delay every later commit.
+    fn is_resend_due(&mut self, is_stalled: bool, bytes_in_flight: u64) -> bool {
+        let waited = std::mem::take(&mut self.stalled_ticks);
+        let is_due = is_stalled && waited >= bytes_in_flight / BYTES_PER_TICK;
+        if is_stalled && !is_due {
+            self.stalled_ticks = waited + 1;
+        }
+        is_due
+    }
 }
 
 /// What the writer knows of a node.
@@ -236,8 +254,11 @@ impl Remote {
             roster.ask_if_behind(&volume.writer.lock(), route.identity.node, &mut sends);
         }
         roster.remind_of_epoch(&volume.writer.lock(), &mut sends);
-        if is_stalled {
+        let bytes_in_flight = volume.writer.lock().bytes_in_flight();
+        if watch.is_resend_due(is_stalled, bytes_in_flight) {
             roster.remind_of_batches(&volume.writer.lock(), &mut sends);
+        }
+        if is_stalled {
             // The volume ignores acknowledgements while an injected crash is pending.
             let ack = |(&(pg, node), &scl)| Ack {
                 pg,
@@ -365,5 +386,19 @@ impl Remote {
             report: report.filter(|_| !self.mute().contains(id)),
             scls: scls.unwrap_or_default(),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_batch_is_sent_again_only_after_the_time_to_write_it() {
+        let mut watch = Watch::default();
+        assert!(watch.is_resend_due(true, 1000));
+        let mut due = |is_stalled| watch.is_resend_due(is_stalled, 2 * BYTES_PER_TICK);
+        let ticks = [true, true, false, true, true, true, true].map(&mut due);
+        assert_eq!(ticks, [false, false, false, false, false, true, false]);
     }
 }

@@ -106,7 +106,7 @@ pub(super) fn append_to_all(
         let mut group = std::mem::take(&mut first.tail.body);
         group.clear();
         for entry in entries {
-            entry.encode_into(&mut group, &mut first.tail.scratch);
+            entry.encode_into(&mut group);
         }
         for part in parts.iter_mut().filter(|part| part.outcome.is_ok()) {
             match part.reserve(group.len()) {
@@ -230,7 +230,7 @@ impl<'a> Part<'a> {
             .drain(..tail.buf.len() - self.log.shape.stripe_bytes());
         if tail.buf.capacity() > BUFFER_KEPT_BYTES {
             tail.buf.shrink_to(BUFFER_KEPT_BYTES);
-            (tail.body, tail.scratch) = (Vec::new(), Vec::new());
+            tail.body = Vec::new();
         }
         let mut points = self.log.points.lock();
         points.end = tail.position();

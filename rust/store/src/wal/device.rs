@@ -84,7 +84,6 @@ pub(super) struct Tail {
     /// The next group.
     pub(super) group: u64,
     pub(super) body: Vec<u8>,
-    pub(super) scratch: Vec<u8>,
     pub(super) poison: Option<String>,
     pub(super) rollback: Rollback,
 }
@@ -97,7 +96,6 @@ impl Tail {
             at,
             group,
             body: Vec::new(),
-            scratch: Vec::new(),
             poison: None,
             rollback: Rollback::default(),
         }

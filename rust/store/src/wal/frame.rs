@@ -124,29 +124,32 @@ impl LogEntry {
         out.extend(self.tickets().iter().map(PersistedToken::new));
     }
 
-    pub(super) fn encode_into(&self, out: &mut Vec<u8>, scratch: &mut Vec<u8>) {
-        scratch.clear();
+    pub(super) fn encode_into(&self, out: &mut Vec<u8>) {
+        let start = out.len();
         let kind = match self {
             LogEntry::Batch { batch, .. } => {
-                batch.encode_into(scratch);
+                batch.encode_into(out);
                 BATCH
             }
             LogEntry::Fence { epoch, history, .. } => {
-                put_epoch(scratch, *epoch, history);
+                put_epoch(out, *epoch, history);
                 FENCE
             }
             LogEntry::Install { epoch, history, .. } => {
-                put_epoch(scratch, *epoch, history);
+                put_epoch(out, *epoch, history);
                 INSTALL
             }
             LogEntry::NewIncarnation { incarnation, .. } => {
-                put_u64(scratch, *incarnation);
+                put_u64(out, *incarnation);
                 NEW_INCARNATION
             }
         };
+        // The header has the content's length. Moving a large batch behind it costs less than a second buffer.
+        let length = out.len() - start;
         put_nodes(out, kind, self.nodes());
-        put_u64(out, scratch.len() as u64);
-        out.extend_from_slice(scratch);
+        put_u64(out, length as u64);
+        let header = out.len() - start - length;
+        out[start..].rotate_right(header);
     }
 }
 
@@ -277,7 +280,7 @@ mod tests {
                     node: NodeId(*id),
                     incarnation: 7,
                 };
-                rebuilt.encode_into(&mut out, &mut Vec::new());
+                rebuilt.encode_into(&mut out);
             }
             let nodes: NodeSet = ids.iter().copied().map(NodeId).collect();
             let mut read = Vec::new();

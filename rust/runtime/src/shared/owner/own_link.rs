@@ -22,7 +22,7 @@ use crate::util::interrupt::Interrupt;
 pub(in crate::shared) struct OwnLink {
     server: Weak<Server>,
     peer: Weak<Peer>,
-    /// The writer of a distributed cluster only takes free locks by a call: the network outweighs the rest.
+    /// In a distributed cluster only free locks are taken by a call: the network outweighs the rest.
     serves_requests: bool,
     /// The lock requests and commits that went into the socket.
     sent: AtomicU64,
@@ -40,7 +40,7 @@ impl OwnLink {
 
     /// Keeps the owner's further messages in memory, and returns their queue.
     pub fn divert(&self) -> Option<Arc<Outbox>> {
-        let peer = self.peer.upgrade().filter(|_| self.serves_requests)?;
+        let peer = self.peer.upgrade()?;
         peer.outbox.divert(frame_of(&ToMember::Diverted).ok()?);
         Some(peer.outbox.clone())
     }
@@ -87,7 +87,9 @@ impl OwnLink {
         interrupt: Interrupt<'_>,
     ) -> Result<Option<(u64, Lsn)>, Error> {
         let both = self.server.upgrade().zip(self.peer.upgrade());
-        let Some((server, peer)) = both.filter(|(_, peer)| peer.outbox.is_diverted()) else {
+        let Some((server, peer)) =
+            both.filter(|(_, peer)| self.serves_requests && peer.outbox.is_diverted())
+        else {
             return Ok(None);
         };
         let cluster = &server.cluster;
