@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import random
+import threading
 from ast import literal_eval
 from concurrent.futures import ThreadPoolExecutor
 
@@ -330,6 +331,45 @@ def test_a_table_lock_stops_the_writers_until_it_is_released(connect, lock):
         ask(holder, "unlock tables")
         deleted.result()
     assert ask(holder, "select count(*) from t") == [(0,)]
+
+
+@pytest.mark.parametrize("lock", ["flush tables with read lock", "lock tables s read, t read, u write"])
+def test_many_tables_are_locked_while_transactions_write_them_in_any_order(connect, lock):
+    holder, stop, commits = connect(), threading.Event(), []
+    for name in "su":
+        ask(holder, f"create table {name} like t")
+
+    def write(key, tables):
+        connection = connect(autocommit=False)
+        while not stop.is_set():
+            for name in tables:
+                ask(connection, f"insert into {name} (id) values ({key}) on duplicate key update v = v + 1")
+            connection.commit()
+            commits.append(key)
+
+    with ThreadPoolExecutor(6) as pool:
+        writers = [pool.submit(write, *of) for of in enumerate(itertools.permutations("stu"), 10)]
+        try:
+            for _ in range(size(quick=5, full=50)):
+                commits.clear()
+                assert eventually(lambda: len(commits) > len(writers))
+                ask(holder, lock)
+                sums = [ask(holder, f"select sum(v) from {name}") for name in "stus"]
+                ask(holder, "unlock tables")
+                assert sums == sums[:1] * 4
+        finally:
+            stop.set()
+        # None has lost a deadlock.
+        assert [writer.result() for writer in writers] == [None] * 6
+
+
+def test_a_wait_for_many_tables_ends_and_leaves_nothing_locked(connect):
+    holder, writer = connect(), connect(autocommit=False)
+    ask(holder, "create table s like t")
+    ask(writer, "delete from t")
+    ask(holder, "set innodb_lock_wait_timeout = 1, lock_wait_timeout = 1")
+    assert refusal(holder, "lock tables s write, t write") == 1205
+    ask(connect(), "insert into s (k) values (1)")
 
 
 BOTH = "select v, n from t left join s using (id) where id = 1"

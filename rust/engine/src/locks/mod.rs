@@ -25,6 +25,7 @@ use crate::locks::remote::RemoteLocks;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
 
+use table::GATE;
 pub use table::LockMode;
 pub(crate) use table::{Asked, LockTable, Place, Want};
 
@@ -79,9 +80,16 @@ impl Locks {
     }
 }
 
+/// While somebody locks the table of this name, a transaction without locks waits before it writes. The others go on, so
+/// all tables soon become free, and no writer deadlocks with whoever is locking many of them.
+pub const WRITERS_GATE: &str = "aurora.internal.writers_gate";
+
 /// The lock of a table. It goes by name, so it also covers a table that is yet to be created.
 pub(crate) fn table_lock(name: &str, mode: LockMode) -> Want {
-    let place = FxBuildHasher.hash_one(name);
+    let place = match name {
+        WRITERS_GATE => GATE,
+        _ => FxBuildHasher.hash_one(name),
+    };
     Want { place, mode }
 }
 
@@ -206,7 +214,10 @@ impl Held {
         let is_new = self.waiting.is_some() || !table.holds(self.txn, want);
         let queue_as: Option<&dyn Fn() -> LockName> =
             (waiting == LockWaiting::Wait).then_some(&name);
-        let asked = table.ask(self.txn, want, queue_as);
+        let asked = match self.places.is_empty() && table.is_gated(self.txn, want) {
+            true => table.wait_at_gate(self.txn, want, queue_as),
+            false => table.ask(self.txn, want, queue_as),
+        };
         drop(table);
         self.locks.wake(&granted);
         match asked {
@@ -250,6 +261,9 @@ impl Held {
         let mut table = self.locks.table.lock();
         table.reserve(wants.len());
         for want in wants {
+            if self.places.is_empty() && table.is_gated(self.txn, want) {
+                break;
+            }
             match table.take_free(self.txn, want) {
                 Some(true) => self.places.push(want.place),
                 Some(false) => {}

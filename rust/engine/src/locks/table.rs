@@ -13,6 +13,9 @@ use crate::lock_wait::{LockName, TxnId, WaitsFor};
 /// What is locked: the hash of a row's key or of a table's name. A collision costs a wait and no more.
 pub(crate) type Place = u64;
 
+/// The place of [`super::WRITERS_GATE`].
+pub(super) const GATE: Place = Place::MAX;
+
 /// How a row or a table is locked. No mode blocks a plain read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum LockMode {
@@ -160,6 +163,8 @@ pub(crate) struct LockTable {
     locks: FxHashMap<Place, Lock>,
     /// A transaction waits for one lock at a time.
     waits: FxHashMap<TxnId, Wait>,
+    /// Those that wait for the gate to open, each with the lock that it will then ask for.
+    at_gate: Vec<(TxnId, Want)>,
     releases: Releases,
 }
 
@@ -200,6 +205,48 @@ impl LockTable {
             lock.queue.remove(ahead);
         }
         Asked::Deadlock(cycle)
+    }
+
+    /// Whether the gate stops this request of a transaction that has no other lock.
+    #[inline]
+    pub fn is_gated(&self, txn: TxnId, want: Want) -> bool {
+        want.mode == LockMode::Write
+            && self.is_held(GATE)
+            && !self.holds(txn, want)
+            && self.waits.get(&txn).is_none_or(|wait| wait.place == GATE)
+    }
+
+    /// As [`LockTable::ask`], for a request that the gate stops. Nobody waits for the transaction, so it closes no cycle.
+    pub fn wait_at_gate(
+        &mut self,
+        txn: TxnId,
+        want: Want,
+        name: Option<&dyn Fn() -> LockName>,
+    ) -> Asked {
+        let Some(name) = name else {
+            return Asked::Busy(self.gatekeeper().unwrap_or(txn));
+        };
+        if let Entry::Vacant(new) = self.waits.entry(txn) {
+            let (place, name) = (GATE, name());
+            new.insert(Wait { place, name });
+            self.at_gate.push((txn, want));
+        }
+        Asked::Queued
+    }
+
+    fn gatekeeper(&self) -> Option<TxnId> {
+        self.locks.get(&GATE).map(|lock| lock.holders[0])
+    }
+
+    /// Makes the requests that the gate has stopped.
+    fn open_gate(&mut self, granted: &mut Vec<TxnId>) {
+        for (txn, want) in std::mem::take(&mut self.at_gate) {
+            if let Some(wait) = self.waits.remove(&txn)
+                && self.ask(txn, want, Some(&|| wait.name.clone())) == Asked::Granted
+            {
+                granted.push(txn);
+            }
+        }
     }
 
     /// Takes a lock if that needs no wait, and says whether the transaction did not have it before.
@@ -280,7 +327,8 @@ impl LockTable {
     /// Takes the transaction out of its queue, and says for what it waited, and for whom. `None` if it stands in none: the
     /// lock has been handed over. Those behind it that can now have the lock are added to `granted`.
     pub fn leave(&mut self, txn: TxnId, granted: &mut Vec<TxnId>) -> Option<(LockName, TxnId)> {
-        let blocker = self.blockers_of(txn).next();
+        let blocker = self.blockers_of(txn).next().or_else(|| self.gatekeeper());
+        self.at_gate.retain(|(waiter, _)| *waiter != txn);
         let wait = self.waits.remove(&txn)?;
         let lock = self.locks.get_mut(&wait.place)?;
         lock.queue.retain(|(waiter, _)| *waiter != txn);
@@ -323,6 +371,9 @@ impl LockTable {
             hand_over(lock, &mut self.waits, granted);
             if lock.holders.is_empty() {
                 entry.remove();
+                if place == GATE {
+                    self.open_gate(granted);
+                }
             }
         }
     }

@@ -4,9 +4,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{INTERNAL_PREFIX, LockMode, LockWaiting, Mode};
+use aurora_engine::{INTERNAL_PREFIX, LockMode, LockWaiting, Mode, WRITERS_GATE};
+use aurora_session::Waiter;
 
 use crate::catalog::{Authority, Catalog, EngineCatalog, Guarded, OBJECTS_TABLE, short_name};
 use crate::error::OrSql;
@@ -16,6 +18,11 @@ use crate::session::planning::Command;
 use crate::session::{Request, Session};
 use crate::settings::TableLock;
 use crate::syntax::Privileges;
+
+/// How long new writers are held back at first, and at most, while the running ones finish.
+const DRAIN_MIN: Duration = Duration::from_millis(250);
+const DRAIN_MAX: Duration = Duration::from_secs(2);
+const DRAIN_CHECK: Duration = Duration::from_millis(2);
 
 fn refusal(number: u16, message: impl Into<String>) -> Error {
     Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).mysql(number)
@@ -90,9 +97,13 @@ impl Session {
         };
         self.take_table_locks(names.into_iter().map(lock).collect(), host)?;
         self.mysql.locks_all = true;
-        // A commit frees its locks before it is durable, and the binary log shows only what is.
-        let newest = database.begin(host, &self.settings, false)?;
-        let durable = newest.step(waiter, |engine, txn| {
+        Ok(())
+    }
+
+    /// A commit frees its locks before it is durable, and reads and the binary log show only what is.
+    fn await_earlier_commits(&self, host: &dyn Host) -> Result<()> {
+        let newest = self.database.begin(host, &self.settings, false)?;
+        let durable = newest.step(Via(host), |engine, txn| {
             engine.begin(Mode::ReadOnly {
                 at: Some(txn.snapshot()),
             })
@@ -101,29 +112,107 @@ impl Session {
     }
 
     /// Takes all of the locks, or none.
+    ///
+    /// It never waits while it has one of them, because a writer that has the next may be about to ask for that.
     fn take_table_locks(&mut self, locks: Arc<[TableLock]>, host: &dyn Host) -> Result<()> {
-        Arc::make_mut(&mut self.settings).mysql.locked_tables = Some(locks.clone());
+        let (began, mut patience) = (Instant::now(), DRAIN_MIN);
+        let limit = self.settings.lock_timeout.unwrap_or(Duration::MAX);
+        let left = || limit.saturating_sub(began.elapsed());
+        let wait = self.settings.lock_timeout.filter(|_| locks.len() == 1);
+        let mut busy = self.try_table_locks(&locks, 0, wait, host)?;
+        while let Some(first) = busy {
+            if left().is_zero() {
+                let name = short_name(&locks[first].table);
+                let message =
+                    format!("Lock wait timeout exceeded; another session is using table '{name}'");
+                return Err(Error::new(SqlState::LOCK_NOT_AVAILABLE, message).mysql(1205));
+            }
+            busy = self.drain_writers(&locks, first, patience.min(left()), host)?;
+            // A long transaction is in the way. The writers of other tables need not wait for it.
+            if let Some(first) = busy {
+                busy = self.try_table_locks(&locks, first, Some(left().min(3 * patience)), host)?;
+            }
+            patience = DRAIN_MAX.min(2 * patience);
+        }
+        Arc::make_mut(&mut self.settings).mysql.locked_tables = Some(locks);
+        self.await_earlier_commits(host)
+            .inspect_err(|_| self.release_table_locks())
+    }
+
+    /// Holds new writers back for some time, and takes the locks once they are free. Else it returns a busy one's position.
+    fn drain_writers(
+        &self,
+        locks: &[TableLock],
+        mut first: usize,
+        patience: Duration,
+        host: &dyn Host,
+    ) -> Result<Option<usize>> {
+        let (began, waiter) = (Instant::now(), Via(host));
+        self.try_lock(WRITERS_GATE, LockMode::Share, None, host)?;
+        let mut take = || loop {
+            match self.try_table_locks(locks, first, None, host)? {
+                Some(busy) if began.elapsed() < patience => first = busy,
+                outcome => return Ok(outcome),
+            }
+            waiter.check_interrupt().or_sql()?;
+            let pause = waiter.block(|_| {
+                std::thread::sleep(DRAIN_CHECK);
+                Ok(())
+            });
+            pause.or_sql()?;
+        };
+        let outcome = take();
+        let mut held = self.state.advisory_locks.lock();
+        held.unlock(WRITERS_GATE, LockMode::Share);
+        outcome
+    }
+
+    /// Takes the lock at position `first`, for which it may wait, and then the others. If one is busy, it gives all back
+    /// and returns that one's position.
+    fn try_table_locks(
+        &self,
+        locks: &[TableLock],
+        first: usize,
+        mut wait: Option<Duration>,
+        host: &dyn Host,
+    ) -> Result<Option<usize>> {
+        for at in (first..locks.len()).chain(0..first) {
+            let mode = match locks[at].allows_writes {
+                true => LockMode::Exclusive,
+                false => LockMode::Share,
+            };
+            let taken = self.try_lock(&locks[at].table, mode, wait.take(), host);
+            if !matches!(taken, Ok(true)) {
+                let mut held = self.state.advisory_locks.lock();
+                held.unlock_where(|name| find(locks, name).is_some());
+                return taken.map(|_| Some(at));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns false if the lock is not free within the time.
+    fn try_lock(
+        &self,
+        name: &str,
+        mode: LockMode,
+        wait: Option<Duration>,
+        host: &dyn Host,
+    ) -> Result<bool> {
         let waiter = Timed {
             host,
             deadline: None,
-            lock_timeout: self.settings.lock_timeout,
+            lock_timeout: wait,
         };
-        let taken = locks.iter().try_for_each(|lock| {
-            let mode = if lock.allows_writes {
-                LockMode::Exclusive
-            } else {
-                LockMode::Share
-            };
-            let mut held = self.state.advisory_locks.lock();
-            held.lock(
-                &self.database.db,
-                waiter,
-                lock.table.clone(),
-                (mode, LockWaiting::Wait),
-            )
-            .map(drop)
-        });
-        taken.inspect_err(|_| self.release_table_locks())
+        let waiting = match wait {
+            None | Some(Duration::ZERO) => LockWaiting::NoWait,
+            Some(_) => LockWaiting::Wait,
+        };
+        let mut held = self.state.advisory_locks.lock();
+        match held.lock(&self.database.db, waiter, name.to_owned(), (mode, waiting)) {
+            Err(error) if error.state() == SqlState::LOCK_NOT_AVAILABLE => Ok(false),
+            taken => taken,
+        }
     }
 
     /// No transaction that has written under the locks is open.
