@@ -15,7 +15,8 @@ FORMAT_3 = FORMAT_2.with_name("3")
 FORMAT_4 = FORMAT_2.with_name("4")
 # A cluster with a change log and its region replica, of format version 5: `create_sample` of
 # tests/changes/test_stored_log.py. The fuzzer starts from the files `*.reply`, which that log sends to a replica.
-# "mysql" is `create_sample` of tests/mysql/test_stored_tables.py.
+# "mysql" is `create_sample` of tests/mysql/test_stored_tables.py, and "mysql_join" is its `create_join`, from
+# a release that listed the columns of a join in the standard's order.
 FORMAT_5 = FORMAT_2.with_name("5")
 # The directory of `aurora-engine up`, without its certificates and logs, of format version 6, which has storage
 # servers: `create_sample` of tests/distributed/test_stored_nodes.py.

@@ -13,7 +13,7 @@ import pytest
 from pymysql.constants import CLIENT
 
 from tests.mysql.servers import HOST, ask, needs_mysql, refusal
-from tests.support import PATIENCE_S, size
+from tests.support import PATIENCE_S, eventually, size
 
 COLUMNS = {
     "tinyint": -128,
@@ -46,7 +46,7 @@ class Prepared:
         self.commit, self.rollback, self.close = connection.commit, connection.rollback, connection.close
 
 
-@pytest.fixture(params=["pymysql", "mysqlclient", "connector", "prepared"])
+@pytest.fixture(params=["pymysql", "mysqlclient", "connector", "prepared", "compressed"])
 def driver(request, served_module):
     """A connection with the driver's defaults, and the class of its errors about constraints."""
     if request.param in ("pymysql", "mysqlclient"):
@@ -54,7 +54,7 @@ def driver(request, served_module):
         connection = module.connect(**served_module.address(), charset="utf8mb4", binary_prefix=True)
     else:
         module = mysql.connector
-        connection = module.connect(**served_module.address())
+        connection = module.connect(**served_module.address(), compress=request.param == "compressed")
     ask(connection, "drop table if exists t")
     with contextlib.closing(Prepared(connection) if "prepared" in request.param else connection) as opened:
         yield opened, module.IntegrityError
@@ -118,6 +118,38 @@ def test_a_reset_forgets_the_session_but_not_the_database(served):
         assert ask(connection, "select count(*), @a, is_free_lock('a'), @@sql_mode = '' from t") == [(0, None, 1, 0)]
 
 
+def test_compressed_messages_may_span_frames(served_module):
+    with mysql.connector.connect(**served_module.address(), compress=True, use_pure=True) as connection:
+        text = "ab" * 40_000
+        assert ask(connection, "select %s as s", (text,)) == [(text,)]
+        # It is longer than a frame.
+        assert ask(connection, "select repeat('x', 17000000)") == [("x" * 17_000_000,)]
+        connection.reset_session()
+        assert ask(Prepared(connection), "select %s + 1", (1,)) == [(2,)]
+
+
+@pytest.mark.parametrize(
+    ("query", "origins"),
+    [
+        ("select x.k as j, b, x.k + 1 from l x join r using (k)", ["aurora x l k", "aurora r r b", "   "]),
+        ("select * from l, r", ["aurora l l k", "aurora l l a", "aurora r r k", "aurora r r b"]),
+        ("select * from (select k as j, k + 1 as m from l) d", ["aurora d l j", " d  m"]),
+        ("with c as (select k j from l) select j z from c cc", ["aurora cc l j"]),
+        ("select kk as z from v as w", ["aurora w v kk"]),
+        ("select k, count(*) from l group by k", ["aurora l l k", "   "]),
+        ("select k from l union select k from r", ["   "]),
+    ],
+)
+def test_a_column_tells_its_database_its_table_and_its_own_name(served, query, origins):
+    with served.connect() as connection, connection.cursor() as cursor:
+        cursor.execute("create table l (k int primary key, a text)")
+        cursor.execute("create table r (k int, b text)")
+        cursor.execute("create view v as select k as kk from l")
+        cursor.execute(query)
+        fields = cursor._result.fields  # The description has only the names
+        assert [f"{of.db.decode()} {of.table_name} {of.org_table} {of.org_name}" for of in fields] == origins
+
+
 def test_latin1_is_converted_in_results_and_refused_in_statements(served):
     served.db.sql("create table t as select 'é€😀' as a")
     with served.connect(charset="latin1") as connection:
@@ -140,7 +172,8 @@ def test_statements_that_differ_in_their_literals_keep_their_own_names_and_value
 
 
 @needs_mysql
-def test_the_shell_runs_a_script(served):
+@pytest.mark.parametrize("compression", ["uncompressed", "zlib"])
+def test_the_shell_runs_a_script(served, compression):
     script = """
         create database shop;
         use shop
@@ -151,7 +184,8 @@ def test_the_shell_runs_a_script(served):
         drop table if exists nope;
         status
     """
-    done = served.run("mysql", "--force", "--table", "--show-warnings", input=script.replace("\n        ", "\n"))
+    options = ("--force", "--table", "--show-warnings", f"--compression-algorithms={compression}")
+    done = served.run("mysql", *options, input=script.replace("\n        ", "\n"))
     assert re.findall(r"ERROR \d+ \(\w+\)", done.stderr) == ["ERROR 1146 (42S02)"]
     for expected in ("1 | é;", "2 | NULL", "Note (Code 1051)", "Current database:\tshop", "admin@localhost"):
         assert expected in done.stdout
@@ -175,3 +209,21 @@ def test_sysbench(served):
             assert re.search(rf"transactions: +{events} ", sysbench(test, *options, "run"))
     assert served.db.sql("select count(*), count(distinct id) from sbtest1").to_list() == [(300, 300)]
     sysbench("oltp_read_write", "cleanup")
+
+
+@needs_mysql
+@pytest.mark.skipif(not shutil.which("sysbench"), reason="run `make clients`")
+def test_a_dump_with_its_position_succeeds_under_sysbench(served):
+    served.db.enable_change_log()
+    address = [f"--mysql-host={HOST}", f"--mysql-port={served.port}", "--mysql-user=admin", "--mysql-db=aurora"]
+    command = ["sysbench", "oltp_write_only", *address, "--tables=4", "--table-size=100", "--time=0"]
+    subprocess.run([*command, "prepare"], capture_output=True, timeout=PATIENCE_S, check=True)
+    with subprocess.Popen([*command, "--threads=8", "--events=1000000000", "run"], stdout=subprocess.DEVNULL) as load:
+        try:
+            for _ in range(size(quick=2, full=20)):
+                start = served.db.change_log().position
+                assert eventually(lambda start=start: served.db.change_log().position > start + 8)
+                done = served.run("mysqldump", "--single-transaction", "--source-data=2", "aurora")
+                assert done.returncode == 0, done.stderr
+        finally:
+            load.kill()

@@ -37,3 +37,21 @@ def test_stored_tables_keep_their_keys_and_limits(tmp_path, is_stored):
         db.sql("update people set size = 's' where name = 'ZOE'", dialect="mysql")
         assert db.sql("select * from small", dialect="mysql").to_list() == [("Zoë",)]
         assert "`id` int unsigned" in db.sql("show create table people", dialect="mysql").to_list()[0][1]
+
+
+def create_join(db):
+    for statement in (
+        "create table l as select 1 as k, 'left' as a",
+        "create table r as select 1 as k, 'right' as b",
+        "create view joined as select * from l right join r using (k)",
+    ):
+        db.sql(statement, dialect="mysql")
+
+
+@pytest.mark.parametrize(("is_stored", "names"), [(True, "kab"), (False, "kba")])
+def test_a_view_keeps_the_order_of_a_joins_columns(tmp_path, is_stored, names):
+    with au.open(unpack(FORMAT_5, "mysql_join", tmp_path) if is_stored else tmp_path / "new") as db:
+        if not is_stored:
+            create_join(db)
+        (row,) = db.sql("select * from joined", dialect="mysql").to_dicts()
+        assert ("".join(row), row) == (names, {"k": 1, "a": "left", "b": "right"})

@@ -4,6 +4,7 @@ import contextlib
 import random
 import socket
 import struct
+import zlib
 
 import pytest
 from pymysql.constants import CLIENT, COMMAND, FIELD_TYPE
@@ -49,8 +50,32 @@ def test_a_parameter_may_come_in_parts_until_a_reset(wire):
     parts = [long_data(1, 0, b"ab"), long_data(1, 0, b"cd")]
     assert wire.ask(*parts, execute(1, IN_PARTS, SEVEN))[-2] == b"\0\0\5abcd7"
     assert wire.ask(*parts, command(COMMAND.COM_STMT_RESET, 1), execute(1, SEVEN, SEVEN))[-2] == b"\0\0\00277"
-    # Without types, those of the last execution apply. The cursor is declined.
-    assert wire.ask(command(COMMAND.COM_STMT_EXECUTE, 1, b"\1", 1, b"\0\0\1\2"))[-2] == b"\0\0\00212"
+    # Without types, those of the last execution apply.
+    assert wire.ask(command(COMMAND.COM_STMT_EXECUTE, 1, b"\0", 1, b"\0\0\1\2"))[-2] == b"\0\0\00212"
+
+
+@pytest.mark.parametrize("can", [CAPABILITIES, CAPABILITIES | CLIENT.DEPRECATE_EOF])
+def test_a_cursor_gives_its_rows_in_parts(served_module, can):
+    def fetched(statement, count):
+        *rows, end = wire.ask(command(COMMAND.COM_STMT_FETCH, statement, count))
+        return len(rows), error_in(end) or end[3] & (is_open | is_at_end)
+
+    is_open, is_at_end = 0x40, 0x80
+    with Wire(served_module.port, can=can) as wire:
+        wire.ask(prepare("select 1 from dual where false"), prepare("select 1 union select 2 union select 3"))
+        for statement in (1, 2):
+            _count, _column, end = wire.ask(execute(statement, cursor=True))
+            assert end[3] & is_open
+        assert [fetched(2, 2), fetched(1, 2), fetched(2, 2)] == [(2, is_open), (0, is_at_end), (1, is_at_end)]
+        assert fetched(2, 2) == (0, 1421)
+
+
+@pytest.mark.parametrize("claimed", [1, 5000])
+def test_a_compressed_frame_of_the_wrong_length_ends_the_connection(served_module, claimed):
+    body = zlib.compress(query("select 1"))
+    with Wire(served_module.port, can=CAPABILITIES | CLIENT.COMPRESS) as wire:
+        wire.send(len(body).to_bytes(4, "little") + claimed.to_bytes(3, "little") + body)
+        assert b"wrong length" in b"".join(wire.socket.makefile("rb"))
 
 
 def test_the_fields_of_a_table_are_listed(served):

@@ -10,6 +10,7 @@
 //! | `latin1` | MySQL's character set of that name |
 //! | `binlog` | MySQL's binary log, made from the change log |
 //! | `shared` | the connections, counters and events of a server |
+//! | `compression` | the compressed form of MySQL's protocol |
 //! | `socket` | a socket, with or without TLS, whose waits can be ended |
 //! | `incoming` | the bytes that a client has sent |
 //! | `peer` | a client as a running statement sees it |
@@ -19,6 +20,7 @@
 //! | `server` | accepts connections, and stops them |
 
 mod binlog;
+mod compression;
 mod config;
 mod conversation;
 mod follow;

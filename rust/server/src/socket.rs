@@ -10,6 +10,8 @@ use aurora_sql::{Activity, Signal};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustls::{ServerConfig, ServerConnection, Stream};
 
+use crate::compression::Compression;
+
 /// How often a write to a client that does not read looks for a reason to give up.
 const WRITE_CHECK: Duration = Duration::from_millis(200);
 
@@ -84,6 +86,7 @@ impl Write for Tcp {
 pub(crate) struct Socket {
     tcp: Tcp,
     tls: Option<Box<ServerConnection>>,
+    compression: Option<Compression>,
     /// Set once a write has failed. Part of a message may have left, so nothing more is sent.
     is_broken: bool,
 }
@@ -118,6 +121,7 @@ impl Socket {
                 deadline: None,
             },
             tls: None,
+            compression: None,
             is_broken: false,
         }
     }
@@ -151,6 +155,15 @@ impl Socket {
         Ok(())
     }
 
+    /// Compresses all further bytes in both directions.
+    pub fn start_compression(&mut self) {
+        self.compression = Some(Compression::default());
+    }
+
+    pub fn is_compressed(&self) -> bool {
+        self.compression.is_some()
+    }
+
     /// Whether the client has closed its side. It does not wait.
     pub fn has_hung_up(&self) -> bool {
         self.tcp.poll(PollFlags::RDHUP, Duration::ZERO)
@@ -164,9 +177,13 @@ impl Socket {
 
     /// Reads at least one byte.
     pub fn read(&mut self, into: &mut [u8]) -> Result<usize> {
+        let mut read_from = |mut source: &mut dyn Read| match &mut self.compression {
+            Some(compression) => compression.read(&mut source, into),
+            None => source.read(into),
+        };
         let read = match &mut self.tls {
-            Some(tls) => Stream::new(&mut **tls, &mut self.tcp).read(into),
-            None => self.tcp.read(into),
+            Some(tls) => read_from(&mut Stream::new(&mut **tls, &mut self.tcp)),
+            None => read_from(&mut self.tcp),
         };
         match read {
             Ok(0) => Err(self.lost(&ErrorKind::UnexpectedEof.into())),
@@ -175,6 +192,9 @@ impl Socket {
     }
 
     pub fn write(&mut self, bytes: &[u8]) -> Result<()> {
+        let frames = self.compression.as_mut().map(|of| of.frames(bytes));
+        let frames = frames.transpose().map_err(|error| self.lost(&error))?;
+        let bytes = frames.as_deref().unwrap_or(bytes);
         let written = match &mut self.tls {
             _ if self.is_broken => Err(ErrorKind::BrokenPipe.into()),
             Some(tls) => {

@@ -20,9 +20,9 @@ fn items(template: &str) -> Vec<(bool, char)> {
     all
 }
 
-/// `None` if a `TIME`, which has no day, is asked for a name or a week.
-pub(crate) fn write(days: Option<i64>, time: i64, template: &str) -> Option<String> {
-    let date = days.map_or(Civil::new(0, 0, 0), Civil::from_days);
+/// `None` if a date without a month, such as that of a `TIME`, is asked for a name or a week.
+pub(crate) fn write(date: Civil, time: i64, template: &str) -> Option<String> {
+    let days = (date.month > 0).then(|| date.days());
     let [hour, minute, second, micros] = clock(time).map(i64::abs);
     let mut out = String::from(if time < 0 { "-" } else { "" });
     for (is_specifier, letter) in items(template) {

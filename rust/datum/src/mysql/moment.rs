@@ -49,10 +49,21 @@ fn fraction(rest: &mut Scanner<'_>) -> i64 {
     (format!("{digits:0<7.7}").parse().unwrap_or(0_i64) + 5) / 10
 }
 
-pub(crate) fn read_datetime(c: &Context, text: &str) -> Option<Read> {
+/// The fields of a date and time, which may be invalid.
+struct Written<'t> {
+    fields: [i64; 6],
+    /// How many of them the text has.
+    count: usize,
+    micros: i64,
+    /// The text after them.
+    tail: &'t str,
+}
+
+fn read_fields(text: &str) -> Option<Written<'_>> {
     let mut rest = Scanner::new(text.trim_matches(is_space));
     let mut parts = vec![rest.digits()];
-    if parts[0].len() > 4 {
+    let is_compact = parts[0].len() > 4;
+    if is_compact {
         let (year, others) = parts[0].split_at(if matches!(parts[0].len(), 8 | 14..) {
             4
         } else {
@@ -79,27 +90,66 @@ pub(crate) fn read_datetime(c: &Context, text: &str) -> Option<Read> {
     for (at, part) in parts.iter().enumerate() {
         *fields.get_mut(at)? = part.parse().ok()?;
     }
-    if parts[0].len() == 2 {
+    if parts[0].len() == 2 && fields[..3] != [0; 3] {
         fields[0] = full_year(fields[0]);
     }
-    let mut us = from_fields(fields)?
-        + if parts.len() == 6 {
-            fraction(&mut rest)
-        } else {
-            0
-        };
+    let count = parts.len();
+    let micros = if count == 6 { fraction(&mut rest) } else { 0 };
     let tail = rest.take_while(|_| true);
+    // Other text may follow a date or a whole time, but not a space within the time.
+    let after_gap = tail.trim_start_matches(|gap: char| gap.is_ascii_punctuation());
+    let is_broken = count < 6
+        && (is_compact && !tail.is_empty() || count > 3 && after_gap.starts_with(is_space));
+    (!is_broken).then_some(Written {
+        fields,
+        count,
+        micros,
+        tail,
+    })
+}
+
+pub(crate) fn read_datetime(c: &Context, text: &str) -> Option<Read> {
+    let Written {
+        fields,
+        count,
+        micros,
+        tail,
+    } = read_fields(text)?;
+    let mut us = from_fields(fields)? + micros;
     let offset = read_offset(tail);
     if let Some(offset) = offset {
         us -= offset * SECOND_US;
         us += c.zone.offset_at(us) * SECOND_US;
     }
-    let (has_time, is_whole) = (parts.len() > 3, tail.is_empty() || offset.is_some());
+    let (has_time, is_whole) = (count > 3, tail.is_empty() || offset.is_some());
     DATETIME_US.contains(&us).then_some(Read {
         us,
         has_time,
         is_whole,
     })
+}
+
+/// The date and the time of day in a text whose year, month or day is zero. No value can hold such a date.
+fn read_incomplete(text: &str) -> Option<(Civil, i64)> {
+    let written = read_fields(text).filter(|of| of.count >= 3 && of.tail.is_empty())?;
+    let [year, month, day, hour, minute, second] = written.fields;
+    // January has as many days as any month.
+    let is_possible = from_fields([year.max(1), month.max(1), day.max(1), 0, 0, 0]).is_some();
+    let time = from_fields([1970, 1, 1, hour, minute, second])? + written.micros;
+    (is_possible && [year, month, day].contains(&0)).then_some((Civil::new(year, month, day), time))
+}
+
+/// The date and the time of day of any value, for the functions that accept a date with zeros in it.
+pub(crate) fn to_parts(c: &Context, value: &Datum) -> Result<Option<(Civil, i64)>> {
+    if !matches!(value, Datum::Date(_) | Datum::Timestamp(_) | Datum::Interval(_))
+        && let Some((date, time)) = read_incomplete(&date_text(c, value))
+        // A date of only zeros is invalid as a text, but not as a number.
+        && ([date.year, date.month, date.day] != [0; 3] || string_of(c, value).is_none())
+    {
+        return Ok(Some((date, time)));
+    }
+    let parts = to_datetime(c, value)?.map(|read| split(read.us));
+    Ok(parts.map(|(days, time)| (Civil::from_days(days), time)))
 }
 
 /// The seconds of `+HH:MM`.
@@ -165,6 +215,9 @@ pub(crate) fn read_time(c: &Context, value: &Datum) -> Option<(i64, bool)> {
         || text.bytes().take_while(u8::is_ascii_digit).count() >= DATETIME_BYTES_MIN;
     if let Some(read) = read_datetime(c, text).filter(|read| read.has_time && is_long) {
         return Some((split(read.us).1, read.is_whole));
+    }
+    if let Some((_, time)) = read_incomplete(text).filter(|_| is_long) {
+        return Some((time, true));
     }
     let mut rest = Scanner::new(text);
     let sign = if rest.eat("-") { -1 } else { 1 };

@@ -77,6 +77,17 @@ fn checked_prefix<'t>(c: &Context, text: &'t str, kind: &str) -> Result<&'t str>
     Ok(number)
 }
 
+/// The text of a date or a time without its separators.
+pub(crate) fn digits_of(text: &str) -> String {
+    let is_kept = |(at, char): &(usize, char)| {
+        char.is_ascii_digit() || *char == '.' || (*at, *char) == (0, '-')
+    };
+    text.char_indices()
+        .filter(is_kept)
+        .map(|(_, char)| char)
+        .collect()
+}
+
 /// A date or a time counts as its digits. `kind` names the wanted type in a warning.
 pub(crate) fn to_decimal(c: &Context, value: &Datum, kind: &str) -> Result<Numeric> {
     if let Some(text) = string_of(c, value) {
@@ -93,15 +104,7 @@ pub(crate) fn to_decimal(c: &Context, value: &Datum, kind: &str) -> Result<Numer
         },
         _ => {
             let text = value.to_mysql_text(6, c).unwrap_or_default();
-            let is_kept = |(at, char): &(usize, char)| {
-                char.is_ascii_digit() || *char == '.' || (*at, *char) == (0, '-')
-            };
-            let digits: String = text
-                .char_indices()
-                .filter(is_kept)
-                .map(|(_, char)| char)
-                .collect();
-            decimal_of(prefix(&digits, false).0)?.trimmed()
+            decimal_of(prefix(&digits_of(&text), false).0)?.trimmed()
         }
     })
 }

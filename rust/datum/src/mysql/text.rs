@@ -34,6 +34,18 @@ impl Datum {
         }
         Some(out)
     }
+
+    /// The text of a `DOUBLE` with so many digits after the point. Those beyond its precision are zeros.
+    pub fn to_fixed_text(&self, digits: u8) -> String {
+        let (number, digits) = (self.float(), usize::from(digits));
+        let shortest = number.to_string();
+        match shortest.split_once('.') {
+            Some((whole, fraction)) if fraction.len() < digits => {
+                format!("{whole}.{fraction:0<digits$}")
+            }
+            _ => format!("{number:.digits$}"),
+        }
+    }
 }
 
 /// Writes a number that is given in Rust's scientific notation.

@@ -1,12 +1,13 @@
 //! OK and error packets, and the description of a result. They are written straight into the send buffer.
 
 use aurora_datum::Error;
-use aurora_sql::{FieldType, MySqlField, Summary, mysql_code};
+use aurora_sql::{ColumnOrigin, FieldType, MySqlField, OutputColumn, Summary, mysql_code};
 use bytes::BufMut;
 use mysql_common::constants::{ColumnFlags, StatusFlags};
 use mysql_common::io::BufMutExt;
 
 use super::packets::Outgoing;
+use super::rows::encoded;
 
 const OK: u8 = 0;
 const END: u8 = 0xfe;
@@ -16,8 +17,15 @@ const MESSAGE_BYTES_MAX: usize = 511;
 
 /// The numbers of collations.
 pub(super) const UTF8MB4: u8 = 255;
-pub(super) const LATIN1: u8 = 8;
+const LATIN1: u8 = 8;
 const BINARY: u8 = 63;
+
+/// The name, the origin and the type of a column or a parameter.
+pub(super) type Described<'c> = (&'c str, Option<&'c ColumnOrigin>, MySqlField);
+
+pub(super) fn described(column: &OutputColumn) -> Described<'_> {
+    (&column.name, column.origin.as_deref(), column.mysql_field())
+}
 
 fn short(count: u64) -> u16 {
     count.try_into().unwrap_or(u16::MAX)
@@ -83,13 +91,16 @@ impl Outgoing {
     }
 }
 
-/// Appends the definition of a column. A text has this collation.
-pub(super) fn put_column(out: &mut Vec<u8>, name: &[u8], field: MySqlField, collation: u8) {
+/// Appends the definition of a column.
+pub(super) fn put_column(out: &mut Vec<u8>, (name, origin, field): Described<'_>, is_latin1: bool) {
     const FIXED_BYTES: u8 = 12;
-    // The catalog, the database, the table's alias and name, and the column's alias and name.
-    for part in [&b"def"[..], b"", b"", b"", name, name] {
-        out.put_lenenc_str(part);
+    let [database, alias, table, column] = origin.map_or([""; 4], |of| {
+        [&*of.database, &*of.alias, &*of.table, &*of.column]
+    });
+    for part in ["def", database, alias, table, name, column] {
+        out.put_lenenc_str(&encoded(part, is_latin1));
     }
+    let collation = if is_latin1 { LATIN1 } else { UTF8MB4 };
     let mut flags = ColumnFlags::empty();
     flags.set(ColumnFlags::NOT_NULL_FLAG, field.is_not_null);
     flags.set(ColumnFlags::UNSIGNED_FLAG, field.is_unsigned);

@@ -12,12 +12,12 @@ use mysql_common::constants::{CapabilityFlags as Can, StatusFlags};
 use mysql_common::io::{BufMutExt, ParseBuf};
 use rustc_hash::FxHashMap;
 
-use super::answers::{LATIN1, UTF8MB4, put_column};
+use super::answers::{Described, described, put_column};
 use super::login::{Login, log_in};
 use super::packets::{Outgoing, Peer};
 use super::replica;
-use super::rows::{NULL, RowFormat, encoded};
-use super::statement::{Statement, check_ascii, malformed};
+use super::rows::{NULL, RowFormat};
+use super::statement::{Cursor, Statement, check_ascii, malformed};
 use crate::binlog::dump;
 use crate::conversation::{self, survivable, timed, within_login_timeout};
 use crate::incoming::{MESSAGE_COPIES, violation};
@@ -83,6 +83,10 @@ impl Connection<'_> {
     fn run(mut self) -> Result<()> {
         let peer = self.peer;
         self.ok();
+        if self.login.capabilities.contains(Can::CLIENT_COMPRESS) {
+            peer.flush()?;
+            peer.socket.borrow_mut().start_compression();
+        }
         loop {
             let limit = self.session.await_mysql_client();
             peer.end_answer()?;
@@ -162,10 +166,7 @@ impl Connection<'_> {
                 self.end(0, self.status());
                 return Ok(());
             }
-            STMT_FETCH => {
-                self.take_statement(&mut body)?.reset();
-                return Err(violation("The statement has no open cursor").mysql(1421));
-            }
+            STMT_FETCH => return self.fetch(body),
             STMT_RESET => self.take_statement(&mut body)?.reset(),
             INIT_DB => self.session.use_database(decode_text(rest)?, self.peer)?,
             PROCESS_KILL => {
@@ -250,19 +251,8 @@ impl Connection<'_> {
     fn answer(&mut self, mut outcome: Outcome, is_binary: bool, has_more: bool) -> Result<()> {
         let peer = self.peer;
         if let Some(columns) = outcome.columns() {
-            peer.out()
-                .packet(|out| out.put_lenenc_int(columns.len() as u64));
-            let format = RowFormat {
-                fields: columns.iter().map(OutputColumn::mysql_field).collect(),
-                is_binary,
-                is_latin1: self.session.uses_latin1().1,
-            };
-            self.describe(
-                columns
-                    .iter()
-                    .map(|column| &*column.name)
-                    .zip(format.fields.iter().copied()),
-            );
+            self.begin_result(columns, None);
+            let format = self.row_format(columns, is_binary);
             for index in 0.. {
                 if index == outcome.fetched() {
                     outcome.advance(peer)?;
@@ -284,26 +274,37 @@ impl Connection<'_> {
         Ok(())
     }
 
-    fn put_column(&self, out: &mut Vec<u8>, name: &str, field: MySqlField) {
-        let is_latin1 = self.session.uses_latin1().1;
-        put_column(
-            out,
-            &encoded(name, is_latin1),
-            field,
-            if is_latin1 { LATIN1 } else { UTF8MB4 },
-        );
+    fn row_format(&self, columns: &[OutputColumn], is_binary: bool) -> RowFormat {
+        RowFormat {
+            fields: columns.iter().map(OutputColumn::mysql_field).collect(),
+            is_binary,
+            is_latin1: self.session.uses_latin1().1,
+        }
     }
 
-    fn describe<'c>(&self, columns: impl ExactSizeIterator<Item = (&'c str, MySqlField)>) {
-        let has_end =
+    fn begin_result(&self, columns: &[OutputColumn], status: Option<StatusFlags>) {
+        self.peer
+            .out()
+            .packet(|out| out.put_lenenc_int(columns.len() as u64));
+        self.describe(columns.iter().map(described), status);
+    }
+
+    /// Without a `status` to report, the list has an end only for a client that needs one.
+    fn describe<'c>(
+        &self,
+        columns: impl ExactSizeIterator<Item = Described<'c>>,
+        status: Option<StatusFlags>,
+    ) {
+        let needs_end =
             columns.len() > 0 && !self.login.capabilities.contains(Can::CLIENT_DEPRECATE_EOF);
-        for (name, field) in columns {
+        let is_latin1 = self.session.uses_latin1().1;
+        for column in columns {
             self.peer
                 .out()
-                .packet(|out| self.put_column(out, name, field));
+                .packet(|out| put_column(out, column, is_latin1));
         }
-        if has_end {
-            self.end(0, self.status());
+        if let Some(status) = status.or_else(|| needs_end.then(|| self.status())) {
+            self.end(0, status);
         }
     }
 
@@ -318,7 +319,7 @@ impl Connection<'_> {
             .start(&format!("SELECT * FROM `{table}` LIMIT 0"), self.peer)?;
         for column in outcome.columns().unwrap_or_default() {
             self.peer.out().packet(|out| {
-                self.put_column(out, &column.name, column.mysql_field());
+                put_column(out, described(column), self.session.uses_latin1().1);
                 // In place of the column's default.
                 out.push(NULL);
             });
@@ -345,12 +346,11 @@ impl Connection<'_> {
         self.peer
             .out()
             .prepared(id, columns.len() as u16, parameters as u16);
-        self.describe(std::iter::repeat_n(("?", PARAMETER), parameters));
         self.describe(
-            columns
-                .iter()
-                .map(|column| (&*column.name, column.mysql_field())),
+            std::iter::repeat_n(("?", None, PARAMETER), parameters),
+            None,
         );
+        self.describe(columns.iter().map(described), None);
         self.statements.insert(id, Statement::new(prepared));
         Ok(())
     }
@@ -385,15 +385,66 @@ impl Connection<'_> {
     }
 
     fn execute(&mut self, mut request: ParseBuf<'_>) -> Result<()> {
+        const READ_ONLY_CURSOR: u8 = 1;
         let (place, peer, is_latin1) = (self.place, self.peer, self.session.uses_latin1().0);
+        let id = ParseBuf(request.0).checked_eat_u32_le().unwrap_or(0);
         let statement = self.take_statement(&mut request)?;
+        statement.cursor = None;
+        let wants_cursor = request
+            .0
+            .first()
+            .is_some_and(|flags| flags & READ_ONLY_CURSOR != 0);
         let (parameters, prepared) = (
             statement.parameters(request, is_latin1)?,
             statement.prepared.clone(),
         );
         timed(place, peer, &prepared.text, || {
             let outcome = self.session.start_prepared(&prepared, &parameters, peer)?;
-            self.answer(outcome, true, false)
+            // Other statements may run between two fetches. So a result that is still being read gets no cursor, as the
+            // protocol allows.
+            let Some(columns) = outcome
+                .columns()
+                .filter(|_| wants_cursor && outcome.is_complete())
+            else {
+                return self.answer(outcome, true, false);
+            };
+            self.session.finish(&outcome);
+            self.begin_result(
+                columns,
+                Some(self.status() | StatusFlags::SERVER_STATUS_CURSOR_EXISTS),
+            );
+            let format = self.row_format(columns, true);
+            if let Some(statement) = self.statements.get_mut(&id) {
+                statement.cursor = Some(Box::new(Cursor {
+                    outcome,
+                    format,
+                    sent: 0,
+                }));
+            }
+            Ok(())
         })
+    }
+
+    /// Sends the next rows of a cursor. It closes when it has fewer than the client asks for.
+    fn fetch(&mut self, mut request: ParseBuf<'_>) -> Result<()> {
+        let (peer, status) = (self.peer, self.status());
+        let statement = self.take_statement(&mut request)?;
+        let cursor = statement.cursor.take();
+        statement.reset();
+        let mut cursor =
+            cursor.ok_or_else(|| violation("The statement has no open cursor").mysql(1421))?;
+        for _ in 0..request.checked_eat_u32_le().ok_or_else(malformed)? {
+            let Some(row) = cursor.outcome.row(cursor.sent)? else {
+                self.end(0, status | StatusFlags::SERVER_STATUS_LAST_ROW_SENT);
+                return Ok(());
+            };
+            peer.out()
+                .try_packet(|out| cursor.format.put(out, row, cursor.outcome.context()))?;
+            peer.flush_if_full()?;
+            cursor.sent += 1;
+        }
+        statement.cursor = Some(cursor);
+        self.end(0, status | StatusFlags::SERVER_STATUS_CURSOR_EXISTS);
+        Ok(())
     }
 }

@@ -53,6 +53,12 @@ impl Peer {
     pub fn message(&self, bytes_max: usize) -> Result<BytesMut> {
         let mut socket = self.socket.borrow_mut();
         let mut incoming = self.incoming.borrow_mut();
+        // Clients differ in how they number the packets within compressed frames.
+        if socket.is_compressed() {
+            let filled = incoming.fill(&mut |into| socket.read(into), HEADER_BYTES);
+            filled.inspect_err(|_| self.is_out_of_step.set(true))?;
+            self.out().sequence = incoming.bytes[HEADER_BYTES - 1];
+        }
         let message = incoming.message(
             &mut |into| socket.read(into),
             &mut self.out().sequence,

@@ -73,6 +73,9 @@ impl RowFormat {
                 let _ = write!(out, "{number}");
                 out[start] = (out.len() - start - 1) as u8;
             }
+            Datum::Float8(_) if field.decimals < MySqlField::FLOATING => {
+                out.put_lenenc_str(value.to_fixed_text(field.decimals).as_bytes());
+            }
             _ => {
                 let text = value
                     .to_mysql_text(field.decimals, context)

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
-use aurora_sql::{Parameter, PreparedStatement};
+use aurora_sql::{Outcome, Parameter, PreparedStatement};
 use mysql_common::constants::{ColumnFlags, ColumnType};
 use mysql_common::io::ParseBuf;
 use mysql_common::value::{BinValue, Value, ValueDeserializer};
 use rustc_hash::FxHashMap;
 
+use super::rows::RowFormat;
 use crate::incoming::{MESSAGE_COPIES, violation};
 
 const UNSIGNED: u8 = 0x80;
@@ -28,8 +29,17 @@ pub(super) fn check_ascii(text: &[u8]) -> Result<()> {
     }
 }
 
+/// A complete result that the client fetches in parts.
+pub(super) struct Cursor {
+    pub outcome: Outcome,
+    pub format: RowFormat,
+    /// The number of rows that the client has got.
+    pub sent: usize,
+}
+
 pub(super) struct Statement {
     pub prepared: Arc<PreparedStatement>,
+    pub cursor: Option<Box<Cursor>>,
     /// A code and flags for each parameter. A client sends them only when they change.
     types: Vec<u8>,
     /// The values that came in parts, by the parameter's number.
@@ -42,6 +52,7 @@ impl Statement {
     pub fn new(prepared: Arc<PreparedStatement>) -> Statement {
         Statement {
             prepared,
+            cursor: None,
             types: Vec::new(),
             long_data: FxHashMap::default(),
             failure: None,
@@ -76,10 +87,10 @@ impl Statement {
     }
 
     pub fn reset(&mut self) {
-        (self.long_data, self.failure) = (FxHashMap::default(), None);
+        (self.long_data, self.failure, self.cursor) = (FxHashMap::default(), None, None);
     }
 
-    /// Reads the rest of `COM_STMT_EXECUTE`. A request for a cursor is declined, as the protocol allows.
+    /// Reads the rest of `COM_STMT_EXECUTE`.
     pub fn parameters(
         &mut self,
         mut request: ParseBuf<'_>,

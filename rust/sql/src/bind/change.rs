@@ -160,6 +160,7 @@ impl Binder<'_> {
             ty: output.value.ty,
             modifier: output.modifier,
             base: output.base,
+            origin: None,
             shape: output.value.shape,
         });
         let columns = returning.map(|_| columns.collect());

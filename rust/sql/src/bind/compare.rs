@@ -197,6 +197,10 @@ impl Binder<'_> {
         high: &ast::Expr,
     ) -> Result<Expr> {
         let (value, low, high) = (self.expr(value)?, self.expr(low)?, self.expr(high)?);
+        let value = match self.is_mysql() {
+            true => mysql::between_operand(value, [&low, &high])?,
+            false => value,
+        };
         self.sharing(value, |binder, value| {
             let above = binder.compare(Comparison::Ge, value.clone(), low)?;
             Ok(Expr::all(vec![

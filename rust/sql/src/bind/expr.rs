@@ -384,7 +384,7 @@ impl Binder<'_> {
             return build(self, None);
         };
         let operand = self.expr(operand)?;
-        let operand = self.typed(operand)?;
+        let operand = crate::bind::mysql::as_computed(self.typed(operand)?);
         self.sharing(operand, |binder, operand| build(binder, Some(operand)))
     }
 

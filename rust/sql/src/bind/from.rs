@@ -144,13 +144,24 @@ impl Binder<'_> {
             }
             JoinConstraint::None => return syntax_error("JOIN needs ON or USING"),
             JoinConstraint::Using(_) | JoinConstraint::UsingAlias(..) | JoinConstraint::Natural => {
-                let names = shared_names(self.dialect, constraint, &left.scope, &right.scope)?;
-                self.merge_columns(
-                    &names,
+                let mut names = shared_names(self.dialect, constraint, &left.scope, &right.scope)?;
+                let (mut sides, mut keeps) = (
                     (&mut left.scope, &mut right.scope),
-                    &mut scope,
                     (keeps_left, keeps_right),
-                )?
+                );
+                if self.orders_joins_as_mysql() {
+                    // The side whose rows are all kept comes first, and gives the shared columns their order.
+                    if keeps_right {
+                        (sides, keeps) = ((sides.1, sides.0), (true, false));
+                    }
+                    let (dialect, first) = (self.dialect, &sides.0.columns);
+                    names.sort_by_key(|name| {
+                        first
+                            .iter()
+                            .position(|of| dialect.same_column(&of.name, name))
+                    });
+                }
+                self.merge_columns(&names, sides, &mut scope, keeps)?
             }
         };
         let left_count = left.scope.relations.len();
@@ -321,7 +332,7 @@ impl Binder<'_> {
                 if self.is_mysql() {
                     mysql::check_derived(alias.is_some(), &source.scope.columns)?;
                 }
-                Ok(source)
+                Ok(self.with_origins(source, None))
             }
             TableFactor::NestedJoin {
                 table_with_joins,
@@ -354,7 +365,7 @@ impl Binder<'_> {
         if let [only] = &parts[..]
             && let Some(rows) = self.common_table(only)?
         {
-            return aliased(rows, only.clone(), alias);
+            return Ok(self.with_origins(aliased(rows, only.clone(), alias)?, None));
         }
         let shown = alias.map_or_else(
             || parts.last().cloned().unwrap_or_default(),
@@ -363,7 +374,8 @@ impl Binder<'_> {
         let named = self
             .relation_rows(&parts, &shown)
             .map_err(|error| self.locate(error, name))?;
-        source_of(named, alias)
+        let stored = self.is_mysql().then(|| named.name.clone());
+        Ok(self.with_origins(source_of(named, alias)?, stored))
     }
 
     /// `TABLE name`.

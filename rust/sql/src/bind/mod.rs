@@ -39,7 +39,9 @@ use crate::bind::scope::{Clause, Column, Level, Relation, Scope};
 use crate::bind::with::CommonTable;
 use crate::catalog::{Needs, Object, SqlColumn, SqlTable, Use, short_name};
 use crate::error::fail;
-use crate::plan::{Action, Expr, OutputColumn, Plan, Query, Slot, SlotSet, Statement};
+use crate::plan::{
+    Action, ColumnOrigin, Expr, OutputColumn, Plan, Query, Slot, SlotSet, Statement,
+};
 use crate::syntax::{Dialect, position, refuse};
 
 /// A bound query with its named columns.
@@ -90,6 +92,8 @@ struct Binder<'a> {
     scanned: Vec<(usize, Vec<Slot>)>,
     /// The names and types of the fields of the records that select lists have put into slots.
     records: FxHashMap<Slot, Vec<(String, Type)>>,
+    /// Where the columns of MySQL's FROM clauses come from.
+    origins: Vec<Arc<ColumnOrigin>>,
     /// The innermost query, and those around it, outermost first.
     level: Level,
     outer: Vec<Level>,
@@ -172,6 +176,17 @@ pub fn bind_converted(
     Ok((binder.assign(value, to)?, binder.slot_names.len()))
 }
 
+/// Binds the value by which MySQL sorts a column. The slot of a column is its position.
+pub fn bind_order_key(
+    names: &Namespace<'_>,
+    columns: &[SqlColumn],
+    position: usize,
+) -> Result<Expr> {
+    let (visible, _) = Binder::new("", Some(names)).table_columns("", columns);
+    let column = visible.iter().find(|column| column.slot == position);
+    mysql::order_key(column.map_or(Expr::null(Type::Text), Column::expr))
+}
+
 /// Binds a check or an index expression. The slot of a column is its position.
 pub fn bind_on_row(
     (text, names): Written<'_>,
@@ -223,6 +238,7 @@ impl<'a> Binder<'a> {
             passed: SlotSet::new(),
             scanned: Vec::new(),
             records: FxHashMap::default(),
+            origins: Vec::new(),
             slot_names: Vec::new(),
             shared: Vec::new(),
             tables: Vec::new(),
@@ -261,7 +277,11 @@ impl<'a> Binder<'a> {
                 base.is_not_null &= is_plain;
             }
         }
-        let columns = rows.columns.iter().map(Column::output).collect();
+        let output = |column: &Column| OutputColumn {
+            origin: self.origin_of(column).cloned(),
+            ..column.output()
+        };
+        let columns = rows.columns.iter().map(output).collect();
         Ok((Action::Query(rows.into_query()), Some(columns)))
     }
 

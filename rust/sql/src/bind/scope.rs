@@ -34,6 +34,7 @@ impl Column {
             ty: self.ty,
             modifier: self.modifier,
             base: self.base,
+            origin: None,
             shape: self.shape,
         }
     }
@@ -45,7 +46,7 @@ pub(super) fn set_base(columns: &mut [Column], relation: u32) {
         column.base = Some(BaseColumn {
             relation,
             number,
-            is_not_null: false,
+            ..BaseColumn::default()
         });
     }
 }

@@ -57,6 +57,9 @@ pub struct View {
     /// Its query is in MySQL's dialect, and its names are looked up again whenever it is used.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_mysql: bool,
+    /// `*` lists the columns of a join with USING in MySQL's order, and not in the standard's.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_mysql_join_order: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -41,6 +41,8 @@ pub struct OutputColumn {
     pub modifier: Modifier,
     /// Set if it only repeats a column of a table, a view or a sequence.
     pub base: Option<BaseColumn>,
+    /// Set in MySQL's dialect if it only repeats a column of the FROM clause.
+    pub origin: Option<Arc<ColumnOrigin>>,
     pub(crate) shape: Shape,
 }
 
@@ -53,6 +55,21 @@ pub struct BaseColumn {
     pub number: u16,
     /// Whether it is known to have no null in this result. Only MySQL's dialect sets it.
     pub is_not_null: bool,
+    /// The position of its origin among those that the binder has noted.
+    pub(crate) origin: Option<usize>,
+}
+
+/// The names that tell a MySQL client where a column of a result comes from.
+#[derive(Debug, Default)]
+pub struct ColumnOrigin {
+    /// The database of the table or view. It is empty if a subquery computes the column.
+    pub database: Arc<str>,
+    /// The name of that table or view, or empty.
+    pub table: Arc<str>,
+    /// The name that the FROM clause gives it.
+    pub alias: Arc<str>,
+    /// The column's name in the FROM clause.
+    pub column: String,
 }
 
 impl OutputColumn {
@@ -62,6 +79,7 @@ impl OutputColumn {
             ty: Type::Text,
             modifier: Modifier::None,
             base: None,
+            origin: None,
             shape: Shape::default(),
         }
     }

@@ -76,6 +76,10 @@ pub struct Shape {
     pub(crate) is_unrounded: bool,
     /// Whether a column or a literal is a decimal that may be beyond the range of a `BIGINT`.
     pub(crate) is_long: bool,
+    /// The digits that a `DOUBLE` shows after the point, if they are fixed. Those of `PI()` are.
+    pub(crate) fixed_digits: Option<u8>,
+    /// Whether a text is a computed date or time. As a number, it has all its digits.
+    pub(crate) is_moment: bool,
     /// The labels of an `ENUM`, which sorts by their positions.
     pub(crate) labels: Option<&'static EnumType>,
 }
@@ -87,7 +91,7 @@ pub struct MySqlField {
     pub ty: FieldType,
     /// The most bytes of its text.
     pub length: u32,
-    /// The digits after the point of a decimal or of a second. It is 31 for a float.
+    /// The digits after the point of a decimal or of a second. A float may have [`MySqlField::FLOATING`].
     pub decimals: u8,
     /// Whether it is an unsigned number.
     pub is_unsigned: bool,
@@ -95,6 +99,11 @@ pub struct MySqlField {
     pub is_text: bool,
     /// Whether it is known to have no null.
     pub is_not_null: bool,
+}
+
+impl MySqlField {
+    /// The `decimals` of a float that shows as many digits as it needs.
+    pub const FLOATING: u8 = 31;
 }
 
 impl Shape {
@@ -117,7 +126,6 @@ impl OutputColumn {
     /// Its description for a MySQL client.
     pub fn mysql_field(&self) -> MySqlField {
         const CHAR_BYTES_MAX: u32 = 4;
-        const FLOATING: u8 = 31;
         let (shape, ty) = (self.shape, self.shape.field_for(self.ty));
         let is_string = matches!(
             ty,
@@ -159,7 +167,9 @@ impl OutputColumn {
             ty,
             length,
             decimals: match ty {
-                FieldType::Float | FieldType::Double => FLOATING,
+                FieldType::Float | FieldType::Double => {
+                    shape.fixed_digits.unwrap_or(MySqlField::FLOATING)
+                }
                 _ => scale,
             },
             is_unsigned: shape.is_unsigned,

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::cache::PlanCache;
 use crate::bind::Namespace;
+use crate::catalog::mysql::Collation;
 use crate::catalog::{EngineCatalog, Identity, SearchPath};
 use crate::client::Claims;
 use crate::error::OrSql;
@@ -117,6 +118,14 @@ impl SqlDatabase {
     pub(super) fn check_database(&self, host: &dyn Host, path: &SearchPath) -> Result<()> {
         let catalog = EngineCatalog::seen_by(&self.db, None, Via(host))?;
         Namespace::new(&catalog, path)?.objects.check_database(path)
+    }
+
+    /// The collation that a database gives its new tables.
+    pub(super) fn collation_of(&self, host: &dyn Host, path: &SearchPath) -> Result<Collation> {
+        let catalog = EngineCatalog::seen_by(&self.db, None, Via(host))?;
+        Ok(Namespace::new(&catalog, path)?
+            .objects
+            .collation_of(&path.database))
     }
 
     pub(super) fn now_us(&self) -> Result<i64> {

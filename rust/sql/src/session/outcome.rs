@@ -154,6 +154,11 @@ impl Outcome {
         }
     }
 
+    /// Whether it is that of a statement without a plan, with one of these tags.
+    pub(super) fn is_command(&self, tags: &[&str]) -> bool {
+        matches!(&self.source, Source::Command(tag, _) if tags.contains(&&**tag))
+    }
+
     /// The command tag, such as `INSERT 0 3`. That of a query counts the rows fetched so far.
     pub fn tag(&self) -> String {
         let verb = match &self.source {

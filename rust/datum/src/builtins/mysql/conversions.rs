@@ -3,7 +3,9 @@
 use crate::error::{Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::moment::{DATETIME_US, fraction_unit, time_value, to_datetime, to_time};
-use crate::mysql::number::{saturated, to_bits, to_decimal, to_float, to_integer, unsigned};
+use crate::mysql::number::{
+    digits_of, float_of, saturated, to_bits, to_decimal, to_float, to_integer, unsigned,
+};
 use crate::mysql::{json, truncated};
 use crate::numeric::Numeric;
 use crate::time::Context;
@@ -14,9 +16,8 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("_integer(any) int8", |c, a| {
         Ok(Datum::Int(saturated(to_integer(c, &a[0])?)))
     }),
-    scalar("_signed(any) int8", |c, a| match a[0] {
-        Datum::Float4(_) | Datum::Float8(_) => Ok(Datum::Int(saturated(to_integer(c, &a[0])?))),
-        _ => Ok(Datum::Int(to_bits(c, &a[0])?.cast_signed())),
+    scalar("_signed(any) int8", |c, a| {
+        Ok(Datum::Int(to_bits(c, &a[0])?.cast_signed()))
     }),
     scalar("_unsigned(any) numeric", |c, a| {
         to_bits(c, &a[0]).map(unsigned)
@@ -45,6 +46,13 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(a[0]
             .to_mysql_text(a[1].int() as u8, c)
             .map_or(Datum::Null, Datum::text))
+    }),
+    scalar("_fixed_text(float8, int8) text", |_, a| {
+        Ok(Datum::text(a[0].to_fixed_text(a[1].int() as u8)))
+    }),
+    // The text is that of a date or a time.
+    scalar("_moment_digits(text) float8", |_, a| {
+        Ok(Datum::Float8(float_of(&digits_of(a[0].str()))))
     }),
     scalar("_utf8(bytea) text", |c, a| {
         match str::from_utf8(a[0].bytes()) {

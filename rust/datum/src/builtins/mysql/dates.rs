@@ -5,7 +5,7 @@ use crate::function::{Declaration, scalar};
 use crate::mysql::format;
 use crate::mysql::moment::{
     DATETIME_US, clamped_time, fraction_unit, full_year, moved, now, read_offset, read_time,
-    read_value, time_value, to_datetime, to_interval, to_time, unit_fields, week,
+    read_value, time_value, to_datetime, to_interval, to_parts, to_time, unit_fields, week,
 };
 use crate::mysql::number::micros_of;
 use crate::numeric::Numeric;
@@ -20,6 +20,9 @@ use crate::value::Datum;
 const EPOCH_DAY: i64 = 719_528;
 /// The last second of `UNIX_TIMESTAMP`, in the year 3001.
 const UNIX_US_MAX: i64 = 32_536_771_200 * SECOND_US - 1;
+
+/// The date of a `TIME`.
+const NO_DATE: Civil = Civil::new(0, 0, 0);
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("_now(int8) timestamp stable", |c, a| Ok(cut(now(c), &a[0]))),
@@ -46,8 +49,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("dayname(date) text", |_, a| {
         Ok(Datum::text(WEEKDAYS[weekday(days(a)) as usize]))
     }),
-    scalar("monthname(date) text", |_, a| {
-        Ok(Datum::text(MONTHS[civil(a).month as usize - 1]))
+    scalar("monthname(any) text", |c, a| {
+        Ok(with_month(c, &a[0])?
+            .map_or(Datum::Null, |of| Datum::text(MONTHS[of.month as usize - 1])))
     }),
     scalar("week(date, int8?) int8", |_, a| {
         Ok(Datum::Int(week(days(a), a.get(1).map_or(0, Datum::int)).1))
@@ -72,8 +76,10 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(Datum::Int(clock(span(&a[0]))[3].abs()))
     }),
     scalar("_extract(text, any) int8", extract),
-    scalar("last_day(date) date", |_, a| {
-        Ok(date(days(a) - civil(a).day + civil(a).month_length()))
+    scalar("last_day(any) date", |c, a| {
+        Ok(with_month(c, &a[0])?.map_or(Datum::Null, |of| {
+            date(Civil::new(of.year, of.month, of.month_length()).days())
+        }))
     }),
     scalar("to_days(date) int8", |_, a| {
         Ok(Datum::Int(days(a) + EPOCH_DAY))
@@ -162,12 +168,11 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             _ => Datum::Null,
         })
     }),
-    scalar("date_format(timestamp, text) text", |_, a| {
-        let (days, time) = split(a[0].micros());
-        Ok(formatted(Some(days), time, &a[1]))
+    scalar("date_format(any, text) text", |c, a| {
+        Ok(to_parts(c, &a[0])?.map_or(Datum::Null, |(date, time)| formatted(date, time, &a[1])))
     }),
     scalar("time_format(interval, text) text", |_, a| {
-        Ok(formatted(None, span(&a[0]), &a[1]))
+        Ok(formatted(NO_DATE, span(&a[0]), &a[1]))
     }),
     // The flag says whether the template has a date.
     scalar(
@@ -219,6 +224,13 @@ fn civil(a: &[Datum]) -> Civil {
     Civil::from_days(days(a))
 }
 
+/// The date of any value, if it has a month. Its day may be zero.
+fn with_month(c: &Context, value: &Datum) -> Result<Option<Civil>> {
+    Ok(to_parts(c, value)?
+        .map(|(date, _)| date)
+        .filter(|date| date.month > 0))
+}
+
 fn span(time: &Datum) -> i64 {
     time.interval().micros
 }
@@ -252,8 +264,8 @@ fn as_text(c: &Context, value: &Datum, us: i64) -> Datum {
         .map_or(Datum::Null, Datum::text)
 }
 
-fn formatted(days: Option<i64>, time: i64, template: &Datum) -> Datum {
-    let text = format::write(days, time, template.str()).filter(|_| !template.str().is_empty());
+fn formatted(date: Civil, time: i64, template: &Datum) -> Datum {
+    let text = format::write(date, time, template.str()).filter(|_| !template.str().is_empty());
     text.map_or(Datum::Null, Datum::text)
 }
 
@@ -328,20 +340,20 @@ fn extract(c: &Context, a: &[Datum]) -> Result<Datum> {
     let fields = unit_fields(a[0].str());
     let has_date =
         fields.iter().any(|(months, _)| *months > 0) || matches!(a[0].str(), "day" | "week");
-    let (days, time) = match has_date || is_datetime(c, &a[1]) {
-        true => match to_datetime(c, &a[1])? {
-            Some(read) => (Some(split(read.us).0), time_value(split(read.us).1)),
+    let (date, time) = match has_date || is_datetime(c, &a[1]) {
+        true => match to_parts(c, &a[1])? {
+            Some((date, _)) if a[0].str() == "week" && (date.month == 0 || date.day == 0) => {
+                return Ok(Datum::Null);
+            }
+            Some((date, time)) => (date, time_value(time)),
             None => return Ok(Datum::Null),
         },
-        false => (None, to_time(c, &a[1])?),
+        false => (NO_DATE, to_time(c, &a[1])?),
     };
     let Some(time) = time.non_null().map(span) else {
         return Ok(Datum::Null);
     };
-    let (date, [hour, minute, second, micros]) = (
-        days.map_or(Civil::new(0, 0, 0), Civil::from_days),
-        clock(time),
-    );
+    let [hour, minute, second, micros] = clock(time);
     let append = |digits: i64, field: &(i64, i64)| match *field {
         (12, _) => date.year,
         (3, _) => (date.month + 2) / 3,
@@ -351,7 +363,7 @@ fn extract(c: &Context, a: &[Datum]) -> Result<Datum> {
         (_, MINUTE_US) => digits * 100 + minute,
         (_, SECOND_US) => digits * 100 + second,
         (_, 1) => digits * SECOND_US + micros,
-        _ => week(days.unwrap_or(0), 0).1,
+        _ => week(date.days(), 0).1,
     };
     Ok(Datum::Int(fields.iter().fold(0, append)))
 }

@@ -4,6 +4,7 @@
 //! the names that begin with an underscore.
 
 mod aggregates;
+mod comparands;
 mod conversions;
 mod dates;
 mod encodings;
@@ -24,6 +25,7 @@ const PREFIX: &str = "mysql_";
 static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     let topics = [
         aggregates::FUNCTIONS,
+        comparands::FUNCTIONS,
         conversions::FUNCTIONS,
         dates::FUNCTIONS,
         encodings::FUNCTIONS,

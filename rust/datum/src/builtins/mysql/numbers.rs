@@ -1,4 +1,4 @@
-//! Arithmetic and mathematical functions.
+//! Arithmetic and mathematical functions. They use the system's C library, as MySQL does, so that the last digit agrees.
 
 use crate::builtins::random;
 use crate::error::{Error, Result, SqlState};
@@ -99,47 +99,44 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         ))
     }),
     scalar("pow power(float8, float8) float8", |_, a| {
-        finite(libm::pow(a[0].float(), a[1].float()))
+        finite(f64::powf(a[0].float(), a[1].float()))
     }),
-    scalar("exp(float8) float8", |_, a| finite(libm::exp(a[0].float()))),
+    scalar("exp(float8) float8", |_, a| finite(f64::exp(a[0].float()))),
     scalar("sqrt(float8) float8", |_, a| {
         Ok(or_null(a[0].float().sqrt()))
     }),
     scalar("ln(float8) float8", |c, a| {
-        logarithm(c, a, libm::log(a[0].float()))
+        logarithm(c, a, f64::ln(a[0].float()))
     }),
     scalar("log2(float8) float8", |c, a| {
-        logarithm(c, a, libm::log2(a[0].float()))
+        logarithm(c, a, f64::log2(a[0].float()))
     }),
     scalar("log10(float8) float8", |c, a| {
-        logarithm(c, a, libm::log10(a[0].float()))
+        logarithm(c, a, f64::log10(a[0].float()))
     }),
     scalar("log(float8, float8?) float8", |c, a| {
-        let first = libm::log(a[0].float());
+        let first = f64::ln(a[0].float());
         logarithm(
             c,
             a,
             a.get(1)
-                .map_or(first, |value| libm::log(value.float()) / first),
+                .map_or(first, |value| f64::ln(value.float()) / first),
         )
     }),
-    scalar("sin(float8) float8", |_, a| finite(libm::sin(a[0].float()))),
-    scalar("cos(float8) float8", |_, a| finite(libm::cos(a[0].float()))),
-    scalar("tan(float8) float8", |_, a| finite(libm::tan(a[0].float()))),
+    scalar("sin(float8) float8", |_, a| finite(f64::sin(a[0].float()))),
+    scalar("cos(float8) float8", |_, a| finite(f64::cos(a[0].float()))),
+    scalar("tan(float8) float8", |_, a| finite(f64::tan(a[0].float()))),
     scalar("cot(float8) float8", |_, a| {
-        finite(libm::tan(a[0].float()).recip())
+        finite(f64::tan(a[0].float()).recip())
     }),
     scalar("asin(float8) float8", |_, a| {
-        Ok(or_null(libm::asin(a[0].float())))
+        Ok(or_null(f64::asin(a[0].float())))
     }),
     scalar("acos(float8) float8", |_, a| {
-        Ok(or_null(libm::acos(a[0].float())))
+        Ok(or_null(f64::acos(a[0].float())))
     }),
     scalar("atan atan2(float8, float8?) float8", |_, a| {
-        finite(libm::atan2(
-            a[0].float(),
-            a.get(1).map_or(1.0, Datum::float),
-        ))
+        finite(f64::atan2(a[0].float(), a.get(1).map_or(1.0, Datum::float)))
     }),
     scalar("degrees(float8) float8", |_, a| {
         finite(a[0].float().to_degrees())
@@ -208,7 +205,7 @@ fn places(a: &[Datum]) -> i64 {
 
 fn at_places(a: &[Datum], whole: fn(f64) -> f64) -> Datum {
     let (value, places) = (a[0].float(), a[1].int());
-    let unit = libm::pow(10.0, places.unsigned_abs() as f64);
+    let unit = f64::powf(10.0, places.unsigned_abs() as f64);
     Datum::Float8(match places {
         0.. if (value * unit).is_finite() => whole(value * unit) / unit,
         0.. => value,

@@ -52,18 +52,16 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         )))
     }),
     scalar("substring_index(text, text, int8) text", |_, a| {
-        let (text, gap, count) = (a[0].str(), a[1].str(), a[2].int());
-        let nth = (count.unsigned_abs() as usize).saturating_sub(1);
-        Ok(Datum::text(match count {
-            _ if count == 0 || gap.is_empty() => "",
-            1.. => text
-                .match_indices(gap)
-                .nth(nth)
-                .map_or(text, |(at, _)| &text[..at]),
-            _ => text
-                .rmatch_indices(gap)
-                .nth(nth)
-                .map_or(text, |(at, _)| &text[at + gap.len()..]),
+        let (text, gap) = (a[0].str(), a[1].str());
+        // In text, the separators are found from the left even if they are counted from the right.
+        Ok(substring_index(a, |nth| {
+            let before = text.matches(gap).count().checked_sub(nth)?.checked_sub(1)?;
+            text.match_indices(gap).nth(before)
+        }))
+    }),
+    scalar("_substring_index_bytes(text, text, int8) text", |_, a| {
+        Ok(substring_index(a, |nth| {
+            a[0].str().rmatch_indices(a[1].str()).nth(nth)
         }))
     }),
     scalar("trim(text, text?) text", |_, a| {
@@ -209,6 +207,23 @@ fn take(text: &str, count: i64) -> &str {
     text.char_indices()
         .nth(count.max(0) as usize)
         .map_or(text, |(end, _)| &text[..end])
+}
+
+/// `from_right` finds the separator that has so many others after it.
+fn substring_index<'t>(
+    a: &[Datum],
+    from_right: impl Fn(usize) -> Option<(usize, &'t str)>,
+) -> Datum {
+    let (text, gap, count) = (a[0].str(), a[1].str(), a[2].int());
+    let nth = (count.unsigned_abs() as usize).saturating_sub(1);
+    Datum::text(match count {
+        _ if count == 0 || gap.is_empty() => "",
+        1.. => text
+            .match_indices(gap)
+            .nth(nth)
+            .map_or(text, |(at, _)| &text[..at]),
+        _ => from_right(nth).map_or(text, |(at, _)| &text[at + gap.len()..]),
+    })
 }
 
 fn trimmed(a: &[Datum]) -> &str {

@@ -3,12 +3,12 @@
 use aurora_datum::{Function, Result, SqlState, Type};
 use sqlparser::ast;
 
-use super::arithmetic::{bits, quotient};
+use super::arithmetic::{bits, float_quotient, quotient};
 use super::common::collation_of;
 use super::compare::{equality_key, ignores_case, order_key};
-use super::convert::{call, converted, number, plain, rounded, signature};
+use super::convert::{call, converted, number, plain, rounded, shared_call, signature};
 use super::fault;
-use super::types::{Class, wide};
+use super::types::{Class, as_computed, fixed, integer, wide};
 use crate::bind::expr::record;
 use crate::bind::function::{Call, resolve};
 use crate::bind::scope::Clause;
@@ -198,7 +198,7 @@ impl Binder<'_> {
                 return self.sum_or_average(&written, number(arguments.remove(0))?);
             }
             ("min" | "max", 1) => {
-                let value = plain(arguments.remove(0))?;
+                let value = as_computed(plain(arguments.remove(0))?);
                 let shape = Shape {
                     labels: None,
                     ..value.shape
@@ -251,16 +251,21 @@ impl Binder<'_> {
             ..Shape::default()
         };
         let counted = (written.call.name == "avg").then(|| value.clone());
-        let sum = self
+        let mut sum = self
             .add_call(written, shared("sum", vec![value])?)?
             .with_shape(shape);
+        if class == Class::Double {
+            // MySQL begins with 0, so a sum is never -0.
+            let zero = converted(integer(0), Class::Double)?;
+            sum = fixed(shared_call("+", [sum, zero])?, own.fixed_digits);
+        }
         let Some(counted) = counted else {
             return Ok(sum);
         };
         let count = self.add_call(written, shared("count", vec![counted])?)?;
         // Without rows the sum is null, so nothing is divided by zero.
         match class {
-            Class::Double => call("_divide_float", [sum, count]),
+            Class::Double => float_quotient(sum, count),
             _ => quotient(sum, count),
         }
     }

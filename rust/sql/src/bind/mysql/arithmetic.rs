@@ -3,8 +3,8 @@
 use aurora_datum::{Datum, Result, Type};
 use sqlparser::ast::BinaryOperator as Binary;
 
-use super::convert::{call, cast, converted, number, shared_call, wrong_count};
-use super::types::{Class, SCALE_MAX, integer, scale_of, scaled, wide};
+use super::convert::{call, cast, converted, is_read_as_number, number, shared_call, wrong_count};
+use super::types::{Class, SCALE_MAX, fixed, fixed_digits, integer, scale_of, scaled, wide};
 use crate::bind::unsupported;
 use crate::plan::{Expr, ExprKind, Shape};
 
@@ -46,8 +46,17 @@ pub(super) fn binary(operator: &Binary, left: Expr, right: Expr) -> Result<Expr>
 pub(super) fn bits(value: Expr) -> Result<Expr> {
     match Class::of(&value) {
         Class::Bytes if !value.shape.is_bits => unsupported("a bit operation on a binary string"),
-        Class::Text if value.shape.labels.is_none() => Ok(value),
-        _ => number(value),
+        Class::Text if is_read_as_number(&value) => Ok(value),
+        _ => within_signed(number(value)?),
+    }
+}
+
+/// A number as an integer of 64 bits sees it. A decimal or a float ends at the greatest signed one.
+pub(super) fn within_signed(number: Expr) -> Result<Expr> {
+    match (Class::of(&number), number.shape.scale) {
+        // A parameter has no scale, and may be a `BIGINT UNSIGNED`.
+        (Class::Double, _) | (Class::Decimal, Some(_)) => call("_integer", [number]),
+        _ => Ok(number),
     }
 }
 
@@ -57,6 +66,7 @@ fn on_numbers(operator: &Binary, left: Expr, right: Expr) -> Result<Expr> {
         is_unsigned(&left) || is_unsigned(&right),
     );
     let scales = scale_of(&left).zip(scale_of(&right));
+    let digits = fixed_digits([&left, &right]);
     let mut shape = Shape {
         scale: scales.map(|(one, other)| one.max(other)),
         is_unrounded: left.shape.is_unrounded || right.shape.is_unrounded,
@@ -70,7 +80,7 @@ fn on_numbers(operator: &Binary, left: Expr, right: Expr) -> Result<Expr> {
             shape.is_unrounded |= shape.scale == Some(SCALE_MAX);
             ("*", "_multiply")
         }
-        Binary::Divide if class == Class::Double => return call("_divide_float", [left, right]),
+        Binary::Divide if class == Class::Double => return float_quotient(left, right),
         Binary::Divide => return quotient(left, right),
         Binary::MyIntegerDivide => return checked(call("_div", [left, right])?, has_unsigned),
         Binary::Modulo => {
@@ -82,7 +92,7 @@ fn on_numbers(operator: &Binary, left: Expr, right: Expr) -> Result<Expr> {
                 })),
                 Class::Wide => checked(call("_mod_decimal", [left, right])?, is_unsigned),
                 Class::Decimal => Ok(call("_mod_decimal", [left, right])?.with_shape(shape)),
-                _ => call("_mod_float", [left, right]),
+                _ => Ok(fixed(call("_mod_float", [left, right])?, digits)),
             };
         }
         _ => return unsupported(format_args!("the operator {operator}")),
@@ -91,8 +101,13 @@ fn on_numbers(operator: &Binary, left: Expr, right: Expr) -> Result<Expr> {
         Class::Int if !has_unsigned => shared_call(symbol, [left, right]),
         Class::Int | Class::Wide => checked(shared_call(symbol, decimals(left, right)?)?, true),
         Class::Decimal => Ok(shared_call(symbol, decimals(left, right)?)?.with_shape(shape)),
-        _ => call(on_floats, [left, right]),
+        _ => Ok(fixed(call(on_floats, [left, right])?, digits)),
     }
+}
+
+pub(super) fn float_quotient(dividend: Expr, divisor: Expr) -> Result<Expr> {
+    let digits = fixed_digits([&dividend, &divisor]).map(|digits| digits + QUOTIENT_DIGITS);
+    Ok(fixed(call("_divide_float", [dividend, divisor])?, digits))
 }
 
 /// The quotient of two exact numbers.

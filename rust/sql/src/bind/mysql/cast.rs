@@ -3,10 +3,11 @@
 use aurora_datum::{Result, SqlState, Type};
 use sqlparser::ast;
 
+use super::arithmetic::within_signed;
 use super::convert::{call, cast, converted, is_read_as_number, number};
 use super::fault;
 use super::temporal::precision;
-use super::types::{Class, SCALE_MAX, integer, scaled, wide};
+use super::types::{Class, SCALE_MAX, as_computed, integer, scaled, wide};
 use crate::bind::{syntax_error, unsupported};
 use crate::catalog::mysql::{Charset, Collation};
 use crate::plan::{Expr, FieldType, Firmness, Shape};
@@ -48,14 +49,17 @@ pub(super) fn written_cast(value: Expr, data_type: &ast::DataType) -> Result<Exp
         .map(|number| number.to_string().parse().unwrap_or(i64::MAX))
         .collect();
     let operand = |value: Expr| {
-        if is_read_as_number(&value) {
+        if is_read_as_number(&value) || value.shape.is_moment {
             Ok(value)
         } else {
-            number(value)
+            within_signed(number(value)?)
         }
     };
     Ok(match (name.to_string().as_str(), &modifiers[..]) {
         ("SIGNED", []) => call("_signed", [operand(value)?])?,
+        ("UNSIGNED", []) if Class::of(&value) == Class::Decimal => {
+            wide(call("_unsigned", [value])?)
+        }
         ("UNSIGNED", []) => wide(call("_unsigned", [operand(value)?])?),
         ("DECIMAL" | "DEC", [] | [_] | [_, _]) => decimal(
             value,
@@ -87,7 +91,7 @@ pub(super) fn written_cast(value: Expr, data_type: &ast::DataType) -> Result<Exp
                 ],
             )?],
         )?,
-        ("DATE", []) => converted(value, Class::Date)?,
+        ("DATE", []) => as_computed(converted(value, Class::Date)?),
         (name @ ("DATETIME" | "TIME"), [] | [_]) => {
             let digits = precision(modifiers.first().copied().unwrap_or(0))?;
             let moment = converted(

@@ -3,7 +3,7 @@
 use aurora_datum::{Datum, Result, Type};
 
 use super::convert::{cast, converted, converted_to, plain, rounded};
-use super::types::{Class, null, scale_of, wide};
+use super::types::{Class, fixed_digits, null, scale_of, wide};
 use crate::plan::{Expr, ExprKind, FieldType, Firmness, Shape};
 
 /// The collation of a text that is made of these values.
@@ -63,6 +63,7 @@ pub fn column_type(values: &[Expr]) -> Result<(Type, Shape)> {
             shape.is_unsigned = is_unsigned && known.iter().any(|value| value.shape.is_unsigned)
         }
         Class::Wide => shape = wide(null()).shape,
+        Class::Double => shape.fixed_digits = fixed_digits(values),
         Class::Decimal | Class::DateTime | Class::Time => {
             shape.field = field.filter(|_| class != Class::Decimal);
             shape.scale = known

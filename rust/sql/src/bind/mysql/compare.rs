@@ -6,12 +6,12 @@ use sqlparser::ast;
 use super::common::collation_of;
 use super::convert::{apply, call, cast, converted, is_read_as_number, plain};
 use super::fault;
-use super::types::Class;
+use super::types::{Class, integer, is_column, scale_of};
 use crate::bind::Binder;
 use crate::bind::coerce::folded;
-use crate::bind::literal::array_of;
+use crate::bind::literal::{array_of, text_constant};
 use crate::collation::spelling_function;
-use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
+use crate::plan::{Comparison, Expr, ExprKind, FieldType, Quantifier, Shape};
 
 pub fn ignores_case(value: &Expr) -> bool {
     Class::of(value) == Class::Text && !value.shape.is_exact && value.ty != Type::Record
@@ -66,12 +66,71 @@ fn compared_as(left: &Expr, right: &Expr) -> Class {
         (Class::Text, _) => Class::Bytes,
         (Class::Time, _) => Class::Time,
         (one, _) if one.is_temporal() => Class::DateTime,
-        (_, Class::Time) if is_known(low) => Class::Time,
-        (_, other) if other.is_temporal() && is_known(low) => Class::DateTime,
         (one, _) if one != Class::Double && high.shape.is_bits => Class::Decimal,
         // As a float, a large integer would equal its neighbours.
         (Class::Int | Class::Wide, _) if is_known(high) => Class::Decimal,
         _ => Class::Double,
+    }
+}
+
+/// What a date, a time or a year is compared with, if `other` is the same for all rows and must be read as one.
+fn read_for(value: &Expr, comparison: Comparison, other: Expr) -> Result<Expr> {
+    let (own, class) = (Class::of(value), Class::of(&other));
+    let is_year = value.shape.field == Some(FieldType::Year) && is_column(value);
+    let is_read =
+        is_year && class == Class::Text || class.is_number() && (is_year || own.is_temporal());
+    if !is_read || !is_known(&other) {
+        return Ok(other);
+    }
+    let (name, ty) = match (own, value.shape.field) {
+        _ if is_year => return call("_compared_year", [other]),
+        (Class::Time, _) => ("_time_near", "time"),
+        (Class::Date, _) => ("_datetime_near", "date"),
+        (_, Some(FieldType::Timestamp)) => ("_datetime_near", "timestamp"),
+        _ => ("_datetime_near", "datetime"),
+    };
+    let digits = scale_of(value)
+        .filter(|_| is_column(value))
+        .map_or(integer(-1), integer);
+    let side = match comparison {
+        Comparison::Gt | Comparison::Le => -1,
+        Comparison::Lt | Comparison::Ge => 1,
+        Comparison::Eq | Comparison::Ne => 0,
+    };
+    call(name, [other, text_constant(ty), digits, integer(side)])
+}
+
+/// A text that is compared with several values, in the collation that they all have in common.
+fn collated_with<'e>(value: Expr, others: impl Iterator<Item = &'e Expr> + Clone) -> Result<Expr> {
+    if Class::of(&value) != Class::Text {
+        return Ok(value);
+    }
+    if others.clone().any(|other| Class::of(other) == Class::Bytes) {
+        return converted(value, Class::Bytes);
+    }
+    let common = collation_of(others);
+    let own = value.shape;
+    let (firmness, is_exact) = (own.firmness, own.is_exact).max((common.firmness, common.is_exact));
+    Ok(value.with_shape(Shape {
+        firmness,
+        is_exact,
+        ..own
+    }))
+}
+
+/// The value that `BETWEEN` compares with its bounds. Both comparisons are made in one class and one collation.
+pub fn between_operand(value: Expr, bounds: [&Expr; 2]) -> Result<Expr> {
+    let classes = bounds.map(Class::of);
+    if !is_read_as_number(&value)
+        || Class::of(&value) == Class::Json
+        || !classes.contains(&Class::Text)
+    {
+        return collated_with(value, bounds.into_iter());
+    }
+    match classes[0].min(classes[1]) {
+        other if other.is_number() => converted(value, Class::Double),
+        Class::Date | Class::DateTime => comparand(value, Class::DateTime, true),
+        _ => collated_with(value, bounds.into_iter()),
     }
 }
 
@@ -82,6 +141,9 @@ fn comparand(value: Expr, class: Class, is_exact: bool) -> Result<Expr> {
         Class::Text if !is_exact => collation_key(value),
         Class::Wide => converted(value, Class::Decimal),
         Class::Decimal if is_read_as_number(&value) => call("_number", [value]),
+        Class::DateTime if Class::of(&value) >= Class::Text && !is_known(&value) => {
+            call("_datetime_or_zero", [value])
+        }
         Class::DateTime => {
             let written = match &value.kind {
                 ExprKind::Constant(Datum::Text(text)) => Some(text.clone()),
@@ -119,6 +181,11 @@ fn forgiven(call: &Expr) -> Option<Datum> {
 
 /// Two values in the form in which they compare.
 pub fn comparands(left: Expr, right: Expr) -> Result<(Expr, Expr)> {
+    let right = read_for(&left, Comparison::Eq, right)?;
+    in_one_class(read_for(&right, Comparison::Eq, left)?, right)
+}
+
+fn in_one_class(left: Expr, right: Expr) -> Result<(Expr, Expr)> {
     let (class, is_exact) = (
         compared_as(&left, &right),
         collation_of([&left, &right]).is_exact,
@@ -174,8 +241,10 @@ pub fn compare(comparison: Comparison, left: Expr, right: Expr) -> Result<Expr> 
     if right.as_slot().is_some() && is_known(&left) {
         return compare(comparison.mirrored(), right, left);
     }
+    let right = read_for(&left, comparison, right)?;
+    let left = read_for(&right, comparison.mirrored(), left)?;
     let right = in_type_of(&left, &right)?.unwrap_or(right);
-    let (mut left, mut right) = comparands(left, right)?;
+    let (mut left, mut right) = in_one_class(left, right)?;
     if left.ty == Type::Jsonb && !matches!(comparison, Eq | Ne) {
         (left, right) = (order_key(left)?, order_key(right)?);
     }
@@ -250,7 +319,14 @@ pub(super) fn searchable([pattern, text]: [Expr; 2]) -> Result<[Expr; 2]> {
 
 impl Binder<'_> {
     pub(super) fn mysql_in(&mut self, value: &ast::Expr, list: &[ast::Expr]) -> Result<Expr> {
-        let (value, items) = (self.expr(value)?, self.exprs(list)?);
+        let (value, mut items) = (self.expr(value)?, self.exprs(list)?);
+        let value = collated_with(value, items.iter())?;
+        if Class::of(&value).is_temporal() {
+            let read = items
+                .into_iter()
+                .map(|item| read_for(&value, Comparison::Eq, item));
+            items = read.collect::<Result<_>>()?;
+        }
         let mut classes = items
             .iter()
             .filter(|item| Class::of(item) != Class::Null)

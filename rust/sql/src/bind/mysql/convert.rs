@@ -148,13 +148,15 @@ pub(super) fn number(value: Expr) -> Result<Expr> {
             is_unrounded: true,
             ..Shape::default()
         }),
+        Class::Text if value.shape.is_moment => call("_moment_digits", [value])?,
         _ => call("_double", [value])?,
     })
 }
 
 /// Whether a value is text, or something else that is read as a number from its text.
 pub(super) fn is_read_as_number(value: &Expr) -> bool {
-    Class::of(value) >= Class::Json && value.shape.labels.is_none() && !value.shape.is_bits
+    let shape = value.shape;
+    Class::of(value) >= Class::Json && shape.labels.is_none() && !shape.is_bits && !shape.is_moment
 }
 
 pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
@@ -215,7 +217,10 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
         (_, Class::Bytes) => call("_bytes", [value])?,
         (Class::Bytes, Class::Text) => call("_utf8", [value])?,
         (_, Class::Text) => {
-            let text = call("_text", [rounded(value)?, integer(scale.unwrap_or(0))])?;
+            let text = match value.shape.fixed_digits {
+                Some(digits) => call("_fixed_text", [value, integer(digits)])?,
+                None => call("_text", [rounded(value)?, integer(scale.unwrap_or(0))])?,
+            };
             text.with_shape(Shape {
                 is_exact: from == Class::Json,
                 firmness: firmness_of_text(from),

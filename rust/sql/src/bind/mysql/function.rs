@@ -6,9 +6,9 @@ use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArgumentClause}
 use super::common::{collation_of, column_type, conformed, unified};
 use super::compare::{comparands, ignores_case, keys_of};
 use super::convert::{
-    apply, call, converted, converted_to, number, plain, rounded, shared_call, wrong_count,
+    apply, call, converted, converted_to, plain, rounded, shared_call, wrong_count,
 };
-use super::types::Class;
+use super::types::{Class, fixed};
 use super::{arithmetic, cast, fault, temporal};
 use crate::bind::function::Call;
 use crate::bind::literal::text_constant;
@@ -89,6 +89,10 @@ fn declared(name: &str, mut arguments: Vec<Expr>) -> Result<Expr> {
             .map(widen)
             .collect::<Result<_>>()?;
     }
+    let name = match name {
+        "substring_index" if on_bytes => "_substring_index_bytes",
+        _ => name,
+    };
     match call(name, arguments)? {
         text if text.ty == Type::Text && on_bytes => call("_narrow", [text]),
         value => Ok(value.with_shape(shape)),
@@ -235,6 +239,7 @@ impl Binder<'_> {
                     call("_locate", [wanted, text, first])
                 })
             }
+            ("pi", 0) => Ok(fixed(call(name, arguments)?, Some(6))),
             ("rand", 1) => unsupported("RAND with a seed"),
             (_, 1) => unary(name, arguments.remove(0)),
             (_, 2) => self.binary_call(name, [arguments.remove(0), arguments.remove(0)]),
@@ -290,11 +295,12 @@ fn unary(name: &str, value: Expr) -> Result<Expr> {
         ("char_length" | "character_length", Class::Bytes) => call("length", [value]),
         ("char_length" | "character_length", _) => on_text("char_length", value),
         ("length" | "octet_length", Class::Text) => on_text("octet_length", value),
-        ("hex", _) if class.is_number() => call("_hex", [number(value)?]),
-        ("year", _) => Ok(call(name, [value])?.with_shape(Shape {
+        ("hex", _) if class.is_number() => call("_hex", [arithmetic::bits(value)?]),
+        ("year", _) => Ok(temporal::date_part(name, value)?.with_shape(Shape {
             field: Some(FieldType::Year),
             ..Shape::default()
         })),
+        ("quarter" | "month" | "day" | "dayofmonth", _) => temporal::date_part(name, value),
         ("bit_count", _) => call(name, [arithmetic::bits(value)?]),
         _ => otherwise(name, vec![value]),
     }

@@ -34,12 +34,14 @@ mod types;
 use aurora_datum::{Error, Result, SqlState};
 
 pub(super) use common::{column_type, conformed, unified};
-pub(super) use compare::{comparands, compare, equality_key, ignores_case, order_key};
+pub(super) use compare::{
+    between_operand, comparands, compare, equality_key, ignores_case, order_key,
+};
 pub(super) use convert::{converted_to, rounded};
 pub(super) use group::determined_by;
 pub(super) use names::{Names, named};
 pub(super) use query::{check_derived, check_distinct_order};
-pub(super) use types::{catalog_shape, shape_of};
+pub(super) use types::{as_computed, catalog_shape, shape_of};
 
 /// An error with MySQL's number.
 fn fault<T>(state: SqlState, number: u16, message: impl Into<String>) -> Result<T> {

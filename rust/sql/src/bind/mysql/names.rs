@@ -1,16 +1,19 @@
 //! The names of columns, and those that a result gives its columns.
 
+use std::sync::Arc;
+
 use aurora_datum::{Result, SqlState};
 use sqlparser::ast;
 
 use super::fault;
 use super::types::null;
 use crate::bind::expr::without_parentheses;
+use crate::bind::from::Source;
 use crate::bind::scope::{Clause, Column, Level, Relation, find_column};
 use crate::bind::select::Output;
 use crate::bind::{Binder, syntax_error, unsupported};
-use crate::catalog::{PUBLIC, SqlColumn};
-use crate::plan::{Expr, Slot};
+use crate::catalog::{FullName, PUBLIC, SqlColumn};
+use crate::plan::{ColumnOrigin, Expr, Slot};
 use crate::syntax::{Dialect, name_of};
 
 /// What a level can name besides the columns of its FROM clause.
@@ -107,6 +110,47 @@ pub(super) fn column_in<'l>(level: &'l Level, path: &[String]) -> Result<Option<
 }
 
 impl Binder<'_> {
+    pub(in crate::bind) fn origin_of(&self, column: &Column) -> Option<&Arc<ColumnOrigin>> {
+        self.origins.get(column.base?.origin?)
+    }
+
+    /// Notes where the columns of a table, a view or a subquery come from. A subquery has no `stored` name.
+    pub(in crate::bind) fn with_origins(
+        &mut self,
+        mut source: Source,
+        stored: Option<FullName>,
+    ) -> Source {
+        if !self.is_mysql() {
+            return source;
+        }
+        let relation = &mut source.scope.relations[0];
+        let alias = Arc::<str>::from(relation.name.as_str());
+        let stored =
+            stored.map(|name| (Arc::<str>::from(name.database), Arc::<str>::from(name.name)));
+        for (column, unqualified) in relation.columns.iter_mut().zip(&mut source.scope.columns) {
+            let inner = || {
+                self.origin_of(column)
+                    .map(|of| (of.database.clone(), of.table.clone()))
+            };
+            let (database, table) = stored.clone().or_else(inner).unwrap_or_default();
+            column.base.get_or_insert_default().origin = Some(self.origins.len());
+            unqualified.base = column.base;
+            self.origins.push(Arc::new(ColumnOrigin {
+                database,
+                table,
+                alias: alias.clone(),
+                column: column.name.clone(),
+            }));
+        }
+        source
+    }
+
+    /// Whether `*` lists the columns of a join with USING in MySQL's order. A view keeps the order that it was made with.
+    pub(in crate::bind) fn orders_joins_as_mysql(&self) -> bool {
+        let view = self.views.last().and_then(|view| view.as_view());
+        view.map_or(self.is_mysql(), |view| view.has_mysql_join_order)
+    }
+
     /// The relation before `.*`.
     pub(in crate::bind) fn qualifier(&self, path: &[String]) -> Result<&Relation> {
         match path {

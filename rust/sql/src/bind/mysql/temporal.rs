@@ -5,7 +5,7 @@ use sqlparser::ast;
 
 use super::convert::{call, cast, converted, fraction_digits, rounded, wrong_count};
 use super::fault;
-use super::types::{Class, FRACTION_MAX, integer, scaled};
+use super::types::{Class, FRACTION_MAX, as_computed, integer, scaled};
 use crate::bind::literal::text_constant;
 use crate::bind::{Binder, syntax_error, unsupported};
 use crate::plan::{Expr, ExprKind, Shape};
@@ -64,7 +64,34 @@ fn added(start: Expr, count: Expr, unit: &str, times: i64) -> Result<Expr> {
     )?;
     match class {
         Class::Date if !has_time => converted(sum, Class::Date),
-        _ => Ok(scaled(sum, scale.filter(|_| class.is_temporal()))),
+        _ if class.is_temporal() => Ok(scaled(sum, scale)),
+        _ => Ok(moment_text(sum)),
+    }
+}
+
+fn moment_text(text: Expr) -> Expr {
+    text.with_shape(Shape {
+        is_moment: true,
+        ..Shape::default()
+    })
+}
+
+/// A value of which a function needs the date. That of a `TIME` depends on today's, so no constant can stand for it.
+fn dated(value: &Expr) -> Result<Expr> {
+    match Class::of(value) {
+        Class::Time => converted(value.clone(), Class::DateTime),
+        _ => Ok(value.clone()),
+    }
+}
+
+/// `YEAR` and its relatives. A text or a number may have zeros for the other parts of its date.
+pub(super) fn date_part(name: &str, value: Expr) -> Result<Expr> {
+    match Class::of(&value).is_temporal() {
+        true => call(name, [value]),
+        false => call(
+            "_extract",
+            [text_constant(name.trim_end_matches("ofmonth")), value],
+        ),
     }
 }
 
@@ -79,7 +106,10 @@ fn added_time(start: Expr, time: Expr, times: i64) -> Result<Expr> {
         _ => "_add_time_to_text",
     };
     let sum = call(name, [start, time, integer(times), Expr::boolean(true)])?;
-    Ok(scaled(sum, class.is_temporal().then_some(scale)))
+    Ok(match class.is_temporal() {
+        true => scaled(sum, Some(scale)),
+        false => moment_text(sum),
+    })
 }
 
 fn clock(name: &str, arguments: &[Expr]) -> Result<Expr> {
@@ -124,7 +154,10 @@ fn str_to_date(text: Expr, template: Expr) -> Result<Expr> {
     let (has_date, has_time) = (specifiers("YymcdeDjMbWa"), specifiers("HkhIliSsfprT"));
     let digits = if specifiers("f") { FRACTION_MAX } else { 0 };
     let moment = scaled(
-        call("_str_to_date", [text, template, Expr::boolean(has_date)])?,
+        call(
+            "_str_to_date",
+            [text, template, Expr::boolean(has_date || !has_time)],
+        )?,
         Some(digits),
     );
     match (has_date, has_time) {
@@ -180,7 +213,17 @@ pub(super) fn function(name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
             constant_text(unit).unwrap_or_default(),
             1,
         ),
-        ("extract", [_, _]) => call("_extract", arguments),
+        ("extract", [unit, value]) => match constant_text(unit) {
+            Some("year" | "year_month" | "quarter" | "month" | "week" | "day") => {
+                call("_extract", [unit.clone(), dated(value)?])
+            }
+            _ => call("_extract", arguments),
+        },
+        ("monthname" | "last_day", [value]) | ("date_format", [value, _])
+            if Class::of(value) == Class::Time =>
+        {
+            call(name, [&[dated(value)?], &arguments[1..]].concat())
+        }
         ("str_to_date", [text, template]) => str_to_date(text.clone(), template.clone()),
         ("unix_timestamp", [] | [_]) => {
             let digits = arguments.first().map_or(0, fraction_digits);
@@ -221,7 +264,7 @@ pub(super) fn function(name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
         }
         _ => return Ok(None),
     };
-    value.map(Some)
+    value.map(as_computed).map(Some)
 }
 
 fn unit_of(interval: &ast::Interval) -> Result<&str> {

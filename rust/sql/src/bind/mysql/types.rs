@@ -157,3 +157,34 @@ pub(super) fn scale_of(value: &Expr) -> Option<u8> {
         _ => value.shape.scale,
     }
 }
+
+/// The digits that a `DOUBLE` shows if it is computed from these numbers. `None` unless those of each are fixed.
+pub(super) fn fixed_digits<'e>(values: impl IntoIterator<Item = &'e Expr>) -> Option<u8> {
+    values.into_iter().try_fold(0, |most, value| {
+        let own = match Class::of(value) {
+            Class::Double => value.shape.fixed_digits,
+            _ => scale_of(value),
+        };
+        Some(own?.max(most))
+    })
+}
+
+pub(super) fn fixed(value: Expr, digits: Option<u8>) -> Expr {
+    value.with_shape(Shape {
+        fixed_digits: digits.filter(|digits| *digits <= SCALE_MAX),
+        ..Shape::default()
+    })
+}
+
+/// The value without the mark of a column, which changes how a date or a year compares with a number.
+pub fn as_computed(mut value: Expr) -> Expr {
+    if Class::of(&value) != Class::Text {
+        value.shape.firmness = Firmness::Literal;
+    }
+    value
+}
+
+/// Whether a value is a column, and not computed from one.
+pub(super) fn is_column(value: &Expr) -> bool {
+    value.as_slot().is_some() && value.shape.firmness == Firmness::Column
+}

@@ -142,6 +142,7 @@ impl Ddl<'_> {
             columns,
             uses,
             is_mysql: true,
+            has_mysql_join_order: true,
         })
     }
 }

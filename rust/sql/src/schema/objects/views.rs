@@ -153,6 +153,7 @@ impl Ddl<'_> {
             columns,
             uses,
             is_mysql: false,
+            has_mysql_join_order: false,
         })
     }
 

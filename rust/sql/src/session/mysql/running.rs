@@ -50,7 +50,12 @@ impl Session {
     /// Ends a statement whose rows were read.
     pub fn finish(&mut self, outcome: &Outcome) -> Summary {
         let mut state = self.state.mysql.lock();
-        let affected_rows = outcome.row_count().filter(|_| outcome.columns().is_none());
+        let affected_rows = match outcome.row_count() {
+            None => outcome
+                .is_command(&["CREATE DATABASE", "ALTER DATABASE"])
+                .then_some(1),
+            count => count.filter(|_| outcome.columns().is_none()),
+        };
         state.row_count = affected_rows.unwrap_or(0).cast_signed();
         if outcome.columns().is_some() {
             (state.row_count, state.found_rows) = (-1, outcome.fetched() as u64);

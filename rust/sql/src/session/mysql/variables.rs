@@ -80,10 +80,13 @@ impl Session {
     ) -> Result<String> {
         let remembered =
             |read: fn(&MySqlState) -> u64| Ok(read(&self.state.mysql.lock()).to_string());
+        let collation = || self.database.collation_of(host, &self.settings.path);
         match (variable.name, &self.mysql.binary_log) {
             (name, Some(log)) if OF_BINARY_LOG.contains(&name) => log.variable(name, host),
             _ if is_global && !variable.is_global() => Ok(variable.default.to_owned()),
             ("autocommit", _) => Ok(if self.autocommit { "ON" } else { "OFF" }.to_owned()),
+            ("collation_database", _) => Ok(collation()?.name().to_owned()),
+            ("character_set_database", _) => Ok(collation()?.charset().name().to_owned()),
             ("identity" | "last_insert_id", _) => remembered(|state| state.last_insert_id),
             ("warning_count", _) => remembered(|state| state.previous.warning_count),
             ("error_count", _) => remembered(|state| state.previous.error_count()),
