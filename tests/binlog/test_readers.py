@@ -127,7 +127,15 @@ def test_positions_that_were_purged_or_undone_are_refused(tmp_path):
 
 @pytest.mark.parametrize(
     ("column", "value"),
-    [("float8", "'NaN'"), ("numeric", "1e40"), ("numeric", "1e-31"), ("text unique", "repeat('x', 800)")],
+    [
+        ("float8", "'NaN'"),
+        ("numeric", "1e40"),
+        ("numeric", "1e-31"),
+        ("text unique", "repeat('x', 800)"),
+        ("jsonb", "'[12345678901234567.89]'"),
+        ("jsonb", "'18446744073709551617'"),
+        ("json", "'1e-400'"),
+    ],
 )
 def test_what_mysql_cannot_hold_stops_only_those_who_need_it(logged, column, value):
     logged.db.sql(f"create table t (id int primary key, v {column})")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -17,6 +18,17 @@ _USE = re.compile(rb"USE `((?:[^`]|``)+)`;")
 _LAST_LINE = b"-- Dump completed"
 _SYSTEM_DATABASES = {"mysql", "sys"}
 _SHOWN_CHARS = 200
+_KEYS_WITH_ACTIONS = """
+    SELECT k.table_schema, k.table_name, k.constraint_name, k.referenced_table_schema, k.referenced_table_name,
+        k.column_name, k.referenced_column_name, c.collation_name
+    FROM information_schema.referential_constraints r
+    JOIN information_schema.key_column_usage k USING (constraint_schema, constraint_name, table_name)
+    JOIN information_schema.columns c
+        ON (c.table_schema, c.table_name, c.column_name) = (k.table_schema, k.table_name, k.column_name)
+    WHERE k.referenced_table_name IS NOT NULL
+        AND (r.delete_rule IN ('CASCADE', 'SET NULL') OR r.update_rule IN ('CASCADE', 'SET NULL'))
+    ORDER BY 1, 2, 3
+"""
 
 
 def _statements(path: Path) -> Iterator[bytes]:
@@ -101,3 +113,29 @@ def restore(cluster: _engine.Cluster, dump: Dump) -> None:
                     error.add_note(f"in the dump's statement: {text[:_SHOWN_CHARS]}")
                     error.add_note("the statements before it were restored; start again in a new cluster")
                     raise
+        _check_references(session, dump.databases)
+
+
+def _name(*parts: str) -> str:
+    return ".".join("`" + part.replace("`", "``") + "`" for part in parts)
+
+
+def _check_references(session: _engine.SqlSession, databases: frozenset[str]) -> None:
+    """Foreign keys compare text exactly here, so their actions would miss a row with another spelling."""
+    keys = itertools.groupby(session.sql(_KEYS_WITH_ACTIONS).to_list(), lambda row: row[:5])
+    for (database, table, key, *parent), rows in keys:
+        joined, differing = [], []
+        for *_, column, referred, collation in rows:
+            own, other = _name("c", column), _name("p", referred)
+            joined.append(f"RTRIM({own}) = RTRIM({other})" if collation else f"{own} = {other}")
+            if collation:
+                differing.append(f"BINARY {own} <> BINARY {other}")
+        if database not in databases or parent[0] not in databases or not differing:
+            continue
+        tables = f"{_name(database, table)} c JOIN {_name(*parent)} p ON {' AND '.join(joined)}"
+        if session.sql(f"SELECT 1 FROM {tables} WHERE {' OR '.join(differing)} LIMIT 1").to_list():
+            message = (
+                f"a row of {database}.{table} spells the value of its foreign key {key} differently from its parent; "
+                "make them equal at the source, and restore a new dump into a new cluster"
+            )
+            raise _refusal(message, "foreign keys with the exact text of their parents", key)

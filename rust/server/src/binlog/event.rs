@@ -51,10 +51,18 @@ mod setting {
     pub const TIME_NAMES: u8 = 7;
     pub const DATABASE_CHARSET: u8 = 8;
     pub const UPDATED_TABLES: u8 = 9;
+    pub const RELAYED_BYTES: u8 = 10;
     pub const INVOKER: u8 = 11;
     pub const DATABASES: u8 = 12;
     pub const MICROSECONDS: u8 = 13;
+    pub const EXPLICIT_TIMESTAMPS: u8 = 16;
+    pub const XID: u8 = 17;
+    pub const UTF8MB4_COLLATION: u8 = 18;
+    pub const REQUIRES_PRIMARY_KEY: u8 = 19;
+    pub const TABLE_ENCRYPTION: u8 = 20;
     pub const MARIADB_MICROSECONDS: u8 = 128;
+    pub const MARIADB_XID: u8 = 129;
+    pub const MARIADB_COLLATIONS: u8 = 131;
 }
 
 const HEADER_BYTES: usize = 19;
@@ -66,7 +74,7 @@ const WITHOUT_USE: u16 = 8;
 /// The flag of an event that is in no file.
 const ARTIFICIAL: u16 = 0x20;
 const CRC32: u8 = 1;
-const NO_FOREIGN_KEY_CHECKS: u32 = 1 << 26;
+pub(crate) const NO_FOREIGN_KEY_CHECKS: u32 = 1 << 26;
 const STRICT_TRANS_TABLES: u64 = 1 << 21;
 /// The length of the fixed part of each kind of event, from kind 1 on.
 const FIXED_BYTES: [u8; 41] = [
@@ -202,15 +210,24 @@ pub(crate) fn read_gtid(body: &[u8]) -> Result<(Uuid, u64)> {
 }
 
 /// A statement, with those settings of its session that change its meaning.
+#[derive(Default)]
 pub(crate) struct Query<'b> {
     pub database: &'b str,
     pub text: &'b [u8],
     /// The number of the error with which it ended.
     pub error: u64,
-    pub checks_foreign_keys: bool,
+    pub flags: u32,
     pub sql_mode: u64,
-    /// The number of a collation of the text's character set.
-    pub collation: u64,
+    /// The numbers of the collations of the client, the connection and the server.
+    pub collations: [u16; 3],
+    pub utf8mb4_collation: u16,
+    /// Whether `auto_increment_increment` or `auto_increment_offset` is not 1.
+    pub skips_numbers: bool,
+    pub has_implicit_timestamps: bool,
+    /// The number of `lc_time_names`. That of `en_US` is 0.
+    pub time_names: u64,
+    /// The code of a setting that is not known here. Those after it cannot be read.
+    pub unknown_setting: Option<u8>,
     pub time_zone: Option<&'b str>,
     /// The fraction of the second in which it began.
     pub microseconds: u64,
@@ -248,25 +265,26 @@ impl<'b> Query<'b> {
             },
             text: input.0,
             error,
-            checks_foreign_keys: true,
-            sql_mode: 0,
-            collation: Collation::DEFAULT.id().into(),
-            time_zone: None,
-            microseconds: 0,
+            collations: [Collation::DEFAULT.id(); 3],
+            utf8mb4_collation: Collation::DEFAULT.id(),
+            ..Query::default()
         };
         query.read_settings(settings).map(|()| query)
     }
 
-    /// A setting does not state its length. Those that are not known here come last.
+    /// A setting does not state its length.
     fn read_settings(&mut self, mut input: Input<'b>) -> Result<()> {
         const TOO_MANY: u64 = 254;
         while let Ok(code) = input.number(1) {
             match code as u8 {
-                setting::FLAGS => {
-                    self.checks_foreign_keys = input.number(4)? as u32 & NO_FOREIGN_KEY_CHECKS == 0;
-                }
+                setting::FLAGS => self.flags = input.number(4)? as u32,
                 setting::SQL_MODE => self.sql_mode = input.number(8)?,
-                setting::CHARSETS => self.collation = input.number(6)? & 0xffff,
+                setting::CHARSETS => {
+                    for collation in &mut self.collations {
+                        *collation = input.number(2)? as u16;
+                    }
+                }
+                setting::UTF8MB4_COLLATION => self.utf8mb4_collation = input.number(2)? as u16,
                 setting::TIME_ZONE => {
                     let name = input.counted(1)?;
                     self.time_zone = Some(input.text(name)?);
@@ -274,10 +292,23 @@ impl<'b> Query<'b> {
                 setting::MICROSECONDS | setting::MARIADB_MICROSECONDS => {
                     self.microseconds = input.number(3)?;
                 }
-                setting::AUTO_INCREMENT => _ = input.bytes(4)?,
+                setting::AUTO_INCREMENT => self.skips_numbers = input.bytes(4)? != [1, 0, 1, 0],
+                setting::EXPLICIT_TIMESTAMPS => {
+                    self.has_implicit_timestamps = input.number(1)? == 0
+                }
+                setting::TIME_NAMES => self.time_names = input.number(2)?,
+                // The others change nothing that a schema change does to tables and rows.
+                setting::REQUIRES_PRIMARY_KEY | setting::TABLE_ENCRYPTION => _ = input.bytes(1)?,
+                setting::RELAYED_BYTES => _ = input.bytes(4)?,
+                setting::MARIADB_COLLATIONS => {
+                    let count = input.number(1)?;
+                    input.bytes(4 * count)?;
+                }
                 setting::CATALOG => _ = input.counted(1)?,
-                setting::TIME_NAMES | setting::DATABASE_CHARSET => _ = input.bytes(2)?,
-                setting::UPDATED_TABLES => _ = input.bytes(8)?,
+                setting::DATABASE_CHARSET => _ = input.bytes(2)?,
+                setting::UPDATED_TABLES | setting::XID | setting::MARIADB_XID => {
+                    _ = input.bytes(8)?
+                }
                 setting::INVOKER => _ = (input.counted(1)?, input.counted(1)?),
                 setting::DATABASES => {
                     for _ in 0..input.number(1)? % TOO_MANY {
@@ -285,7 +316,10 @@ impl<'b> Query<'b> {
                         input.bytes(end.ok_or_else(|| malformed("query event"))? as u64 + 1)?;
                     }
                 }
-                _ => break,
+                unknown => {
+                    self.unknown_setting = Some(unknown);
+                    break;
+                }
             }
         }
         Ok(())

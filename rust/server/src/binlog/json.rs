@@ -8,7 +8,7 @@
 
 use std::fmt::Write;
 
-use aurora_datum::{Error, Jsonb, JsonbNode, Result, SqlState};
+use aurora_datum::{Context, Datum, Error, Jsonb, JsonbNode, Result, SqlState, Type};
 use bytes::BufMut;
 use mysql_common::constants::ColumnType;
 
@@ -76,7 +76,7 @@ fn encoded(json: &Jsonb, depth: usize) -> Option<Encoded> {
     }
 }
 
-/// The type is the one that MySQL gives the number's text.
+/// The type is the one that MySQL gives the number's text. Returns `None` if that type would change the number.
 fn encoded_number(text: &str) -> Option<Encoded> {
     Some(match (text.parse::<i64>(), text.parse::<u64>()) {
         (Ok(number), _) => {
@@ -90,6 +90,8 @@ fn encoded_number(text: &str) -> Option<Encoded> {
         (_, Ok(number)) => (UINT64, number.to_le_bytes().to_vec()),
         _ => {
             let number = text.parse::<f64>().ok().filter(|of| of.is_finite())?;
+            let exact = |text: &str| Datum::parse(&Context::default(), text, Type::Numeric).ok();
+            (exact(&format!("{number:e}"))? == exact(text)?).then_some(())?;
             (DOUBLE, number.to_le_bytes().to_vec())
         }
     })

@@ -7,6 +7,7 @@ use aurora_engine::{RowImages, Table};
 use aurora_page::Value;
 use aurora_sql::{Charset, FullName, KeyKind, KeySource, MySqlColumn, MySqlTable, MySqlType};
 use bytes::BufMut;
+use mysql_common::collations::{Collation, CollationId};
 use mysql_common::io::BufMutExt;
 
 use super::input::Input;
@@ -21,6 +22,7 @@ pub(crate) const WITHOUT_FOREIGN_KEYS: u16 = 2;
 /// The optional fields of a table map.
 mod field {
     pub const SIGNEDNESS: u8 = 1;
+    pub const DEFAULT_CHARSET: u8 = 2;
     pub const CHARSETS: u8 = 3;
     pub const NAMES: u8 = 4;
     pub const LABELS: u8 = 6;
@@ -192,7 +194,6 @@ fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 7] {
         mut label_charsets,
         mut key,
     ] = [(); 5].map(|()| Vec::<u8>::new());
-    let mut signs = Vec::new();
     for column in &table.columns {
         names.put_lenenc_str(column.name.as_bytes());
         let collation = column.collation.id().into();
@@ -207,12 +208,6 @@ fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 7] {
                     });
                 }
             }
-            MySqlType::Year => signs.push(true),
-            MySqlType::Bool
-            | MySqlType::Int { .. }
-            | MySqlType::Decimal { .. }
-            | MySqlType::Float { .. }
-            | MySqlType::Double { .. } => signs.push(column.ty.is_unsigned()),
             ty if ty.length().is_some() => charsets.put_lenenc_int(collation),
             _ => {}
         }
@@ -228,7 +223,7 @@ fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 7] {
         }
     }
     [
-        (field::SIGNEDNESS, bitmap(signs.into_iter(), true)),
+        (field::SIGNEDNESS, signs(table.columns.iter())),
         (field::CHARSETS, charsets),
         (field::NAMES, names),
         (field::LABEL_CHARSETS, label_charsets),
@@ -248,13 +243,36 @@ fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 7] {
     ]
 }
 
-/// The part of a table map that every source writes.
+/// A bit for each number column, which is set if it is unsigned.
+fn signs<'c>(columns: impl Iterator<Item = &'c MySqlColumn>) -> Vec<u8> {
+    let signs = columns.filter_map(|column| match column.ty {
+        MySqlType::Year => Some(true),
+        MySqlType::Bool
+        | MySqlType::Int { .. }
+        | MySqlType::Decimal { .. }
+        | MySqlType::Float { .. }
+        | MySqlType::Double { .. } => Some(column.ty.is_unsigned()),
+        _ => None,
+    });
+    bitmap(signs, true)
+}
+
+/// Whether a column has the character set of the collation with a number. MariaDB has numbers of its own, which pass.
+fn has_charset(column: &MySqlColumn, id: u64) -> bool {
+    let collation = Collation::resolve(CollationId::from(id as u16));
+    collation.id == CollationId::UNKNOWN_COLLATION_ID
+        || Charset::named(collation.charset) == Some(column.collation.charset())
+}
+
+/// A source's table map.
 pub(crate) struct TableMap<'b> {
     pub id: u64,
     pub database: &'b str,
     pub name: &'b str,
     /// The type of each column, and the parameters of all.
     pub types: (&'b [u8], &'b [u8]),
+    /// The bitmap of the nullable columns, and the optional fields.
+    rest: Input<'b>,
 }
 
 impl<'b> TableMap<'b> {
@@ -270,11 +288,62 @@ impl<'b> TableMap<'b> {
             let count = input.packed()?;
             input.bytes(count)
         };
+        let types = (list()?, list()?);
         Ok(TableMap {
             id,
             database,
             name,
-            types: (list()?, list()?),
+            types,
+            rest: input,
         })
+    }
+
+    /// Whether columns of the right types have the signs, character sets and names of the map, as far as it tells them.
+    pub fn agrees_with(&self, columns: &[(usize, MySqlColumn)]) -> Result<bool> {
+        let (columns, mut rest) = (columns.iter().map(|(_, column)| column), self.rest);
+        let strings = columns
+            .clone()
+            .filter(|of| of.ty.length().is_some() && !matches!(of.ty, MySqlType::Enum(_)));
+        rest.bytes(columns.len().div_ceil(8) as u64)?;
+        while let Ok(code) = rest.number(1) {
+            let length = rest.packed()?;
+            let mut input = Input(rest.bytes(length)?, rest.1);
+            let mut agrees = true;
+            match code as u8 {
+                // Not all versions count a year as a number.
+                field::SIGNEDNESS => {
+                    let without_years = columns.clone().filter(|of| of.ty != MySqlType::Year);
+                    agrees = input.0 == signs(columns.clone()) || input.0 == signs(without_years);
+                }
+                field::DEFAULT_CHARSET => {
+                    let mut ids = vec![input.packed()?; strings.clone().count()];
+                    while let Ok(at) = input.packed() {
+                        let malformed = || rest.malformed();
+                        *ids.get_mut(at as usize).ok_or_else(malformed)? = input.packed()?;
+                    }
+                    agrees = strings
+                        .clone()
+                        .zip(ids)
+                        .all(|(column, id)| has_charset(column, id));
+                }
+                field::CHARSETS => {
+                    for column in strings.clone() {
+                        agrees &= has_charset(column, input.packed()?);
+                    }
+                }
+                field::NAMES => {
+                    for column in columns.clone() {
+                        let length = input.packed()?;
+                        agrees &= rest.text(input.bytes(length)?)?.to_lowercase()
+                            == column.name.to_lowercase();
+                    }
+                }
+                _ => {}
+            }
+            if !agrees {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 }

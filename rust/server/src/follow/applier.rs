@@ -11,6 +11,7 @@ use aurora_sql::{OrSql, SqlDatabase};
 
 use super::link::{END, Link, MySqlSource, OK};
 use super::rows::RowApplier;
+use super::settings::Source;
 use super::statements::{self, Effect};
 use crate::binlog::dump::{Request, Start};
 use crate::binlog::event::{self, Event, Query, kind};
@@ -79,6 +80,7 @@ struct Batch {
 pub struct MySqlApplier {
     database: Arc<SqlDatabase>,
     link: Link,
+    source: Source,
     has_checksum: bool,
     /// What the state of replication must have, apart from the position.
     expected: StateChanges,
@@ -111,13 +113,18 @@ impl MySqlApplier {
              @master_heartbeat_period = {period}, @source_heartbeat_period = {period}, @mariadb_slave_capability = 4"
         );
         link.query(&settings, interrupt)?;
-        let checksum = link.query("SELECT @master_binlog_checksum", interrupt)?;
+        let question = "SELECT CONCAT_WS(' ', @master_binlog_checksum, @@system_time_zone)";
+        let answer = link.query(question, interrupt)?.unwrap_or_default();
         let start = position.clone();
         link.command(&Request { start, waits }.encode(source.server_id))?;
         Ok(MySqlApplier {
             database,
             link,
-            has_checksum: checksum.as_deref() == Some(b"CRC32"),
+            source: Source {
+                is_mariadb: false,
+                is_in_utc: answer.ends_with(b" UTC"),
+            },
+            has_checksum: answer.starts_with(b"CRC32"),
             expected,
             stored,
             position,
@@ -254,7 +261,8 @@ impl MySqlApplier {
                 }
             }
             kind::GTID | kind::ANONYMOUS_GTID | kind::MARIADB_GTID if is_between => {
-                let is_block = event.kind == kind::MARIADB_GTID
+                self.source.is_mariadb = event.kind == kind::MARIADB_GTID;
+                let is_block = self.source.is_mariadb
                     && event
                         .body
                         .get(12)
@@ -328,7 +336,7 @@ impl MySqlApplier {
                 match statements::apply(
                     &self.database,
                     &Query::read(event)?,
-                    event.time_s,
+                    (self.source, event.time_s),
                     &batch.txn,
                     waiter,
                 )? {

@@ -4,12 +4,14 @@
 //! |---|---|
 //! | `link` | the connection to the source |
 //! | `rows` | applies row events |
+//! | `settings` | the settings in a query event |
 //! | `statements` | applies query events |
 //! | `applier` | applies whole transactions, and stores the position with them |
 
 mod applier;
 mod link;
 mod rows;
+mod settings;
 mod statements;
 
 pub use applier::{MySqlApplier, is_position};

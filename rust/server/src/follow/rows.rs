@@ -5,9 +5,9 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
-use aurora_engine::{Attempt, Table};
+use aurora_engine::{Attempt, LockWaiting, Table};
 use aurora_page::{KeyBuf, Value};
-use aurora_session::{Interruptible, Transaction};
+use aurora_session::{Interruptible, LongValues, Transaction};
 use aurora_sql::{Collation, FullName, LobSize, MySqlType, OrSql, StoredColumn};
 use mysql_common::constants::ColumnType;
 use rustc_hash::FxHashMap;
@@ -128,6 +128,42 @@ impl Target {
         txn.schema(waiter).visit_rows(table, &mut visit).or_sql()?;
         Ok(keys)
     }
+
+    /// The key that was found for an image, if its row is what the source had before its change.
+    fn confirmed(
+        &self,
+        key: Option<KeyBuf>,
+        image: &[Value],
+        txn: &Transaction,
+        waiter: Interruptible<'_>,
+    ) -> Result<KeyBuf> {
+        let (table, mut long) = (&self.layout.table, LongValues::default());
+        let key =
+            key.ok_or_else(|| diverged(&table.name, "lacks a row that the source has changed"))?;
+        let row = txn.later_step(waiter, |engine, txn| {
+            let row = engine.get_for_update(txn, table, &key, LockWaiting::Wait)?;
+            row.map(|row| long.row(engine, txn.snapshot(), table, &row))
+                .transpose()
+        });
+        let Some(row) = row.or_sql()? else {
+            let fault = format!(
+                "lacks a row with key {} that the source has changed",
+                table.show_key(&key)
+            );
+            return Err(diverged(&table.name, &fault));
+        };
+        for ((at, column), stored) in self.layout.columns.iter().zip(&self.stored) {
+            if !stored.matches(&row[*at], &image[*at])? {
+                let fault = format!(
+                    "differs from the source in column {} of the row with key {}; follow from a new dump",
+                    column.name,
+                    table.show_key(&key)
+                );
+                return Err(diverged(&table.name, &fault));
+            }
+        }
+        Ok(key)
+    }
 }
 
 /// Applies the row events of one transaction of this cluster.
@@ -174,7 +210,9 @@ impl RowApplier {
                 .insert(name.clone(), Arc::new(Target::of(&table, &map)?));
         }
         let target = &self.targets[&name];
-        if (&target.types.0[..], &target.types.1[..]) != map.types {
+        if (&target.types.0[..], &target.types.1[..]) != map.types
+            || !map.agrees_with(&target.layout.columns)?
+        {
             return Err(diverged(
                 &shown(),
                 "has other columns or character sets than at the source",
@@ -215,7 +253,8 @@ impl RowApplier {
         })
         .or_sql()?;
         let (table, mut after) = (&target.layout.table, after.into_iter());
-        for key in target.keys(&before, txn, waiter)? {
+        for (key, image) in target.keys(&before, txn, waiter)?.into_iter().zip(&before) {
+            let key = target.confirmed(key, image, txn, waiter)?;
             let changes = after.next().map(|mut row| {
                 self.number(&target, &mut row, false, txn, waiter)?;
                 let shown = target.layout.columns.iter();
@@ -224,19 +263,11 @@ impl RowApplier {
                 ))
             });
             let changes = changes.transpose()?;
-            let is_found = txn.later_step(waiter, |engine, txn| match (&key, &changes) {
-                (None, _) => Ok(false),
-                (Some(key), None) => engine.delete(txn, table, key),
-                (Some(key), Some(changes)) => engine.update_row(txn, table, key, changes.clone()),
+            let changed = txn.later_step(waiter, |engine, txn| match &changes {
+                None => engine.delete(txn, table, &key),
+                Some(changes) => engine.update_row(txn, table, &key, changes.clone()),
             });
-            if !is_found.or_sql()? {
-                let key = key.map(|key| format!(" with key {}", table.show_key(&key)));
-                let fault = format!(
-                    "lacks a row{} that the source has changed",
-                    key.unwrap_or_default()
-                );
-                return Err(diverged(&table.name, &fault));
-            }
+            changed.or_sql()?;
         }
         for mut row in after {
             self.number(&target, &mut row, true, txn, waiter)?;

@@ -1,24 +1,14 @@
 //! Applies query events.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Result};
 use aurora_session::{Interruptible, Transaction};
-use aurora_sql::{OrSql, Request, Session, SqlDatabase, mysql_string};
-use mysql_common::collations::{Collation, CollationId};
+use aurora_sql::{OrSql, Request, SqlDatabase};
 
-use super::rows::is_system;
+use super::settings::{Source, logged, refused, session_of, text_of};
 use crate::binlog::event::Query;
-use crate::latin1;
 
-/// The bits of `sql_mode` that change how a statement is read.
-const MODES: [(u64, &str); 4] = [
-    (1, ",REAL_AS_FLOAT"),
-    (2, ",PIPES_AS_CONCAT"),
-    (4, ",ANSI_QUOTES"),
-    (1 << 20, ",NO_BACKSLASH_ESCAPES"),
-];
 /// MySQL logs `CREATE TABLE ... SELECT` as a transaction, and ends its first statement with this.
 const WITH_ROWS: &str = " START TRANSACTION";
 
@@ -29,23 +19,6 @@ pub(super) enum Effect {
     Schema,
     /// Nothing to the followed tables.
     None,
-}
-
-fn refused(message: impl Into<String>) -> Error {
-    Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
-}
-
-fn text_of<'b>(query: &Query<'b>) -> Result<Cow<'b, str>> {
-    let charset = Collation::resolve(CollationId::from(query.collation as u16)).charset;
-    match str::from_utf8(query.text) {
-        Ok(text) if text.is_ascii() || charset.starts_with("utf8") || charset == "binary" => {
-            Ok(text.into())
-        }
-        _ if charset == "latin1" => Ok(latin1::text_of(query.text).into()),
-        _ => Err(refused(format!(
-            "a statement in the character set {charset} cannot be read"
-        ))),
-    }
 }
 
 /// The first words of a statement in lower case, after its leading comments.
@@ -69,7 +42,7 @@ fn first_words(mut text: &str) -> [String; 3] {
 pub(super) fn apply(
     database: &Arc<SqlDatabase>,
     query: &Query<'_>,
-    time_s: u32,
+    (source, time_s): (Source, u32),
     txn: &Arc<Transaction>,
     waiter: Interruptible<'_>,
 ) -> Result<Effect> {
@@ -103,9 +76,10 @@ pub(super) fn apply(
         _ => {
             let text = text_of(query)?;
             let time_us = i64::from(time_s) * 1_000_000 + query.microseconds as i64;
-            let changed = session_of(database, query, waiter).and_then(|mut session| {
+            let changed = session_of(database, query, source, waiter).and_then(|mut session| {
                 let text = text.strip_suffix(WITH_ROWS).unwrap_or(&text);
-                session.change_schema_in(txn, time_us, Request::new(text, &[], &waiter))
+                let origin = (time_us, logged(query, source)?);
+                session.change_schema_in(txn, origin, Request::new(text, &[], &waiter))
             });
             return match changed {
                 // These have a cause that the caller handles.
@@ -121,32 +95,4 @@ pub(super) fn apply(
         }
     }
     Ok(Effect::None)
-}
-
-/// A session with the settings that the statement had at the source.
-fn session_of(
-    database: &Arc<SqlDatabase>,
-    query: &Query<'_>,
-    waiter: Interruptible<'_>,
-) -> Result<Session> {
-    let name = if is_system(query.database) {
-        ""
-    } else {
-        query.database
-    };
-    let mut session = Session::mysql(database.clone(), name, &waiter)?;
-    let mut text = format!(
-        "SET foreign_key_checks = {}",
-        u8::from(query.checks_foreign_keys)
-    );
-    if let Some(zone) = query.time_zone {
-        text += &format!(", time_zone = {}", mysql_string(zone));
-    }
-    let modes = MODES.iter().filter(|(bit, _)| query.sql_mode & bit != 0);
-    let modes: String = modes.map(|(_, name)| *name).collect();
-    if !modes.is_empty() {
-        text += &format!(", sql_mode = 'STRICT_TRANS_TABLES{modes}'");
-    }
-    session.run(Request::new(&text, &[], &waiter))?;
-    Ok(session)
 }

@@ -22,6 +22,8 @@ pub(super) enum Source {
     Computed((Expr, usize)),
     /// The same value for all rows. Null in the auto-increment column asks for numbers.
     Constant(Value),
+    /// A number for each row, in the order of the old key.
+    Listed(Vec<i64>),
 }
 
 impl Source {
@@ -237,7 +239,8 @@ pub(super) fn copy_rows(
     let is_read = |position: &usize| computed().any(|(expr, _)| expr.slots().contains(position));
     let read: Vec<usize> = (0..table.columns.len()).filter(is_read).collect();
     // An expression may draw from a sequence.
-    let is_repeatable = computed().next().is_none();
+    let is_repeatable =
+        computed().next().is_none() && !sources.iter().any(|of| matches!(of, Source::Listed(_)));
     // A hidden row id counts from the beginning.
     let start = start.or(spec
         .auto
@@ -245,7 +248,9 @@ pub(super) fn copy_rows(
         .map(|_| 1));
     ddl.evaluating(slots, |evaluate| {
         let mut data = vec![Datum::Null; table.columns.len()];
+        let mut count = 0;
         let mut convert = |mut old: Vec<Value>| -> Result<Vec<Value>> {
+            count += 1;
             for position in &read {
                 data[*position] = table.columns[*position].to_datum(old[*position].as_ref())?;
             }
@@ -254,6 +259,7 @@ pub(super) fn copy_rows(
                     Source::Stored(position) => std::mem::replace(&mut old[*position], Value::Null),
                     Source::Computed((expr, _)) => column.to_value(&evaluate(expr, &data)?)?,
                     Source::Constant(value) => return Ok(value.clone()),
+                    Source::Listed(numbers) => Value::Int(numbers[count - 1]),
                 };
                 if value.is_null() && !column.nullable {
                     let message = format!(

@@ -12,7 +12,9 @@ use aurora_datum::{Error, Result, SqlState, Zone};
 use aurora_engine::Isolation;
 use aurora_runtime::PqMode;
 
-pub use mysql::{MYSQL_VERSION, MySqlSettings, SystemVariable, TableLock, unsigned};
+pub use mysql::{
+    LoggedSettings, MYSQL_VERSION, MySqlSettings, SystemVariable, TableLock, unsigned,
+};
 pub use names::{IDENTITY, canonical_name};
 pub use values::in_unit;
 

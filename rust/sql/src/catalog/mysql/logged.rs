@@ -22,6 +22,18 @@ impl StoredColumn {
     pub fn value(&self, datum: &Datum) -> Result<Value> {
         self.0.to_value(datum)
     }
+
+    /// Whether a stored value is the one that a source has. Either may have come through a dump, which spells JSON in its
+    /// own way and has only six digits of a `FLOAT`.
+    pub fn matches(&self, stored: &Value, source: &Value) -> Result<bool> {
+        Ok(match (stored, source) {
+            _ if stored == source => true,
+            (Value::Float32(stored), Value::Float32(source)) => {
+                format!("{source:.5e}").parse() == Ok(*stored)
+            }
+            _ => self.0.to_datum(stored.as_ref())? == self.0.to_datum(source.as_ref())?,
+        })
+    }
 }
 
 impl MySqlDefault {

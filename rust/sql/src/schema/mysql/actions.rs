@@ -35,6 +35,7 @@ impl Ddl<'_> {
             .iter()
             .try_for_each(|action| self.act_on_design(design, action))?;
         between(design)?;
+        self.add_implicit_default(design);
         last.iter()
             .try_for_each(|action| self.act_on_design(design, action))
     }
@@ -108,7 +109,7 @@ impl Ddl<'_> {
             Action::Drop(Member::Column, name) => design.drop_column(name)?,
             Action::Drop(member, name) => design.drop_member(*member, name)?,
             Action::SetEncoding(encoding) | Action::Convert(encoding) => {
-                design.collation = collation_of(encoding)?.unwrap_or(design.collation);
+                design.collation = collation_of(self, encoding)?.unwrap_or(design.collation);
                 if matches!(action, Action::Convert(_)) {
                     design.convert(design.collation)?;
                 }

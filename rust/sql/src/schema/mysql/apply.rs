@@ -6,6 +6,7 @@ use aurora_page::{KeyPart, Schema};
 
 use super::columns::Column;
 use super::design::Design;
+use super::logged::unrepeatable;
 use super::members::Members;
 use crate::bind::bind_converted;
 use crate::catalog::mysql::member_name;
@@ -138,6 +139,7 @@ impl Ddl<'_> {
         )])?;
         let members = self.members_for(&mut design, Some(old.table()))?;
         self.check_dependents(&design, &old)?;
+        self.check_logged_change(&design, &old)?;
         let start = design
             .next_number
             .filter(|_| design.columns.iter().any(Column::is_auto));
@@ -148,12 +150,16 @@ impl Ddl<'_> {
         })
     }
 
-    fn change_rows(&self, mut design: Design, members: Members, start: Option<i64>) -> Result<()> {
-        let old = self.table(&design.name.stored())?;
+    fn next_number(&self, table: &SqlTable) -> Result<i64> {
         let next = self
             .txn
-            .step(self.waiter, |engine, _| engine.peek_number(old.table()))
-            .or_sql()?;
+            .step(self.waiter, |engine, _| engine.peek_number(table.table()));
+        next.or_sql()
+    }
+
+    fn change_rows(&self, mut design: Design, members: Members, start: Option<i64>) -> Result<()> {
+        let old = self.table(&design.name.stored())?;
+        let next = self.next_number(&old)?;
         // A rewrite finds the greatest number in use, below which the counter must not go.
         let lowers = start.is_some_and(|start| start < next);
         let mut alteration = Alteration {
@@ -164,7 +170,7 @@ impl Ddl<'_> {
             return self.rebuild(&mut design, members, &alteration.table, start);
         }
         alteration.add_members(members)?;
-        let restart = |start| match self.settings.mysql.is_applier {
+        let restart = |start| match self.logged().is_some() {
             true => self.mirror_number(old.table(), start),
             false => (self
                 .db()
@@ -234,7 +240,25 @@ impl Ddl<'_> {
         old: &SqlTable,
         start: Option<i64>,
     ) -> Result<()> {
+        let is_auto =
+            |of: &SqlColumn| !of.hidden && matches!(of.default, ColumnDefault::Auto { .. });
+        let old_auto = old.columns.iter().position(is_auto);
+        // The counter goes on unless its column is dropped.
+        let keeps_counter =
+            old_auto.is_some_and(|at| design.column(old.table().schema.columns()[at].id).is_some());
+        let start = start.or((!keeps_counter).then_some(1));
         let source = |column: &Column| match position(old.table(), column.id) {
+            at if column.is_auto() && (at.is_none() || at != old_auto) => {
+                let first = match start {
+                    Some(first) => first.max(1),
+                    None if self.logged().is_some() => {
+                        let fault = "continues a counter that the log does not tell; follow from a newer dump";
+                        return Err(unrepeatable(column.name(), fault));
+                    }
+                    None => self.next_number(old)?,
+                };
+                self.numbers_for(old, column, first)
+            }
             Some(at) if column.keeps_values_of(&old.columns[at]) => Ok(Source::Stored(at)),
             Some(at) => self
                 .binding(|names| bind_converted(names, &old.columns, at, &column.sql))
@@ -252,11 +276,6 @@ impl Ddl<'_> {
             .key_name
             .clone()
             .filter(|_| design.primary_key().is_some());
-        let had_numbers = old
-            .columns
-            .iter()
-            .any(|of| !of.hidden && matches!(of.default, ColumnDefault::Auto { .. }));
-        let start = start.or((!had_numbers).then_some(1));
         copy_rows(self, old, (spec, &columns), sources, start)
     }
 }

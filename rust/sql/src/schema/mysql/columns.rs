@@ -158,7 +158,7 @@ fn stored_default(shown: &str) -> Option<String> {
 impl Ddl<'_> {
     /// The column that a definition describes, in a table with this collation. It has no id yet.
     pub(super) fn mysql_column(&self, def: &ColumnDefinition, table: Collation) -> Result<Column> {
-        let (ty, own) = type_of(def, table)?;
+        let (ty, own) = type_of(self, def, table)?;
         let (name, collation) = (&def.name, own.unwrap_or(table));
         if let MySqlType::Enum(labels) = &ty {
             refuse(&[(
@@ -178,7 +178,9 @@ impl Ddl<'_> {
             }
         }
         let mut column = Column::new(name, ty, collation)?;
-        column.sql.nullable = def.nullable != Some(false) && !def.is_auto;
+        let is_implicit = matches!(column.ty, MySqlType::Timestamp(_))
+            && self.logged().is_some_and(|of| of.has_implicit_timestamps);
+        column.sql.nullable = def.nullable.unwrap_or(!is_implicit) && !def.is_auto;
         (column.comment, column.says_null) = (def.comment.clone(), def.nullable == Some(true));
         if def
             .on_update
@@ -258,6 +260,7 @@ impl Ddl<'_> {
         text: &str,
         is_expression: bool,
     ) -> Result<ColumnDefault> {
+        self.check_logged_default(column, text, is_expression)?;
         let tree = mysql::parse_expr(text).map_err(Error::without_position)?;
         let value = || {
             let (bound, slots) =

@@ -1,6 +1,6 @@
 //! CREATE TABLE ... SELECT, and the columns that stand for the result of a query.
 
-use aurora_datum::{Error, Modifier, Result, Type};
+use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 
 use super::columns::Column;
 use super::design::Design;
@@ -78,6 +78,11 @@ impl Ddl<'_> {
         actions: &[Action],
         query: &str,
     ) -> Result<u64> {
+        if self.logged().is_some() {
+            let message =
+                "the source has logged a query instead of its rows; set binlog_format=ROW there";
+            return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
         let (statement, _) = self.bind_mysql_query(query)?;
         refuse(&[(statement.writes, "locking rows in this statement's query")])?;
         let mut names = Vec::new();

@@ -23,7 +23,15 @@ impl Ddl<'_> {
         encoding: &Encoding,
     ) -> Result<()> {
         let full = self.database_name(Some(name))?;
-        collation_of(encoding)?;
+        let inherited = self
+            .logged()
+            .filter(|_| encoding.charset.is_none() && encoding.collation.is_none());
+        let inherited = inherited.map(|logged| Encoding {
+            charset: None,
+            collation: Some(logged.server_collation.clone()),
+        });
+        let encoding = inherited.as_ref().unwrap_or(encoding);
+        collation_of(self, encoding)?;
         self.require_new_database(name)
             .map_err(|error| error.mysql(1044))?;
         if name == MYSQL_DATABASE || self.lock_objects()?.named(&full).is_some() {
@@ -45,7 +53,8 @@ impl Ddl<'_> {
     }
 
     fn store_collation(&self, name: &FullName, encoding: &Encoding) -> Result<()> {
-        let (Some(collation), objects) = (collation_of(encoding)?, self.lock_objects()?) else {
+        let (Some(collation), objects) = (collation_of(self, encoding)?, self.lock_objects()?)
+        else {
             return Ok(());
         };
         objects.named(name).map_or(Ok(()), |database| {

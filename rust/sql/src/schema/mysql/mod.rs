@@ -10,6 +10,8 @@
 //! | `rules` | what MySQL demands of a whole table, and the names that it generates |
 //! | `references` | the parents and children of a table |
 //! | `expressions`, `members` | the indexes, checks and annotations that a design needs |
+//! | `logged` | what a statement from another server's binary log needs |
+//! | `numbering` | the values of a new auto-increment column |
 //! | `apply` | creates or changes the engine's table |
 //! | `tables`, `create_as`, `databases`, `views`, `accounts`, `grants` | the statements |
 
@@ -22,7 +24,9 @@ mod databases;
 mod design;
 mod expressions;
 mod grants;
+mod logged;
 mod members;
+mod numbering;
 mod references;
 mod rules;
 mod tables;

@@ -9,13 +9,14 @@ use aurora_scan::expr::{ColumnName, Comparison, Expr, Function, Literal};
 use super::{error, fault};
 use crate::catalog::SqlColumn;
 use crate::catalog::mysql::{Charset, Collation, IntSize, LobSize, MySqlType};
+use crate::schema::Ddl;
 use crate::syntax::mysql::ddl::{ColumnDefinition, Encoding};
 use crate::syntax::refuse;
 
 const ROW_BYTES_MAX: u64 = 65_535;
 
 /// The collation that a clause names, if it names any.
-pub(super) fn collation_of(encoding: &Encoding) -> Result<Option<Collation>> {
+pub(super) fn collation_of(ddl: &Ddl<'_>, encoding: &Encoding) -> Result<Option<Collation>> {
     let unknown = |number, what: &str, name: &str| {
         let list = what.to_ascii_uppercase();
         error(
@@ -39,12 +40,13 @@ pub(super) fn collation_of(encoding: &Encoding) -> Result<Option<Collation>> {
                 format!("COLLATION '{collation}' is not valid for CHARACTER SET '{charset}'"),
             )
         }
-        (charset, collation) => Ok(collation.or(charset.map(Charset::default_collation))),
+        (charset, collation) => Ok(collation.or(charset.map(|of| ddl.default_collation(of)))),
     }
 }
 
 /// A column's type, and its collation if it names one.
 pub(super) fn type_of(
+    ddl: &Ddl<'_>,
     def: &ColumnDefinition,
     table: Collation,
 ) -> Result<(MySqlType, Option<Collation>)> {
@@ -52,7 +54,7 @@ pub(super) fn type_of(
         .type_name
         .starts_with('n')
         .then(|| Charset::Utf8mb3.default_collation());
-    let mut own = collation_of(&def.encoding)?.or(national);
+    let mut own = collation_of(ddl, &def.encoding)?.or(national);
     if def.is_binary {
         let charset = own.unwrap_or(table).charset().name();
         own = Collation::named(&format!("{charset}_bin")).or(own);

@@ -115,7 +115,7 @@ impl Ddl<'_> {
 
     fn new_oid(&self) -> Result<u32> {
         let (table, mut row) = (self.objects_table()?, [Value::Null]);
-        if self.settings.mysql.is_applier {
+        if self.settings.mysql.logged.is_some() {
             let objects = self.catalog()?.objects()?.0;
             let used = objects.all().map(|object| i64::from(object.oid)).max();
             let next = self

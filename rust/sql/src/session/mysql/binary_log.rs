@@ -9,6 +9,7 @@ use crate::execute::Host;
 use crate::session::planning::Command;
 use crate::session::schema_change::change_schema;
 use crate::session::{Request, Session};
+use crate::settings::LoggedSettings;
 use crate::syntax::mysql::BinlogStatement;
 
 /// The result of a `SHOW` statement.
@@ -30,17 +31,17 @@ pub trait BinaryLog: Send + Sync {
 }
 
 impl Session {
-    /// Runs a schema change in the caller's transaction, as if at another time. The caller rolls back if it fails.
+    /// Runs a schema change in the caller's transaction, as if at another time and server. The caller rolls back if it fails.
     pub fn change_schema_in(
         &mut self,
         txn: &Arc<Transaction>,
-        time_us: i64,
+        (time_us, logged): (i64, LoggedSettings),
         request: Request<'_>,
     ) -> Result<()> {
         let Command::SchemaChange(change) = self.admit(request)? else {
             return Err(Error::unsupported("this statement in a binary log"));
         };
-        Arc::make_mut(&mut self.settings).mysql.is_applier = true;
+        Arc::make_mut(&mut self.settings).mysql.logged = Some(Arc::new(logged));
         let context = Context {
             transaction_us: time_us,
             statement_us: time_us,

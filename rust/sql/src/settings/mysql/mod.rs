@@ -1,11 +1,13 @@
 //! The settings that only a session of MySQL has, and what its statements report to it.
 
 mod assign;
+mod logged;
 mod variables;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use logged::LoggedSettings;
 pub use variables::{SystemVariable, unsigned};
 
 use super::{Modes, Settings};
@@ -22,8 +24,8 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(50);
 pub struct MySqlSettings {
     /// Whether an UPDATE counts the rows that it has found, and not only those that it has changed.
     pub counts_found_rows: bool,
-    /// Whether its statements come from another server's binary log.
-    pub is_applier: bool,
+    /// Set if its statement comes from another server's binary log.
+    pub logged: Option<Arc<LoggedSettings>>,
     /// Whether 0 is stored in an auto-increment column, and does not ask for the next value.
     pub no_auto_value_on_zero: bool,
     /// Whether an invalid value fails a data change. Otherwise it is adjusted, with a warning.
@@ -52,7 +54,7 @@ impl Default for MySqlSettings {
     fn default() -> MySqlSettings {
         MySqlSettings {
             counts_found_rows: false,
-            is_applier: false,
+            logged: None,
             no_auto_value_on_zero: false,
             is_strict: true,
             foreign_key_checks: true,

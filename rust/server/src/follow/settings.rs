@@ -1,0 +1,143 @@
+//! Gives a schema change the settings that it had at the source. One that cannot be honored stops the replica.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_session::Interruptible;
+use aurora_sql::{LoggedSettings, Request, Session, SqlDatabase, mysql_string};
+use mysql_common::collations::{Collation, CollationId};
+
+use super::rows::is_system;
+use crate::binlog::event::{NO_FOREIGN_KEY_CHECKS, Query};
+use crate::latin1;
+
+/// The bits of `sql_mode` that give a statement a meaning that no session has here.
+const REFUSED_MODES: [(u32, &str); 8] = [
+    (0, "REAL_AS_FLOAT"),
+    (1, "PIPES_AS_CONCAT"),
+    (2, "ANSI_QUOTES"),
+    (6, "NO_UNSIGNED_SUBTRACTION"),
+    (9, "ORACLE"),
+    (20, "NO_BACKSLASH_ESCAPES"),
+    (29, "HIGH_NOT_PRECEDENCE"),
+    (31, "PAD_CHAR_TO_FULL_LENGTH"),
+];
+const NO_AUTO_VALUE_ON_ZERO: u32 = 19;
+const TIME_TRUNCATE_FRACTIONAL: u32 = 32;
+const MARIADB_EMPTY_STRING_IS_NULL: u32 = 32;
+const MARIADB_TIME_ROUND_FRACTIONAL: u32 = 34;
+const FIRST_UNKNOWN_MODE: u32 = 35;
+/// Among the flags of a query event.
+const MARIADB_EXPLICIT_TIMESTAMPS: u32 = 1 << 24;
+
+/// What a query event does not tell about its server.
+#[derive(Clone, Copy)]
+pub(super) struct Source {
+    pub is_mariadb: bool,
+    /// Whether the time zone `SYSTEM` is UTC there.
+    pub is_in_utc: bool,
+}
+
+pub(super) fn refused(message: impl Into<String>) -> Error {
+    Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+}
+
+fn collation(id: u16) -> Collation<'static> {
+    Collation::resolve(CollationId::from(id))
+}
+
+fn has_mode(query: &Query<'_>, bit: u32) -> bool {
+    query.sql_mode >> bit & 1 == 1
+}
+
+pub(super) fn text_of<'b>(query: &Query<'b>) -> Result<Cow<'b, str>> {
+    let [client, connection, _] = query.collations.map(|id| collation(id).charset);
+    // The source has converted the literals to the connection's character set, which may lack some of their characters.
+    let is_whole = connection == client || connection == "utf8mb4";
+    match str::from_utf8(query.text) {
+        Ok(text) if text.is_ascii() || is_whole && client.starts_with("utf8") => Ok(text.into()),
+        _ if is_whole && client == "latin1" => Ok(latin1::text_of(query.text).into()),
+        _ => Err(refused(format!(
+            "a statement in the character set {client} on a connection in {connection} cannot be read; use utf8mb4 at the source"
+        ))),
+    }
+}
+
+/// The settings that a session cannot be given with `SET`.
+pub(super) fn logged(query: &Query<'_>, source: Source) -> Result<LoggedSettings> {
+    if let Some(code) = query.unknown_setting {
+        return Err(refused(format!(
+            "a statement has a setting of the unknown type {code}"
+        )));
+    }
+    let server = collation(query.collations[2]);
+    let utf8mb4 = aurora_sql::Collation::all().find(|of| of.id() == query.utf8mb4_collation);
+    let is_system_zone = query
+        .time_zone
+        .is_some_and(|zone| zone.eq_ignore_ascii_case("SYSTEM"));
+    Ok(LoggedSettings {
+        server_collation: match server.id {
+            CollationId::UNKNOWN_COLLATION_ID => format!("number {}", query.collations[2]),
+            _ => server.collation.to_owned(),
+        },
+        utf8mb4_collation: utf8mb4
+            .ok_or_else(|| refused("the default collation for utf8mb4 is not supported"))?,
+        has_implicit_timestamps: match source.is_mariadb {
+            true => query.flags & MARIADB_EXPLICIT_TIMESTAMPS == 0,
+            false => query.has_implicit_timestamps,
+        },
+        skips_numbers: query.skips_numbers,
+        has_unknown_zone: is_system_zone && !source.is_in_utc,
+        has_other_time_names: query.time_names != 0,
+        cuts_fractions: match source.is_mariadb {
+            true => !has_mode(query, MARIADB_TIME_ROUND_FRACTIONAL),
+            false => has_mode(query, TIME_TRUNCATE_FRACTIONAL),
+        },
+        is_transcoded: collation(query.collations[1]).charset == "latin1",
+    })
+}
+
+/// A session with the other settings. It is always strict, so a value that the source has adjusted stops the replica.
+pub(super) fn session_of(
+    database: &Arc<SqlDatabase>,
+    query: &Query<'_>,
+    source: Source,
+    waiter: Interruptible<'_>,
+) -> Result<Session> {
+    let own = source
+        .is_mariadb
+        .then_some((MARIADB_EMPTY_STRING_IS_NULL, "EMPTY_STRING_IS_NULL"));
+    if let Some((_, name)) = REFUSED_MODES
+        .into_iter()
+        .chain(own)
+        .find(|(bit, _)| has_mode(query, *bit))
+    {
+        return Err(refused(format!(
+            "the SQL mode {name} is not supported; remove it at the source"
+        )));
+    }
+    if query.sql_mode >> FIRST_UNKNOWN_MODE != 0 {
+        return Err(refused("a statement has an unknown SQL mode"));
+    }
+    let name = if is_system(query.database) {
+        ""
+    } else {
+        query.database
+    };
+    let mut session = Session::mysql(database.clone(), name, &waiter)?;
+    let mut text = format!(
+        "SET foreign_key_checks = {}, sql_mode = 'STRICT_TRANS_TABLES{}'",
+        u8::from(query.flags & NO_FOREIGN_KEY_CHECKS == 0),
+        if has_mode(query, NO_AUTO_VALUE_ON_ZERO) {
+            ",NO_AUTO_VALUE_ON_ZERO"
+        } else {
+            ""
+        },
+    );
+    if let Some(zone) = query.time_zone {
+        text += &format!(", time_zone = {}", mysql_string(zone));
+    }
+    session.run(Request::new(&text, &[], &waiter))?;
+    Ok(session)
+}

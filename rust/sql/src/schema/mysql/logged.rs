@@ -1,0 +1,161 @@
+//! Gives a statement from a binary log the effect that it had at its source, or refuses it.
+//!
+//! The log has no rows for a schema change. So whatever the change computes must come out the same here.
+
+use aurora_datum::{Error, Result, SqlState};
+
+use super::columns::Column;
+use super::design::Design;
+use crate::catalog::mysql::{Charset, Collation, MySqlType, now_expression};
+use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
+use crate::error::OrSql;
+use crate::schema::Ddl;
+use crate::settings::LoggedSettings;
+
+const UNKNOWN_ZONE: &str =
+    "depends on the time zone of the source's machine; set time_zone there to an offset or a name";
+
+/// `fault` completes a sentence about the column.
+pub(super) fn unrepeatable(column: &str, fault: &str) -> Error {
+    let message = format!("the replica could differ from its source: column '{column}' {fault}");
+    Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+}
+
+fn is_instant(ty: &MySqlType) -> bool {
+    matches!(ty, MySqlType::Timestamp(_))
+}
+
+/// Why the source may have converted a column's values to others than this server would.
+fn conversion_fault(
+    old: &SqlColumn,
+    new: &SqlColumn,
+    logged: &LoggedSettings,
+) -> Option<&'static str> {
+    const DIFFERS: &str = "has a new type to which MySQL converts its values differently";
+    let (from, to) = (old.mysql_type(), new.mysql_type());
+    let is_bit = |ty: &MySqlType| matches!(ty, MySqlType::Bit(_));
+    let is_latin1 = |of: &SqlColumn| of.collation().charset() == Charset::Latin1;
+    let is_bytes = |ty: &MySqlType| ty.length().is_some() && !ty.is_text();
+    let has_fraction = from.fraction_digits() > Some(0);
+    let needs_day = matches!(from, MySqlType::Time(_))
+        && matches!(
+            to,
+            MySqlType::Date | MySqlType::DateTime(_) | MySqlType::Year
+        );
+    if logged.has_unknown_zone && (is_instant(&from) != is_instant(&to) || needs_day) {
+        return Some(UNKNOWN_ZONE);
+    }
+    let differs = is_bit(&from) && to.int_range().is_none()
+        || is_bit(&to) && from.int_range().is_none()
+        || is_latin1(old) && is_bytes(&to)
+        || is_bytes(&from) && is_latin1(new)
+        || has_fraction && to.fraction_digits().is_none() && to.length().is_none()
+        || logged.cuts_fractions
+            && to.fraction_digits().is_some_and(|digits| {
+                from != MySqlType::Date && from.fraction_digits().unwrap_or(u8::MAX) > digits
+            });
+    differs.then_some(DIFFERS)
+}
+
+/// Why the existing rows may have got other values in a new column at the source.
+fn filling_fault(new: &Column, logged: &LoggedSettings) -> Option<&'static str> {
+    let ColumnDefault::Expression(text) = &new.sql.default else {
+        return None;
+    };
+    let is_now = (0..=6).any(|digits| *text == now_expression(digits));
+    match text.as_str() {
+        "gen_random_uuid()" | "random()" => Some("gets random values"),
+        _ if logged.has_unknown_zone && !(is_now && is_instant(&new.ty)) => Some(UNKNOWN_ZONE),
+        _ => None,
+    }
+}
+
+impl Ddl<'_> {
+    pub(super) fn logged(&self) -> Option<&LoggedSettings> {
+        self.settings.mysql.logged.as_deref()
+    }
+
+    /// The collation of a character set that is named without one.
+    pub(super) fn default_collation(&self, charset: Charset) -> Collation {
+        match self.logged() {
+            Some(logged) if charset == Charset::Utf8mb4 => logged.utf8mb4_collation,
+            _ => charset.default_collation(),
+        }
+    }
+
+    /// Refuses a constant default whose text may have stood for another value at the source.
+    pub(super) fn check_logged_default(
+        &self,
+        column: &Column,
+        text: &str,
+        is_expression: bool,
+    ) -> Result<()> {
+        let Some(logged) = self.logged() else {
+            return Ok(());
+        };
+        let has_fraction = column.ty.fraction_digits().is_some_and(|digits| {
+            let fraction = text.rsplit_once('.').map_or("", |(_, fraction)| fraction);
+            fraction
+                .bytes()
+                .skip(digits.into())
+                .any(|digit| matches!(digit, b'1'..=b'9'))
+        });
+        let fault = if logged.has_unknown_zone && (is_expression || is_instant(&column.ty)) {
+            UNKNOWN_ZONE
+        } else if logged.has_other_time_names && is_expression {
+            "has a default that may depend on lc_time_names; set that to en_US at the source"
+        } else if logged.is_transcoded && !text.is_ascii() && !column.ty.is_text() {
+            "has a default whose bytes depend on the client's character set; use utf8mb4 at the source"
+        } else if logged.cuts_fractions && has_fraction {
+            "has a default with more digits than its type; leave them out at the source"
+        } else {
+            return Ok(());
+        };
+        Err(unrepeatable(column.name(), fault))
+    }
+
+    /// Without `explicit_defaults_for_timestamp`, the first `TIMESTAMP` column may get the time of each change.
+    pub(super) fn add_implicit_default(&self, design: &mut Design) {
+        if self.logged().is_some_and(|of| of.has_implicit_timestamps)
+            && let Some(first) = design.columns.iter_mut().find(|of| is_instant(&of.ty))
+            && matches!(first.sql.default, ColumnDefault::None)
+            && !(first.sql.nullable || first.sql.sets_on_update())
+        {
+            let digits = first.ty.fraction_digits().unwrap_or(0);
+            first.sql.default = ColumnDefault::Expression(now_expression(digits));
+            first.declare(|of| of.sets_on_update = true);
+        }
+    }
+
+    /// Refuses a change after which a table's rows may differ from those at the source.
+    pub(super) fn check_logged_change(&self, design: &Design, old: &SqlTable) -> Result<()> {
+        let Some(logged) = self.logged() else {
+            return Ok(());
+        };
+        let stored = old.table().schema.columns();
+        let fault = design.columns.iter().find_map(|column| {
+            let fault = match stored.iter().position(|of| of.id == column.id) {
+                Some(at) => conversion_fault(&old.columns[at], &column.sql, logged),
+                None => filling_fault(column, logged),
+            };
+            Some(unrepeatable(column.name(), fault?))
+        });
+        let Some(fault) = fault else {
+            return Ok(());
+        };
+        let mut rows = aurora_engine::RowScan::new(old.table().clone());
+        let mut has_rows = false;
+        while !has_rows {
+            let step = self.txn.step(self.waiter, |engine, txn| {
+                rows.step(engine, txn, |_| {
+                    has_rows = true;
+                    Ok(())
+                })
+            });
+            if !step.or_sql()? {
+                break;
+            }
+        }
+        if has_rows { Err(fault) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,164 @@
+"""A cluster that follows a real MySQL has the same rows, or stops and says why."""
+
+import contextlib
+
+import pytest
+
+import aurora_engine as au
+from aurora_engine import exceptions as ex
+from tests.binlog.peers import TYPE_ROWS, TYPES, contents, log_end, run
+from tests.mysql.servers import HOST, needs_mysql, running_mysql, serving
+from tests.support import PATIENCE_S
+
+ADD_ID = "alter table t add id int auto_increment unique"
+ONE_ROW = "create table t (k int primary key); insert into t values (1)"
+
+FOLLOWED = {
+    "numbers in the order of a unique key": """
+        create table t (k int not null, v int, unique (k)); insert into t values (30, 1), (10, 2);
+        alter table t add id int auto_increment primary key; delete from t where k = 10""",
+    "numbers in the order of a collation": f"""
+        create table t (k varchar(5), primary key (k desc)); insert into t values ('a'), ('B'), ('c'); {ADD_ID}""",
+    "numbers for zeros": """
+        create table t (k int primary key, id int); insert into t values (1, 0), (2, 7), (3, null);
+        alter table t modify id int auto_increment unique""",
+    "a zero that stays": """
+        create table t (id int primary key); insert into t values (0), (7);
+        set sql_mode = 'NO_AUTO_VALUE_ON_ZERO'; alter table t modify id int auto_increment""",
+    "steps that number nothing": f"""
+        set auto_increment_increment = 5; create table t (k int primary key); {ADD_ID};
+        insert into t (k) values (1), (2)""",
+    "the server's character set": """
+        set character_set_server = latin1; create database western; create table western.t (s text);
+        insert into western.t values ('Ã©')""",
+    "implicit defaults of timestamps": f"""
+        {ONE_ROW}; set explicit_defaults_for_timestamp = off; alter table t add a timestamp, add b timestamp null""",
+    "a time zone": f"""
+        {ONE_ROW}; set time_zone = '+05:30'; alter table t add a datetime default now(), add b timestamp default now();
+        alter table t modify b datetime""",
+}
+
+STOPPED = {
+    "differs from the source in column v": """
+        create table t (k int primary key, v text); insert into t values (1, repeat('a', 20000));
+        set sql_log_bin = 0; update t set v = concat(v, 'b'); set sql_log_bin = 1; delete from t""",
+    "differs from the source in column n": """
+        create table t (k int primary key, n float, v int); insert into t values (1, 1, 1);
+        set sql_log_bin = 0; update t set n = 1.001; set sql_log_bin = 1; update t set v = 2""",
+    "other columns": f"""
+        {ONE_ROW}; set sql_log_bin = 0; alter table t modify k int unsigned; set sql_log_bin = 1;
+        insert into t values (4000000000)""",
+    "character sets": """
+        create table t (s text); set sql_log_bin = 0; alter table t modify s text charset latin1; set sql_log_bin = 1;
+        insert into t values ('Ã©')""",
+    "auto_increment_increment": f"{ONE_ROW}; set auto_increment_increment = 5, auto_increment_offset = 2; {ADD_ID}",
+    "has no key": f"create table t (k int); insert into t values (2), (1); {ADD_ID}",
+    "cp1251": "set character_set_server = cp1251; create database eastern",
+    "on a connection in ascii": """
+        set character_set_connection = ascii; create table t (s varchar(5) default 'é')""",
+    "NO_UNSIGNED_SUBTRACTION": "set sql_mode = 'NO_UNSIGNED_SUBTRACTION'; create table t (k int)",
+    "converts its values differently": """
+        create table t (at datetime(3)); insert into t values ('2024-01-01 10:00:00.9');
+        set sql_mode = 'TIME_TRUNCATE_FRACTIONAL'; alter table t modify at datetime""",
+    "column 's' has a new type": """
+        create table t (s text charset latin1); insert into t values ('é'); alter table t modify s blob""",
+    "lc_time_names": f"""
+        {ONE_ROW}; set lc_time_names = de_DE; alter table t add m varchar(9) default (monthname('2024-03-01'))""",
+    "a query instead of its rows": """
+        set binlog_format = statement; create table t as select connection_id() as id""",
+    "Data too long": """
+        create table t (s text); insert into t values ('abc'); set sql_mode = ''; alter table t modify s char(1)""",
+}
+
+
+@contextlib.contextmanager
+def follower(source, monkeypatch, **start):
+    monkeypatch.setenv("MYSQL_PWD", source.password)
+    with au.open(memory=True) as db, serving(db) as ours:
+        db.follow_mysql(f"mysql://{source.user}@{HOST}:{source.port}", **start or {"after": log_end(source)[2]})
+        yield ours
+
+
+def play(source, script):
+    run(source, "create database shop", "use shop", *script.split(";"))
+
+
+def catch_up(ours):
+    ours.db.catch_up_with_mysql(timeout=PATIENCE_S)
+
+
+def dumped(source, path):
+    options = ("--single-transaction", "--source-data=2", "--hex-blob", "--databases", "shop")
+    path.write_text(source.run("mysqldump", *options).stdout)
+    return path
+
+
+@pytest.mark.parametrize("name", FOLLOWED)
+def test_a_schema_change_gives_the_rows_that_it_gave_at_the_source(mysql, monkeypatch, name):
+    with follower(mysql, monkeypatch) as ours:
+        play(mysql, FOLLOWED[name])
+        catch_up(ours)
+        assert contents(ours) == contents(mysql)
+
+
+@pytest.mark.parametrize("cause", STOPPED)
+def test_what_could_differ_stops_the_replica(mysql, monkeypatch, cause):
+    with follower(mysql, monkeypatch) as ours:
+        play(mysql, STOPPED[cause])
+        with pytest.raises(ex.ReplicationStopped, match=cause):
+            catch_up(ours)
+
+
+def test_definitions_follow_the_settings_of_their_session(mysql, monkeypatch):
+    with follower(mysql, monkeypatch) as ours:
+        play(
+            mysql,
+            """set explicit_defaults_for_timestamp = off, default_collation_for_utf8mb4 = utf8mb4_general_ci;
+            create table t (a timestamp(3), b timestamp default '2020-01-01', s text charset utf8mb4)""",
+        )
+        catch_up(ours)
+        columns = """select column_name, is_nullable, column_default, extra, collation_name
+            from information_schema.columns where table_schema = 'shop' order by 1"""
+        assert run(ours, columns) == run(mysql, columns)
+
+
+def test_the_rows_of_a_dump_match_their_before_images(mysql, monkeypatch, tmp_path):
+    spelled_differently = """insert into types (id, single, doc) values
+        (9, 1.2345678, json_array(1e15, 1e-7, 1.50, cast('2024-01-01' as date), 1.234567890123457e16))"""
+    run(mysql, "create database shop", "use shop", TYPES, *TYPE_ROWS, spelled_differently)
+    with follower(mysql, monkeypatch, dump=dumped(mysql, tmp_path / "dump")) as ours:
+        run(mysql, "update shop.types set tiny = 5", "delete from shop.types where id = 9")
+        catch_up(ours)
+        assert contents(ours) == contents(mysql)
+
+
+def test_a_dump_whose_cascade_would_miss_a_row_is_refused(mysql, monkeypatch, tmp_path):
+    play(
+        mysql,
+        """create table p (k varchar(5) primary key); insert into p values ('a');
+        create table c (k varchar(5), foreign key (k) references p (k) on delete cascade);
+        insert into c values ('a')""",
+    )
+    with follower(mysql, monkeypatch, dump=dumped(mysql, tmp_path / "exact")):
+        run(mysql, "insert into shop.c values ('A')")
+    with (
+        pytest.raises(ex.InvalidOption, match="c_ibfk_1 differently"),
+        follower(mysql, monkeypatch, dump=dumped(mysql, tmp_path / "loose")),
+    ):
+        pass
+
+
+@needs_mysql
+def test_the_zone_of_the_sources_machine_stops_only_what_depends_on_it(monkeypatch):
+    with contextlib.ExitStack() as stack:
+        with monkeypatch.context() as patch:
+            patch.setenv("TZ", "EST5")
+            source = stack.enter_context(running_mysql(default_time_zone="SYSTEM"))
+        ours = stack.enter_context(follower(source, monkeypatch))
+        play(
+            source, f"{ONE_ROW}; alter table t add a timestamp default now(); create table u (a datetime default now())"
+        )
+        catch_up(ours)
+        run(source, "alter table shop.t add b datetime default now()")
+        with pytest.raises(ex.ReplicationStopped, match="time zone of the source's machine"):
+            catch_up(ours)
