@@ -21,6 +21,9 @@ FORMAT_5 = FORMAT_2.with_name("5")
 # The directory of `aurora-engine up`, without its certificates and logs, of format version 6, which has storage
 # servers: `create_sample` of tests/distributed/test_stored_nodes.py.
 FORMAT_6 = FORMAT_2.with_name("6")
+# A cluster of format version 7, whose timelines share their intervals. Each of 25 opens has added the next row to
+# `t (n int PRIMARY KEY)`, and made a snapshot that has the row's number as its name.
+FORMAT_7 = FORMAT_2.with_name("7")
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 
 

@@ -11,7 +11,7 @@ import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine.verifier.crc import crc32c
 from tests.compat import sample
-from tests.compat.releases import FORMAT_2, FORMAT_3, RELEASES, each_release, unpack
+from tests.compat.releases import FORMAT_2, FORMAT_3, FORMAT_7, RELEASES, each_release, unpack
 from tests.compat.sample import Order
 from tests.verifier.make_backups import Account
 
@@ -82,6 +82,17 @@ def test_a_stored_cluster_with_a_wal_for_each_zone_opens_whole(name, tmp_path):
     with au.open(path, create=False) as db:
         check_rows(db)
         check_writes(db)
+
+
+def test_stored_shared_timelines_open_whole(tmp_path):
+    path = unpack(FORMAT_7, "closed", tmp_path)
+    assert struct.unpack_from("<I", newest_manifests(path)[0].read_bytes(), 8) == (9,)
+    with au.verify(path, progress=False) as report:
+        assert report.ok, report
+    with au.open(path, create=False) as db:
+        for last in (3, 24, 11):
+            db.backtrack(str(last))
+            assert db.sql("SELECT n FROM t ORDER BY n").to_list() == [(n,) for n in range(last + 1)]
 
 
 @pytest.mark.parametrize("name", ["closed", "backup"])

@@ -150,6 +150,14 @@ def test_the_hot_log(tmp_path: Path) -> None:
     assert read_log(tmp_path, [0, 1], 43, tmp_path).entries == [], "blocks of another log do not pass"
 
 
+def test_a_manifest_whose_timelines_share_their_intervals() -> None:
+    manifest = Manifest.decode(golden("proto", "manifest-9"))
+    assert [snapshot.name for snapshot in manifest.snapshots] == [f"s{number}" for number in range(30)]
+    for snapshot in manifest.snapshots:
+        assert snapshot.history.end == snapshot.lsn
+        assert any(era.history.includes(snapshot.history) for era in manifest.eras)
+
+
 def test_the_manifest() -> None:
     whole = golden("proto", "manifest-1")
     manifest = Manifest.decode(whole)

@@ -16,7 +16,12 @@ Format 2 has places that are out, format 3 the setting ``tails``: ids of nodes t
 volume with the setting ``spread``, whose nodes have some groups each. The setting ``log:<directory>`` lists the nodes
 whose blocks a WAL has, ``also:<directory>`` others whose log it is too. Format 5 has
 ``zone-log:<directory>`` in the place of ``log:log``: one WAL for each zone, all with the same records. Formats 6
-to 8 have the settings ``column-runs``, ``sql-declarations`` and ``change-log``.
+to 8 have the settings ``column-runs``, ``sql-declarations`` and ``change-log``. In format 9 a History may be
+stored as what it adds to the present one (base 0) or to the one before it (base 1), all in varints::
+
+    0 | base | intervals shared | count | per interval: origin, first - end of the interval before, length (0: open)
+
+Each origin and each distance is the XOR with the one before it. Before the first are the last shared origin, and 0.
 
 It lies in seven places, the cluster's directory and those of the first two nodes of each zone, as ``manifest-`` and 20
 digits. A version counts when four of the seven have it.
@@ -30,15 +35,16 @@ from typing import Final
 
 from aurora_engine.exceptions import NewerFormat
 from aurora_engine.verifier.crc import expect_crc
+from aurora_engine.verifier.cursor import U64_MAX, Cursor
 from aurora_engine.verifier.damage import check
 from aurora_engine.verifier.doubtful_times import DoubtfulTimes, read_doubtful_times
 from aurora_engine.verifier.extents import Geometry
-from aurora_engine.verifier.history import History
+from aurora_engine.verifier.history import History, Interval
 from aurora_engine.verifier.postcard import Postcard
 
 PREFIX: Final = "manifest-"
 _HEADER: Final = struct.Struct("<8sIIII")
-_FORMAT: Final = 8
+_FORMAT: Final = 9
 #: Nodes in a place that is held, moving, out.
 _NODES_OF_PLACE: Final = (1, 2, 1)
 
@@ -109,9 +115,10 @@ class Manifest:
     def _body(cls, body: Postcard) -> Manifest:
         number = body.varint
         cluster, version, epoch, _, _ = number(128), number(), number(), number(), number()
-        present, since_us = History.decode(body.sized()), body.zigzag()
-        eras = [*body.many(lambda: _abandoned(body)), Era(present, since_us, None)]
-        snapshots = body.many(lambda: _snapshot(body))
+        earlier: list[History] = []
+        present, since_us = _history(body, earlier), body.zigzag()
+        eras = [*body.many(lambda: _abandoned(body, earlier)), Era(present, since_us, None)]
+        snapshots = body.many(lambda: _snapshot(body, earlier))
         body.text()
         geometry = Geometry(number(32), number())
         number()  # the window
@@ -156,14 +163,39 @@ class Manifest:
         return self.eras[-1].history
 
 
-def _abandoned(body: Postcard) -> Era:
-    era = Era(History.decode(body.sized()), body.zigzag(), body.zigzag())
+def _history(body: Postcard, earlier: list[History]) -> History:
+    """Reads the next History, and adds it to those of the manifest."""
+    data = body.sized()
+    earlier.append(_sharing(data[1:], earlier) if len(data) > 1 and data[0] == 0 else History.decode(data))
+    return earlier[-1]
+
+
+def _sharing(data: bytes, earlier: list[History]) -> History:
+    cursor = Cursor(data, "a timeline")
+    base, count = cursor.varint(), cursor.varint()
+    check(base in (0, 1), "the present timeline or the one before", base)
+    intervals = list(earlier[-base].intervals[:count]) if earlier else []
+    check(len(intervals) == count, f"at most {len(intervals)} shared intervals", count)
+    origin, above = (intervals[-1].origin, intervals[-1].last) if intervals else (0, 0)
+    distance = 0
+    for _ in range(cursor.varint()):
+        origin ^= cursor.varint()
+        distance ^= cursor.varint()
+        first, length = above + distance, cursor.varint()
+        above = first + length - 1 if length else U64_MAX
+        intervals.append(Interval(origin, first, above))
+    cursor.end()
+    return History.of(intervals)
+
+
+def _abandoned(body: Postcard, earlier: list[History]) -> Era:
+    era = Era(_history(body, earlier), body.zigzag(), body.zigzag())
     body.many(lambda: (body.varint(16), body.varint()))
     return era
 
 
-def _snapshot(body: Postcard) -> Snapshot:
-    snapshot = Snapshot(body.text(), History.decode(body.sized()), body.varint())
+def _snapshot(body: Postcard, earlier: list[History]) -> Snapshot:
+    snapshot = Snapshot(body.text(), _history(body, earlier), body.varint())
     body.zigzag()
     return snapshot
 

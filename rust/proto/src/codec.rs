@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use aurora_page::{Lsn, VolumeId, crc32c};
-use aurora_redo::{History, RedoError};
+use aurora_redo::RedoError;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -17,6 +17,7 @@ use crate::feature_level::FeatureLevel;
 use crate::manifest::{Abandoned, ClusterId, Manifest, NodeInfo, Snapshot, VolumeState};
 use crate::membership::Membership;
 use crate::quorum::{NodeId, NodeSet};
+use crate::timelines;
 
 /// First bytes of every manifest.
 pub const MAGIC: [u8; 8] = *b"AURORAMF";
@@ -201,19 +202,21 @@ fn check_crc(part: &'static str, expected: u32, bytes: &[u8]) -> Result<(), Mani
 }
 
 fn to_body(m: &Manifest) -> Body {
+    let mut timelines = timelines::encode(m).into_iter();
+    let mut next_timeline = || timelines.next().unwrap_or_default();
     Body {
         cluster: m.cluster.0,
         version: m.version,
         epoch: m.epoch,
         state: m.state,
         origin: m.origin.0,
-        history: m.history.encode(),
+        history: next_timeline(),
         history_since_us: m.history_since_us,
         abandoned: m
             .abandoned
             .iter()
             .map(|a| AbandonedBody {
-                history: a.history.encode(),
+                history: next_timeline(),
                 since_us: a.since_us,
                 until_us: a.until_us,
                 complete: a
@@ -226,7 +229,7 @@ fn to_body(m: &Manifest) -> Body {
         snapshots: m
             .snapshots
             .iter()
-            .map(|s| (s.name.clone(), s.history.encode(), s.lsn.0, s.created_us))
+            .map(|s| (s.name.clone(), next_timeline(), s.lsn.0, s.created_us))
             .collect(),
         region: m.region.clone(),
         page_bytes: m.page_bytes,
@@ -248,9 +251,11 @@ fn run_lengths(pgs: &[Membership]) -> Vec<(u64, Membership)> {
 
 fn from_body(body: Body) -> Result<Manifest, ManifestError> {
     check_fields(&body)?;
+    let mut timelines = timelines::Decoder::default();
+    let history = timelines.decode(&body.history)?;
     let abandoned = body.abandoned.iter().map(|past| {
         Ok(Abandoned {
-            history: History::decode(&past.history)?,
+            history: timelines.decode(&past.history)?,
             since_us: past.since_us,
             until_us: past.until_us,
             complete: past
@@ -260,13 +265,14 @@ fn from_body(body: Body) -> Result<Manifest, ManifestError> {
                 .collect(),
         })
     });
+    let abandoned = abandoned.collect::<Result<_, ManifestError>>()?;
     let snapshots = body
         .snapshots
         .iter()
         .map(|(name, history, lsn, created_us)| {
             Ok(Snapshot {
                 name: name.clone(),
-                history: History::decode(history)?,
+                history: timelines.decode(history)?,
                 lsn: Lsn(*lsn),
                 created_us: *created_us,
             })
@@ -277,9 +283,9 @@ fn from_body(body: Body) -> Result<Manifest, ManifestError> {
         epoch: body.epoch,
         state: body.state,
         origin: VolumeId(body.origin),
-        history: History::decode(&body.history)?,
+        history,
         history_since_us: body.history_since_us,
-        abandoned: abandoned.collect::<Result<_, ManifestError>>()?,
+        abandoned,
         snapshots: snapshots.collect::<Result<_, ManifestError>>()?,
         region: body.region,
         page_bytes: body.page_bytes,

@@ -31,11 +31,13 @@ pub enum FeatureLevel {
     SqlDeclarations = 7,
     /// It has a change log, is a region replica, or uses MySQL's features. Older code would write without logging.
     ChangeLog = 8,
+    /// The manifest stores once what its timelines share. Older code would fail to parse them.
+    SharedTimelines = 9,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::ChangeLog;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::SharedTimelines;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -64,7 +66,9 @@ impl Manifest {
 
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.config.contains_key(Manifest::CHANGE_LOG_KEY) {
+        if self.shares_timelines() {
+            FeatureLevel::SharedTimelines
+        } else if self.config.contains_key(Manifest::CHANGE_LOG_KEY) {
             FeatureLevel::ChangeLog
         } else if self.config.contains_key(Manifest::SQL_DECLARATIONS_KEY) {
             FeatureLevel::SqlDeclarations

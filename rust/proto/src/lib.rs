@@ -15,6 +15,7 @@
 //! | [`gossip`] | how copies fill each other's gaps |
 //! | [`reads`] | which copy a read goes to |
 //! | [`manifest`], [`codec`] | the one record whose compare-and-swap makes things happen [4] |
+//! | `timelines` | how a manifest stores what its timelines share |
 //! | [`replica`] | the redo stream from a writer to its replicas |
 //! | `tails` | which copies keep the end of the log only |
 //! | `spread` | whether groups lie on different nodes |
@@ -51,6 +52,7 @@ pub mod replica;
 mod replicate;
 mod spread;
 mod tails;
+mod timelines;
 pub mod volume;
 pub mod writer;
 

@@ -11,6 +11,7 @@ use common::*;
 use proptest::prelude::*;
 
 const GOLDEN: &[u8] = include_bytes!("golden/manifest-1.bin");
+const GOLDEN_SHARED: &[u8] = include_bytes!("golden/manifest-9.bin");
 
 /// A manifest that uses every field.
 fn rich() -> Manifest {
@@ -94,20 +95,20 @@ fn bytes_that_are_no_manifest() {
         ManifestError::Crc { part: "body", .. }
     ));
     let newer = decode(&|b| {
-        b[8] = 9;
+        b[8] = 99;
         let crc = crc32c(&b[..20]).to_le_bytes();
         b[20..24].copy_from_slice(&crc);
     });
     assert_eq!(
         newer,
         ManifestError::NewerFormat {
-            expected: 8,
-            got: 9
+            expected: 9,
+            got: 99
         }
     );
     assert_eq!(
         newer.to_string(),
-        "the manifest has format 9, but this release reads formats up to 8; upgrade aurora-engine"
+        "the manifest has format 99, but this release reads formats up to 9; upgrade aurora-engine"
     );
 }
 
@@ -300,4 +301,71 @@ fn the_header_carries_the_lowest_feature_level_that_covers_the_volume() {
         assert_eq!(manifest.feature_level(), level);
         assert_eq!(manifest.encode()[8..12], u32::to_le_bytes(number));
     }
+}
+
+/// The manifest after a recovery that finds some commits.
+fn recovered(m: &Manifest) -> Manifest {
+    let vdl = Lsn(m.history.first_new_lsn().0 + 20);
+    let (pgs, nodes) = (m.pgs.clone(), m.nodes.clone());
+    m.recovering().opened(vdl, pgs, nodes).unwrap()
+}
+
+/// Each round has a recovery and a snapshot. Every tenth goes back to the snapshot before.
+fn long_lived(rounds: usize) -> Manifest {
+    (0..rounds).fold(manifest(1, 100), |m, round| {
+        let m = recovered(&m);
+        let vdl = Lsn(m.history.first_new_lsn().0 + 10);
+        let m = m.with_snapshot(&format!("s{round}"), vdl, 0).unwrap();
+        match round % 10 {
+            9 => (m.backtracked_to(&format!("s{}", round - 1), vdl, 0)).unwrap(),
+            _ => m,
+        }
+    })
+}
+
+#[test]
+fn the_golden_file_with_shared_timelines() {
+    assert_eq!(
+        long_lived(30).feature_level(),
+        FeatureLevel::SharedTimelines
+    );
+    assert_eq!(long_lived(30).encode(), GOLDEN_SHARED);
+    assert_eq!(Manifest::decode(GOLDEN_SHARED).unwrap(), long_lived(30));
+}
+
+/// Each snapshot had a copy of the timeline, and 500 of them took more than etcd accepts.
+#[test]
+fn snapshots_and_abandoned_timelines_share_their_intervals() {
+    for rounds in [1, 15, 25, 500] {
+        let m = long_lived(rounds);
+        let bytes = m.encode();
+        assert!(bytes.len() < 2_000 + 30 * rounds, "{}", bytes.len());
+        assert_eq!(Manifest::decode(&bytes).unwrap(), m);
+    }
+    assert_eq!(long_lived(15).feature_level(), FeatureLevel::Base);
+}
+
+#[test]
+fn a_recovery_adds_three_bytes_to_a_long_timeline() {
+    let mut m = manifest(1, 10_000_000);
+    m.origin = aurora_page::VolumeId(u64::MAX);
+    let m = (0..4200).fold(m, |m, _| recovered(&m));
+    assert_eq!(recovered(&m).encode().len(), m.encode().len() + 3);
+    assert_eq!(Manifest::decode(&m.encode()).unwrap(), m);
+}
+
+#[test]
+fn damaged_shared_timelines_never_panic_the_decoder() {
+    let refused =
+        (24..GOLDEN_SHARED.len()).flat_map(|at| [0, 1, 0x7f, 0xff].map(|byte| (at, byte)));
+    let refused = refused.filter(|(at, byte)| {
+        let mut bytes = GOLDEN_SHARED.to_vec();
+        bytes[*at] = *byte;
+        let body = crc32c(&bytes[24..]).to_le_bytes();
+        bytes[16..20].copy_from_slice(&body);
+        let header = crc32c(&bytes[..20]).to_le_bytes();
+        bytes[20..24].copy_from_slice(&header);
+        matches!(Manifest::decode(&bytes), Err(ManifestError::History(_)))
+    });
+    assert!(refused.count() > 100);
 }

@@ -12,6 +12,7 @@
 //! One operation serves crash recovery, backtrack, clone and restore [3]: [`History::branch`].
 
 use std::fmt;
+use std::sync::Arc;
 
 use aurora_page::{Lsn, VolumeId};
 
@@ -48,19 +49,21 @@ pub struct CommitPoint {
 }
 
 /// Intervals, ascending and without overlap; only the last one may be open.
+///
+/// Clones share the intervals, because a manifest has a History for each snapshot and is cloned for every edit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct History(Vec<Interval>);
+pub struct History(Arc<[Interval]>);
 
 aurora_page::serde_by_codec!(History);
 
 impl History {
     /// The History of a new volume: everything from LSN 1 on, of its own origin.
     pub fn new(origin: VolumeId) -> Self {
-        History(vec![Interval {
+        History(Arc::new([Interval {
             origin,
             first: Lsn(1),
             last: Lsn::MAX,
-        }])
+        }]))
     }
 
     /// Builds a History from intervals, checking that they ascend without overlap.
@@ -81,7 +84,7 @@ impl History {
             )?;
             above = interval.last;
         }
-        Ok(History(intervals))
+        Ok(History(intervals.into()))
     }
 
     /// The intervals, oldest first.
@@ -150,26 +153,26 @@ impl History {
     /// none, so the new interval begins at `max(at, past, start - 1) + window + 1` and no LSN is given twice. Under a
     /// new origin the old writer's LSNs cannot collide, and the start of its last interval does not matter.
     pub fn branch_past(&self, at: Lsn, past: Lsn, new_origin: VolumeId, window: u64) -> History {
-        let mut kept = self.clip(at);
+        let mut kept = self.clip(at).0.to_vec();
         let given = match self.0.last() {
             Some(last) if last.origin == new_origin => last.first.0.saturating_sub(1),
             _ => 0,
         };
         let base = self.floor(at).0.max(past.0).max(given);
         let first = Lsn(base.saturating_add(window).saturating_add(1));
-        kept.0.push(Interval {
+        kept.push(Interval {
             origin: new_origin,
             first,
             last: Lsn::MAX,
         });
-        kept
+        History(kept.into())
     }
 
     /// The largest LSN up to which both Histories say the same about every LSN; [`Lsn::MAX`] if they are equal.
     ///
     /// An image's claim that nothing newer exists ends here when it is used under the other History.
     pub fn common_prefix(&self, other: &History) -> Lsn {
-        let mut pairs = self.0.iter().zip(&other.0);
+        let mut pairs = self.0.iter().zip(other.intervals());
         if let Some((a, b)) = pairs.find(|(a, b)| a != b) {
             return if (a.origin, a.first) == (b.origin, b.first) {
                 a.last.min(b.last)
@@ -204,7 +207,7 @@ impl History {
         let mut out = Vec::with_capacity(4 + 12 * self.0.len());
         put_u64(&mut out, self.0.len() as u64);
         let mut above = Lsn::NONE;
-        for i in &self.0 {
+        for i in self.intervals() {
             put_u64(&mut out, i.origin.0);
             put_u64(&mut out, i.first.0 - above.0);
             put_u64(

@@ -1,0 +1,132 @@
+//! The bytes of a manifest's timelines: the present one, the abandoned ones, and those of the snapshots.
+//!
+//! Each recovery adds an interval to the present timeline, and each snapshot or backtrack keeps a copy of it. A manifest
+//! with few intervals stores every timeline whole, as [`History::encode`] does. A larger one stores only what a timeline
+//! does not share with an earlier one:
+//!
+//! ```text
+//!   0 | base | shared | count | for each interval: origin, distance from the interval before, length (0 = open)
+//! ```
+//! All are varints. The timeline begins with `shared` intervals of the present timeline (`base` 0) or of the one stored
+//! before it (1). Origins and distances hardly ever change, so each is stored as its XOR with the one before.
+
+use aurora_page::{Lsn, VolumeId};
+use aurora_redo::varint::{Reader, put_u64};
+use aurora_redo::{History, Interval, RedoError};
+
+use crate::manifest::Manifest;
+
+/// Timelines are stored whole up to so many intervals in the present one, and so many in all others. That takes about
+/// 70 KB, and older releases can read it.
+const WHOLE_PRESENT_MAX: usize = 4096;
+const WHOLE_COPIES_MAX: usize = 256;
+/// A whole timeline that begins with this count has no further bytes.
+const SHARING: u8 = 0;
+
+impl Manifest {
+    /// The intervals of all its timelines, whether they are shared or not.
+    pub fn intervals(&self) -> usize {
+        self.histories().map(|it| it.intervals().len()).sum()
+    }
+
+    /// Whether its timelines are stored with what they share left out.
+    pub(crate) fn shares_timelines(&self) -> bool {
+        let present = self.history.intervals().len();
+        present > WHOLE_PRESENT_MAX || self.intervals() - present > WHOLE_COPIES_MAX
+    }
+}
+
+/// The bytes of each of [`Manifest::histories`].
+pub(crate) fn encode(manifest: &Manifest) -> Vec<Vec<u8>> {
+    if !manifest.shares_timelines() {
+        return manifest.histories().map(History::encode).collect();
+    }
+    let mut bases: [&[Interval]; 2] = [&[], &[]];
+    let mut all = Vec::new();
+    for history in manifest.histories() {
+        all.push(encode_sharing(history.intervals(), bases));
+        bases = [manifest.history.intervals(), history.intervals()];
+    }
+    all
+}
+
+fn encode_sharing(intervals: &[Interval], bases: [&[Interval]; 2]) -> Vec<u8> {
+    let common = |base: &[Interval]| {
+        let pairs = base.iter().zip(intervals);
+        pairs.take_while(|(a, b)| a == b).count()
+    };
+    let [with_present, with_previous] = bases.map(common);
+    let (shared, own) = intervals.split_at(with_present.max(with_previous));
+    let mut out = vec![SHARING, u8::from(with_previous > with_present)];
+    put_u64(&mut out, shared.len() as u64);
+    put_u64(&mut out, own.len() as u64);
+    let ((mut origin, mut above), mut distance) = (end_of(shared), 0);
+    for it in own {
+        let length = match it.is_open() {
+            true => 0,
+            false => it.last.0 - it.first.0 + 1,
+        };
+        put_u64(&mut out, it.origin.0 ^ origin);
+        put_u64(&mut out, (it.first.0 - above) ^ distance);
+        put_u64(&mut out, length);
+        (origin, distance, above) = (it.origin.0, it.first.0 - above, it.last.0);
+    }
+    out
+}
+
+/// The origin and the last LSN of the last interval.
+fn end_of(intervals: &[Interval]) -> (u64, u64) {
+    let last = intervals.last();
+    last.map_or((0, 0), |it| (it.origin.0, it.last.0))
+}
+
+/// Reads the timelines of one manifest, in their order.
+#[derive(Default)]
+pub(crate) struct Decoder {
+    present: Option<History>,
+    previous: History,
+}
+
+impl Decoder {
+    pub(crate) fn decode(&mut self, bytes: &[u8]) -> Result<History, RedoError> {
+        self.previous = match bytes {
+            [SHARING, base, rest @ ..] => self.decode_sharing(*base, rest)?,
+            whole => History::decode(whole)?,
+        };
+        self.present.get_or_insert_with(|| self.previous.clone());
+        Ok(self.previous.clone())
+    }
+
+    fn decode_sharing(&self, base: u8, bytes: &[u8]) -> Result<History, RedoError> {
+        let what = "History";
+        let invalid = |field, got| RedoError::OutOfRange { what, field, got };
+        let base = match base {
+            0 => self.present.as_ref().unwrap_or(&self.previous),
+            1 => &self.previous,
+            other => return Err(invalid("base", other.into())),
+        };
+        let mut reader = Reader::new(what, bytes);
+        let count: usize = reader.narrow("shared intervals")?;
+        let shared = base.intervals().get(..count);
+        let shared = shared.ok_or(invalid("shared intervals", count as u64))?;
+        let ((mut origin, mut above), mut distance) = (end_of(shared), 0);
+        let mut intervals = shared.to_vec();
+        for _ in 0..reader.length()? {
+            origin ^= reader.u64()?;
+            distance ^= reader.u64()?;
+            let first = above.checked_add(distance);
+            let first = first.ok_or(invalid("first LSN", distance))?;
+            above = match reader.u64()? {
+                0 => Lsn::MAX.0,
+                length => (first.checked_add(length - 1)).ok_or(invalid("last LSN", length))?,
+            };
+            intervals.push(Interval {
+                origin: VolumeId(origin),
+                first: Lsn(first),
+                last: Lsn(above),
+            });
+        }
+        reader.finish()?;
+        History::from_intervals(intervals)
+    }
+}
