@@ -104,6 +104,7 @@ __all__ = [
     "make_certificates",
     "open_table",
     "purge_change_log",
+    "recover_manifest",
     "register_hooks",
     "rename_column",
     "rename_table",
@@ -1920,6 +1921,9 @@ def drop_distributed(url: str, tls: str) -> list[str]:
 def make_certificates(directory: str, hosts: list[str]) -> None:
     """Makes the certificates of a new distributed cluster."""
 
+def recover_manifest(url: str, tls: str) -> tuple[int, int, list[str], list[str]]:
+    """Rebuilds a lost manifest. Returns the newest copy's epoch, the new epoch, the snapshots and the absent nodes."""
+
 def survey(
     url: str, tls: str
 ) -> tuple[
@@ -1928,8 +1932,9 @@ def survey(
     list[tuple[str, str, int | None, str, int, str | None]],
     list[tuple[str, str, str, bool]],
     bool,
+    str | None,
 ]:
-    """The writer, the epoch, the servers and the instances of a cluster, and whether it has a write quorum."""
+    """The writer, the epoch, the servers and the instances of a cluster, whether it has a quorum, and etcd's fault."""
 
 @final
 class Listener:

@@ -52,6 +52,8 @@ class Etcd:
 
     def __init__(self, directory: Path, tls: Path | None, host: str = "127.0.0.1") -> None:
         self.directory, self.tls, self.host = directory, tls, host
+        self.flags: dict[str, Any] = {}
+        """Further flags for the next start."""
         self.directory.mkdir()
         # Another test may take a port before etcd has it.
         for _ in range(5):
@@ -70,7 +72,7 @@ class Etcd:
         flags = {
             "data-dir": self.directory / "data", "listen-client-urls": client, "advertise-client-urls": client,
             "listen-peer-urls": peer, "initial-advertise-peer-urls": peer, "initial-cluster": f"default={peer}",
-            "heartbeat-interval": 20, "election-timeout": 100,
+            "heartbeat-interval": 20, "election-timeout": 100, **self.flags,
         }  # fmt: skip
         if self.tls:
             flags |= {"cert-file": self.tls / "member.pem", "key-file": self.tls / "member.key"}
@@ -88,6 +90,13 @@ class Etcd:
 
     def stop(self) -> None:
         kill(self.process)
+
+    def lose_data(self, **flags: Any) -> None:
+        """Starts it again without its data, and with these flags."""
+        self.stop()
+        remove(self.directory / "data")
+        self.flags = {flag.replace("_", "-"): value for flag, value in flags.items()}
+        self.restart()
 
 
 class Deployment:

@@ -132,7 +132,7 @@ def test_an_etcd_that_has_lost_the_manifest_erases_no_node(cluster: Deployment, 
     kept = (own_etcd.directory / "data").rename(own_etcd.directory / "kept")
     own_etcd.restart()
     assert eventually(lambda: [node["state"] for node in cluster.survey()["nodes"]] == ["foreign"] * 6, every_s=0.1)
-    with pytest.raises(ex.ClusterUnreachable, match="6 of its nodes hold data; bring back etcd"):
+    with pytest.raises(ex.ClusterUnreachable, match="6 of its nodes hold data; run `aurora-engine recover-manifest"):
         cluster.open()
     own_etcd.stop()
     remove(own_etcd.directory / "data")

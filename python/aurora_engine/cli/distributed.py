@@ -1,4 +1,4 @@
-"""The commands of a distributed cluster: ``certs``, ``node`` and ``up``."""
+"""The commands of a distributed cluster: ``certs``, ``node``, ``up`` and ``recover-manifest``."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from aurora_engine._engine import StorageNode, make_certificates
+from aurora_engine._engine import StorageNode, make_certificates, recover_manifest
 from aurora_engine._supervisor.instance import prepare_process
 from aurora_engine._util.arguments import REPLICAS_MAX, check_number, check_size, seconds_of
 from aurora_engine._util.keys import MEMBER_KEY, warn_of_readable_key
@@ -40,7 +40,7 @@ _STATUS_S = 1.0
 
 
 def add_commands(commands: Commands) -> None:
-    """Adds ``up``, ``node`` and ``certs``."""
+    """Adds ``up``, ``node``, ``certs`` and ``recover-manifest``."""
     summary = "run a distributed cluster on this machine: six storage nodes, a writer and replicas, each a process"
     up = add_command(commands, "up", _up, summary, "data/shop", "data/shop --trust --pg-port 5440")
     add_directory(up, "the directory of the cluster's nodes, certificates and logs")
@@ -76,6 +76,27 @@ def add_commands(commands: Commands) -> None:
     add_directory(certs, "the directory for ca.pem, member.pem and member.key")
     certs.add_argument("--host", action="append", default=[], help="a name or address of etcd, for etcd's own checks")
     add_output(certs)
+
+    summary = "rebuild a distributed cluster's manifest from its storage nodes, after etcd has lost its data"
+    recover = add_command(
+        commands, "recover-manifest", _recover_manifest, summary, "aurora://10.0.0.2:2379/shop --tls certs"
+    )
+    recover.add_argument("url", help="the cluster's URL, aurora://ETCD_HOST:PORT/NAME")
+    add_tls(recover)
+    add_output(recover)
+
+
+def _recover_manifest(options: argparse.Namespace) -> int:
+    copy_epoch, epoch, snapshots, absent = recover_manifest(options.url, tls_directory(options.tls))
+    lines = [
+        f"Rebuilt the manifest from the nodes' copy of epoch {copy_epoch}. Snapshots: {len(snapshots)}.",
+        f"Earlier writers are fenced by epoch {epoch}. The cluster can be opened.",
+    ]
+    if absent:
+        lines.append(f"These nodes did not answer, and catch up when they return: {', '.join(absent)}")
+    result = {"copy_epoch": copy_epoch, "epoch": epoch, "snapshots": snapshots, "absent": absent}
+    show(options, result, "\n".join(lines))
+    return 0
 
 
 def _certs(options: argparse.Namespace) -> int:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime as dt
+import logging
 import os
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -31,7 +32,7 @@ from aurora_engine.cluster.drill import Drills
 from aurora_engine.cluster.drill_space import DrillSpace, check_drill_directory, remove_killed_drills
 from aurora_engine.cluster.instance_classes import instance
 from aurora_engine.cluster.shared import Role, close_at_exit, shared_options
-from aurora_engine.exceptions import InvalidOption
+from aurora_engine.exceptions import AuroraError, InvalidOption
 from aurora_engine.status.server import StatusServer
 
 DETECTION = dt.timedelta(seconds=1)
@@ -117,7 +118,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         writers: How many named writers a shared cluster admits, from 1 (the default) to 4.
         lease: How long a process of a shared cluster may be unresponsive, in seconds or as a ``timedelta``. Then it
             loses its locks, or, if it is the owner, the others raise ``OwnerUnavailable``. The writer of a distributed
-            cluster may then be replaced. Defaults to 5 seconds, and is at least 0.5.
+            cluster may then be replaced. Defaults to 5 seconds, and is at least 0.5. A warning is logged if etcd
+            raises it to its own minimum.
         timeout: How long to wait for a cluster that another process has open. Without it, only a shared open waits,
             up to 30 seconds for an owner that is starting, plus ``recovery_wait`` in a distributed cluster.
         tls: The directory with a distributed cluster's certificates. Defaults to the variable ``AURORA_TLS``.
@@ -304,9 +306,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         # Another process of a shared cluster may be running its drill.
         if directory is not None and not read_only and (not shared or len(cluster.instances) == 1):
             remove_killed_drills(Path(directory))
-        space = DrillSpace.choose(drill_directory, where, read_only=read_only)
-        _start_drills(cluster, place, backup_drill, space)
+        _start_drills(cluster, place, backup_drill, DrillSpace.choose(drill_directory, where, read_only=read_only))
         cluster._watch_backup()  # noqa: SLF001
+        _log_raised_lease(cluster, is_distributed=remote is not None)
         if not read_only:
             is_named = sharing is not None and sharing[0] != "worker"
             cluster._start_following(is_named=is_named, only_as_owner=True)  # noqa: SLF001
@@ -321,6 +323,14 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         with contextlib.suppress(OSError):
             cluster._status_server = StatusServer(cluster, Path(directory))  # noqa: SLF001
     return cluster
+
+
+def _log_raised_lease(cluster: Cluster, *, is_distributed: bool) -> None:
+    # A member has nobody to ask during a failover.
+    with contextlib.suppress(AuroraError):
+        for event in cluster.events() if is_distributed else ():
+            if event.what == "lease raised":
+                logging.getLogger("aurora_engine").warning("%s", event.detail)
 
 
 def _check_replicas(replicas: int, detection: dt.timedelta, *, shared: bool) -> None:

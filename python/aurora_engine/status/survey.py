@@ -13,7 +13,7 @@ _NO_WRITER = "no writer; start one with aurora-engine serve"
 
 def survey(url: str, tls: str) -> dict[str, Any]:
     """The writer, the instances, the servers and what keeps commits out, with a rendering under ``text``."""
-    writer, epoch, servers, members, has_write_quorum = _engine.survey(url, tls)
+    writer, epoch, servers, members, has_write_quorum, etcd_fault = _engine.survey(url, tls)
     names = ("address", "zone", "node", "state", "bytes", "detail")
     nodes: list[dict[str, Any]] = [dict(zip(names, server, strict=True)) for server in servers]
     nodes.sort(key=lambda node: (node["node"] is None, node["node"], node["address"]))
@@ -24,16 +24,20 @@ def survey(url: str, tls: str) -> dict[str, Any]:
         for name, role, process, holds_lease in members
     ]
     writer_name = next((name for name, _, _, holds_lease in members if holds_lease), None)
-    made = "not created yet" if epoch is None else f"epoch {epoch}"
+    made = f"epoch {epoch}" if epoch is not None else "no manifest" if etcd_fault else "not created yet"
     named = f"{writer_name} ({writer})" if writer_name else writer
     lines = [f"{url}: {made}, {f'the writer is {named}' if writer else 'no writer'}"]
     problems = [] if writer else [_NO_WRITER]
-    if epoch is None and not nodes:
+    if epoch is None and etcd_fault:
+        problems = []
+    elif epoch is None and not nodes:
         problems = ["no node runs under this name; check the name at the end of the URL, or start the nodes"]
     elif epoch is None:
         problems = ["the cluster is not created yet; start six nodes in three zones, and aurora-engine serve"]
     elif not has_write_quorum:
         problems.insert(0, "no write quorum: too few nodes are up; start the others, or empty ones in their zones")
+    if etcd_fault:
+        problems.insert(0, etcd_fault)
     lines += [f"  {problem}" for problem in problems if problem != _NO_WRITER]
     lines += [f"  {one['role']:<7} {one['name']:<30} {one['process']}" for one in instances]
     for node in nodes:

@@ -8,6 +8,7 @@
 //! | Module | Role |
 //! |---|---|
 //! | `manifest_writer` | compare-and-swap of the manifest when answers are lost [4] |
+//! | `manifest_recovery` | rebuilding a lost manifest from the nodes' copies |
 //! | `group` | what a copy that is far behind needs, and who can give it |
 //! | `opener` | recovery: fence, plan, and copy until a write quorum has everything [11][12] |
 //! | `roster` | after that: whose answers count, and what must be sent again [20] |
@@ -20,6 +21,7 @@
 //! | `tails` | what log-only copies may drop or skip |
 
 mod group;
+mod manifest_recovery;
 mod manifest_writer;
 mod members;
 mod opener;
@@ -29,9 +31,12 @@ mod rebuild;
 mod repairs;
 mod roster;
 mod tails;
+#[cfg(test)]
+mod testing;
 mod upload;
 
 pub use group::{CopyStatus, FULL_COPIES_MIN, Group, by_pages, first_request};
+pub use manifest_recovery::{Doubt, Rebuilt, plan_manifest, rebuild_manifest};
 pub use manifest_writer::{ManifestWriter, Register, Written};
 pub use members::{Change, MemberChange, Members, Outcome};
 pub use opener::{Caution, Opener, Patience, Progress};

@@ -25,12 +25,38 @@ pub enum NetError {
         /// The last failure.
         fault: String,
     },
+    /// etcd answers, and refuses a request.
+    #[error("etcd at {address} {refusal}")]
+    Refused {
+        /// Its members.
+        address: String,
+        /// Why.
+        refusal: Refusal,
+    },
     /// The operating system refused a new thread.
     #[error("cannot start a thread ({0}); free some memory, or raise the limit on threads")]
     Thread(std::io::Error),
     /// The storage server's disk has failed.
     #[error(transparent)]
     Host(#[from] Box<aurora_node::HostError>),
+}
+
+/// Why etcd refuses a request. Every member would do the same.
+#[derive(Clone, Debug, Error)]
+pub enum Refusal {
+    /// The request exceeds its limit.
+    #[error(
+        "refuses the manifest because the request is too large; raise etcd's --max-request-bytes, and delete snapshots"
+    )]
+    TooLarge,
+    /// Its database has reached its quota.
+    #[error(
+        "refuses writes because its database is full (alarm NOSPACE); run `etcdctl compact`, `etcdctl defrag` and `etcdctl alarm disarm`, and start etcd with --auto-compaction-retention"
+    )]
+    NoSpace,
+    /// Its own words.
+    #[error("refuses the request ({0}); see etcd's log")]
+    Other(String),
 }
 
 impl NetError {

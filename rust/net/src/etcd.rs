@@ -12,8 +12,9 @@ use parking_lot::Mutex;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 use tonic::transport::Endpoint;
+use tonic::{Code, Status};
 
-use crate::error::NetError;
+use crate::error::{NetError, Refusal};
 use crate::tls::Tls;
 use crate::url::ClusterUrl;
 
@@ -144,6 +145,18 @@ impl Etcd {
         Ok(self.range(key, GetOptions::new())?.pop())
     }
 
+    /// The revision of a key's last change, without the cost of its value.
+    pub fn revision(&self, key: &str) -> Result<Option<i64>, NetError> {
+        let found = self.range(key, GetOptions::new().with_keys_only())?.pop();
+        Ok(found.map(|entry| entry.revision))
+    }
+
+    /// Fails as a write of so many bytes to a key would, and changes nothing.
+    pub fn check_write(&self, key: &str, bytes: usize) -> Result<(), NetError> {
+        // etcd checks the size and its quota before the revision, which no key has.
+        self.swap(key, -1, &vec![0; bytes], 0).map(drop)
+    }
+
     /// The holder of the writer's lease.
     pub fn writer(&self) -> Result<Option<WriterEntry>, NetError> {
         Ok(self.get(WRITER_KEY)?.as_ref().map(WriterEntry::of))
@@ -244,6 +257,9 @@ impl Etcd {
                         *self.current.lock() = (member, Some(client));
                         return Ok(answer);
                     }
+                    Ok(Some((_, Err(error)))) if is_refusal(&error) => {
+                        return Err(failure(&self.url, &*error));
+                    }
                     Ok(Some((_, Err(error)))) => fault = error,
                     Ok(None) => break,
                     Err(_) => {}
@@ -273,7 +289,8 @@ impl Etcd {
             };
             let answered = timeout(REQUEST_LIMIT, attempt).await;
             let answered = answered.unwrap_or_else(|_| Err("the request timed out".into()));
-            if answered.is_ok() || is_last {
+            let is_answer = answered.as_ref().err().is_none_or(is_refusal);
+            if is_answer || is_last {
                 return answered;
             }
         }
@@ -295,18 +312,42 @@ impl Etcd {
 fn with_cause(error: etcd_client::Error) -> Fault {
     match error {
         etcd_client::Error::GRpcStatus(status) if status.source().is_some() => status.into(),
-        etcd_client::Error::GRpcStatus(status) => status.message().into(),
+        etcd_client::Error::GRpcStatus(status) => match refusal(&status) {
+            Some(refusal) => refusal.into(),
+            None => status.message().into(),
+        },
         error => error.into(),
     }
 }
 
-fn failure(url: &ClusterUrl, error: &dyn Error) -> NetError {
+fn is_refusal(fault: &Fault) -> bool {
+    fault.is::<Refusal>()
+}
+
+fn refusal(status: &Status) -> Option<Refusal> {
+    let says = |text| status.message().contains(text);
+    match status.code() {
+        _ if says("database space exceeded") => Some(Refusal::NoSpace),
+        // Far above the limit, gRPC refuses the request before etcd sees it.
+        _ if says("request is too large") || says("larger than max") => Some(Refusal::TooLarge),
+        Code::InvalidArgument | Code::PermissionDenied | Code::Unauthenticated => {
+            Some(Refusal::Other(status.message().into()))
+        }
+        _ => None,
+    }
+}
+
+fn failure(url: &ClusterUrl, error: &(dyn Error + 'static)) -> NetError {
+    let address = url.etcd.join(",");
+    if let Some(refusal) = error.downcast_ref::<Refusal>().cloned() {
+        return NetError::Refused { address, refusal };
+    }
     let mut cause = error;
     while let Some(source) = cause.source() {
         cause = source;
     }
     NetError::Etcd {
-        address: url.etcd.join(","),
+        address,
         fault: cause.to_string(),
     }
 }
@@ -317,6 +358,8 @@ pub struct Claim {
     key: String,
     value: Vec<u8>,
     seconds: i64,
+    /// The length of the lease that etcd has granted last.
+    granted: Duration,
     /// The lease's id, or 0.
     lease: i64,
 }
@@ -329,6 +372,7 @@ impl Claim {
             key,
             value,
             seconds: lease.as_secs_f64().ceil() as i64,
+            granted: lease,
             lease: 0,
         }
     }
@@ -336,6 +380,11 @@ impl Claim {
     /// Changes the value that the next [`Claim::hold`] stores. That takes the old value for another holder's.
     pub fn set_value(&mut self, value: Vec<u8>) {
         self.value = value;
+    }
+
+    /// How long the key outlives its holder. etcd counts whole seconds, and has a minimum.
+    pub fn granted(&self) -> Duration {
+        self.granted
     }
 
     /// Takes the key or renews it. Returns the entry of another holder, unless `may_replace` it.
@@ -357,7 +406,9 @@ impl Claim {
             if self.lease == 0 {
                 let grant =
                     async |client: &mut Client| client.lease_grant(self.seconds, None).await;
-                self.lease = self.etcd.call(grant)?.id();
+                let granted = self.etcd.call(grant)?;
+                self.lease = granted.id();
+                self.granted = Duration::from_secs(granted.ttl().unsigned_abs());
             }
             if (self
                 .etcd

@@ -36,7 +36,7 @@ mod tunnel;
 mod url;
 
 pub use connection::{Body, Frame};
-pub use error::NetError;
+pub use error::{NetError, Refusal};
 pub use etcd::{
     Claim, Entry, Etcd, MANIFEST_KEY, MEMBERS_KEY, MemberEntry, NODES_KEY, WRITER_KEY, WriterEntry,
 };

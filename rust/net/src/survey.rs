@@ -5,7 +5,7 @@ use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 use aurora_node::wire::{Report, Request, Response};
-use aurora_proto::Manifest;
+use aurora_proto::{Manifest, ManifestError};
 
 use crate::connection::Frame;
 use crate::error::NetError;
@@ -17,6 +17,8 @@ use crate::url::ClusterUrl;
 /// A server that has not reported after this long counts as silent.
 const REPORT_LIMIT: Duration = Duration::from_secs(2);
 const ASK_EVERY: Duration = Duration::from_millis(10);
+/// More than a recovery adds to the manifest.
+const CHANGE_BYTES: usize = 64;
 
 /// What etcd and the storage servers say.
 #[derive(Debug)]
@@ -29,6 +31,10 @@ pub struct Survey {
     pub instances: Vec<(MemberEntry, bool)>,
     /// By address: the report of each server that is registered or in the manifest, or why there is none.
     pub servers: BTreeMap<String, Result<Report, String>>,
+    /// Whether nodes hold data, and etcd has no manifest or an older one than they have seen.
+    pub is_manifest_lost: bool,
+    /// Why etcd would refuse the next change of the manifest.
+    pub refusal: Option<NetError>,
 }
 
 /// Asks etcd and every storage server.
@@ -79,10 +85,24 @@ pub fn survey(url: ClusterUrl, tls: Tls) -> Result<Survey, NetError> {
             .is_some_and(|it| it.instance == member.instance);
         (member, holds_lease)
     });
+    // It is read again, because a writer may have sent the nodes a newer one meanwhile.
+    let stored = etcd.get(MANIFEST_KEY)?.map(|entry| entry.value);
+    let bytes = stored.as_ref().map_or(0, Vec::len) + CHANGE_BYTES;
+    let refusal = etcd.check_write(MANIFEST_KEY, bytes).err();
     Ok(Survey {
+        is_manifest_lost: is_lost(stored.as_deref(), servers.values().flatten()),
+        refusal: refusal.filter(|it| matches!(it, NetError::Refused { .. })),
         instances: instances.collect(),
         writer: writer.map(|it| it.process),
         manifest,
         servers,
     })
+}
+
+fn is_lost<'r>(stored: Option<&[u8]>, mut reports: impl Iterator<Item = &'r Report>) -> bool {
+    match stored.map(Manifest::decode) {
+        Some(Ok(manifest)) => reports.any(|it| it.is_ahead_of(&manifest)),
+        Some(Err(ManifestError::NewerFormat { .. })) => false,
+        Some(Err(_)) | None => reports.any(|it| it.identity.is_some()),
+    }
 }

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, ManifestError, NodeId, NodeSet};
+use aurora_proto::{Manifest, ManifestError, NodeId, NodeSet, VolumeState};
 use aurora_store::{
     CommitPoint, Disk, ForkTarget, KnownEnd, LogConfig, NodeConfig, NodeFile, NodeIdentity,
     NodeStore, StoreError, WalLayout, WalPlace, WalSet, atomic_file, is_refusal, one_by_one,
@@ -242,6 +242,14 @@ impl Directory {
         let text = format!("{} {}", marks.wal_groups, marks.seen_version);
         manifest.config.insert(MARKS_KEY.into(), text);
         self.write_volume(&manifest)
+    }
+
+    /// The newest manifest that a writer has sent. The one that the node was created with may never have been stored.
+    pub fn kept_manifest(&self) -> io::Result<Option<Manifest>> {
+        let mut manifest = self.read_volume()?;
+        let was_sent = Marks::of(&manifest).is_some_and(|it| it.seen_version >= manifest.version);
+        manifest.config.remove(MARKS_KEY);
+        Ok((was_sent && manifest.state != VolumeState::Recovering).then_some(manifest))
     }
 
     fn read_volume(&self) -> io::Result<Manifest> {

@@ -25,6 +25,7 @@
 //! | `corruption` | the scrub, and asking peers for what it finds |
 //! | `space` | measuring disk space and history |
 //! | `wire` | the frames of a connection, with those that manage a storage server |
+//! | `testimony` | what a node tells when the manifest is lost |
 //! | `directory` | the files of a storage server |
 
 mod asking;
@@ -38,6 +39,7 @@ mod replay;
 mod space;
 mod states;
 mod suspicion;
+mod testimony;
 #[cfg(test)]
 mod testing;
 pub mod wire;
@@ -58,3 +60,4 @@ pub use node::Node;
 pub use space::{DiskUsage, HistoryMeter, Idleness};
 pub use states::{FrozenNode, States, write_layers};
 pub use suspicion::{DISCARDED_PREFIX, DISCARDING, SuspectedLoss, discarded_in};
+pub use testimony::Testimony;

@@ -28,7 +28,7 @@ pub struct Node {
     /// That History.
     pub history: Arc<History>,
     /// The History of the newest promise or install.
-    aligned: Arc<History>,
+    pub(crate) aligned: Arc<History>,
     /// Which peer was asked for a blob last, counted from this node.
     pub(crate) asked: u16,
     /// The transfers of pages that have begun. A restart begins them again.

@@ -156,6 +156,14 @@ pub struct Report {
     pub discarded: Vec<String>,
 }
 
+impl Report {
+    /// Whether its node has seen a later epoch or version of a manifest.
+    pub fn is_ahead_of(&self, manifest: &Manifest) -> bool {
+        let is_own = (self.identity).is_some_and(|it| it.cluster == manifest.cluster);
+        is_own && (self.promised > manifest.epoch || self.seen_version > manifest.version)
+    }
+}
+
 /// What a storage server stores.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Size {

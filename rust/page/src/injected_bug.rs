@@ -215,6 +215,10 @@ pub enum Bug {
     AdmittedUntold,
     /// Coordinator: a manifest does not name its author, so two processes that make the same edit both win.
     AuthorNotNamed,
+    /// Coordinator: a lost manifest is rebuilt from the first copy, and not from the newest.
+    FirstManifestTaken,
+    /// Coordinator: a lost manifest is rebuilt from a copy that is older than the nodes' records.
+    ManifestCopyUnchecked,
     /// Coordinator and node: a new writer assumes that its copies have installed the epoch, and they serve without it.
     InstallAssumed,
     /// Coordinator: members change before what is durable has met the quorums of both memberships.
@@ -237,7 +241,7 @@ pub enum Bug {
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 88] = [
+    pub const ALL: [Bug; 90] = [
         Bug::ReadOnlyAtNumbered,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -317,6 +321,8 @@ impl Bug {
         Bug::AnyNodeKnowsTheCommit,
         Bug::AdmittedUntold,
         Bug::AuthorNotNamed,
+        Bug::FirstManifestTaken,
+        Bug::ManifestCopyUnchecked,
         Bug::InstallAssumed,
         Bug::StepUnsettled,
         Bug::RenewedBeforeQuorum,

@@ -15,6 +15,9 @@ use thiserror::Error;
 use crate::membership::{Membership, MembershipError};
 use crate::quorum::{NodeId, NodeSet};
 
+/// The setting of a rebuilt manifest until it opens: how many LAL windows writers that it does not know may have used.
+const UNKNOWN_WINDOWS_KEY: &str = "unknown-windows";
+
 /// Names a cluster for ever.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct ClusterId(pub u128);
@@ -307,6 +310,26 @@ impl Manifest {
         next
     }
 
+    /// This copy of a lost manifest, as the start of a recovery with a later epoch and version.
+    ///
+    /// Each epoch in between may have been opened, and its records may lie on a node that is away. The recovery therefore
+    /// skips one more window of LSNs for each [3].
+    #[must_use]
+    pub fn rebuilt(&self, epoch: u64, version: u64) -> Manifest {
+        let windows = (self.unknown_windows()).saturating_add(epoch.saturating_sub(self.epoch));
+        Manifest {
+            epoch,
+            version,
+            state: VolumeState::Recovering,
+            ..self.with_config(UNKNOWN_WINDOWS_KEY, &windows.to_string())
+        }
+    }
+
+    fn unknown_windows(&self) -> u64 {
+        let text = self.config.get(UNKNOWN_WINDOWS_KEY);
+        text.and_then(|it| it.parse().ok()).unwrap_or(0)
+    }
+
     /// Ends a recovery: branch at the VDL, memberships and nodes with the lost ones replaced, open [3][4].
     pub fn opened(
         &self,
@@ -316,7 +339,9 @@ impl Manifest {
     ) -> Result<Manifest, EditError> {
         self.expect(VolumeState::Recovering)?;
         let mut next = self.edit();
-        next.history = self.history.branch(vdl, self.origin, self.window);
+        let unknown = self.window.saturating_mul(self.unknown_windows());
+        next.history = (self.history).branch(vdl, self.origin, self.window.saturating_add(unknown));
+        next.config.remove(UNKNOWN_WINDOWS_KEY);
         next.state = VolumeState::Open;
         next.pgs = pgs;
         next.nodes = nodes;

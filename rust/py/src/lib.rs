@@ -120,7 +120,9 @@ mod _engine {
     #[pymodule_export]
     use super::interpreter::signals::Cancellable;
     #[pymodule_export]
-    use super::node::{MetadataServer, StorageNode, drop_distributed, make_certificates, survey};
+    use super::node::{
+        MetadataServer, StorageNode, drop_distributed, make_certificates, recover_manifest, survey,
+    };
     #[pymodule_export]
     use super::query::scan::{GroupBy, Scan};
     #[pymodule_export]

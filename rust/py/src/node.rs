@@ -109,6 +109,19 @@ pub fn drop_distributed(py: Python<'_>, url: String, tls: PathBuf) -> PyResult<V
     dropped.map_err(|error| raise(py, error))
 }
 
+/// Rebuilds a lost manifest. Returns the epoch of the newest copy, the new epoch, the snapshots and the absent nodes.
+#[pyfunction]
+pub fn recover_manifest(
+    py: Python<'_>,
+    url: String,
+    tls: PathBuf,
+) -> PyResult<(u64, u64, Vec<String>, Vec<String>)> {
+    let at = RemoteOptions::at(url, tls);
+    let recovered = py.detach(|| aurora_runtime::recover_manifest(&at));
+    let it = recovered.map_err(|error| raise(py, error))?;
+    Ok((it.copy_epoch, it.epoch, it.snapshots, it.absent))
+}
+
 /// A server's address, zone, node number, state, bytes and fault.
 type Server = (
     String,
@@ -122,13 +135,14 @@ type Server = (
 /// An instance's name, role and process, and whether it holds the writer's lease.
 type Instance = (String, String, String, bool);
 
-/// The writer, the epoch, the servers, the instances, and whether there is a write quorum.
+/// The writer, the epoch, the servers, the instances, whether there is a write quorum, and what is wrong with etcd.
 type Surveyed = (
     Option<String>,
     Option<u64>,
     Vec<Server>,
     Vec<Instance>,
     bool,
+    Option<String>,
 );
 
 /// Asks etcd and the storage servers of a distributed cluster.
@@ -141,6 +155,7 @@ pub fn survey(py: Python<'_>, url: &str, tls: PathBuf) -> PyResult<Surveyed> {
         has_write_quorum,
         epoch,
         servers,
+        etcd_fault,
     } = found.map_err(|error| raise(py, error))?;
     let servers = servers.into_iter().map(|it| {
         let number = it.node.map(|node| node.0);
@@ -154,5 +169,6 @@ pub fn survey(py: Python<'_>, url: &str, tls: PathBuf) -> PyResult<Surveyed> {
         servers.collect(),
         instances.collect(),
         has_write_quorum,
+        etcd_fault,
     ))
 }

@@ -326,7 +326,7 @@ impl From<NetError> for Error {
                 Error::unavailable("listen", &error, "a process that can start threads", source)
             }
             NetError::Host(error) => (*error).into(),
-            NetError::Etcd { .. } => Error::Unreachable {
+            NetError::Etcd { .. } | NetError::Refused { .. } => Error::Unreachable {
                 detail: error.to_string(),
             },
         }

@@ -124,6 +124,7 @@ pub use query::pushdown::{Estimate, NotChosen, PqMode, Returns};
 pub use query::spill::{RowSort, RowsInOrder, Scanned, Spill, SpilledGroups, spill_share};
 pub use query::stats::{NodeReport, PqStatus, ScanReport};
 pub use remote::drop::drop_cluster;
+pub use remote::recover_manifest::{RecoveredManifest, recover_manifest};
 pub use shared::member::Member;
 pub use shared::member::call::{Conversation, Heard};
 pub use shared::member::commit::ForwardedCommit;

@@ -11,7 +11,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use aurora_node::wire::{Identity, Report, Size};
 use aurora_node::{
     Checkpoint, CorruptionRepair, Directory, Found, HistoryMeter, Host, HostError, Idleness, Marks,
-    Node, Out, Seed,
+    Node, Out, Seed, Testimony,
 };
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, VolumeState};
@@ -156,6 +156,32 @@ impl Served {
             *self.marks.lock() = marks;
         }
         Ok(())
+    }
+
+    /// Writes a manifest to disk, unless a later one is there. The node acts on it only once it is configured with it.
+    pub(super) fn keep(&self, directory: &Directory, manifest: &Manifest) -> io::Result<()> {
+        let _marking = self.marking.lock();
+        let mut marks = *self.marks.lock();
+        if manifest.version > marks.seen_version {
+            marks.seen_version = manifest.version;
+            directory.write_marks(marks, Some(manifest))?;
+            *self.marks.lock() = marks;
+        }
+        Ok(())
+    }
+
+    /// See [`Testimony`]. `None` after a failure.
+    pub(super) fn testify(&self, directory: &Directory) -> Option<Testimony> {
+        let _marking = self.marking.lock();
+        let kept = directory.kept_manifest().ok()?;
+        // A full disk may have kept the newest one from being written.
+        let heard = self.peers.lock().manifest.clone();
+        let seen = heard.as_ref().map_or(0, |it| it.version);
+        let seen = seen.max(self.marks.lock().seen_version);
+        let heard = heard.filter(|it| it.state != VolumeState::Recovering);
+        let copies = kept.into_iter().chain(heard.as_deref().cloned());
+        let newest = copies.max_by_key(|it| it.version);
+        self.host.lock().testify(self.identity, newest, seen)
     }
 
     /// Stops the node after a failure of its disk. What it has in memory may promise more than the disk has.

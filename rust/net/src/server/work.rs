@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use aurora_node::wire::{Called, Identity, Response};
-use aurora_node::{HostError, Node, Seed, SuspectedLoss};
+use aurora_node::{Caller, HostError, Node, Seed, SuspectedLoss, Testimony};
 use aurora_page::Lsn;
 use aurora_proto::Manifest;
 use aurora_redo::{History, PgId};
@@ -15,6 +15,7 @@ use aurora_store::{NodeFile, NodeStore};
 use parking_lot::{Condvar, Mutex};
 
 use crate::connection::{Connection, Frame};
+use crate::server::requests::send;
 use crate::server::state::{Served, Slot, State};
 
 /// A call is refused if so many wait already, or so many bytes.
@@ -157,6 +158,24 @@ impl LocalNode<'_> {
     /// Makes the files that were received the node's data. Only a node that no writer has used may do that.
     pub fn adopt(&self, seed: &Seed) -> Option<Result<(), HostError>> {
         self.state.adopt(self.identity, seed)
+    }
+
+    /// Writes a manifest that etcd has to disk, so that it can be rebuilt from there.
+    pub fn keep(&self, manifest: &Manifest) -> Option<io::Result<()>> {
+        let is_own = manifest.cluster == self.identity.cluster;
+        self.with(|it| is_own.then(|| it.keep(&self.state.directory, manifest)))
+    }
+
+    /// What the node knows of the manifest, after it has durably made a `promise` of an epoch.
+    pub fn testify(&self, promise: Option<u64>) -> Option<Testimony> {
+        self.with(|served| {
+            if let Some(epoch) = promise {
+                let _background = served.background.lock();
+                (served.host.lock()).promise(self.identity.node, Caller::default(), epoch);
+                send(self.state, served, served.sync(), None);
+            }
+            served.testify(&self.state.directory)
+        })
     }
 
     /// Erases the node. The server is then a spare.

@@ -151,7 +151,7 @@ impl Host {
         }
     }
 
-    pub(super) fn on_fence(
+    pub(crate) fn on_fence(
         &mut self,
         (id, from): At,
         pg: PgId,

@@ -164,7 +164,7 @@ pub struct Status {
     pub path: Option<String>,
     /// Its region.
     pub region: String,
-    /// `open`, `read-only` with the reason, `failed` with the reason, or `closed`.
+    /// `open`, `degraded`, `read-only` or `failed` with the reason, or `closed`.
     pub state: String,
     /// The volume epoch of this owner.
     pub epoch: u64,
@@ -463,7 +463,11 @@ fn state(cluster: &Cluster) -> String {
             Err(error) => format!("failed: {error}"),
             Ok(()) => "open".into(),
         },
-        (None, None) => "open".into(),
+        (None, None) => {
+            let remote = cluster.parts().storage.remote.as_ref();
+            let fault = remote.and_then(|it| it.manifest_fault());
+            fault.map_or_else(|| "open".into(), |it| format!("degraded: {it}"))
+        }
     }
 }
 

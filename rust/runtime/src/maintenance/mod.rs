@@ -100,6 +100,7 @@ struct Turn {
     repaired: BTreeMap<NodeId, u64>,
     /// Whether etcd did not answer at the last look.
     lacks_etcd: bool,
+    lacks_manifest: bool,
 }
 
 impl Maintenance {
@@ -154,6 +155,7 @@ impl Maintenance {
             absences: Absences::default(),
             repaired: BTreeMap::new(),
             lacks_etcd: false,
+            lacks_manifest: false,
         };
         self.storage.background.rounds.make(|| {
             if self.storage.is_closed() {

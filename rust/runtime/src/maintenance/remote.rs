@@ -43,6 +43,7 @@ impl Maintenance {
             };
             self.storage.events.note(what, &remote.url(), None, None);
         }
+        let lacks_etcd = self.report_manifest(remote, turn) || lacks_etcd;
         // A change of the manifest would hold its lock until etcd times out, and statements need that lock.
         if !lacks_etcd {
             self.storage.note_failure(self.storage.grow_ahead());
@@ -76,6 +77,21 @@ impl Maintenance {
             turn.upkept = Instant::now();
             turn.has_more_to_sweep = !self.volume.lacks_quorum() && self.engine_upkeep();
         }
+    }
+
+    /// Records that etcd has lost the manifest, or has it again. Returns whether it is lost.
+    fn report_manifest(&self, remote: &Remote, turn: &mut Turn) -> bool {
+        let fault = remote.manifest_fault();
+        let is_lost = fault.is_some();
+        if std::mem::replace(&mut turn.lacks_manifest, is_lost) != is_lost {
+            let what = if is_lost {
+                "manifest lost"
+            } else {
+                "manifest is back"
+            };
+            self.storage.events.note(what, &remote.url(), fault, None);
+        }
+        is_lost
     }
 
     /// Records the corruption that nodes have repaired since this writer first heard from them.

@@ -1,19 +1,43 @@
 //! The manifest of a distributed cluster: one key in etcd, changed by compare-and-swap [4].
 
+use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_coordinator::{ManifestWriter, Register, Written};
-use aurora_net::{Etcd, MANIFEST_KEY};
+use aurora_net::{Etcd, MANIFEST_KEY, NetError, Refusal};
 use aurora_proto::{Manifest, ManifestError, MetaError, MetaStore};
 use parking_lot::Mutex;
 
 use crate::error::Error;
 
+/// etcd's default limit on a request.
+const REQUEST_BYTES_MAX: usize = 3 << 19;
+/// A snapshot must leave room for the manifest to grow by a half, and a backtrack by a quarter. A cluster that is full of
+/// snapshots can then still go back, and one that can do neither still recovers.
+const ROOM_AFTER_SNAPSHOT: usize = 2;
+const ROOM_AFTER_BACKTRACK: usize = 4;
+
+/// Gets each manifest that was written, before the writer acts on it.
+type OnWritten = Box<dyn Fn(&Manifest) + Send + Sync>;
+
+/// The end of every message about a manifest that etcd has lost.
+pub(crate) fn recovery_hint(url: impl Display) -> String {
+    format!(
+        "run `aurora-engine recover-manifest {url}` to rebuild the manifest from the storage nodes"
+    )
+}
+
+/// The message for a manifest that is missing from etcd, or older than it was.
+pub(crate) fn manifest_lost(url: impl Display) -> String {
+    format!("etcd has lost the current manifest; {}", recovery_hint(url))
+}
+
 /// See the module. A manifest must be read before it is changed.
 pub(crate) struct EtcdMetaStore {
     etcd: Arc<Etcd>,
     writer: Mutex<ManifestWriter>,
+    on_written: Option<OnWritten>,
 }
 
 impl Register for EtcdMetaStore {
@@ -35,7 +59,50 @@ impl EtcdMetaStore {
     /// `author` is the random number that names this process.
     pub(crate) fn new(etcd: Arc<Etcd>, author: u64) -> EtcdMetaStore {
         let writer = Mutex::new(ManifestWriter::new(author));
-        EtcdMetaStore { etcd, writer }
+        EtcdMetaStore {
+            etcd,
+            writer,
+            on_written: None,
+        }
+    }
+
+    /// The same store, which tells of its writes.
+    pub(crate) fn telling(self, on_written: OnWritten) -> EtcdMetaStore {
+        let on_written = Some(on_written);
+        EtcdMetaStore { on_written, ..self }
+    }
+
+    /// Refuses a snapshot or a backtrack that would leave too little room for recoveries, without which nothing opens.
+    pub(crate) fn check_room(&self, now: &Manifest, next: &Manifest) -> Result<(), Error> {
+        let (part, what, remedy) = if next.snapshots.len() > now.snapshots.len() {
+            (ROOM_AFTER_SNAPSHOT, "snapshot", "delete some snapshots")
+        } else if next.abandoned.len() > now.abandoned.len() {
+            let remedy = "delete some snapshots, or shorten the backtrack window";
+            (ROOM_AFTER_BACKTRACK, "backtrack", remedy)
+        } else {
+            return Ok(());
+        };
+        let (bytes, with_room) = (next.encode().len(), |size: usize| size + size / part);
+        // An interval that is shared takes no room in etcd, but memory in every process.
+        if with_room(bytes.max(next.intervals())) <= REQUEST_BYTES_MAX {
+            // Only etcd knows whether it was started with a lower limit.
+            match self.etcd.check_write(MANIFEST_KEY, with_room(bytes)) {
+                Err(NetError::Refused {
+                    refusal: Refusal::TooLarge,
+                    ..
+                }) => {}
+                checked => return Ok(checked?),
+            }
+        }
+        let got = format!(
+            "{bytes} bytes, {} snapshots and {} abandoned timelines",
+            next.snapshots.len(),
+            next.abandoned.len()
+        );
+        let fault = format!(
+            "the manifest has no room for another {what}: with {got} it would soon be too large for etcd; {remedy}"
+        );
+        Err(Error::unavailable("path", fault, "a smaller manifest", got))
     }
 
     /// Whether the next writer may find a change that failed.
@@ -59,7 +126,10 @@ impl EtcdMetaStore {
                 expected,
                 got,
             },
-            error => Error::corrupt(format!("the manifest of {url}: {error}")),
+            error => Error::corrupt(format!(
+                "the manifest of {url}: {error}; {}",
+                recovery_hint(&url)
+            )),
         })
     }
 
@@ -68,19 +138,22 @@ impl EtcdMetaStore {
         found.map(|bytes| self.decode(&bytes)).transpose()
     }
 
-    fn write(&self, next: &Manifest) -> Result<(), Error> {
-        match self.writer.lock().write(self, next)? {
-            Written::Done => Ok(()),
-            Written::Overtaken(other) => Err(Error::Fenced {
-                by: self.decode(&other)?.epoch,
-            }),
-            Written::Missing => Err(Error::Unreachable {
-                detail: format!(
-                    "{}: the manifest is missing from etcd; bring back etcd's data directory",
-                    self.etcd.url()
-                ),
-            }),
-        }
+    fn write(&self, expected: u64, next: &Manifest) -> Result<(), Error> {
+        let written = self.writer.lock().write(self, next)?;
+        let found = match written {
+            Written::Done => {
+                self.on_written.iter().for_each(|tell| tell(next));
+                return Ok(());
+            }
+            Written::Overtaken(other) => Some(self.decode(&other)?),
+            Written::Missing => None,
+        };
+        Err(match found.filter(|other| other.version >= expected) {
+            Some(other) => Error::Fenced { by: other.epoch },
+            None => Error::Unreachable {
+                detail: manifest_lost(self.etcd.url()),
+            },
+        })
     }
 }
 
@@ -90,8 +163,8 @@ impl MetaStore for EtcdMetaStore {
     }
 
     /// The revision stands for the version, because the caller's manifest is the one that was read or written last.
-    fn cas(&self, _expected: u64, next: &Manifest) -> Result<(), MetaError> {
-        self.write(next)
+    fn cas(&self, expected: u64, next: &Manifest) -> Result<(), MetaError> {
+        self.write(expected, next)
             .map_err(|error| MetaError::Store(error.into()))
     }
 }

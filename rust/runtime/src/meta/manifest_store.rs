@@ -65,7 +65,11 @@ impl Meta {
     pub(crate) fn advance(&mut self, next: Manifest) -> Result<(), MetaError> {
         match &self.store {
             ManifestStore::Dir(store) => store.cas(self.manifest.version, &next)?,
-            ManifestStore::Etcd(store) => store.cas(self.manifest.version, &next)?,
+            ManifestStore::Etcd(store) => {
+                let room = store.check_room(&self.manifest, &next);
+                room.map_err(|error| MetaError::Store(error.into()))?;
+                store.cas(self.manifest.version, &next)?;
+            }
         }
         self.manifest = next;
         Ok(())

@@ -23,6 +23,8 @@ const CREATING_KEY: &str = "creating";
 const FROM_FILES: &str = "copy";
 /// Its value while the volume is being dropped.
 const DROPPED: &str = "dropped";
+/// So many nodes can hold a whole volume. Fewer may be what a drop has not reached.
+const READ_QUORUM: usize = 3;
 
 /// The data that a new volume begins with.
 pub(crate) struct Files<'f> {
@@ -110,6 +112,10 @@ impl Remote {
         loop {
             self.list_servers()?;
             self.probe(|_| false);
+            // An empty cluster on the spares would look like a loss of all data.
+            if unfinished.is_none() {
+                self.check_no_data(READ_QUORUM)?;
+            }
             let mut zones: BTreeMap<String, Vec<Spare>> = BTreeMap::new();
             for spare in self.spares(|it| unfinished.is_some_and(|own| own.cluster == it.cluster)) {
                 zones
@@ -123,24 +129,17 @@ impl Remote {
                 return Ok(six);
             }
             if begun.elapsed() >= ANSWER_LIMIT {
-                return Err(self.too_few_spares(&zones, unfinished.is_some()));
+                if unfinished.is_none() {
+                    self.check_no_data(1)?;
+                }
+                return Err(self.too_few_spares(&zones));
             }
             std::thread::sleep(STRAGGLERS);
         }
     }
 
-    fn too_few_spares(&self, zones: &BTreeMap<String, Vec<Spare>>, has_manifest: bool) -> Error {
+    fn too_few_spares(&self, zones: &BTreeMap<String, Vec<Spare>>) -> Error {
         let endpoints = self.all_endpoints();
-        let reports = endpoints
-            .iter()
-            .filter_map(|it| it.report(self.silent_after));
-        let holders = reports.filter(|report| report.identity.is_some()).count();
-        if holders > 0 && !has_manifest {
-            return self.unavailable(format!(
-                "etcd has no manifest of this cluster, but {holders} of its nodes hold data; bring back etcd's data directory, \
-                 or empty the nodes' directories to start a new cluster"
-            ));
-        }
         let counts = zones
             .iter()
             .map(|(zone, it)| format!("{} in {zone}", it.len()));

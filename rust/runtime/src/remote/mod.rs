@@ -15,9 +15,11 @@
 //! | `writing` | acknowledgements, heartbeats and reminders |
 //! | `faults` | injected faults of the links and of the servers' disks |
 //! | `create` | creating a volume, empty or from the files of another |
+//! | `manifest_copies` | the nodes' copies of the manifest, and noticing that etcd has lost its own |
 //! | `drop` | deleting a volume |
 //! | `absent` | the wait for absent nodes after a crash |
 //! | `recover` | recovery |
+//! | `recover_manifest` | rebuilding a lost manifest from those copies |
 //! | `rebuild` | replacing lost nodes beside the writer |
 //! | `moves` | adding nodes, and the writer's part in moving a copy |
 //! | `tails` | trimming log-only nodes |
@@ -34,11 +36,13 @@ pub(crate) mod create;
 pub(crate) mod drop;
 mod endpoint;
 pub(crate) mod faults;
+mod manifest_copies;
 mod moves;
 pub(crate) mod placement;
 pub(crate) mod reader;
 pub(crate) mod rebuild;
 mod recover;
+pub(crate) mod recover_manifest;
 pub(crate) mod registry;
 mod space;
 mod tails;
@@ -60,12 +64,13 @@ use parking_lot::{Condvar, Mutex, RwLock};
 
 use crate::error::Error;
 use crate::io::permissions::{FileMode, ModeDisk};
-use crate::meta::etcd_store::EtcdMetaStore;
+use crate::meta::etcd_store::{EtcdMetaStore, recovery_hint};
 use crate::options::{OpenOptions, RemoteOptions};
 use crate::remote::client::NodeClient;
 use crate::remote::courier::Couriers;
 use crate::remote::endpoint::Endpoint;
 use crate::remote::faults::Injected;
+use crate::remote::manifest_copies::StoredManifest;
 use crate::remote::writing::Watch;
 use crate::util::random::random_u64;
 use crate::volume::{EmbeddedVolume, Failure};
@@ -93,6 +98,7 @@ pub(crate) struct Remote {
     claim: Mutex<Claim>,
     /// Whether the last request to etcd was answered.
     etcd_answers: AtomicBool,
+    stored: StoredManifest,
     /// By address: the servers that are registered or in the manifest.
     endpoints: RwLock<BTreeMap<String, Arc<Endpoint>>>,
     pub(crate) client: NodeClient,
@@ -146,6 +152,7 @@ impl Remote {
             scratch: std::env::temp_dir().join(format!("aurora-{instance:016x}")),
             claim: Mutex::new(claim),
             etcd_answers: AtomicBool::new(true),
+            stored: StoredManifest::default(),
             endpoints: RwLock::default(),
             client: NodeClient::default(),
             couriers: Couriers::default(),
@@ -200,7 +207,12 @@ impl Remote {
     }
 
     pub(crate) fn manifest_store(&self) -> EtcdMetaStore {
-        EtcdMetaStore::new(self.etcd.clone(), self.instance)
+        let this = self.this.clone();
+        EtcdMetaStore::new(self.etcd.clone(), self.instance).telling(Box::new(move |manifest| {
+            if let Some(remote) = this.upgrade() {
+                remote.on_manifest_written(manifest);
+            }
+        }))
     }
 
     /// Whether etcd answered lately. Background work does not wait for it otherwise.
@@ -222,10 +234,20 @@ impl Remote {
         self.is_closed() || matches!(failure, Some(Failure::Closed))
     }
 
+    /// The error for a URL without a manifest.
     pub(crate) fn does_not_exist(&self) -> Error {
+        if self.list_servers().is_ok() {
+            self.probe(|_| false);
+        }
+        if let Err(lost) = self.check_no_data(1) {
+            return lost;
+        }
         Error::NotACluster {
             path: self.url().into(),
-            expected: "the URL of a cluster that exists".into(),
+            expected: format!(
+                "the URL of a cluster that exists; if etcd has lost its data, {}",
+                recovery_hint(self.url())
+            ),
             got: "a name that has no manifest in etcd".into(),
         }
     }

@@ -14,6 +14,7 @@ use aurora_proto::{
 
 use crate::error::Error;
 use crate::meta::clean_shutdown;
+use crate::meta::etcd_store::recovery_hint;
 use crate::meta::manifest_store::Meta;
 use crate::remote::client::Routes;
 use crate::remote::placement::Spare;
@@ -90,6 +91,8 @@ impl Remote {
                 record_salvage(&mut recovering);
                 accept(loss);
             }
+            // The fence gives the nodes its timeline, and its writer may have ended before they had a copy.
+            self.hand_to_nodes(&meta.manifest);
             meta.advance(recovering)?;
             let rebuilt: Vec<NodeInfo> = replace.iter().map(|it| it.with.clone()).collect();
             let opening = meta.manifest.renewed(&rebuilt);
@@ -197,14 +200,10 @@ impl Remote {
     /// Refuses a manifest that is older than one which a node has seen. It would hide commits, and reuse their LSNs.
     fn check_is_newest(&self, manifest: &Manifest) -> Result<(), Error> {
         let endpoints = self.all_endpoints();
-        let reports = endpoints
-            .iter()
-            .filter_map(|it| it.report(self.silent_after));
-        let own = reports.filter(|it| it.identity.is_some_and(|it| it.cluster == manifest.cluster));
-        let seen = own.fold((0, 0), |(epoch, version), it| {
-            (it.promised.max(epoch), it.seen_version.max(version))
-        });
-        let is_behind = |it: &Manifest| it.epoch < seen.0 || it.version < seen.1;
+        let reports: Vec<_> = (endpoints.iter())
+            .filter_map(|it| it.report(self.silent_after))
+            .collect();
+        let is_behind = |manifest: &Manifest| reports.iter().any(|it| it.is_ahead_of(manifest));
         if !is_behind(manifest) {
             return Ok(());
         }
@@ -212,8 +211,9 @@ impl Remote {
             Some(stored) if !is_behind(&stored) => Err(Error::Fenced { by: stored.epoch }),
             _ => Err(Error::corrupt(format!(
                 "{}: etcd has an older manifest than the storage nodes have seen, as after a restore from a snapshot; \
-                 nothing was changed; bring back etcd's current data directory",
-                self.url()
+                 nothing was changed; {}",
+                self.url(),
+                recovery_hint(self.url())
             ))),
         }
     }

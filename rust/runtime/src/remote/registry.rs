@@ -94,5 +94,19 @@ impl Remote {
             let mut claim = self.claim.lock();
             let _ = (!self.is_closed()).then(|| claim.hold(|_| false));
         }
+        if self.etcd_answers() {
+            let _ = self.watch_manifest();
+        }
+    }
+
+    /// What to tell the user if etcd has granted a longer lease than was asked for.
+    pub(crate) fn raised_lease(&self) -> Option<String> {
+        let (asked, granted) = (self.lease, self.claim.lock().granted());
+        (granted > asked).then(|| {
+            format!(
+                "etcd has raised the lease from {asked:?} to {granted:?}, so a failover can take that long; etcd counts whole \
+                 seconds, and grants no less than 1.5 times its --election-timeout"
+            )
+        })
     }
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use aurora_node::Seed;
 use aurora_node::wire::{self, Called};
 use aurora_page::{Lsn, ObjectId, PageId};
+use aurora_proto::Manifest;
 use aurora_redo::{BlobId, History, PgId};
 use aurora_scan::{Counters, WireBatch, WirePartial};
 use aurora_store::{CommitPoint, NodeFile};
@@ -76,6 +77,10 @@ pub(crate) enum Work {
     },
     /// See `NodeStore::discard_blobs`: `()`.
     DiscardBlobs(Vec<BlobId>),
+    /// Writes a manifest that etcd has to disk: `()`.
+    Keep(Box<Manifest>),
+    /// Tells what the node knows of the manifest, after it has promised an epoch if one is given: `Testimony`.
+    Testify { promise: Option<u64> },
 }
 
 /// The epoch that a node must have installed, and how far it must have each of some groups [21].

@@ -1,5 +1,6 @@
 //! Opens a distributed cluster: the lease and the manifest in etcd, then recovery over the network.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use aurora_proto::{Manifest, MetaStore};
@@ -78,6 +79,9 @@ pub(crate) fn recover(
     let writer = remote.recover(&mut meta, BYTES_IN_FLIGHT_MAX, salvage)?;
     let mut site = Site::new(disk, remote.scratch.clone(), None);
     loss.inspect(|loss| note_salvage(&mut site, loss));
+    if let Some(raised) = remote.raised_lease() {
+        site.note("lease raised", Path::new(&remote.url()), &raised);
+    }
     Ok(Opened {
         site,
         meta: meta.store,

@@ -21,6 +21,7 @@ use aurora_store::{Disk, is_placeholder};
 use crate::error::Error;
 use crate::io::dir_lock::{DirectoryLock, LOCK_FILE};
 use crate::io::permissions::{FileMode, ModeDisk};
+use crate::meta::etcd_store::manifest_lost;
 use crate::options::OpenOptions;
 use crate::storage::fault_disk::FaultDisk;
 use crate::storage_node::faults::ServerFaults;
@@ -129,7 +130,8 @@ pub fn serve_metadata(dir: &Path, tls: &Path) -> Result<MetadataServer, Error> {
     let started = MetadataServer::start(disk, dir.into(), &Tls::load(tls)?);
     started.map_err(|error| match error.kind() {
         ErrorKind::InvalidData | ErrorKind::UnexpectedEof => Error::corrupt(format!(
-            "{} is corrupt ({error}); restore a backup into a new directory",
+            "{} is corrupt ({error}); move it away, run `aurora-engine up` with --no-writer, and pass its URL to \
+             `aurora-engine recover-manifest`",
             file.display()
         )),
         _ => Error::io(&file, error),
@@ -174,6 +176,8 @@ pub struct ClusterState {
     pub epoch: Option<u64>,
     /// The storage servers.
     pub servers: Vec<ServerState>,
+    /// What is wrong with etcd, and the remedy: it has lost the manifest, or refuses to change it.
+    pub etcd_fault: Option<String>,
 }
 
 /// What an operator must know of a server that works.
@@ -194,7 +198,11 @@ pub fn survey(url: &str, tls: &Path) -> Result<ClusterState, Error> {
         writer,
         instances,
         servers,
+        is_manifest_lost,
+        refusal,
     } = aurora_net::survey(ClusterUrl::parse("path", url)?, Tls::load(tls)?)?;
+    let lost = is_manifest_lost.then(|| manifest_lost(url));
+    let etcd_fault = refusal.map(|it| it.to_string()).or(lost);
     let manifest = manifest.as_ref();
     let member = |report: &Report| {
         report
@@ -254,5 +262,6 @@ pub fn survey(url: &str, tls: &Path) -> Result<ClusterState, Error> {
         has_write_quorum,
         epoch,
         servers,
+        etcd_fault,
     })
 }

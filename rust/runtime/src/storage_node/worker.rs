@@ -111,6 +111,8 @@ impl Worker for NodeWorker {
             Work::DiscardBlobs(blobs) => {
                 encode(node.store().map(|it| text(it.discard_blobs(&blobs))))
             }
+            Work::Keep(manifest) => encode(node.keep(&manifest).map(text)),
+            Work::Testify { promise } => encode(node.testify(promise).map(Ok)),
             Work::Erase => {
                 self.seals.lock().clear();
                 encode(node.erase().map(text))

@@ -49,6 +49,8 @@ pub enum Kind {
     Servers,
     /// Bare pages on six machines that lose their power together, and with it the ends of one zone's WALs.
     Outages,
+    /// A world like `Pages` or `Wide` whose manifest is lost now and then, and rebuilt from the nodes.
+    LostManifest,
 }
 
 impl Kind {
@@ -75,6 +77,7 @@ impl Kind {
             Kind::Shared,
             Kind::Servers,
             Kind::Outages,
+            Kind::LostManifest,
         ])
     }
 
@@ -84,7 +87,7 @@ impl Kind {
             Kind::Pages | Kind::Backup | Kind::Wide | Kind::Managed | Kind::Servers => None,
             Kind::Branches | Kind::Tails | Kind::WideTails | Kind::Mending => None,
             Kind::MendingTails | Kind::Embedded | Kind::ZoneWals | Kind::Shared => None,
-            Kind::Outages => None,
+            Kind::Outages | Kind::LostManifest => None,
             Kind::Database(workload) => Some(workload),
             Kind::Together | Kind::Service => Some(Workload::Replicas),
             Kind::Elastic => Some(Workload::Endpoints),
@@ -160,6 +163,7 @@ impl Kind {
             Kind::Shared => "shared".to_owned(),
             Kind::Servers => "servers".to_owned(),
             Kind::Outages => "outages".to_owned(),
+            Kind::LostManifest => "lostmanifest".to_owned(),
             Kind::Database(workload) => format!("{workload:?}").to_lowercase(),
         }
     }
@@ -321,6 +325,11 @@ impl Config {
             },
             Kind::Database(workload) => Config::database(seed, workload),
             Kind::Wide | Kind::Servers => Config::draw(seed).spread(kind),
+            Kind::LostManifest if seed % 3 == 2 => Config::draw(seed).spread(kind),
+            Kind::LostManifest => Config {
+                kind,
+                ..Config::draw(seed)
+            },
             Kind::WideTails => Config::of(seed, Kind::Tails).spread(kind),
             Kind::Together => Config::database(seed, Workload::Replicas).spread(kind),
             Kind::Managed => Config {

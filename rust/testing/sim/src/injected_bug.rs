@@ -168,6 +168,9 @@ impl InjectedBug {
             InjectedBug::In(Bug::CrashedNodesTrusted | Bug::DiscardedUnnoticed) => {
                 Some(Kind::Outages)
             }
+            InjectedBug::In(Bug::FirstManifestTaken | Bug::ManifestCopyUnchecked) => {
+                Some(Kind::LostManifest)
+            }
             InjectedBug::TierIgnored => Some(Kind::Service),
             InjectedBug::SilenceUnnoticed
             | InjectedBug::HangUnnoticed

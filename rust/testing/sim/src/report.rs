@@ -36,6 +36,10 @@ pub struct Report {
     pub travels: u64,
     /// Of these, those to what had been left.
     pub resumed: u64,
+    /// Lost manifests that were rebuilt from the nodes.
+    pub manifests_rebuilt: u64,
+    /// Those that were not, because the procedure kept refusing.
+    pub manifests_refused: u64,
     /// Clones that were made.
     pub cloned: u64,
     /// Bytes that tails have given up.

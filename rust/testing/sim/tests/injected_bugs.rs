@@ -24,7 +24,7 @@ const fn known(bug: InjectedBug, kind: Kind, seed: u64, says: &'static str) -> K
 
 /// One world for each mistake, found by `aurora-sim --mutations --planted NAME --kind KIND`. What a seed means changes with whatever
 /// changes a history: then another is looked for, and the checker that finds it is compared with the one that did.
-const KNOWN: [Known; 124] = [
+const KNOWN: [Known; 126] = [
     known(
         InjectedBug::In(Bug::EpochConfirmedByOne),
         Kind::Servers,
@@ -132,6 +132,18 @@ const KNOWN: [Known; 124] = [
         Kind::ZoneWals,
         5,
         "[12] n# promised",
+    ),
+    known(
+        InjectedBug::In(Bug::FirstManifestTaken),
+        Kind::LostManifest,
+        29,
+        "[4] the lost manifest is not rebuilt",
+    ),
+    known(
+        InjectedBug::In(Bug::ManifestCopyUnchecked),
+        Kind::LostManifest,
+        0,
+        "[10] Numbered {",
     ),
     known(
         InjectedBug::In(Bug::AuthorNotNamed),

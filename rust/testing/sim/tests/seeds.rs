@@ -233,6 +233,19 @@ fn groups_move_and_nothing_is_lost() {
     );
 }
 
+/// The manifest is rebuilt from the nodes, or refused, while writers go on and machines fail.
+#[test]
+fn a_lost_manifest_loses_no_commit() {
+    cover(
+        worlds(Kind::LostManifest, 0..30),
+        &[
+            ("MTRs", &|report| report.acknowledged as u64, 2_000),
+            ("rebuilt manifests", &|report| report.manifests_rebuilt, 20),
+            ("refusals", &|report| report.manifests_refused, 2),
+        ],
+    );
+}
+
 /// In these worlds of a kind, each of these happens at least three times, or once in the quick tier. Which
 /// worlds reach a rare one changes with every change of a history, so some later seeds may make up for it.
 fn occur(kind: Kind, seeds: Range<u64>, expected: &[Occurrence]) {

@@ -34,6 +34,7 @@ impl World {
         self.mend_tails();
         self.leave_groups();
         self.tend_servers();
+        self.tend_manifest_loss();
         self.ask_questions();
         self.check_given_up();
         self.note_healed();

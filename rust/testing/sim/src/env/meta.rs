@@ -1,6 +1,6 @@
 //! The metadata store of a world: one cell with compare-and-swap, and every version that it ever held.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 use aurora_coordinator::Register;
 use aurora_page::crc32c;
@@ -12,6 +12,8 @@ use crate::env::digest::Contents;
 #[derive(Debug, Default)]
 pub struct SimMeta {
     versions: RefCell<Vec<Manifest>>,
+    /// It has lost its data, and only the checkers still see the versions.
+    is_lost: Cell<bool>,
     contents: Contents,
 }
 
@@ -20,6 +22,7 @@ impl SimMeta {
     pub fn new(contents: &Contents) -> SimMeta {
         SimMeta {
             versions: RefCell::default(),
+            is_lost: Cell::new(false),
             contents: contents.clone(),
         }
     }
@@ -48,6 +51,23 @@ impl SimMeta {
         nodes.map(|info| info.id).collect()
     }
 
+    /// Loses the data. No write succeeds until [`SimMeta::restore`].
+    pub fn lose(&self) {
+        self.is_lost.set(true);
+    }
+
+    /// Whether it has no manifest.
+    pub fn is_lost(&self) -> bool {
+        self.is_lost.get()
+    }
+
+    /// Takes a manifest in the place of the lost one.
+    pub fn restore(&self, manifest: Manifest) {
+        self.is_lost.set(false);
+        self.contents.add(crc32c(&manifest.encode()).into());
+        self.versions.borrow_mut().push(manifest);
+    }
+
     /// How many there were.
     pub fn count(&self) -> usize {
         self.versions.borrow().len()
@@ -62,6 +82,9 @@ impl MetaStore for SimMeta {
     fn cas(&self, expected: u64, next: &Manifest) -> Result<(), MetaError> {
         let mut versions = self.versions.borrow_mut();
         let found = versions.last().map_or(0, |manifest| manifest.version);
+        if self.is_lost() {
+            return Err(MetaError::Conflict { expected, found: 0 });
+        }
         if found != expected {
             return Err(MetaError::Conflict { expected, found });
         }
@@ -96,7 +119,8 @@ impl Register for MetaLink<'_> {
 
     fn get(&self) -> Result<Option<(i64, Vec<u8>)>, String> {
         let versions = self.0.versions.borrow();
-        Ok(versions.last().map(|it| (it.version as i64, it.encode())))
+        let stored = versions.last().filter(|_| !self.0.is_lost());
+        Ok(stored.map(|it| (it.version as i64, it.encode())))
     }
 
     fn swap(&self, revision: i64, value: &[u8]) -> Result<Option<i64>, String> {

@@ -1,6 +1,7 @@
 //! Injects faults within the fault model: at most one zone and one more node lose data, and
 //! everything else recovers.
 
+pub(crate) mod manifest_loss;
 mod outage;
 pub(crate) mod transient;
 mod wals;
@@ -31,6 +32,7 @@ impl World {
             }
             _ if self.config.kind.mends() && self.chaos.chance(300) => self.take_nodes(),
             _ if is_managed && self.chaos.chance(600) => self.managed_fault(),
+            _ if self.manifest_loss.is_some() && self.chaos.chance(300) => self.doom_manifest(),
             _ if regroups && self.chaos.chance(400) => self.begin_regrouping(),
             _ if regroups && self.chaos.chance(100) => self.cut_zone(),
             _ if self.is_database() && self.chaos.chance(450) => self.lasting_fault(),

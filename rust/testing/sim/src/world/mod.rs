@@ -26,6 +26,7 @@ use crate::env::meta::{MetaLink, SimMeta};
 use crate::env::net::{InstanceId, Net};
 use crate::env::queue::Queue;
 use crate::env::rng::Rng;
+use crate::faults::manifest_loss::ManifestLoss;
 use crate::faults::transient::{End, Process};
 use crate::injected_bug::InjectedBug;
 use crate::managed::Managed;
@@ -76,6 +77,7 @@ pub struct World {
     pub(crate) clones: Option<Clones>,
     pub(crate) loads: Option<Loads>,
     pub(crate) servers: Option<Servers>,
+    pub(crate) manifest_loss: Option<ManifestLoss>,
     pub(crate) questions: Option<Questions>,
     pub(crate) ends: BTreeMap<u64, End>,
     pub(crate) ends_begun: u64,
@@ -187,6 +189,7 @@ impl World {
             clones: None,
             loads: None,
             servers: None,
+            manifest_loss: (config.kind == Kind::LostManifest).then(ManifestLoss::default),
             questions: None,
             ends: BTreeMap::new(),
             ends_begun: 0,
@@ -270,6 +273,7 @@ impl World {
             return self.queue.after(until - self.queue.now_us(), event);
         }
         self.dispatch(event);
+        self.hand_manifest_to_nodes(false);
         self.reap_sessions();
     }
 

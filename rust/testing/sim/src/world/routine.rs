@@ -121,6 +121,9 @@ impl World {
 
     /// An instance takes the next epoch. At times it pauses after it has read the manifest, and another one starts.
     pub(crate) fn take_epoch(&mut self, id: InstanceId) -> Step {
+        if self.meta.is_lost() {
+            return Step::Nothing;
+        }
         let pauses = self.may_disturb_meta() && self.chaos.chance(40);
         let (fate, now_us) = (self.fate_of_write(), self.queue.now_us());
         // Too few copies can be seen: whoever wants to open waits.

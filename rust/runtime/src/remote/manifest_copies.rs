@@ -1,0 +1,120 @@
+//! Keeps the nodes' copies of the manifest current, and notices when etcd has lost its own.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use aurora_net::MANIFEST_KEY;
+use aurora_proto::{Manifest, ManifestError, NodeSet, VolumeState};
+use parking_lot::Mutex;
+
+use crate::error::Error;
+use crate::meta::etcd_store::{manifest_lost, recovery_hint};
+use crate::remote::Remote;
+use crate::remote::create::is_finished;
+use crate::remote::work::{Lane, Work, result_of};
+
+/// How long a change of the manifest waits for the nodes. It has happened, so it cannot fail for their sake.
+const KEEP_LIMIT: Duration = Duration::from_secs(2);
+const LOOK_EVERY: Duration = Duration::from_millis(10);
+
+/// What this process knows of the manifest in etcd.
+#[derive(Default)]
+pub(super) struct StoredManifest {
+    /// The newest version that this process has written.
+    written: AtomicU64,
+    /// The revision and the version that were read last, so that an unchanged manifest is not read again.
+    read: Mutex<Option<(i64, u64)>>,
+    is_lost: AtomicBool,
+}
+
+impl Remote {
+    /// Follows each write of the manifest.
+    pub(super) fn on_manifest_written(&self, manifest: &Manifest) {
+        (self.stored.written).store(manifest.version, Ordering::Release);
+        self.hand_to_nodes(manifest);
+    }
+
+    /// Sends the nodes a manifest that etcd has, and waits until a write quorum has it on disk. The others get it from the
+    /// heartbeats.
+    pub(super) fn hand_to_nodes(&self, manifest: &Manifest) {
+        // A recovery changes nothing that a rebuilt manifest would need, until it opens the volume.
+        if manifest.state == VolumeState::Recovering || !is_finished(manifest) || self.is_closed() {
+            return;
+        }
+        let (mut kept, mut unasked) = (NodeSet::EMPTY, self.routes_of(manifest));
+        unasked.retain(|route| {
+            let report = route.endpoint.report(self.silent_after);
+            match report.filter(|it| it.identity == Some(route.identity)) {
+                Some(report) if report.seen_version < manifest.version => return true,
+                Some(_) => kept = kept.with(route.identity.node),
+                None => {}
+            }
+            false
+        });
+        let Ok(call) = Work::Keep(Box::new(manifest.clone())).encode() else {
+            return;
+        };
+        let (mut exchange, mut awaited, begun) = (self.client.exchange(), 0, Instant::now());
+        while begun.elapsed() < KEEP_LIMIT {
+            for route in unasked.extract_if(.., |it| it.is_up(Lane::Bulk)) {
+                exchange.send(&route, call.clone(), route.identity.node);
+                awaited += 1;
+            }
+            let has_quorums = (manifest.pgs.iter()).all(|pg| pg.write_quorum().satisfied(kept));
+            if has_quorums || awaited == 0 && !unasked.iter().any(|it| it.endpoint.is_connecting())
+            {
+                return;
+            }
+            if let Some((node, called)) = exchange.next(LOOK_EVERY) {
+                awaited -= 1;
+                if result_of::<()>(&called) == Some(Ok(())) {
+                    kept.insert(node);
+                }
+            }
+        }
+    }
+
+    /// Looks whether etcd still has what this process wrote last, or something later.
+    pub(super) fn watch_manifest(&self) -> Result<(), Error> {
+        // Before the read, which then finds at least this version unless etcd has lost it.
+        let written = self.stored.written.load(Ordering::Acquire);
+        if written == 0 {
+            return Ok(());
+        }
+        let version_of = |bytes: &[u8]| match Manifest::decode(bytes) {
+            Ok(found) => found.version,
+            Err(ManifestError::NewerFormat { .. }) => u64::MAX,
+            Err(_) => 0,
+        };
+        let mut read = self.stored.read.lock();
+        if self.etcd.revision(MANIFEST_KEY)? != read.map(|(revision, _)| revision) {
+            let found = self.etcd.get(MANIFEST_KEY)?;
+            *read = found.map(|it| (it.revision, version_of(&it.value)));
+        }
+        let is_lost = read.is_none_or(|(_, version)| version < written);
+        self.stored.is_lost.store(is_lost, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// The fault and its remedy, while etcd lacks the manifest that this writer commits under.
+    pub(crate) fn manifest_fault(&self) -> Option<String> {
+        let is_lost = self.stored.is_lost.load(Ordering::Relaxed);
+        is_lost.then(|| manifest_lost(self.url()))
+    }
+
+    /// The error for an etcd without a manifest, if at least so many of the servers that have answered hold data.
+    pub(super) fn check_no_data(&self, holders_min: usize) -> Result<(), Error> {
+        let endpoints = self.all_endpoints();
+        let reports = endpoints
+            .iter()
+            .filter_map(|it| it.report(self.silent_after));
+        let holders = reports.filter(|it| it.identity.is_some()).count();
+        if holders < holders_min {
+            return Ok(());
+        }
+        Err(self.unavailable(format!(
+            "etcd has no manifest of this cluster, but {holders} of its nodes hold data; {}",
+            recovery_hint(self.url())
+        )))
+    }
+}

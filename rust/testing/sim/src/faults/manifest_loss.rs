@@ -1,0 +1,184 @@
+//! The manifest's store loses its data, and the product's procedure rebuilds it from the nodes' copies.
+//!
+//! The store remembers the lost manifest for the checkers. If the procedure refuses for long, that one is brought back.
+
+use std::collections::BTreeMap;
+
+use aurora_coordinator::{Doubt, Rebuilt, plan_manifest, rebuild_manifest};
+use aurora_node::Testimony;
+use aurora_node::wire::Identity;
+use aurora_page::Lsn;
+use aurora_proto::{Manifest, NodeId, VolumeState};
+
+use crate::storage::machine::CLUSTER;
+use crate::world::World;
+
+/// How long the procedure is repeated.
+const PATIENCE_US: u64 = 60_000;
+
+/// The nodes' copies, and how far a loss has come.
+#[derive(Debug, Default)]
+pub(crate) struct ManifestLoss {
+    /// By node and incarnation. They are on disk, and outlive a crash.
+    copies: BTreeMap<(NodeId, u64), Manifest>,
+    /// How many manifests there had been when the nodes were last sent one, and its GC horizon.
+    handed: (usize, Lsn),
+    stage: Stage,
+    /// When the stage ends.
+    until_us: u64,
+    /// The highest epoch that the procedure has had nodes promise.
+    fenced: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Stage {
+    #[default]
+    Working,
+    /// The store is about to fail. If the nodes are `late`, writers go on without waiting for their copies.
+    Doomed {
+        late: bool,
+    },
+    Lost,
+    /// The procedure has decided to fence with this epoch.
+    Planned(u64),
+}
+
+impl World {
+    /// Changes the manifest, and has the store lose its data a moment later.
+    pub(crate) fn doom_manifest(&mut self) {
+        // The procedure cannot notice several changes of members that no node has heard of.
+        let late = !self.config.regroup && self.chaos.chance(400);
+        let until_us = self.queue.now_us() + self.chaos.below(40_000);
+        let loss = self.manifest_loss.as_mut();
+        let Some(loss) = loss.filter(|it| it.stage == Stage::Working) else {
+            return;
+        };
+        (loss.stage, loss.until_us) = (Stage::Doomed { late }, until_us);
+        match self.chaos.below(5) {
+            0 => _ = self.start_instance(),
+            1 => self.grow(),
+            2 => self.backtrack(),
+            3 => self.snapshot(),
+            _ => {}
+        }
+    }
+
+    /// Gives the nodes that can be reached a manifest that was just written. A `reminder` repeats that.
+    pub(crate) fn hand_manifest_to_nodes(&mut self, reminder: bool) {
+        let (count, loss) = (self.meta.count(), self.manifest_loss.as_ref());
+        if self.meta.is_lost() || loss.is_none_or(|it| it.handed.0 == count && !reminder) {
+            return;
+        }
+        let (latest, silent) = (self.meta.latest(), self.silent());
+        let Some(loss) = &mut self.manifest_loss else {
+            return;
+        };
+        let (_, floor) = std::mem::replace(&mut loss.handed, (count, latest.collection_floor));
+        // Simulated nodes collect garbage by the store's horizon, so they must have the manifest that has raised it.
+        let is_for_all = floor < latest.collection_floor;
+        let is_late = loss.stage == Stage::Doomed { late: true };
+        for info in (latest.nodes.iter()).filter(|_| latest.state != VolumeState::Recovering) {
+            if is_for_all || !is_late && !silent.contains(info.id) {
+                (loss.copies).insert((info.id, info.incarnation), latest.clone());
+            }
+        }
+    }
+
+    /// One step of a loss and of the procedure. Everything else goes on between two steps.
+    pub(crate) fn tend_manifest_loss(&mut self) {
+        self.hand_manifest_to_nodes(true);
+        let Some(mut loss) = self.manifest_loss.take() else {
+            return;
+        };
+        let now_us = self.queue.now_us();
+        loss.stage = match loss.stage {
+            Stage::Doomed { .. } if now_us >= loss.until_us => {
+                self.note(format_args!("the manifest's store loses its data"));
+                self.meta.lose();
+                loss.until_us = now_us + PATIENCE_US;
+                Stage::Lost
+            }
+            Stage::Lost if now_us >= loss.until_us => {
+                self.note(format_args!("the store's data is brought back"));
+                self.report.manifests_refused += 1;
+                let mut next = self.meta.latest().recovering();
+                next.epoch = next.epoch.max(loss.fenced);
+                self.restore_manifest(next)
+            }
+            Stage::Lost if self.chaos.chance(500) => {
+                let all = self.testimonies(&loss, None);
+                let plan = self.judge(plan_manifest(None, &all), &all);
+                plan.map_or(Stage::Lost, |it| Stage::Planned(it.epoch))
+            }
+            Stage::Planned(epoch) => {
+                loss.fenced = epoch.max(loss.fenced);
+                let all = self.testimonies(&loss, Some(epoch));
+                match self.judge(rebuild_manifest(None, &all, epoch), &all) {
+                    // At times the command dies before it has stored the manifest.
+                    Some(rebuilt) if self.chaos.chance(850) => {
+                        self.note(format_args!("the manifest is rebuilt with e{epoch}"));
+                        self.report.manifests_rebuilt += 1;
+                        self.restore_manifest(rebuilt)
+                    }
+                    _ => Stage::Lost,
+                }
+            }
+            unchanged => unchanged,
+        };
+        self.manifest_loss = Some(loss);
+    }
+
+    fn restore_manifest(&mut self, manifest: Manifest) -> Stage {
+        self.meta.restore(manifest);
+        self.start_instance();
+        Stage::Working
+    }
+
+    /// What the nodes say that can be reached, after they have made a promise.
+    fn testimonies(&mut self, loss: &ManifestLoss, promise: Option<u64>) -> Vec<Testimony> {
+        let (mut all, from) = (Vec::new(), self.caller(self.newest_instance()));
+        for (node, machine) in self.home.clone() {
+            if self.silent().contains(node) || self.chaos.chance(50) {
+                continue;
+            }
+            if let Some(epoch) = promise {
+                self.machines[machine].promise(node, from, epoch);
+                self.on_sync(machine, self.machines[machine].boot);
+            }
+            let machine = &self.machines[machine];
+            let Some(incarnation) = machine.incarnation(node) else {
+                continue;
+            };
+            let identity = Identity {
+                cluster: CLUSTER,
+                node,
+                incarnation,
+            };
+            let copy = loss.copies.get(&(node, incarnation));
+            all.extend(machine.testify(identity, copy.cloned(), copy.map_or(0, |it| it.version)));
+        }
+        all
+    }
+
+    /// If a witness has the lost manifest, the procedure must find it, unless too few nodes answer.
+    fn judge(&mut self, outcome: Result<Rebuilt, Doubt>, all: &[Testimony]) -> Option<Manifest> {
+        let lost = self.meta.latest();
+        let is_kept = all.iter().any(|it| it.manifest.as_ref() == Some(&lost));
+        let is_right = match &outcome {
+            Ok(Rebuilt { manifest, .. }) => {
+                *manifest == lost.rebuilt(manifest.epoch, manifest.version)
+            }
+            Err(doubt) => matches!(doubt, Doubt::Absent(_)),
+        };
+        if is_kept && !is_right {
+            let version = lost.version;
+            self.fail(format!(
+                "[4] the lost manifest is not rebuilt, though a node has its version {version}: {outcome:?}"
+            ));
+        }
+        if let Err(doubt) = &outcome {
+            self.note(format_args!("the manifest is not rebuilt: {doubt:?}"));
+        }
+        outcome.ok().map(|it| it.manifest)
+    }
+}
