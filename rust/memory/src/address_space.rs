@@ -1,7 +1,7 @@
 //! Limits on mappings, as `ulimit -v` and `ulimit -d` set them. They count pages that are never touched, too.
 
 use std::sync::LazyLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 /// What a large mapping leaves for the stacks of new threads.
@@ -36,21 +36,34 @@ pub fn economize() {
     }
 }
 
-static IS_TURN_TAKEN: AtomicBool = AtomicBool::new(false);
+/// The process whose thread has the turn, or zero. So the child of a fork does not wait for a thread of its parent.
+static TURN_TAKEN_IN: AtomicU32 = AtomicU32::new(0);
+static MAPPINGS: AtomicUsize = AtomicUsize::new(0);
+
+/// A large mapping that others can wait for. Drop it once the mapping is gone.
+pub struct Mapping(());
+
+impl Drop for Mapping {
+    fn drop(&mut self) {
+        MAPPINGS.fetch_sub(1, Ordering::Release);
+    }
+}
 
 /// The turn to make a large mapping. Drop it once the mapping exists.
 pub struct Turn(());
 
 impl Turn {
-    /// Waits until so many bytes can be mapped. `None` if there is no limit, or if the wait was in vain.
-    pub fn for_mapping(bytes: usize) -> Option<Turn> {
+    /// Waits until so many bytes can be mapped, or until no other mapping is left that could make room.
+    /// `None` if there is no limit, or if the wait was in vain.
+    pub fn for_mapping(bytes: usize) -> Option<(Turn, Mapping)> {
         limit()?;
-        let began = Instant::now();
+        let (began, process) = (Instant::now(), std::process::id());
         while began.elapsed() < WAIT_MAX {
-            if !IS_TURN_TAKEN.swap(true, Ordering::Acquire) {
+            if TURN_TAKEN_IN.swap(process, Ordering::Acquire) != process {
                 let turn = Turn(());
-                if can_map(bytes + SPARE_BYTES) {
-                    return Some(turn);
+                if MAPPINGS.load(Ordering::Acquire) == 0 || can_map(bytes + SPARE_BYTES) {
+                    MAPPINGS.fetch_add(1, Ordering::Relaxed);
+                    return Some((turn, Mapping(())));
                 }
             }
             std::thread::sleep(POLL_INTERVAL);
@@ -61,7 +74,7 @@ impl Turn {
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        IS_TURN_TAKEN.store(false, Ordering::Release);
+        TURN_TAKEN_IN.store(0, Ordering::Release);
     }
 }
 

@@ -24,7 +24,7 @@ pub fn with_large_stack<T>(call: impl FnOnce() -> T) -> T {
     if stacker::remaining_stack().is_some_and(|bytes| bytes >= NEEDED_BYTES) {
         return call();
     }
-    let turn = Turn::for_mapping(MAPPED_BYTES);
+    let (turn, _mapping) = Turn::for_mapping(MAPPED_BYTES).unzip();
     stacker::grow(MAPPED_BYTES, || {
         drop(turn);
         call()
