@@ -59,6 +59,33 @@ assert db.sql("SELECT count(*) FROM notes").to_list() == [(1,)]
     run(tmp_path, program)
 
 
+def test_a_short_result_of_wide_rows_can_be_read_twice(tmp_path: Path) -> None:
+    program = """
+result = db.sql("SELECT repeat('x', 10000) || n FROM generate_series(1, 100) n")
+assert [sum(1 for _ in result) for _ in range(2)] == [100, 100]
+"""
+    run(tmp_path, program)
+
+
+def test_a_statement_alone_does_not_wait_for_address_space() -> None:
+    program = """
+import re, resource, time, aurora_engine as au
+hard = resource.getrlimit(resource.RLIMIT_AS)[1]
+def leave(room):
+    mapped = int(re.search(r"VmSize:\\s*(\\d+)", open("/proc/self/status").read())[1]) << 10
+    resource.setrlimit(resource.RLIMIT_AS, (mapped + room, hard))
+leave(4 << 30)
+with au.open(memory=True) as db:
+    db.sql("SELECT 1")
+    # The parser's stack fits, but not the spare that a second one would have to leave.
+    leave(310 << 20)
+    began = time.monotonic()
+    assert db.sql("VALUES (2)").to_list() == [(2,)]
+    assert time.monotonic() - began < 30
+"""
+    subprocess.run([sys.executable, "-c", program], check=True)
+
+
 @pytest.mark.parametrize(
     "options",
     [{"memory_bytes": MIB}, {"memory_bytes": -1}, {"memory_bytes": 100 * MIB, "cache_bytes": 60 * MIB}],

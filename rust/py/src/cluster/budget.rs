@@ -61,7 +61,9 @@ impl Budget {
             None => {
                 // The logs and the buffers of the storage nodes take as much again as the process itself.
                 let fixed = 2 * aurora_memory::PROCESS_BYTES as u64;
-                options.fit_cache_to(Some(given.unwrap_or(machine).saturating_sub(fixed)));
+                // A pool never shrinks, so it must not count on what other clusters of the process hold.
+                let unused = machine.saturating_sub(aurora_memory::used() as u64);
+                options.fit_cache_to(Some(given.unwrap_or(unused).saturating_sub(fixed)));
             }
         }
         Ok(Budget(wish))

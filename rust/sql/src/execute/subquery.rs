@@ -189,8 +189,9 @@ impl<'p> Memo<'p> {
                 false => run(env, subquery, root),
             };
         }
-        if self.keys.bytes() + self.result_bytes
-            > MEMO_BYTES_MAX.min(env.run.memory.for_buffers() / MEMO_SHARE)
+        let bytes = self.keys.bytes() + self.result_bytes;
+        if bytes > MEMO_BYTES_MAX.min(env.run.settings.memory_bytes / MEMO_SHARE)
+            || aurora_memory::is_crowded_by(bytes)
         {
             self.keys.clear();
             self.results.clear();

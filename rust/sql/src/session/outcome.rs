@@ -196,6 +196,17 @@ impl Outcome {
         Ok(())
     }
 
+    /// Fetches a whole first batch even of wide rows, while memory allows. So a short result can be read twice.
+    pub(super) fn fill_first_batch(&mut self, host: &dyn Host) -> Result<()> {
+        while !self.is_complete()
+            && self.end_row < BATCH_ROWS
+            && !aurora_memory::is_crowded_by(bytes_of(&self.values))
+        {
+            self.fetch(host)?;
+        }
+        Ok(())
+    }
+
     /// Fetches and keeps all remaining rows.
     pub fn fetch_all(&mut self, host: &dyn Host) -> Result<()> {
         let (mut counted, mut bytes) = (0, 0);

@@ -232,7 +232,11 @@ impl SqlDatabase {
             &settings.path,
         )?;
         if !writes {
-            return self.start(request, &prepared, &txn, settings, context);
+            let mut outcome = self.start(request, &prepared, &txn, settings, context)?;
+            if request.reading == Reading::Whenever {
+                outcome.fill_first_batch(request.host)?;
+            }
+            return Ok(outcome);
         }
         let outcome = self.run_whole(request, &prepared, &txn, settings, context)?;
         commit(&txn, request.host)?;
