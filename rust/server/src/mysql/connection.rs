@@ -401,10 +401,11 @@ impl Connection<'_> {
         timed(place, peer, &prepared.text, || {
             let outcome = self.session.start_prepared(&prepared, &parameters, peer)?;
             // Other statements may run between two fetches. So a result that is still being read gets no cursor, as the
-            // protocol allows.
+            // protocol allows. Nor do rows while memory is short, because many small cursors would exceed the budget.
+            let has_room = outcome.fetched() == 0 || !aurora_memory::is_short();
             let Some(columns) = outcome
                 .columns()
-                .filter(|_| wants_cursor && outcome.is_complete())
+                .filter(|_| wants_cursor && has_room && outcome.is_complete())
             else {
                 return self.answer(outcome, true, false);
             };
