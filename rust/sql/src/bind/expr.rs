@@ -52,7 +52,7 @@ impl Binder<'_> {
     /// The columns that `t.*` stands for in a list, if the tree is that.
     pub(super) fn starred(&self, tree: &ast::Expr) -> Result<Option<&[Column]>> {
         match without_parentheses(tree) {
-            ast::Expr::QualifiedWildcard(name, _) => {
+            ast::Expr::QualifiedWildcard(name, _) if !self.keeps_rows_whole => {
                 Ok(Some(&self.relation(&name_parts(name)?)?.columns))
             }
             _ => Ok(None),

@@ -184,7 +184,9 @@ impl Binder<'_> {
         let mut fields = Vec::new();
         for argument in arguments {
             match argument {
-                FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(name)) => {
+                FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(name))
+                    if !self.keeps_rows_whole =>
+                {
                     let columns = &self.relation(&name_parts(name)?)?.columns;
                     fields.extend(columns.iter().map(Column::expr));
                 }

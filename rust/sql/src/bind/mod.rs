@@ -82,6 +82,8 @@ struct Binder<'a> {
     /// The views that are being expanded, innermost last, and the number of all so far.
     views: Vec<Arc<Object>>,
     view_count: usize,
+    /// Whether `t.*` in a row or in parentheses is one value, as it was for the views of earlier releases.
+    keeps_rows_whole: bool,
     /// The parts of the expressions that aliases and aggregates have repeated.
     copied_parts: usize,
     /// The relations and types that the text itself names, each with the slots of its columns.
@@ -233,6 +235,7 @@ impl<'a> Binder<'a> {
             assumed: Vec::new(),
             views: Vec::new(),
             view_count: 0,
+            keeps_rows_whole: false,
             copied_parts: 0,
             uses: Vec::new(),
             passed: SlotSet::new(),

@@ -426,6 +426,21 @@ impl<'a> Binder<'a> {
         }
     }
 
+    /// Binds a view's query. One that an earlier release stored may make sense only with `t.*` as one value.
+    fn stored_query(&mut self, query: &ast::Query) -> Result<Rows> {
+        let around = std::mem::replace(&mut self.keeps_rows_whole, false);
+        let shared = self.shared.len();
+        let mut rows = self.query(query);
+        if rows.is_err() {
+            self.shared.truncate(shared);
+            (self.level, self.outer, self.common_tables) = Default::default();
+            self.keeps_rows_whole = true;
+            rows = self.query(query).or(rows);
+        }
+        self.keeps_rows_whole = around;
+        rows
+    }
+
     fn view_rows(&mut self, object: &Arc<Object>, view: &View) -> Result<Rows> {
         if self.views.iter().any(|open| open.oid == object.oid) {
             return fail(
@@ -460,7 +475,7 @@ impl<'a> Binder<'a> {
         let dialect = std::mem::replace(&mut self.dialect, own);
         let rows = syntax::with_large_stack(|| match own {
             Dialect::MySql => self.query(&*syntax::mysql::parse_query(&view.query)?),
-            Dialect::Postgres => self.query(&*parse_query(&view.query)?),
+            Dialect::Postgres => self.stored_query(&*parse_query(&view.query)?),
         });
         // PostgreSQL's dialect sees the types that the view has declared.
         let rows = match own == Dialect::MySql && dialect != own {
