@@ -243,6 +243,7 @@ pub struct Appender<'t, W> {
     rows: Vec<Vec<Value>>,
     bytes: usize,
     numbered: u64,
+    bulk_numbers: bool,
     builder: Option<TableBuilder<'t, W>>,
 }
 
@@ -254,12 +255,21 @@ impl<'t, W: Waiter> Appender<'t, W> {
             rows: Vec::new(),
             bytes: 0,
             numbered: 0,
+            bulk_numbers: true,
             builder: None,
         }
     }
 
+    /// Sets whether many rows reserve long ranges of auto-increment values, which a crash would skip.
+    pub fn set_bulk_numbers(&mut self, is_on: bool) {
+        self.bulk_numbers = is_on;
+    }
+
     /// Adds a row. A null in the auto-increment column asks for the next number.
     pub fn push(&mut self, mut row: Vec<Value>) -> Result<()> {
+        if !self.bulk_numbers {
+            self.numbered = 0;
+        }
         number(
             self.editor.txn.database(),
             self.editor.waiter,

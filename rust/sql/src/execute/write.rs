@@ -39,7 +39,8 @@ pub(super) fn number_row(env: &Env<'_, '_>, table: &SqlTable, row: &mut [Value])
         .waiter
         .finish(env.run.transaction()?.database().cluster())?
         .now_us();
-    let earlier = env.numbered.replace(env.numbered.get() + 1);
+    let counted = u64::from(env.run.settings.bulk_numbers);
+    let earlier = env.numbered.replace(env.numbered.get() + counted);
     env.step(|engine, _| engine.number_later_row(table.table(), row, earlier, now_us))?;
     if let (true, Value::Int(number)) = (is_asked, &row[auto]) {
         env.run

@@ -40,6 +40,8 @@ pub struct Settings {
     pub exceeds_budget: bool,
     /// Whether `COPY FROM` holds its table from the start, and may rewrite an empty one.
     pub bulk_copy: bool,
+    /// Whether a statement of many rows reserves long ranges of serial values.
+    pub bulk_numbers: bool,
     pub application_name: String,
     /// The modes of the current transaction.
     pub modes: Modes,
@@ -94,6 +96,7 @@ impl Default for Settings {
             memory_bytes: (aurora_memory::limit() >> 20 << 20).min(2 << 30),
             exceeds_budget: false,
             bulk_copy: true,
+            bulk_numbers: true,
             application_name: String::new(),
             modes,
             default_modes: modes,
@@ -201,6 +204,7 @@ impl Settings {
             "application_name" => &self.application_name,
             "aurora_bulk_copy" if self.bulk_copy => "on",
             "aurora_bulk_copy" => "off",
+            "aurora_bulk_numbers" => on_or_off(self.bulk_numbers),
             "aurora_access_paths" => match self.path.access_paths {
                 AccessPaths::Off => "off",
                 AccessPaths::On => "on",
@@ -298,6 +302,7 @@ impl Settings {
             "aurora_bulk_copy" => {
                 self.bulk_copy = boolean()?;
             }
+            "aurora_bulk_numbers" => self.bulk_numbers = boolean()?,
             "aurora_access_paths" => {
                 Arc::make_mut(&mut self.path).access_paths = match parse_boolean(&lower) {
                     Some(true) => AccessPaths::On,

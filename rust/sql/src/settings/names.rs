@@ -3,11 +3,12 @@
 use aurora_datum::{Error, Result, SqlState};
 
 /// The settings that `SET` can change.
-const VARIABLE: [&str; 17] = [
+const VARIABLE: [&str; 18] = [
     "TimeZone",
     "application_name",
     "aurora_access_paths",
     "aurora_bulk_copy",
+    "aurora_bulk_numbers",
     "aurora_parallel_query",
     "aurora_query_memory",
     "aurora_read_at",

@@ -31,6 +31,7 @@ const DESCRIPTIONS: &[(&str, Kind, &str, &str)] = &[
     ("application_name", Kind::Text, "Reporting and Logging / What to Log", "The name of the client in pg_stat_activity and in the log."),
     ("aurora_access_paths", Kind::Enum("off,on,force"), PLANNER, "Whether plans use keys and indexes."),
     ("aurora_bulk_copy", Kind::Bool, BEHAVIOR, "Whether COPY FROM holds its table from the start, and may rewrite an empty one."),
+    ("aurora_bulk_numbers", Kind::Bool, BEHAVIOR, "Whether a statement of many rows reserves more than 1,000 serial values at a time."),
     ("aurora_parallel_query", Kind::Enum("default,off,on,force"), PLANNER, "Whether queries are pushed down to the storage nodes."),
     ("aurora_query_memory", Kind::Integer("kB", 64, i64::MAX >> 10), "Resource Usage / Memory", "The memory that one statement may use."),
     ("aurora_read_at", Kind::Text, BEHAVIOR, "The snapshot, LSN or time that the session reads."),

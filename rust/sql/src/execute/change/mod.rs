@@ -95,6 +95,7 @@ fn append<'p>(
         .transaction()?
         .schema(waiter)
         .append(table.table().clone());
+    rows.set_bulk_numbers(run.settings.bulk_numbers);
     let (mut source, mut count) = (Node::new(run, &change.source.plan), 0);
     source.open(env)?;
     while source.next(env)? {

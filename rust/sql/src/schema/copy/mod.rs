@@ -225,6 +225,7 @@ impl Ddl<'_> {
         );
         let mut records = Reader::new(&mut *input, path, options)?;
         let (mut rows, mut count) = (self.edit().append(table.table().clone()), 0);
+        rows.set_bulk_numbers(self.settings.bulk_numbers);
         let read = self.evaluating(slots, |evaluate| {
             let mut record = Record::default();
             if options.has_header {

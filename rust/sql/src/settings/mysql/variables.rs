@@ -61,6 +61,7 @@ static ALL: &[SystemVariable] = {
     use Kind::{Flag, Number, Text};
     &[
         of("aurora_access_paths", Text, Free, "on"),
+        of("aurora_bulk_numbers", Text, Free, "on"),
         of("aurora_parallel_query", Text, Free, "default"),
         of("aurora_query_memory", Text, Free, "2GB"),
         of("aurora_read_at", Text, Free, ""),
