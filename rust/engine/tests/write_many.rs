@@ -286,6 +286,33 @@ fn a_savepoint_takes_back_what_a_call_has_written() {
 }
 
 #[test]
+fn an_index_cursor_gives_a_row_once_that_returns_to_its_stored_entry() {
+    let world = World::new(&spec());
+    let rows: Vec<_> = (0..200).map(|id| values(id, (2 * id, None))).collect();
+    let mut txn = world.begin(Isolation::Snapshot);
+    world.insert(&mut txn, &rows).unwrap();
+    world.commit(&mut txn).unwrap();
+
+    let mut txn = world.begin(Isolation::Snapshot);
+    world.upsert(&mut txn, &[values(199, (1, None))]).unwrap();
+    let index = world.table.index("by_number").unwrap().clone();
+    let mut cursor = world
+        .db
+        .run(|engine| engine.index_range(&txn, &world.table, &index, RangeSpec::default()))
+        .unwrap();
+    let mut given = 0;
+    while let Some(next) = world
+        .db
+        .run(|engine| cursor.next_rows(engine, &txn))
+        .unwrap()
+    {
+        given += next.len();
+        world.upsert(&mut txn, &rows[199..]).unwrap();
+    }
+    assert_eq!(given, rows.len());
+}
+
+#[test]
 fn rows_of_one_call_may_refer_to_each_other_in_any_order() {
     let world = World::new(&spec());
     let mut txn = world.begin(Isolation::Snapshot);

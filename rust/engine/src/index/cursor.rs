@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use aurora_page::{KeyBuf, LeafRef, Lsn, Page};
 use aurora_proto::Volume;
+use rustc_hash::FxHashSet;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
@@ -36,6 +37,8 @@ pub struct IndexCursor {
     left: usize,
     /// The transaction had changes when the range was begun: entries may be of rows that it has taken back since.
     had_own: bool,
+    /// The keys of changed rows that it has given. Such a row may return to its stored entry, which may still lie ahead.
+    given: FxHashSet<KeyBuf>,
 }
 
 enum Pending {
@@ -114,6 +117,7 @@ impl<V: Volume> Engine<V> {
             entries,
             pending: Pending::Rows(VecDeque::new()),
             had_own: !txn.writes.is_empty(),
+            given: FxHashSet::default(),
             round: Vec::new(),
             sources: Vec::new(),
             round_rows: ROUND,
@@ -242,18 +246,28 @@ impl IndexCursor {
                 engine.want_rows(point, &self.table, missing, *page);
             }
             looked_up?;
-            let mut rows = Vec::with_capacity(self.found.len());
+            let (mut rows, mut changed) = (Vec::with_capacity(self.found.len()), Vec::new());
             for ((row, key), entry) in self.found.iter().zip(keys).zip(&self.sources) {
+                if self.given.contains(key) {
+                    continue;
+                }
                 rows.extend(match (txn.writes.get(&self.table, key), row) {
                     // It may have been changed since it was found, between a stop and the next try.
                     (Some(_), _) => {
-                        self.check(engine, txn, engine.get(txn, &self.table, key)?, entry)?
+                        let row = engine.get(txn, &self.table, key)?;
+                        let row = self.check(engine, txn, row, entry)?;
+                        if self.had_own && row.is_some() {
+                            changed.push(key.clone());
+                        }
+                        row
                     }
                     // Row and entry are of one state.
                     (None, Some(row)) if !self.had_own => Some(row.clone()),
                     (None, row) => self.check(engine, txn, row.clone(), entry)?,
                 });
             }
+            // Only now, because a stop repeats the round.
+            self.given.extend(changed);
             self.found.clear();
             self.round.clear();
             self.sources.clear();
