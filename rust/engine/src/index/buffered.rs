@@ -277,11 +277,17 @@ impl<V: Volume> Engine<V> {
         let Some(write) = write.filter(|write| write.may_change(index)) else {
             return Ok(true);
         };
+        let found = || Attempt::Ok(index.tree.key_of(&entry.values()?)?);
+        // The rows of a large update may not be in memory, and the search begins again after each page that it misses.
+        if let Write::Update { changes, .. } = write
+            && let Some(now) = index.key_after(entry.values()?, changes)
+        {
+            return Ok(now == found()?);
+        }
         let Some(row) = self.written(txn, table, key, write)? else {
             return Ok(false);
         };
-        let found = index.tree.key_of(&entry.values()?)?;
         let now = self.entry_of(txn, table, index, &row)?;
-        Ok(now.is_some_and(|now| now.key == found))
+        Ok(now.map(|now| now.key) == Some(found()?))
     }
 }

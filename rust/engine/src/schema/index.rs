@@ -313,6 +313,26 @@ impl Index {
         }))
     }
 
+    /// The key of an entry after these changes of its row. `None` if it takes the whole row to tell.
+    pub(crate) fn key_after(
+        &self,
+        mut entry: Vec<Value>,
+        changes: &[(u16, Value)],
+    ) -> Option<KeyBuf> {
+        if self.filter.is_some() {
+            return None;
+        }
+        for (source, value) in self.sources.iter().zip(&mut entry) {
+            let IndexSource::Column(position) = source else {
+                return None;
+            };
+            if let Some((_, new)) = changes.iter().find(|(column, _)| column == position) {
+                value.clone_from(new);
+            }
+        }
+        encode_key_values(&self.tree.schema, &entry).ok()
+    }
+
     /// Evaluates an expression for a row.
     fn compute<T, E: ToString>(
         &self,
