@@ -174,6 +174,20 @@ def test_a_server_recovers_without_a_zone_and_a_node_and_logs_the_alarm_of_a_rep
         assert eventually(lambda line=line: line in cluster.log("server"), every_s=0.1)
 
 
+def test_a_signal_ends_the_wait_and_no_spare_is_used(cluster: Deployment) -> None:
+    crash_with_c_behind(cluster)
+    cluster.start(A[0], *C, "az2-c")
+    flags = ["--tls", str(cluster.tls), "--pg-port", "0", "--recovery-wait", str(FOR_EVER)]
+    epoch, dead_writer = cluster.survey()["epoch"], cluster.survey()["writer"]
+    server = cluster.run("server", *COMMAND, "serve", cluster.url, *flags)
+    assert eventually(lambda: cluster.survey()["writer"] not in (None, dead_writer), every_s=0.1)
+    server.terminate()
+    server.wait(PATIENCE_S)
+    assert cluster.survey()["epoch"] == epoch
+    cluster.start(*B)
+    assert keys(cluster.open(takeover=True)) == list(range(ALL))
+
+
 def test_a_crash_with_a_zone_and_a_wal_lost_loses_nothing(cluster: Deployment) -> None:
     crash_with_c_behind(cluster)
     damage(cluster, A[0], "truncated")

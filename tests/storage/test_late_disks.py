@@ -1,6 +1,8 @@
 """After a crash, WALs on disks of their own may have lost their ends, while other disks are mounted late."""
 
+import signal
 import tempfile
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -35,6 +37,24 @@ def test_an_open_waits_for_the_disk(cluster_dir, mount):
         with opening.result() as db:
             assert keys(db) == list(range(100))
             assert db.status().discarded == ()
+
+
+def test_a_signal_ends_the_wait(cluster_dir, mount):
+    def give_up(*_):
+        raise InterruptedError
+
+    before = signal.signal(signal.SIGUSR1, give_up)
+    timer = threading.Timer(0.5, signal.pthread_kill, [threading.get_ident(), signal.SIGUSR1])
+    timer.start()
+    try:
+        with pytest.raises(InterruptedError):
+            au.open(cluster_dir, recovery_wait=100 * PATIENCE_S)
+    finally:
+        timer.cancel()
+        signal.signal(signal.SIGUSR1, before)
+    mount()
+    with au.open(cluster_dir) as db:
+        assert keys(db) == list(range(100))
 
 
 @pytest.mark.parametrize("is_rebuilt", [False, True])

@@ -55,10 +55,13 @@ impl Database {
                 };
                 let opened = match joins {
                     true => join(interrupt),
-                    false => match Cluster::open(OpenOptions {
-                        shared: None,
-                        ..options.clone()
-                    }) {
+                    false => match Cluster::open_unless(
+                        OpenOptions {
+                            shared: None,
+                            ..options.clone()
+                        },
+                        interrupt,
+                    ) {
                         Err(taken) if is_taken(&taken) && options.read_only => {
                             // Only the owner's user can attach.
                             join(interrupt)

@@ -70,12 +70,17 @@ impl Cluster {
     /// Opens a cluster of either kind. `prepare` is as in [`Cluster::start_with`].
     pub(crate) fn open_with(
         options: OpenOptions,
+        interrupt: &dyn Fn() -> bool,
         prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
     ) -> Result<Cluster, Error> {
         match options.remote.clone() {
-            Some(at) => Cluster::start_remote((at, options), startup::remote::open, prepare),
+            Some(at) => Cluster::start_remote(
+                (at, options),
+                |remote, options| startup::remote::open(remote, options, interrupt),
+                prepare,
+            ),
             None => {
-                let opened = open::open(&options)?;
+                let opened = open::open(&options, interrupt)?;
                 Cluster::start_with(options, opened, prepare)
             }
         }

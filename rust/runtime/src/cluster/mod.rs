@@ -78,7 +78,18 @@ impl Cluster {
     /// [`Error::InvalidOption`], [`Error::Corrupt`]: each says what was expected and what was found, and has changed nothing that
     /// a later open needs.
     pub fn open(options: OpenOptions) -> Result<Cluster, Error> {
-        Cluster::open_with(options, |_, _| ())
+        Cluster::open_unless(options, &|| false)
+    }
+
+    /// The same, but a wait for nodes or disks ends when `interrupt` returns true.
+    ///
+    /// # Errors
+    /// As [`Cluster::open`], and [`Error::Interrupted`].
+    pub fn open_unless(
+        options: OpenOptions,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Cluster, Error> {
+        Cluster::open_with(options, interrupt, |_, _| ())
     }
 
     /// The same on a disk that is handed in, for tests and simulators: faults can be injected below a whole cluster. No lock is

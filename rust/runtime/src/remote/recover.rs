@@ -81,6 +81,10 @@ impl Remote {
             self.list_servers()?;
             self.find_nodes(&meta.manifest)?;
             let given_up = self.await_absent(&meta.manifest, std::mem::take(&mut wait));
+            // After a wait that was cut short, no spare may replace the absent nodes.
+            if self.is_closing() {
+                return Err(Error::Closed);
+            }
             let (replace, spares, loss) = self.survey(&meta.manifest, salvage.is_some())?;
             let (mut recovering, accepts_loss) = (meta.manifest.recovering(), loss.is_some());
             let closed_at = clean_shutdown::closed_at(&meta.manifest);

@@ -4,6 +4,8 @@ use std::time::{Duration, Instant};
 
 use aurora_proto::{Manifest, NodeInfo, NodeSet};
 
+use crate::error::Error;
+use crate::io::members_file::has_members;
 use crate::meta::{clean_shutdown, layout, mounts, wal_layout};
 use crate::options::OpenOptions;
 use crate::storage::site::Site;
@@ -24,14 +26,23 @@ pub(crate) fn doubtful(site: &Site, manifest: &Manifest, absent: NodeSet) -> Nod
 }
 
 /// Waits up to the option `recovery_wait`. A disk that was handed in is never mounted later.
-pub(crate) fn await_disks(site: &Site, manifest: &Manifest, options: &OpenOptions) {
+pub(crate) fn await_disks(
+    site: &Site,
+    manifest: &Manifest,
+    options: &OpenOptions,
+    interrupt: &dyn Fn() -> bool,
+) -> Result<(), Error> {
     if options.read_only || options.salvage || site.lock.is_none() {
-        return;
+        return Ok(());
     }
     let all: NodeSet = manifest.nodes.iter().map(|info| info.id).collect();
     // Most clusters have no WAL outside the home disk, and need no look at their mounts.
     if doubtful(site, manifest, all).is_empty() {
-        return;
+        return Ok(());
+    }
+    // Members have outlived the owner, so this is a failover on a machine that has not crashed.
+    if has_members(&site.dir) {
+        return Ok(());
     }
     let begun = Instant::now();
     while begun.elapsed() < options.recovery_wait {
@@ -45,8 +56,12 @@ pub(crate) fn await_disks(site: &Site, manifest: &Manifest, options: &OpenOption
                 .unheard(all.difference(absent), doubtful)
                 .is_empty()
         {
-            return;
+            break;
+        }
+        if interrupt() {
+            return Err(Error::Interrupted);
         }
         std::thread::sleep(LOOK_EVERY);
     }
+    Ok(())
 }

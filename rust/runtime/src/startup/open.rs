@@ -47,14 +47,14 @@ pub(crate) struct Opened {
 }
 
 /// Opens the cluster that the options name, making it if there is none and they allow it.
-pub(crate) fn open(options: &OpenOptions) -> Result<Opened, Error> {
+pub(crate) fn open(options: &OpenOptions, interrupt: &dyn Fn() -> bool) -> Result<Opened, Error> {
     options.check()?;
     // An unreachable backup must not stop the takeover of a running cluster.
     let is_takeover = options.shared.is_some() && options.path.as_deref().is_some_and(has_members);
     if !is_takeover {
         probe_backup(options)?;
     }
-    open_site(prepare_site(options)?, options)
+    open_site(prepare_site(options)?, options, interrupt)
 }
 
 /// Probes the backup location that the caller has named, unless the backup is going to pause.
@@ -83,7 +83,7 @@ fn probe_backup(options: &OpenOptions) -> Result<(), Error> {
 /// The same on a disk that is handed in. Who does so sees to it that there is one owner.
 pub(crate) fn open_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Opened, Error> {
     options.check()?;
-    open_site(site_on(options, disk)?, options)
+    open_site(site_on(options, disk)?, options, &|| false)
 }
 
 /// What opening works with on a disk that is handed in.
@@ -101,14 +101,18 @@ pub(crate) fn site_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Site
     Ok(Site::new(disk, dir, None))
 }
 
-fn open_site(mut site: Site, options: &OpenOptions) -> Result<Opened, Error> {
+fn open_site(
+    mut site: Site,
+    options: &OpenOptions,
+    interrupt: &dyn Fn() -> bool,
+) -> Result<Opened, Error> {
     if options.read_only {
         site.disk = Arc::new(ReadOnlyDisk(site.disk));
     }
     let known = DirMetaStore::discover(&site.disk, &site.dir)
         .map_err(|error| manifest_error(&site.dir, error))?;
     match known {
-        Some(known) => open_existing(site, known, options),
+        Some(known) => open_existing(site, known, options, interrupt),
         None => {
             check_empty(&site.disk, &site.dir, options)?;
             clear_unfinished(&site)?;
@@ -266,9 +270,14 @@ pub(crate) fn clear_unfinished(site: &Site) -> Result<(), Error> {
 }
 
 /// Opens a cluster that exists, with whatever of it is left.
-fn open_existing(mut site: Site, known: Manifest, options: &OpenOptions) -> Result<Opened, Error> {
+fn open_existing(
+    mut site: Site,
+    known: Manifest,
+    options: &OpenOptions,
+    interrupt: &dyn Fn() -> bool,
+) -> Result<Opened, Error> {
     check_against(&known, options)?;
-    absent::await_disks(&site, &known, options);
+    absent::await_disks(&site, &known, options, interrupt)?;
     let (meta, manifest) = match options.salvage {
         true => salvage_manifest(&site, known, options)?,
         false => {

@@ -1,5 +1,6 @@
 //! Opens a distributed cluster: the lease and the manifest in etcd, then recovery over the network.
 
+use std::cell::Cell;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -16,12 +17,35 @@ use crate::startup::create::new_manifest;
 use crate::startup::loss::note_salvage;
 use crate::startup::open::{Opened, check_against};
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
+use crate::util::interrupt::run_interruptible;
 
 /// How often an open starts over because the writer that it replaces has changed the manifest meanwhile.
 const RETRIES_MAX: u32 = 10;
 
 /// Opens the cluster, and creates it on empty nodes if there is none and the options allow it.
-pub(crate) fn open(remote: &Remote, options: &OpenOptions) -> Result<Opened, Error> {
+///
+/// An interrupt closes `remote`. That ends every wait for nodes, and leaves the volume as a crash would.
+pub(crate) fn open(
+    remote: &Remote,
+    options: &OpenOptions,
+    interrupt: &dyn Fn() -> bool,
+) -> Result<Opened, Error> {
+    let is_interrupted = Cell::new(false);
+    let close_if_interrupted = || {
+        if interrupt() {
+            is_interrupted.set(true);
+            remote.close();
+        }
+        is_interrupted.get()
+    };
+    let opened = run_interruptible(&close_if_interrupted, |_| open_latest(remote, options));
+    match is_interrupted.get() {
+        true => Err(Error::Interrupted),
+        false => opened,
+    }
+}
+
+fn open_latest(remote: &Remote, options: &OpenOptions) -> Result<Opened, Error> {
     let mut retries = 0..RETRIES_MAX;
     loop {
         let store = remote.manifest_store();

@@ -166,7 +166,7 @@ impl Seeker {
                         false => is_free || !std::mem::replace(&mut has_tried, true),
                     };
                     if self.can_own() && owner.is_none() && is_due {
-                        owner = self.try_own(self.options.clone())?;
+                        owner = self.try_own(self.options.clone(), interrupt)?;
                         if owner.is_some() {
                             continue;
                         }
@@ -191,12 +191,16 @@ impl Seeker {
     }
 
     /// Becomes the owner, unless another process holds the directory or the lease.
-    pub fn try_own(&self, mut options: OpenOptions) -> Result<Option<Owner>, Error> {
+    pub fn try_own(
+        &self,
+        mut options: OpenOptions,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Option<Owner>, Error> {
         if let Some((remote, locator)) = options.remote.as_mut().zip(self.locator.as_ref()) {
             remote.replaces = locator.dead();
             locator.free_own_port();
         }
-        match Owner::shared(options, self.service, self.session) {
+        match Owner::shared(options, self.service, self.session, interrupt) {
             Ok(owner) => {
                 let remote = owner.cluster().parts().storage.remote.as_deref();
                 self.locator

@@ -299,7 +299,7 @@ impl Core {
                 Err(NotJoined::NoOwner)
                     if seeker.can_own() && self.owner.lock().is_none() && is_turn() =>
                 {
-                    match seeker.try_own(settings.inherited(&seeker.options)) {
+                    match seeker.try_own(settings.inherited(&seeker.options), &|| false) {
                         Ok(Some(owner)) => {
                             let detail = format!("took over from {}", self.link.lock().owner_name);
                             let events = &owner.cluster().parts().storage.events;

@@ -113,6 +113,7 @@ impl Owner {
         options: OpenOptions,
         service: Service,
         own_session: u64,
+        interrupt: &dyn Fn() -> bool,
     ) -> Result<Owner, Error> {
         let salt = random_u64()?;
         let subscribe = |hub: &Arc<Hub>, engine: &Engine<InstanceVolume>, history: &History| {
@@ -131,9 +132,13 @@ impl Owner {
             // A member that takes over never creates the cluster.
             let is_successor = !options.create;
             let prepare = |engine: &_, history: &_| subscribe(&hub, engine, history);
-            (Cluster::open_with(options, prepare)?, hub, is_successor)
+            (
+                Cluster::open_with(options, interrupt, prepare)?,
+                hub,
+                is_successor,
+            )
         } else {
-            let opened = open::open(&options)?;
+            let opened = open::open(&options, interrupt)?;
             let (dir, lease) = (&opened.site.dir, options.lease());
             let is_successor = has_members(dir);
             let members = MembersFile::open(dir, true).map_err(|it| Error::io(dir, it))?;
