@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -140,6 +141,7 @@ def test_a_zone_that_comes_too_late_keeps_its_commits_and_raises_an_alarm(cluste
     assert alarms(db) == 2
     assert "possible data loss" in repr(db.status())
     assert "possible data loss" in cluster.survey()["text"]
+    assert eventually(lambda: sum("possible data loss" in it for it in cluster.survey()["problems"]) == 2, every_s=0.1)
     assert eventually(lambda: "acknowledged commits were lost" in cluster.log(B[0]))
     # The alarm outlives the node and the writer, and the zone serves the cluster's own timeline.
     db.close()
@@ -172,6 +174,21 @@ def test_a_server_recovers_without_a_zone_and_a_node_and_logs_the_alarm_of_a_rep
     for name in B:
         line = f"possible data loss: {cluster.addresses[name]}"
         assert eventually(lambda line=line: line in cluster.log("server"), every_s=0.1)
+
+
+def test_a_replaced_node_does_not_repeat_its_alarm_after_a_failover(cluster: Deployment) -> None:
+    crash_with_c_behind(cluster)
+    damage(cluster, A[0], "zeroed")
+    cluster.start(A[0], *C, "az2-c")
+    with cluster.open(takeover=True, recovery_wait=0.2) as db:
+        cluster.start(*B)
+        wait_for_event(db, "possible data loss", 2)
+        for folder in db.status().discarded:
+            remove(Path(folder.split(":", 2)[2]))
+    insert(cluster.open(), range(100, 103))
+    # The writer shows its manifest to the replaced node with a heartbeat.
+    time.sleep(0.5)
+    assert not list(cluster.directory.glob("*/discarded-*"))
 
 
 def test_a_signal_ends_the_wait_and_no_spare_is_used(cluster: Deployment) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 import aurora_engine as au
+from aurora_engine.cli import main
 from tests.storage.test_wal import ZONES, commit, happened, keys, kill_with_az3_behind, newest, zero_end
 from tests.support import PATIENCE_S, eventually, remove
 
@@ -77,7 +78,9 @@ def test_a_disk_that_comes_too_late_keeps_its_commits_and_raises_an_alarm(cluste
         assert eventually(lambda: db.status().copies == {6: 1}, every_s=0.05)
         assert keys(db) == [*left, 100]
         for folder in db.status().discarded:
+            assert main(["status", str(cluster_dir), "--check"]) == 1
             with au.open(folder, salvage=True, read_only=True) as kept:
                 assert keys(kept) == list(range(100))
             remove(Path(folder))
         assert db.status().discarded == ()
+        assert main(["status", str(cluster_dir), "--check"]) == 0

@@ -17,7 +17,7 @@ from aurora_engine.cli.common import Commands, add_command, add_directory, add_o
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import MissingExtra
 from aurora_engine.status import standard_event
-from aurora_engine.status.server import live_status, view_of
+from aurora_engine.status.server import live_status, problems_of, view_of
 from aurora_engine.status.survey import survey
 
 
@@ -29,7 +29,7 @@ def add_commands(commands: Commands) -> None:
     add_tls(command)
     mode = command.add_mutually_exclusive_group()
     mode.add_argument("--watch", action="store_true", help="refresh the status until Ctrl-C")
-    mode.add_argument("--check", action="store_true", help="exit with status 1 if the cluster cannot take commits")
+    mode.add_argument("--check", action="store_true", help="exit with 1 if commits fail or may have been lost")
     command.add_argument("--interval", type=float, default=1.0, help="seconds between refreshes with --watch")
     command.add_argument("--count", "--looks", dest="looks", type=int, metavar="N", help="stop --watch after N updates")
     command.add_argument("--events", type=int, default=10, help="the number of recent events to list")
@@ -50,7 +50,7 @@ def _status(options: argparse.Namespace) -> int:
             is_open = db._is_member  # noqa: SLF001
             if not is_open:
                 # That this open is read-only says nothing about the cluster.
-                view["problems"] = list(filter(None, [db._quorum_fault()]))  # noqa: SLF001
+                view["problems"] = problems_of(db._quorum_fault(), view["discarded"])  # noqa: SLF001
         if not is_open:
             view["kept_replicas"] = [dict(zip(("name", "tier", "instance_class"), one, strict=True)) for one in kept]
             named = ", ".join(f"{name} (tier {tier}, {size})" for name, tier, size in kept)

@@ -20,7 +20,7 @@ import socket
 import struct
 import threading
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -37,6 +37,11 @@ _PATIENCE_S = 5.0
 _PIECE_BYTES = 1 << 16
 
 
+def problems_of(fault: str | None, discarded: Iterable[str]) -> list[str]:
+    """Returns what fails ``status --check``: a fault that keeps commits out, and the alarm of each discarded folder."""
+    return [*filter(None, [fault]), *(f"possible data loss: see {folder}" for folder in discarded)]
+
+
 def view_of(cluster: Monitored) -> dict[str, Any]:
     """Returns the response to a status request, as plain data."""
     status = cluster.status()
@@ -46,7 +51,7 @@ def view_of(cluster: Monitored) -> dict[str, Any]:
     return {
         **dataclasses.asdict(status),
         "text": repr(status),
-        "problems": list(filter(None, [problem_of(cluster, status)])),
+        "problems": problems_of(problem_of(cluster, status), status.discarded),
         "pid": os.getpid(),
         "events": [dataclasses.asdict(event) for event in cluster.events()[-EVENTS:]],
     }

@@ -8,6 +8,7 @@ from aurora_engine import _engine
 from aurora_engine._util.text import printable
 
 _MIB = 1 << 20
+_ALARM = "possible data loss"
 _NO_WRITER = "no writer; start one with aurora-engine serve"
 
 
@@ -45,6 +46,8 @@ def survey(url: str, tls: str) -> dict[str, Any]:
         size = f"{node['bytes'] / _MIB:,.1f} MiB" if node["state"] == "up" else ""
         line = f"  {name:<6} {node['zone']:<8} {node['address']:<22} {node['state']:<12} {node['detail'] or size}"
         lines.append(line.rstrip())
+    alarms = [node for node in nodes if (node["detail"] or "").startswith(_ALARM)]
+    problems += [f"{node['detail']} on {node['address']}" for node in alarms]
     return {
         "url": url,
         "epoch": epoch,

@@ -14,7 +14,13 @@ pub(super) fn review(state: &State, served: &Served, manifest: &Manifest) -> boo
         return true;
     }
     let id = served.identity.node;
-    let suspected = |host: &Host| host.nodes.get(&id)?.suspected_loss(manifest);
+    // A node that was replaced stays on its timeline. Later manifests must not bring back a folder that the user has removed.
+    let kept = *served.kept.lock();
+    let suspected = |host: &Host| {
+        let node = host.nodes.get(&id)?;
+        let is_new = kept != Some(node.timeline().first_new_lsn());
+        node.suspected_loss(manifest).filter(|_| is_new)
+    };
     let is_suspect = suspected(&served.host.lock()).is_some();
     if is_suspect {
         let _still = (
@@ -29,6 +35,7 @@ pub(super) fn review(state: &State, served: &Served, manifest: &Manifest) -> boo
                 served.fail(&mut host, fault);
                 return false;
             }
+            *served.kept.lock() = Some(node.timeline().first_new_lsn());
             let folder = loss.folder(state.directory.path());
             state.events.warn(format!(
                 "{loss}; its records are kept in {}, which opens with salvage=True",

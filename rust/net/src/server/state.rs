@@ -98,6 +98,8 @@ pub(super) struct Served {
     pub(super) marking: Mutex<()>,
     /// See [`Report::reviewed`].
     pub(super) reviewed: AtomicU64,
+    /// The first LSN of the last interval of the timeline whose records it has put into a folder.
+    pub(super) kept: Mutex<Option<Lsn>>,
     /// Tells this opening of the node from the others.
     pub(super) opening: u64,
 }
@@ -126,6 +128,7 @@ impl Served {
             marks: Mutex::new(marks),
             marking: Mutex::default(),
             reviewed: AtomicU64::new(0),
+            kept: Mutex::default(),
             opening: UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos() as u64,
         })
     }

@@ -80,7 +80,11 @@ impl Remote {
         for attempt in 0..ATTEMPTS_MAX {
             self.list_servers()?;
             self.find_nodes(&meta.manifest)?;
-            let given_up = self.await_absent(&meta.manifest, std::mem::take(&mut wait));
+            let mut given_up = self.await_absent(&meta.manifest, std::mem::take(&mut wait));
+            if salvage.is_some() {
+                let serving = Remote::serving(&self.routes_of(&meta.manifest), self.silent_after);
+                given_up = given_up.union(meta.manifest.members().difference(serving));
+            }
             // After a wait that was cut short, no spare may replace the absent nodes.
             if self.is_closing() {
                 return Err(Error::Closed);
