@@ -102,6 +102,33 @@ fn a_large_group_spans_files_and_trimmed_files_are_recycled() {
 }
 
 #[test]
+fn a_log_at_rest_shrinks_and_survives_a_crash_meanwhile() {
+    for stop in 0.. {
+        let disk = MemDisk::faulty();
+        let log = create(&disk);
+        let append = |lsn, bytes| log.append(&[entry(payload_batch(lsn, bytes), 6)]);
+        let trimmed = append(1, 300_000).expect("appended").end;
+        append(2, 50).expect("appended");
+        log.trim(trimmed).expect("trimmed");
+        assert!(disk.files(&dir()).len() > 8);
+        disk.stop_after(stop);
+        let shrunk = log.shrink();
+        let files = disk.files(&dir()).len();
+        let disk = disk.crash(stop);
+        let (log, replay) = open(&disk).expect("opened");
+        assert_eq!(lsns(&replay.entries).last(), Some(&2));
+        log.append(&[entry(payload_batch(3, 50), 6)])
+            .expect("appended");
+        let found = lsns(&open(&disk).expect("opened").1.entries);
+        assert!(found.ends_with(&[2, 3]));
+        if shrunk.is_ok() {
+            assert_eq!((files, found), (2, vec![2, 3]));
+            return;
+        }
+    }
+}
+
+#[test]
 fn entries_before_the_trim_are_gone_once_a_stripe_was_added() {
     let disk = MemDisk::new();
     let log = create(&disk);

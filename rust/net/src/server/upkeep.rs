@@ -163,12 +163,19 @@ fn tend(state: &State, served: &Served, is_slow: bool) -> Result<(), String> {
         unless_full(state, wal.prepare())?;
         // A log-only node keeps a blob until the references to it are in a layer, and they are few.
         let keeps_blobs = is_tail && is_slow && store.layers().is_empty() && store.has_blobs()?;
+        let has_paused = is_slow && has_paused(served);
+        let shrinks = has_paused && wal.is_oversized();
         if store.unflushed_bytes() >= FLUSH_AT_MEMORY_BYTES
             || keeps_blobs && store.unflushed_bytes() > 0
             || wal.used_bytes() >= FLUSH_AT_WAL_BYTES
-            || is_slow && flush_frees_space(served, &store)
+            || is_slow && served.flush_soon.swap(false, Ordering::Relaxed)
+            || has_paused && store.has_unflushed_frees()
+            || shrinks
         {
             unless_full(state, served.flush())?;
+        }
+        if shrinks {
+            unless_full(state, wal.shrink())?;
         }
         let mut background = served.background.lock();
         if is_slow && leave_groups(served) {
@@ -235,12 +242,10 @@ fn estimate_history(served: &Served) {
     }
 }
 
-/// Whether garbage collection waits for records that are only in memory. It is asked once in each slow round.
-fn flush_frees_space(served: &Served, store: &NodeStore) -> bool {
+/// True once when the commits pause. An idle node would never fill the memory that triggers a flush.
+fn has_paused(served: &Served) -> bool {
     let vdl = (served.host.lock().nodes.get(&served.identity.node)).map(Node::vdl_hint);
-    let has_paused = |vdl| served.idleness.lock().begins(vdl, TICK * SLOW_EVERY as u32);
-    served.flush_soon.swap(false, Ordering::Relaxed)
-        || vdl.is_some_and(has_paused) && store.has_unflushed_frees()
+    vdl.is_some_and(|vdl| served.idleness.lock().begins(vdl, TICK * SLOW_EVERY as u32))
 }
 
 /// Drops the copies that have moved to other nodes. Returns whether there were any.

@@ -232,6 +232,7 @@ impl Maintenance {
         }
         if turn.idleness.begins(self.volume.vdl(), turn.last_look) {
             self.flush_frees();
+            self.shrink_wals();
         }
         self.storage
             .note_failure(self.release_groups(&mut turn.survey));

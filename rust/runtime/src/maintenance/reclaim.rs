@@ -25,6 +25,22 @@ impl Maintenance {
         }
     }
 
+    /// Removes the WAL files that a burst of commits has left.
+    pub(super) fn shrink_wals(&self) {
+        let storage = &self.storage;
+        if storage.read_only.is_some() {
+            return;
+        }
+        for device in self.volume.devices().iter() {
+            let is_hung = device.nodes().iter().any(|id| storage.is_hung(id));
+            if !is_hung && device.log().is_oversized() {
+                let flushed = storage.flush(device);
+                let may_write = flushed.and_then(|()| self.volume.check_owner());
+                storage.note_failure(may_write.and_then(|()| device.shrink()));
+            }
+        }
+    }
+
     /// Estimates the share of history at one node.
     pub(super) fn measure_history(&self, meter: &mut HistoryMeter) {
         let mut full = self.storage.full().into_iter();

@@ -122,6 +122,15 @@ impl Device {
         self.log().append(entries)
     }
 
+    /// Removes the WAL files that are not needed at rest, unless the cluster was closed.
+    pub(crate) fn shrink(&self) -> Result<(), Error> {
+        let _io = self.io_unless_stalled()?;
+        if !self.closed.load(Ordering::Acquire) {
+            self.log().shrink()?;
+        }
+        Ok(())
+    }
+
     /// The nodes whose log it is.
     pub(crate) fn nodes(&self) -> NodeSet {
         let nodes = self.nodes.read();

@@ -113,6 +113,22 @@ pub(super) fn room(at: usize, body: usize) -> usize {
     }
 }
 
+/// Replaces the trim mark in the headers of a stripe.
+pub(super) fn set_mark(
+    bytes: &mut [u8],
+    nodes: NodeSet,
+    salt: u64,
+    stripe: u64,
+    trimmed: Position,
+) {
+    let mut marked = Vec::with_capacity(bytes.len());
+    push_stripe(&mut marked, nodes, salt, stripe, trimmed);
+    let headers = marked.chunks_exact(BLOCK_BYTES);
+    for (block, header) in bytes.chunks_exact_mut(BLOCK_BYTES).zip(headers) {
+        block[..HEADER_BYTES].copy_from_slice(&header[..HEADER_BYTES]);
+    }
+}
+
 /// Where a fragment stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Place {

@@ -248,6 +248,34 @@ impl LogDevice {
         self.files.release(self.shape.generation(durable.stripe))
     }
 
+    /// Removes the files that a WAL at rest does not need. Appends wait meanwhile.
+    ///
+    /// Files are kept until the trim mark is on disk, and without appends no new stripe takes it there. So the last stripe
+    /// is written again with the mark in its headers. A header lies in one sector, so a torn write leaves the old or the new.
+    pub fn shrink(&self) -> Result<(), LogError> {
+        let mut tail = self.tail.lock();
+        let Points {
+            trimmed,
+            trimmed_durable,
+            ..
+        } = *self.points.lock();
+        let Shape { nodes, salt, .. } = self.shape;
+        if tail.poison.is_some() {
+            return Ok(());
+        }
+        let generation = self.shape.generation(trimmed.stripe);
+        if generation > self.shape.generation(trimmed_durable.stripe) {
+            let stripe = tail.stripe;
+            block::set_mark(&mut tail.buf, nodes, salt, stripe, trimmed);
+            tail.doubt_last_stripe();
+            self.erase_rolled_back(&mut tail)?;
+            self.points.lock().trimmed_durable = trimmed;
+        }
+        drop(tail);
+        self.files
+            .release_keeping(generation, self.files.spares_at_rest())
+    }
+
     /// Bytes between the trim position and the end: what opening would have to read.
     pub fn used_bytes(&self) -> u64 {
         let points = *self.points.lock();

@@ -332,8 +332,24 @@ impl LogFiles {
             .map(|(_, f)| f.clone())
     }
 
+    /// Whether there are more files than a WAL at rest needs.
+    pub(super) fn are_many(&self) -> bool {
+        let state = self.state.lock();
+        state.live.len() + state.free.len() > self.spares_at_rest() + 1
+    }
+
+    /// With the file in use, a WAL at rest has as many as it may have spares under load.
+    pub(super) fn spares_at_rest(&self) -> usize {
+        self.spare_files_max.saturating_sub(1).max(1)
+    }
+
     /// Files of generations below `generation` become spares; beyond the number kept they are removed.
     pub(super) fn release(&self, generation: u64) -> Result<(), LogError> {
+        self.release_keeping(generation, self.spare_files_max)
+    }
+
+    /// The same with another number of spares.
+    pub(super) fn release_keeping(&self, generation: u64, spares: usize) -> Result<(), LogError> {
         let extra = {
             let mut state = self.state.lock();
             let (old, live) = std::mem::take(&mut state.live)
@@ -343,7 +359,7 @@ impl LogFiles {
             state
                 .free
                 .extend(old.into_iter().map(|(_, file): (u64, LogFile)| file));
-            let keep = state.free.len().min(self.spare_files_max);
+            let keep = state.free.len().min(spares);
             state.free.split_off(keep)
         };
         for file in extra {

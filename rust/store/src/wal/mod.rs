@@ -13,7 +13,8 @@
 //! the other blocks are healed when the log is opened.
 //!
 //! A stripe that is not full is written again, whole, by the next append: headers stay, fragments are only added, so
-//! every sector of the old content is the same in the new, and a torn write cannot hurt what was acknowledged.
+//! every sector of the old content is the same in the new, and a torn write cannot hurt what was acknowledged. Only the trim
+//! mark in the headers of the last stripe may be replaced by a newer one: see [`LogDevice::shrink`].
 //!
 //! Checksums are seeded by the log's salt, the stripe's number, which never comes again, and the place in the block: the
 //! remains of a recycled file and blocks of another log do not pass. A block that the disk wrote to a wrong place of the log says where it

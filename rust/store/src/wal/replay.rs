@@ -466,12 +466,7 @@ impl<'a> Scan<'a> {
             return;
         };
         let (nodes, salt) = (self.shape.nodes, self.shape.salt);
-        let mut marked = Vec::with_capacity(tail.len());
-        block::push_stripe(&mut marked, nodes, salt, stripe, self.trimmed);
-        let blocks = marked.chunks_exact(BLOCK_BYTES);
-        for (block, header) in tail.chunks_exact_mut(BLOCK_BYTES).zip(blocks) {
-            block[..HEADER_BYTES].copy_from_slice(&header[..HEADER_BYTES]);
-        }
+        block::set_mark(tail, nodes, salt, stripe, self.trimmed);
     }
 
     fn write(&mut self, writes: BTreeMap<u64, Vec<u8>>, files: &BTreeMap<u64, LogFile>) {

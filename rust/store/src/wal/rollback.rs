@@ -46,6 +46,12 @@ impl Tail {
         self.buf.clear();
     }
 
+    /// Has the last stripe written again from memory, along with what was taken back behind it.
+    pub(super) fn doubt_last_stripe(&mut self) {
+        let dirty = &mut self.rollback.dirty;
+        *dirty = self.stripe..dirty.end.max(self.stripe + 1);
+    }
+
     /// Forgets the latest group, which was to be written from stripe `first` on.
     pub(super) fn restore(&mut self, first: u64, stripe_bytes: usize) {
         let saved = &mut self.rollback;

@@ -244,6 +244,26 @@ impl WalSet {
         trimmed.into_iter().collect()
     }
 
+    /// Whether a trim and [`WalSet::shrink`] would remove files.
+    pub fn is_oversized(&self) -> bool {
+        self.healthy().iter().any(|(_, log)| log.files.are_many())
+    }
+
+    /// Gives disk space back when appends have paused: see [`LogDevice::shrink`]. A WAL whose write fails is left out until it is repaired.
+    pub fn shrink(&self) -> Result<(), LogError> {
+        let _writing = self.writing.lock();
+        let mut outcome = Ok(());
+        for (index, log) in self.healthy() {
+            if let Err(error) = log.shrink() {
+                if matches!(error, LogError::Poisoned { .. }) {
+                    self.fail(index, &error);
+                }
+                outcome = Err(error);
+            }
+        }
+        outcome
+    }
+
     /// The end of the log: everything appended so far is before it.
     pub fn position(&self) -> Position {
         *self.end.lock()
