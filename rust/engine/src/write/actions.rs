@@ -27,6 +27,8 @@ use crate::write::{apply, check_values_of};
 const LOCKS_AHEAD: usize = 4096;
 /// An action that misses a leaf has the leaves of this many rows prefetched.
 const ROWS_AHEAD: usize = 32;
+/// Actions change this many rows before the caller can look for an interrupt.
+const ROWS_AT_ONCE: usize = 256;
 
 /// Writes that happen together or not at all. They may violate foreign keys in between.
 pub struct Atomic {
@@ -69,12 +71,14 @@ impl Txn {
 }
 
 impl<V: Volume> Engine<V> {
-    /// Runs the actions of the writes, and checks their constraints. A stop loses no progress.
-    pub fn finish_atomic(&self, txn: &mut Txn, atomic: &Atomic) -> Attempt<()> {
-        if !atomic.actions_waited {
-            self.run_waiting_actions(txn)?;
+    /// Runs some actions of the writes, and after the last one checks their constraints. A stop loses no progress.
+    ///
+    /// Call it until it returns true.
+    pub fn finish_atomic(&self, txn: &mut Txn, atomic: &Atomic) -> Attempt<bool> {
+        if !atomic.actions_waited && !self.advance_actions(txn)? {
+            return Ok(false);
         }
-        self.check_atomic(txn, atomic)
+        self.check_atomic(txn, atomic).map(|()| true)
     }
 
     fn check_atomic(&self, txn: &mut Txn, atomic: &Atomic) -> Attempt<()> {
@@ -120,13 +124,14 @@ impl<V: Volume> Engine<V> {
         self.with_actions(txn, |txn| self.update_parent(txn, table, key, changes))
     }
 
-    /// Runs the actions that have waited for the statement's other writes. After a failure the caller undoes the statement.
-    pub(super) fn run_waiting_actions(&self, txn: &mut Txn) -> Attempt<()> {
+    /// Runs some of the actions that have waited for the statement's other writes, and returns whether none is left.
+    /// After a failure the caller undoes the statement.
+    pub(super) fn advance_actions(&self, txn: &mut Txn) -> Attempt<bool> {
         txn.deferred.actions_wait = false;
-        loop {
+        for _ in 0..ROWS_AT_ONCE {
             if txn.deferred.losses.is_empty() {
                 let Some(next) = txn.deferred.waiting.pop_front() else {
-                    return Ok(());
+                    return Ok(true);
                 };
                 txn.deferred.losses.push_back(next);
                 txn.deferred.acted = 0;
@@ -137,6 +142,7 @@ impl<V: Volume> Engine<V> {
             txn.deferred.acting = acting;
             done?;
         }
+        Ok(false)
     }
 
     fn with_actions(

@@ -269,13 +269,21 @@ impl<V: Volume> Engine<V> {
 
     /// Ends a statement: runs the actions of foreign keys, and checks the postponed violations of all constraints that do not wait for the commit.
     pub fn check_constraints(&self, txn: &mut Txn) -> Attempt<()> {
-        self.run_waiting_actions(txn)?;
+        while !self.advance_constraints(txn)? {}
+        Ok(())
+    }
+
+    /// A part of [`Engine::check_constraints`], for a caller that can be interrupted. Call it until it returns true.
+    pub fn advance_constraints(&self, txn: &mut Txn) -> Attempt<bool> {
+        if !self.advance_actions(txn)? {
+            return Ok(false);
+        }
         txn.deferred.until_statement_ends = false;
         self.check_pending(txn, txn.deferred.seen, |txn, pending| {
             !txn.deferred.defers(&pending.constraint, pending.timing)
         })?;
         txn.deferred.seen = txn.deferred.pending.lock().len();
-        Ok(())
+        Ok(true)
     }
 
     /// Checks all postponed violations. A commit does so by itself, except in a follower.

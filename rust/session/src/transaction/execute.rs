@@ -128,9 +128,10 @@ impl Transaction {
         let txn = state.open(&self.db)?;
         let atomic = txn.begin_atomic()?;
         let done = self.complete(waiter, txn, write).and_then(|done| {
-            self.complete(waiter, txn, |engine, txn| {
-                engine.finish_atomic(txn, &atomic)
-            })?;
+            let finish = |engine: &Engine, txn: &mut Txn| engine.finish_atomic(txn, &atomic);
+            while !self.complete(waiter, txn, finish)? {
+                waiter.check_interrupt()?;
+            }
             Ok(done)
         });
         txn.end_atomic(&atomic, done.is_err())?;

@@ -118,8 +118,10 @@ pub(super) fn apply_all(env: &mut Env<'_, '_>, table: &SqlTable, writes: Vec<Wri
         env.tick()?;
         write.apply(env, table)?;
     }
-    match table.table().is_followed() {
-        true => env.step(|engine, txn| engine.check_constraints(txn)),
-        false => Ok(()),
+    if table.table().is_followed() {
+        while !env.step(|engine, txn| engine.advance_constraints(txn))? {
+            env.check_interrupt()?;
+        }
     }
+    Ok(())
 }
