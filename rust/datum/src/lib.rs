@@ -24,6 +24,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `error` | errors and SQLSTATE codes |
+//! | `interrupt` | how a timeout or a cancel request stops a long function |
 //! | `identifier` | quotes around names |
 //! | `types` | types, enums and modifiers |
 //! | `scanner` | a cursor over text, for the input functions |
@@ -46,6 +47,7 @@ mod error;
 mod float;
 mod function;
 mod identifier;
+pub mod interrupt;
 mod json;
 mod mysql;
 mod numeric;
@@ -58,7 +60,7 @@ mod types;
 mod value;
 
 pub use builtins::built_in_functions;
-pub use builtins::mysql::mysql_function;
+pub use builtins::mysql::{mysql_function, mysql_functions};
 pub use cast::convert::cast;
 pub use cast::modifier::apply_modifier;
 pub use cast::rules::{Coercion, cast_is_immutable, coercion, common_type, comparison_type};

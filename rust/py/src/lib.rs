@@ -142,7 +142,7 @@ mod _engine {
     #[pymodule_export]
     use super::table::index::PyIndex;
     #[pymodule_export]
-    use super::testing::{lock_waiters, stretch_deadlines};
+    use super::testing::{lock_waiters, sql_functions, stretch_deadlines};
     #[pymodule_export]
     use super::transaction::blocking::Transaction;
     #[pymodule_export]

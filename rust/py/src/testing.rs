@@ -1,5 +1,6 @@
 //! Functions that only the project's tests call.
 
+use aurora_datum::{Body, Function, built_in_functions, mysql_functions};
 use pyo3::prelude::*;
 
 use crate::cluster::handle::Cluster;
@@ -12,4 +13,21 @@ pub fn stretch_deadlines(factor: u16) {
 #[pyfunction]
 pub fn lock_waiters(py: Python<'_>, cluster: &Cluster) -> PyResult<usize> {
     Ok(cluster.db.cluster(py)?.lock_waiters())
+}
+
+/// Each built-in function and operator of both dialects: its name, whether it is an aggregate, whether its last parameter
+/// repeats, and the types of its parameters for each number of them.
+#[pyfunction]
+pub fn sql_functions() -> Vec<(&'static str, bool, bool, Vec<Vec<String>>)> {
+    let describe = |function: &Function| {
+        let names = |types: Vec<(u32, String)>| types.into_iter().map(|(_, name)| name).collect();
+        (
+            function.name,
+            matches!(function.body, Body::Aggregate(_)),
+            function.is_variadic(),
+            function.parameter_lists().map(names).collect(),
+        )
+    };
+    let all = built_in_functions().iter().chain(mysql_functions());
+    all.map(describe).collect()
 }

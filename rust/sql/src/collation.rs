@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use aurora_datum::{Body, Context, Datum, Function, Result};
+use aurora_datum::{Body, Context, Datum, Function, Result, interrupt};
 use aurora_scan::collation;
 use rustc_hash::FxHashMap;
 
@@ -55,7 +55,6 @@ fn key(_: &Context, a: &[Datum]) -> Result<Datum> {
     Ok(Datum::Bytes(collation::key(text(&a[0])).into()))
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "it is the body of a function")]
 fn spelled_as(_: &Context, a: &[Datum]) -> Result<Datum> {
     let (text, pattern) = (text(&a[0]), text(&a[1]));
     if text.is_ascii() && pattern.is_ascii() {
@@ -63,18 +62,22 @@ fn spelled_as(_: &Context, a: &[Datum]) -> Result<Datum> {
     }
     // ASCII keeps the spelling that it gets above, and a wildcard stands only for itself.
     let is_wildcard = |char: char| matches!(char, '%' | '_' | '\\');
-    let key = |char: char| collation::key(char.encode_utf8(&mut [0; 4]));
+    let key =
+        |char: char| interrupt::spend(32).map(|()| collation::key(char.encode_utf8(&mut [0; 4])));
     let mut spellings = FxHashMap::default();
     for char in pattern.chars().filter(|char| !is_wildcard(*char)) {
         spellings
-            .entry(key(char))
+            .entry(key(char)?)
             .or_insert(char.to_ascii_lowercase());
     }
     let spell = |char: char| match char.is_ascii() && !char.is_ascii_alphanumeric() {
-        true => char,
-        false => spellings.get(&key(char)).copied().unwrap_or(char),
+        true => Ok(char),
+        false => Ok(spellings.get(&key(char)?).copied().unwrap_or(char)),
     };
-    Ok(Datum::text(text.chars().map(spell).collect::<String>()))
+    text.chars()
+        .map(spell)
+        .collect::<Result<String>>()
+        .map(Datum::text)
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it is the body of a function")]

@@ -5,9 +5,10 @@ use rustc_hash::FxHashSet;
 use super::strings::{count, join};
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, rows, scalar, set};
+use crate::interrupt::{try_all, try_any};
 use crate::time::Context;
-use crate::value::Datum;
 use crate::value::array::{Array, Dimension, check_dimension_count, subscript_error};
+use crate::value::{Datum, each};
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar(
@@ -23,16 +24,14 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         concat,
     ),
     scalar("@>(anyarray, anyarray) bool", |_, a| {
-        Ok(Datum::Bool(contains(&a[0], &a[1])))
+        contains(&a[0], &a[1]).map(Datum::Bool)
     }),
     scalar("<@(anyarray, anyarray) bool", |_, a| {
-        Ok(Datum::Bool(contains(&a[1], &a[0])))
+        contains(&a[1], &a[0]).map(Datum::Bool)
     }),
     scalar("&&(anyarray, anyarray) bool", |_, a| {
-        let items = item_set(&a[0]);
-        Ok(Datum::Bool(
-            a[1].array().items().iter().any(|item| items.contains(item)),
-        ))
+        let items = item_set(&a[0])?;
+        try_any(each(a[1].array().items()), |item| Ok(items.contains(item?))).map(Datum::Bool)
     }),
     scalar("cardinality(anyarray) int4", |_, a| {
         Ok(Datum::count(a[0].array().items().len()))
@@ -62,16 +61,18 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
                 required(start, "initial position").map(Datum::int)
             })?;
             Ok(positions
-                .find(|&position| position >= start)
+                .find(|position| !position.as_ref().is_ok_and(|position| *position < start))
+                .transpose()?
                 .map_or(Datum::Null, Datum::Int))
         },
     ),
     scalar(
         "array_positions(anycompatiblearray, anycompatible) int4[] nulls",
         |_, a| {
-            Ok(positions(a)?.map_or(Datum::Null, |positions| {
-                Datum::list(positions.map(Datum::Int).collect())
-            }))
+            positions(a)?.map_or(Ok(Datum::Null), |positions| {
+                let positions = positions.map(|position| position.map(Datum::Int));
+                positions.collect::<Result<_>>().map(Datum::list)
+            })
         },
     ),
     scalar(
@@ -80,14 +81,11 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             let Some((lower, items)) = flat(&a[0])? else {
                 return Ok(Datum::Null);
             };
-            vector(
-                lower,
-                items
-                    .iter()
-                    .filter(|item| **item != a[1])
-                    .cloned()
-                    .collect(),
-            )
+            let mut kept = Vec::new();
+            for item in each(items) {
+                kept.extend(Some(item?).filter(|item| **item != a[1]).cloned());
+            }
+            vector(lower, kept)
         },
     ),
     scalar(
@@ -194,13 +192,12 @@ fn flat(value: &Datum) -> Result<Option<(i64, &[Datum])>> {
     }
 }
 
-fn positions(a: &[Datum]) -> Result<Option<impl Iterator<Item = i64>>> {
+fn positions(a: &[Datum]) -> Result<Option<impl Iterator<Item = Result<i64>>>> {
     Ok(flat(&a[0])?.map(|(lower, items)| {
-        items
-            .iter()
-            .zip(lower..)
-            .filter(|(item, _)| **item == a[1])
-            .map(|(_, position)| position)
+        each(items).zip(lower..).filter_map(|(item, position)| {
+            item.map(|item| (*item == a[1]).then_some(position))
+                .transpose()
+        })
     }))
 }
 
@@ -240,24 +237,21 @@ fn concat(_: &Context, a: &[Datum]) -> Result<Datum> {
 }
 
 /// The items that something can equal, which leaves out null.
-fn item_set(array: &Datum) -> FxHashSet<&Datum> {
-    array
-        .array()
-        .items()
-        .iter()
-        .filter_map(Datum::non_null)
+fn item_set(array: &Datum) -> Result<FxHashSet<&Datum>> {
+    each(array.array().items())
+        .filter_map(|item| item.map(Datum::non_null).transpose())
         .collect()
 }
 
-fn contains(outer: &Datum, inner: &Datum) -> bool {
-    let wanted = inner.array().items();
+fn contains(outer: &Datum, inner: &Datum) -> Result<bool> {
+    let (items, wanted) = (outer.array().items(), inner.array().items());
     if wanted.len() <= 8 {
-        return wanted
-            .iter()
-            .all(|item| !item.is_null() && outer.array().items().contains(item));
+        return try_all(wanted, |value| {
+            Ok(!value.is_null() && try_any(each(items), |item| Ok(item? == value))?)
+        });
     }
-    let items = item_set(outer);
-    wanted.iter().all(|item| items.contains(item))
+    let items = item_set(outer)?;
+    try_all(each(wanted), |value| Ok(items.contains(value?)))
 }
 
 fn trim(_: &Context, a: &[Datum]) -> Result<Datum> {

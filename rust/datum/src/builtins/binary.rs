@@ -10,9 +10,10 @@ use ring::digest;
 use super::strings::{overlay_ranges, substring_range};
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
+use crate::interrupt::{Pieces, byte_pieces, paced};
 use crate::time::Context;
 use crate::value::Datum;
-use crate::value::bytes::{from_escaped, from_hex, to_escaped, to_hex};
+use crate::value::bytes::{from_escaped, from_hex, to_escaped, to_hex, with_hex};
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
@@ -61,9 +62,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
                 .sum(),
         ))
     }),
-    scalar("md5(T) text for text bytea", |_, a| {
-        Ok(Datum::text(to_hex(&Md5::digest(a[0].bytes()))))
-    }),
+    scalar("md5(T) text for text bytea", |_, a| md5(a[0].bytes())),
     scalar("sha256(bytea) bytea", |_, a| sha(a, &digest::SHA256)),
     scalar("sha384(bytea) bytea", |_, a| sha(a, &digest::SHA384)),
     scalar("sha512(bytea) bytea", |_, a| sha(a, &digest::SHA512)),
@@ -126,7 +125,27 @@ fn index(a: &[Datum], per_byte: i64) -> Result<usize> {
 }
 
 fn sha(a: &[Datum], algorithm: &'static digest::Algorithm) -> Result<Datum> {
-    concat(&[digest::digest(algorithm, a[0].bytes()).as_ref()])
+    concat(&[digest_of(algorithm, a[0].bytes())?.as_ref()])
+}
+
+pub(super) fn digest_of(
+    algorithm: &'static digest::Algorithm,
+    bytes: &[u8],
+) -> Result<digest::Digest> {
+    let mut state = digest::Context::new(algorithm);
+    for piece in byte_pieces(bytes) {
+        state.update(piece?);
+    }
+    Ok(state.finish())
+}
+
+/// The digest in hexadecimal.
+pub(super) fn md5(bytes: &[u8]) -> Result<Datum> {
+    let mut state = Md5::new();
+    for piece in byte_pieces(bytes) {
+        state.update(piece?);
+    }
+    Ok(Datum::text(to_hex(&state.finalize())))
 }
 
 fn unknown_encoding(name: &str) -> Error {
@@ -139,12 +158,17 @@ fn encode(_: &Context, a: &[Datum]) -> Result<Datum> {
     let bytes = a[0].bytes();
     check_size(bytes.len() * 2)?;
     let text = match a[1].str().to_ascii_lowercase().as_str() {
-        "hex" => to_hex(bytes),
-        "escape" => to_escaped(bytes),
-        "base64" => bytes
-            .chunks(LINE_BYTES)
-            .map(|line| BASE64.encode(line) + if line.len() == LINE_BYTES { "\n" } else { "" })
-            .collect(),
+        "hex" => with_hex("", bytes)?,
+        "escape" => to_escaped(bytes)?,
+        "base64" => {
+            let mut out = String::new();
+            for line in paced(bytes.chunks(LINE_BYTES)) {
+                let line = line?;
+                BASE64.encode_string(line, &mut out);
+                out.extend((line.len() == LINE_BYTES).then_some('\n'));
+            }
+            out
+        }
         _ => return Err(unknown_encoding(a[1].str())),
     };
     check_size(text.len()).map(|()| Datum::text(text))
@@ -156,11 +180,18 @@ fn decode(_: &Context, a: &[Datum]) -> Result<Datum> {
         "hex" => from_hex(text)?,
         "escape" => from_escaped(text)?,
         "base64" => BASE64
-            .decode(text.replace([' ', '\t', '\n', '\r'], ""))
+            .decode(without_space(text)?)
             .map_err(|_| Error::invalid_parameter("invalid base64 data"))?,
         _ => return Err(unknown_encoding(a[1].str())),
     };
     Ok(Datum::Bytes(bytes.into()))
+}
+
+/// The text without the white space that Base64 allows.
+pub(super) fn without_space(text: &str) -> Result<String> {
+    Pieces(text)
+        .map(|piece| Ok(piece?.replace([' ', '\t', '\n', '\r'], "")))
+        .collect()
 }
 
 fn check_utf8(encoding: &str) -> Result<()> {

@@ -1,8 +1,10 @@
 //! `format`, quoting, and conversions by template.
 
+use super::strings::replaced;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
 use crate::identifier::quoted;
+use crate::interrupt::spend;
 use crate::numeric::Numeric;
 use crate::scanner::Scanner;
 use crate::template::number::Template;
@@ -74,7 +76,7 @@ fn quote_literal(text: &str) -> Result<String> {
     let prefix = if text.contains('\\') { "E" } else { "" };
     Ok(format!(
         "{prefix}'{}'",
-        text.replace('\'', "''").replace('\\', "\\\\")
+        replaced(&replaced(text, "'", "''")?, "\\", "\\\\")?
     ))
 }
 
@@ -82,7 +84,7 @@ fn quote_nullable(context: &Context, a: &[Datum]) -> Result<Datum> {
     if a[0].is_null() {
         Ok(Datum::text("NULL"))
     } else {
-        quote_literal(&a[0].cast_to_text(context)).map(Datum::text)
+        quote_literal(&a[0].cast_to_text(context)?).map(Datum::text)
     }
 }
 
@@ -98,6 +100,7 @@ fn format(context: &Context, a: &[Datum]) -> Result<Datum> {
     };
     let mut out = String::new();
     loop {
+        spend(16)?;
         out.push_str(formatter.scanner.take_while(|c| c != '%'));
         if formatter.scanner.eat("%%") {
             out.push('%');
@@ -144,7 +147,7 @@ impl Formatter<'_> {
             .arguments
             .get(position)
             .ok_or_else(|| Error::invalid_parameter("too few arguments for format()"))?;
-        Ok(value.to_text(self.context))
+        value.try_text(self.context)
     }
 
     fn specifier(&mut self, out: &mut String) -> Result<()> {
@@ -183,6 +186,7 @@ impl Formatter<'_> {
         };
         let missing = (width.unsigned_abs() as usize).saturating_sub(text.chars().count());
         check_size(out.len() + text.len() + missing)?;
+        spend(missing)?;
         let padding = " ".repeat(missing);
         out.extend(if has_minus || width < 0 {
             [text, padding]

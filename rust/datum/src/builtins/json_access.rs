@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::error::{Error, Result};
 use crate::function::{Declaration, RowIter, rows, scalar, set};
+use crate::interrupt::{paced, spend, try_all, try_any};
 use crate::json::edit::{position, subscript};
 use crate::json::jsonb::Node;
 use crate::json::reader::{self, Kind};
@@ -64,19 +65,19 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         )
     }),
     scalar("@>(jsonb, jsonb) bool", |_, a| {
-        Ok(Bool(a[0].jsonb().contains(a[1].jsonb())))
+        a[0].jsonb().contains(a[1].jsonb()).map(Bool)
     }),
     scalar("<@(jsonb, jsonb) bool", |_, a| {
-        Ok(Bool(a[1].jsonb().contains(a[0].jsonb())))
+        a[1].jsonb().contains(a[0].jsonb()).map(Bool)
     }),
     scalar("? jsonb_exists(jsonb, text) bool", |_, a| {
-        Ok(Bool(a[0].jsonb().has_key(a[1].str())))
+        a[0].jsonb().has_key(a[1].str()).map(Bool)
     }),
     scalar("?| jsonb_exists_any(jsonb, text[]) bool", |_, a| {
-        Ok(Bool(keys(&a[1]).any(|key| a[0].jsonb().has_key(key))))
+        try_any(keys(&a[1]), |key| a[0].jsonb().has_key(key)).map(Bool)
     }),
     scalar("?& jsonb_exists_all(jsonb, text[]) bool", |_, a| {
-        Ok(Bool(keys(&a[1]).all(|key| a[0].jsonb().has_key(key))))
+        try_all(keys(&a[1]), |key| a[0].jsonb().has_key(key)).map(Bool)
     }),
 ];
 
@@ -114,10 +115,9 @@ fn children(value: &Datum, wanted: Kind) -> Result<Vec<(Datum, Datum)>> {
                 Datum::Null
             }
         };
-        return Ok(reader::children(value.str())?
-            .into_iter()
-            .map(|(name, child)| (key(name), Datum::Json(child.into())))
-            .collect());
+        return paced(reader::children(value.str())?.into_iter())
+            .map(|child| child.map(|(name, child)| (key(name), Datum::Json(child.into()))))
+            .collect();
     };
     Ok(match value.node() {
         Node::Object(members) => members
@@ -181,6 +181,7 @@ fn follow(value: &Datum, path: &[Datum]) -> Result<Datum> {
         if value.is_null() || step.is_null() {
             return Ok(Datum::Null);
         }
+        spend(8 + step.work())?;
         match subscript(step.str()) {
             Some(subscript) if kind(&value) == Kind::Array => element(&value, subscript),
             _ => field(&value, step.str()),
@@ -194,7 +195,7 @@ fn as_text(value: Datum) -> Result<Datum> {
         Datum::Jsonb(value) => match value.node() {
             Node::Null => Datum::Null,
             Node::String(text) => Datum::Text(text.clone()),
-            _ => Datum::text(value.to_string()),
+            _ => Datum::text(value.text()?),
         },
         Datum::Json(text) => match Kind::of(text) {
             Kind::Null => Datum::Null,

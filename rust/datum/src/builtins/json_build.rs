@@ -49,7 +49,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         json(reader::strip_nulls(a[0].str())?)
     }),
     scalar("jsonb_strip_nulls(jsonb) jsonb", |_, a| {
-        reader::parse(&reader::strip_nulls(&a[0].jsonb().to_string())?).map(Datum::Jsonb)
+        reader::parse(&reader::strip_nulls(&a[0].jsonb().text()?)?).map(Datum::Jsonb)
     }),
     scalar("jsonb_pretty(jsonb) text", |_, a| {
         a[0].jsonb().pretty().map(Datum::text)
@@ -121,7 +121,7 @@ fn pairs(a: &[Datum]) -> Result<std::slice::Chunks<'_, Datum>> {
 
 /// Writes the key `pair[0]` and the value `pair[1]`.
 pub(super) fn write_member(out: &mut String, context: &Context, pair: &[Datum]) -> Result<()> {
-    write_string(out, &to_json::key(context, &pair[0])?);
+    write_string(out, &to_json::key(context, &pair[0])?)?;
     out.push_str(" : ");
     to_json::write(out, context, &pair[1], ",")
 }

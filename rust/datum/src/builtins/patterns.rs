@@ -6,6 +6,7 @@ use std::rc::Rc;
 use super::strings::{count, lower, offset, push_bounded};
 use crate::error::{Error, Result, check_size};
 use crate::function::{Declaration, RowIter, rows, scalar, set};
+use crate::interrupt::spend;
 use crate::pattern::like;
 use crate::pattern::regex::{Match, Options, Regex};
 use crate::time::Context;
@@ -119,8 +120,8 @@ fn is_like(a: &[Datum], is_utf8: bool) -> Result<bool> {
 
 fn is_ilike(a: &[Datum]) -> Result<bool> {
     like::matches(
-        lower(a[0].str()).as_bytes(),
-        lower(a[1].str()).as_bytes(),
+        lower(a[0].str())?.as_bytes(),
+        lower(a[1].str())?.as_bytes(),
         true,
     )
 }
@@ -192,6 +193,7 @@ fn all_matches(_: &Context, a: &[Datum]) -> Result<RowIter> {
         .take(if flags.contains('g') { usize::MAX } else { 1 })
     {
         let array = groups(text, &found?);
+        spend(array.heap_bytes())?;
         bytes += array.heap_bytes();
         check_size(bytes)?;
         arrays.push(array);
@@ -255,10 +257,12 @@ fn expand(out: &mut String, mut replacement: &str, text: &str, found: &Match) ->
             Some(b'&') => (group(0), 1),
             next => ("\\", usize::from(next == Some(b'\\'))),
         };
+        spend(8 + literal.len() + inserted.len())?;
         out.extend([literal, inserted]);
         check_size(out.len())?;
         replacement = &rest[length..];
     }
+    spend(replacement.len())?;
     out.push_str(replacement);
     check_size(out.len())
 }

@@ -6,6 +6,7 @@ use rustc_hash::FxHashMap;
 
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, rows, scalar, set};
+use crate::interrupt::{Pieces, paced, spend, step};
 use crate::time::Context;
 use crate::value::Datum;
 
@@ -14,10 +15,10 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         concat(&[a[0].str(), a[1].str()])
     }),
     scalar("||(text, anynonarray) text stable", |c, a| {
-        concat(&[a[0].str(), &a[1].cast_to_text(c)])
+        concat(&[a[0].str(), &a[1].cast_to_text(c)?])
     }),
     scalar("||(anynonarray, text) text stable", |c, a| {
-        concat(&[&a[0].cast_to_text(c), a[1].str()])
+        concat(&[&a[0].cast_to_text(c)?, a[1].str()])
     }),
     scalar("concat(any...) text stable nulls", |c, a| {
         join(c, a, "", None)
@@ -45,13 +46,13 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(Datum::count(a[0].bytes().len() * 8))
     }),
     scalar("lower(text) text", |_, a| {
-        Ok(Datum::text(lower(a[0].str())))
+        lower(a[0].str()).map(Datum::text)
     }),
     scalar("upper(text) text", |_, a| {
-        Ok(Datum::text(upper(a[0].str())))
+        upper(a[0].str()).map(Datum::text)
     }),
     scalar("initcap(text) text", |_, a| {
-        Ok(Datum::text(initcap(a[0].str())))
+        initcap(a[0].str()).map(Datum::text)
     }),
     scalar("substr substring(text, int4, int4?) text", |_, a| {
         Ok(Datum::text(slice(a[0].str(), substring_range(a)?)))
@@ -80,15 +81,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("^@ starts_with(text, text) bool", |_, a| {
         Ok(Datum::Bool(a[0].str().starts_with(a[1].str())))
     }),
-    scalar("btrim(text, text?) text", |_, a| {
-        Ok(Datum::text(a[0].str().trim_matches(trimmed(a))))
-    }),
-    scalar("ltrim(text, text?) text", |_, a| {
-        Ok(Datum::text(a[0].str().trim_start_matches(trimmed(a))))
-    }),
-    scalar("rtrim(text, text?) text", |_, a| {
-        Ok(Datum::text(a[0].str().trim_end_matches(trimmed(a))))
-    }),
+    scalar("btrim(text, text?) text", |_, a| trim(a, true, true)),
+    scalar("ltrim(text, text?) text", |_, a| trim(a, true, false)),
+    scalar("rtrim(text, text?) text", |_, a| trim(a, false, true)),
     scalar("lpad(text, int4, text?) text", |_, a| {
         pad(a).and_then(|(text, padding)| concat(&[&padding, text]))
     }),
@@ -100,7 +95,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(Datum::text(a[0].str().repeat(count(a[1].int()))))
     }),
     scalar("reverse(text) text", |_, a| {
-        Ok(Datum::text(a[0].str().chars().rev().collect::<String>()))
+        reversed(a[0].str()).map(Datum::text)
     }),
     scalar("replace(text, text, text) text", replace),
     scalar("translate(text, text, text) text", translate),
@@ -136,16 +131,38 @@ pub(super) fn join(
     separator: &str,
     null: Option<&str>,
 ) -> Result<Datum> {
-    let mut out = String::new();
-    for (index, text) in values
-        .iter()
-        .filter_map(|value| value.to_text(context).or_else(|| null.map(String::from)))
-        .enumerate()
-    {
-        check_size(out.len() + separator.len() + text.len())?;
-        out.extend([if index > 0 { separator } else { "" }, &text]);
+    let (mut out, mut gap) = (String::new(), "");
+    for value in values {
+        let text = value.try_text(context)?;
+        if let Some(text) = text.as_deref().or(null) {
+            check_size(out.len() + separator.len() + text.len())?;
+            spend(gap.len() + text.len())?;
+            out.extend([gap, text]);
+            gap = separator;
+        }
     }
     Ok(Datum::text(out))
+}
+
+/// Lets `write` turn each piece of a text into a part of the result.
+fn converted<'t>(
+    pieces: impl Iterator<Item = Result<&'t str>>,
+    mut write: impl FnMut(&str, &mut String),
+) -> Result<String> {
+    let mut out = String::new();
+    for piece in pieces {
+        let piece = piece?;
+        out.reserve(piece.len());
+        write(piece, &mut out);
+        check_size(out.len())?;
+    }
+    Ok(out)
+}
+
+pub(super) fn reversed(text: &str) -> Result<String> {
+    converted(Pieces(text).rev(), |piece, out| {
+        out.extend(piece.chars().rev())
+    })
 }
 
 // Each character maps to one character, whatever its neighbours are: `ß` has no upper case.
@@ -162,32 +179,36 @@ fn upper_char(c: char) -> char {
     }
 }
 
-pub(super) fn lower(text: &str) -> String {
+pub(super) fn lower(text: &str) -> Result<String> {
     if text.is_ascii() {
-        text.to_ascii_lowercase()
-    } else {
-        text.chars().map(lower_char).collect()
+        return Ok(text.to_ascii_lowercase());
     }
+    converted(Pieces(text), |piece, out| {
+        out.extend(piece.chars().map(lower_char))
+    })
 }
 
-fn upper(text: &str) -> String {
+fn upper(text: &str) -> Result<String> {
     if text.is_ascii() {
-        text.to_ascii_uppercase()
-    } else {
-        text.chars().map(upper_char).collect()
+        return Ok(text.to_ascii_uppercase());
     }
+    converted(Pieces(text), |piece, out| {
+        out.extend(piece.chars().map(upper_char))
+    })
 }
 
-fn initcap(text: &str) -> String {
+fn initcap(text: &str) -> Result<String> {
     let mut in_word = false;
-    let convert = |c: char| {
+    let mut convert = |c: char| {
         if std::mem::replace(&mut in_word, c.is_alphanumeric()) {
             lower_char(c)
         } else {
             upper_char(c)
         }
     };
-    text.chars().map(convert).collect()
+    converted(Pieces(text), |piece, out| {
+        out.extend(piece.chars().map(&mut convert))
+    })
 }
 
 /// The byte offset after `characters` characters, or the end.
@@ -247,10 +268,32 @@ pub(super) fn overlay_ranges(
     Ok((0..count(start), count(end)..usize::MAX))
 }
 
-fn trimmed(a: &[Datum]) -> impl Fn(char) -> bool {
-    let mut characters: Vec<char> = a.get(1).map_or(" ", Datum::str).chars().collect();
-    characters.sort_unstable();
-    move |c| characters.binary_search(&c).is_ok()
+fn trim(a: &[Datum], from_start: bool, from_end: bool) -> Result<Datum> {
+    let mut characters = Vec::new();
+    for piece in Pieces(a.get(1).map_or(" ", Datum::str)) {
+        characters.extend(piece?.chars());
+        characters.sort_unstable();
+        characters.dedup();
+    }
+    let is_trimmed = |c: char| characters.binary_search(&c).is_ok();
+    let mut text = a[0].str();
+    for piece in Pieces(if from_start { text } else { "" }) {
+        let piece = piece?;
+        let kept = piece.trim_start_matches(is_trimmed).len();
+        text = &text[piece.len() - kept..];
+        if kept > 0 {
+            break;
+        }
+    }
+    for piece in Pieces(if from_end { text } else { "" }).rev() {
+        let piece = piece?;
+        let kept = piece.trim_end_matches(is_trimmed).len();
+        text = &text[..text.len() - piece.len() + kept];
+        if kept > 0 {
+            break;
+        }
+    }
+    Ok(Datum::text(text))
 }
 
 /// The text cut to the length, and the padding that it lacks.
@@ -275,27 +318,44 @@ fn replace(_: &Context, a: &[Datum]) -> Result<Datum> {
         return Ok(a[0].clone());
     }
     if to.len() > from.len() {
-        check_size(
-            text.matches(from)
-                .count()
-                .saturating_mul(to.len() - from.len())
-                .saturating_add(text.len()),
-        )?;
+        let added = occurrences(text, from)?.saturating_mul(to.len() - from.len());
+        check_size(added.saturating_add(text.len()))?;
     }
-    Ok(Datum::text(text.replace(from, to)))
+    replaced(text, from, to).map(Datum::text)
+}
+
+pub(super) fn occurrences(text: &str, wanted: &str) -> Result<usize> {
+    paced(text.matches(wanted)).try_fold(0, |count, found| found.map(|_| count + 1))
+}
+
+pub(super) fn replaced(text: &str, from: &str, to: &str) -> Result<String> {
+    let (mut out, mut copied) = (String::new(), 0);
+    for found in paced(text.match_indices(from)) {
+        let (at, _) = found?;
+        out.extend([&text[copied..at], to]);
+        copied = at + from.len();
+    }
+    Ok(out + &text[copied..])
+}
+
+/// [`Iterator::nth`] for the parts of a text, which may be very many.
+fn nth<T>(parts: impl Iterator<Item = T>, index: usize) -> Result<Option<T>> {
+    let found = (0..)
+        .zip(paced(parts))
+        .find(|(at, part)| *at == index || part.is_err());
+    found.map(|(_, part)| part).transpose()
 }
 
 fn translate(_: &Context, a: &[Datum]) -> Result<Datum> {
     let (mut map, mut targets) = (FxHashMap::default(), a[2].str().chars());
-    for c in a[1].str().chars() {
-        map.entry(c).or_insert(targets.next());
+    for c in paced(a[1].str().chars()) {
+        map.entry(c?).or_insert(targets.next());
     }
-    let out: String = a[0]
-        .str()
-        .chars()
-        .filter_map(|c| map.get(&c).copied().unwrap_or(Some(c)))
-        .collect();
-    check_size(out.len()).map(|()| Datum::text(out))
+    let target = |c: char| map.get(&c).copied().unwrap_or(Some(c));
+    converted(Pieces(a[0].str()), |piece, out| {
+        out.extend(piece.chars().filter_map(target))
+    })
+    .map(Datum::text)
 }
 
 fn split_part(_: &Context, a: &[Datum]) -> Result<Datum> {
@@ -303,12 +363,11 @@ fn split_part(_: &Context, a: &[Datum]) -> Result<Datum> {
     let part = match a[2].int() {
         0 => return Err(Error::invalid_parameter("field position must not be zero")),
         position if separator.is_empty() => (position.abs() == 1).then_some(text),
-        position @ 1.. => text.split(separator).nth(count(position - 1)),
-        position => text
-            .split(separator)
-            .count()
-            .checked_sub(count(-position))
-            .and_then(|index| text.split(separator).nth(index)),
+        position @ 1.. => nth(text.split(separator), count(position - 1))?,
+        position => match (occurrences(text, separator)? + 1).checked_sub(count(-position)) {
+            Some(index) => nth(text.split(separator), index)?,
+            None => None,
+        },
     };
     Ok(Datum::text(part.unwrap_or("")))
 }
@@ -341,6 +400,7 @@ fn split(a: &[Datum]) -> Result<Option<Vec<Datum>>> {
 
 /// Adds a short string to a list, unless the list would take too much memory.
 pub(super) fn push_bounded(values: &mut Vec<Datum>, value: Datum) -> Result<()> {
+    step(values.len())?;
     values.push(value);
     check_size(2 * size_of_val(&values[..]))
 }

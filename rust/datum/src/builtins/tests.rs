@@ -89,7 +89,7 @@ fn call(context: &Context, function: &Function, arguments: &[Datum]) {
 fn no_function_panics() {
     const CALLS_MAX: usize = 300;
     let context = context();
-    for function in FUNCTIONS.iter().chain(super::mysql::all()) {
+    for function in FUNCTIONS.iter().chain(super::mysql::mysql_functions()) {
         for count in
             function.required..=function.parameters.len() + usize::from(function.is_variadic)
         {
@@ -198,7 +198,7 @@ fn deep_json_needs_little_stack() {
             )
         };
         let value = nested(500).unwrap();
-        assert!(value == nested(500).unwrap() && value.jsonb().contains(value.jsonb()));
+        assert!(value == nested(500).unwrap() && value.jsonb().contains(value.jsonb()).unwrap());
         assert_eq!(value.jsonb().to_string().len(), 1000);
         assert_eq!(nested(100_000).unwrap_err().state().0, "54001");
     };

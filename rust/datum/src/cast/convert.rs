@@ -30,11 +30,11 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
     let converted = match (&value, to) {
         (Datum::Null, _) | (Datum::Text(_), Type::Text | Type::Varchar) => return Ok(value),
         (Datum::Text(text) | Datum::Char(text), Type::Char) => Some(Datum::Char(text.clone())),
-        (_, Type::Text | Type::Varchar) => Some(Datum::text(value.cast_to_text(context))),
+        (_, Type::Text | Type::Varchar) => Some(Datum::text(value.cast_to_text(context)?)),
         (_, Type::Name | Type::Letter) => {
-            Some(Datum::parse(context, &value.cast_to_text(context), to)?)
+            Some(Datum::parse(context, &value.cast_to_text(context)?, to)?)
         }
-        (_, Type::Char) => Some(Datum::Char(value.cast_to_text(context).into())),
+        (_, Type::Char) => Some(Datum::Char(value.cast_to_text(context)?.into())),
         (Datum::Text(text), Type::Array(_)) if from.is_vector() => {
             let array = Array::from_zero(vector_items(text, from)?);
             Some(cast(context, array.into(), from.vector_as_array(), to)?)
@@ -138,7 +138,7 @@ fn from_timestamp(us: i64, source: &Zone, target: &Zone, to: Type) -> Result<Opt
 
 fn from_jsonb(value: &Jsonb, to: Type) -> Result<Option<Datum>> {
     match (value.node(), to) {
-        (_, Type::Json) => Ok(Some(Datum::Json(value.to_string().into()))),
+        (_, Type::Json) => Ok(Some(Datum::Json(value.text()?.into()))),
         (Node::Bool(value), Type::Bool) => Ok(Some(Datum::Bool(*value))),
         (Node::Number(number), _) if to != Type::Bool => from_numeric(number, to),
         _ => Err(Error::invalid_parameter(format!(

@@ -5,9 +5,12 @@ use std::fmt::{self, Display, Write};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use rustc_hash::FxHashSet;
+
 use super::reader::Kind;
 use super::{check_depth, descend, write_string};
 use crate::error::{Result, check_size};
+use crate::interrupt::{spend, try_all, try_any, unwatched};
 use crate::numeric::Numeric;
 
 /// A parsed JSON value. Its parts are shared, and `Display` gives its canonical text.
@@ -65,6 +68,12 @@ impl Jsonb {
         let depth = child_depth.unwrap_or(0) + 1;
         check_depth(depth as usize)?;
         check_size(bytes)?;
+        // The children are shared, so only the list of them was made.
+        spend(match &node {
+            Node::Array(items) => 8 * items.len(),
+            Node::Object(members) => 32 * members.len(),
+            _ => 0,
+        })?;
         Ok(Jsonb(Arc::new(Tree {
             node,
             depth,
@@ -138,39 +147,57 @@ impl Jsonb {
     }
 
     /// The operator `?`.
-    pub(crate) fn has_key(&self, key: &str) -> bool {
-        self.field(key).is_some() || self.as_items().iter().any(|item| item.is_string(key))
+    pub(crate) fn has_key(&self, key: &str) -> Result<bool> {
+        spend(self.as_items().len().saturating_mul(1 + key.len()))?;
+        Ok(self.field(key).is_some() || self.as_items().iter().any(|item| item.is_string(key)))
     }
 
     /// The operator `@>`. Only at the top does an array contain a bare scalar.
-    pub(crate) fn contains(&self, other: &Jsonb) -> bool {
+    pub(crate) fn contains(&self, other: &Jsonb) -> Result<bool> {
         if other.is_scalar() {
-            self.as_items().iter().any(|item| item.covers(other))
+            try_any(self.as_items(), |item| item.covers(other))
         } else {
             self.covers(other)
         }
     }
 
-    fn covers(&self, other: &Jsonb) -> bool {
+    fn covers(&self, other: &Jsonb) -> Result<bool> {
+        spend(8)?;
         match (self.node(), other.node()) {
             (Node::Object(_), Node::Object(wanted)) => descend(|| {
-                wanted
-                    .iter()
-                    .all(|(key, value)| self.field(key).is_some_and(|own| own.covers(value)))
+                try_all(wanted, |(key, value)| {
+                    spend(key.len())?;
+                    self.field(key).map_or(Ok(false), |own| own.covers(value))
+                })
             }),
             (Node::Array(items), Node::Array(wanted))
                 if wanted.len() > 16 && other.0.depth == 1 =>
             {
-                let items: rustc_hash::FxHashSet<_> = items.iter().collect();
-                wanted.iter().all(|value| items.contains(value))
+                let items = Jsonb::set_of(items)?;
+                try_all(wanted, |value| Ok(items.contains(value.visited()?)))
             }
-            (Node::Array(items), Node::Array(wanted)) => descend(|| {
-                wanted
-                    .iter()
-                    .all(|value| items.iter().any(|own| own.covers(value)))
-            }),
-            _ => self.nested_order(other).is_eq(),
+            (Node::Array(items), Node::Array(wanted)) => {
+                descend(|| try_all(wanted, |value| try_any(items, |own| own.covers(value))))
+            }
+            _ => self.equals(other),
         }
+    }
+
+    /// The value, after reporting the work of a pass over it.
+    pub(crate) fn visited(&self) -> Result<&Jsonb> {
+        spend(self.0.bytes).map(|()| self)
+    }
+
+    pub(crate) fn set_of(items: &[Jsonb]) -> Result<FxHashSet<&Jsonb>> {
+        items.iter().map(Jsonb::visited).collect()
+    }
+
+    /// As `==`, in a loop that must be able to stop.
+    pub(crate) fn equals(&self, other: &Jsonb) -> Result<bool> {
+        if self.kind() != other.kind() {
+            return Ok(false);
+        }
+        spend(self.0.bytes.max(other.0.bytes)).map(|()| self == other)
     }
 
     fn nested_order(&self, other: &Jsonb) -> Ordering {
@@ -197,11 +224,17 @@ impl Jsonb {
     pub(crate) fn pretty(&self) -> Result<String> {
         check_size(self.0.bytes / NODE_BYTES * 4 * self.0.depth as usize)?;
         let mut out = String::new();
-        self.write(&mut out, Some(0));
-        Ok(out)
+        self.write(&mut out, Some(0)).map(|()| out)
     }
 
-    fn write(&self, out: &mut String, indent: Option<usize>) {
+    /// As `to_string`, but it fails if the statement should stop.
+    pub(crate) fn text(&self) -> Result<String> {
+        let mut out = String::new();
+        self.write(&mut out, None).map(|()| out)
+    }
+
+    fn write(&self, out: &mut String, indent: Option<usize>) -> Result<()> {
+        spend(32 + indent.unwrap_or(0))?;
         let inner = indent.map(|indent| indent + 4);
         let new_line = |out: &mut String, indent: Option<usize>| {
             if let Some(indent) = indent {
@@ -214,20 +247,23 @@ impl Jsonb {
             }
             new_line(out, inner);
             if let Some(key) = key {
-                write_string(out, key);
+                write_string(out, key)?;
                 out.push_str(": ");
             }
-            descend(|| value.write(out, inner));
+            descend(|| value.write(out, inner))
         };
         match self.node() {
             Node::Null => out.push_str("null"),
-            Node::String(text) => write_string(out, text),
-            Node::Number(number) => _ = write!(out, "{number}"),
+            Node::String(text) => write_string(out, text)?,
+            Node::Number(number) => {
+                spend(number.work())?;
+                _ = write!(out, "{number}");
+            }
             Node::Bool(value) => _ = write!(out, "{value}"),
             Node::Array(items) => {
                 out.push('[');
                 for (index, item) in items.iter().enumerate() {
-                    child(out, index, None, item);
+                    child(out, index, None, item)?;
                 }
                 new_line(out, indent);
                 out.push(']');
@@ -235,12 +271,13 @@ impl Jsonb {
             Node::Object(members) => {
                 out.push('{');
                 for (index, (key, value)) in members.iter().enumerate() {
-                    child(out, index, Some(key), value);
+                    child(out, index, Some(key), value)?;
                 }
                 new_line(out, indent);
                 out.push('}');
             }
         }
+        Ok(())
     }
 }
 
@@ -254,9 +291,7 @@ fn first_difference(mut orders: impl Iterator<Item = Ordering>) -> Ordering {
 
 impl Display for Jsonb {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut out = String::new();
-        self.write(&mut out, None);
-        f.write_str(&out)
+        f.write_str(&unwatched(|| self.text()))
     }
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod reader;
 use std::fmt::Write;
 
 use crate::error::{Result, SqlState};
+use crate::interrupt::Pieces;
 
 /// Arrays and objects nest at most this deeply, which bounds every recursion over them.
 const DEPTH_MAX: usize = 500;
@@ -25,8 +26,16 @@ pub(crate) fn descend<R>(level: impl FnOnce() -> R) -> R {
 }
 
 /// Writes `text` as a JSON string.
-pub(crate) fn write_string(out: &mut String, text: &str) {
+pub(crate) fn write_string(out: &mut String, text: &str) -> Result<()> {
     out.push('"');
+    for piece in Pieces(text) {
+        write_escaped(out, piece?);
+    }
+    out.push('"');
+    Ok(())
+}
+
+fn write_escaped(out: &mut String, text: &str) {
     for c in text.chars() {
         match c {
             '"' | '\\' => out.extend(['\\', c]),
@@ -39,5 +48,4 @@ pub(crate) fn write_string(out: &mut String, text: &str) {
             _ => out.push(c),
         }
     }
-    out.push('"');
 }

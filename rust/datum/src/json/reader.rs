@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use super::jsonb::{Jsonb, Node};
 use super::{check_depth, descend, write_string};
 use crate::error::{Error, Result, SqlState, check_size};
+use crate::interrupt::spend;
 use crate::numeric::Numeric;
 use crate::scanner::Scanner;
 
@@ -80,6 +81,7 @@ pub(crate) fn unquote(token: &str) -> Result<Cow<'_, str>> {
     }
     let (mut scanner, mut out) = (Scanner::new(body), String::new());
     loop {
+        spend(8)?;
         out.push_str(scanner.take_while(|c| c != '\\'));
         if !scanner.eat("\\") {
             return Ok(out.into());
@@ -176,7 +178,9 @@ impl<'a> Reader<'a> {
                 _ if is_object => return Err(invalid()),
                 _ => None,
             };
+            let unread = self.scanner.rest.len();
             descend(|| read_child(self, key))?;
+            spend(16 + unread - self.scanner.rest.len())?;
             has_more = self.eat(",");
             if !has_more {
                 self.expect(close)?;
@@ -226,6 +230,7 @@ impl<'a> Reader<'a> {
                 return Jsonb::object(members);
             }
         });
+        spend(scalar.heap_bytes())?;
         self.bytes += scalar.heap_bytes();
         check_size(self.bytes).map(|()| scalar)
     }
@@ -234,7 +239,7 @@ impl<'a> Reader<'a> {
         let (open, close) = match self.kind() {
             Kind::Array => ('[', ']'),
             Kind::Object => ('{', '}'),
-            Kind::String => return unquote(self.value()?).map(|text| write_string(out, &text)),
+            Kind::String => return write_string(out, &unquote(self.value()?)?),
             _ => return self.value().map(|text| out.push_str(text)),
         };
         out.push(open);
@@ -247,7 +252,7 @@ impl<'a> Reader<'a> {
                 out.push(',');
             }
             if let Some(key) = key {
-                write_string(out, &unquote(key)?);
+                write_string(out, &unquote(key)?)?;
                 out.push(':');
             }
             reader.copy_without_nulls(out)

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use super::number::shortest;
-use crate::error::{Error, Result, SqlState};
+use crate::error::{Error, Result, SqlState, check_size};
+use crate::interrupt::{paced, spend};
 use crate::json::descend;
 use crate::json::jsonb::{Jsonb, Node};
 use crate::json::reader;
@@ -51,6 +52,11 @@ pub(crate) fn parse(text: &str) -> Result<Jsonb> {
 }
 
 fn with_floats(json: &Jsonb) -> Result<Jsonb> {
+    spend(if json.is_scalar() {
+        json.heap_bytes()
+    } else {
+        0
+    })?;
     descend(|| match json.node() {
         Node::Number(number) if number.scale() > 0 => float(number.to_f64()),
         Node::Array(items) => Jsonb::array(items.iter().map(with_floats).collect::<Result<_>>()?),
@@ -205,11 +211,11 @@ impl Path {
         self.0.is_empty()
     }
 
-    pub fn find<'j>(&self, json: &'j Jsonb) -> Vec<&'j Jsonb> {
+    pub fn find<'j>(&self, json: &'j Jsonb) -> Result<Vec<&'j Jsonb>> {
         let mut found = vec![json];
         for step in &self.0 {
             for json in std::mem::take(&mut found) {
-                let items = json.as_items();
+                let (items, before) = (json.as_items(), found.len());
                 let between = |first: &Place, last: &Place| {
                     let range = first.among(items.len())..=last.among(items.len());
                     (0..)
@@ -227,13 +233,18 @@ impl Path {
                     (Step::Descendants, _) => add_descendants(json, &mut found),
                     (Step::AllMembers | Step::AllElements, _) => {}
                 }
+                spend(items.len() + 16 * (found.len() - before))?;
+                check_size(size_of_val(&found[..]))?;
             }
             if found.len() > 1 {
                 let mut seen = rustc_hash::FxHashSet::default();
-                found.retain(|json| seen.insert(std::ptr::from_ref(*json)));
+                for json in paced(std::mem::take(&mut found).into_iter()) {
+                    let json = json?;
+                    found.extend(seen.insert(std::ptr::from_ref(json)).then_some(json));
+                }
             }
         }
-        found
+        Ok(found)
     }
 
     pub fn edited(&self, json: &Jsonb, edit: Edit<'_>) -> Result<Jsonb> {

@@ -4,6 +4,7 @@ use num_bigint::BigInt;
 
 use super::{Numeric, Repr, SCALE_MAX, divide_rounded, overflow, power_of_ten, shift};
 use crate::error::{Error, Result};
+use crate::interrupt::spend;
 
 /// An inexact result has at least about this many significant digits.
 pub(super) const SIGNIFICANT_DIGITS: i64 = 16;
@@ -171,6 +172,7 @@ impl Numeric {
         }
         let (mut a, mut b, scale) = self.abs().aligned(&other.abs());
         while b != BigInt::ZERO {
+            spend(b.bits() as usize / 8 + 16)?;
             a %= &b;
             std::mem::swap(&mut a, &mut b);
         }
@@ -192,7 +194,12 @@ impl Numeric {
         match n {
             ..0 => Err(Error::out_of_range("factorial of a negative number is")),
             0..=32_177 => {
-                Numeric::checked((2..=n).fold(BigInt::from(1), |product, i| product * i), 0)
+                let mut product = BigInt::from(1);
+                for factor in 2..=n {
+                    spend(product.bits() as usize / 8)?;
+                    product *= factor;
+                }
+                Numeric::checked(product, 0)
             }
             _ => Err(overflow()),
         }

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use num_bigint::{BigInt, Sign};
 
 use crate::error::{Error, Result, SqlState};
+use crate::interrupt::spend;
 
 const WHOLE_DIGITS_MAX: i64 = 131_072;
 const SCALE_MAX: i64 = 16_383;
@@ -208,6 +209,15 @@ impl Numeric {
         }
     }
 
+    /// A guess at the work of an operation on it. Most take more than linear time.
+    #[inline]
+    pub(crate) fn work(&self) -> usize {
+        match &self.0 {
+            Repr::Big(value, scale) => value.bits() as usize + 8 * usize::from(*scale),
+            _ => 8 * usize::from(self.scale()),
+        }
+    }
+
     /// Rounds to `scale` digits after the point, with ties away from zero.
     pub(crate) fn round(&self, scale: i64) -> Result<Numeric> {
         let scale = scale.clamp(-WHOLE_DIGITS_MAX - 1, SCALE_MAX);
@@ -226,10 +236,13 @@ impl Numeric {
                 Ok(Numeric::new(unscaled, scale as u16))
             }
             Repr::Infinite { .. } | Repr::NaN => Ok(self.clone()),
-            _ => Numeric::checked(
-                shift(&self.rounded_at(scale), (-scale).max(0)),
-                scale.max(0),
-            ),
+            _ => {
+                spend(8 * dropped.unsigned_abs() as usize)?;
+                Numeric::checked(
+                    shift(&self.rounded_at(scale), (-scale).max(0)),
+                    scale.max(0),
+                )
+            }
         }
     }
 
@@ -240,6 +253,7 @@ impl Numeric {
         if dropped <= 0 || !self.is_finite() {
             return self.round(scale);
         }
+        spend(8 * dropped as usize)?;
         Numeric::checked(
             shift(&(self.unscaled() / power_of_ten(dropped)), (-scale).max(0)),
             scale.max(0),
@@ -299,7 +313,13 @@ impl Ord for Numeric {
         if let Some((a, b, _)) = self.aligned_small(other) {
             return a.cmp(&b);
         }
-        self.rank().cmp(&other.rank()).then_with(|| {
+        // Zero needs no alignment, which takes long if the scales differ much.
+        let sign = |number: &Numeric| (!number.is_negative(), !number.is_zero());
+        let rough = (self.rank(), sign(self)).cmp(&(other.rank(), sign(other)));
+        rough.then_with(|| {
+            if self.is_zero() {
+                return Ordering::Equal;
+            }
             let (a, b, _) = self.aligned(other);
             a.cmp(&b)
         })

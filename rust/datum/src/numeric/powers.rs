@@ -10,6 +10,7 @@ use super::{
     Numeric, WHOLE_DIGITS_MAX, digit_count, divide_rounded, overflow, power_of_ten, shift,
 };
 use crate::error::{Error, Result, SqlState};
+use crate::interrupt::spend;
 
 /// `exp` overflows from this argument on.
 const EXP_ARGUMENT_MAX: f64 = 6000.0;
@@ -37,43 +38,45 @@ impl Fixed {
     }
 
     /// The product, rounded towards zero so that a series reaches zero.
-    fn multiply(self, a: &BigInt, b: &BigInt) -> BigInt {
-        BigInt::from_biguint(
+    fn multiply(self, a: &BigInt, b: &BigInt) -> Result<BigInt> {
+        spend((a.bits() + b.bits()) as usize)?;
+        Ok(BigInt::from_biguint(
             a.sign() * b.sign(),
             (a.magnitude() * b.magnitude()) >> self.bits,
-        )
+        ))
     }
 
     /// The logarithm of `x` between 1/2 and 2, as `2 atanh((x - 1) / (x + 1))`.
-    fn ln_near_one(self, x: &BigInt) -> BigInt {
+    fn ln_near_one(self, x: &BigInt) -> Result<BigInt> {
         let mut power = ((x - self.one()) << self.bits) / (x + self.one());
-        let square = self.multiply(&power, &power);
+        let square = self.multiply(&power, &power)?;
         let (mut sum, mut divisor) = (BigInt::ZERO, 1u32);
         while power != BigInt::ZERO {
             sum += &power / divisor;
-            power = self.multiply(&power, &square);
+            power = self.multiply(&power, &square)?;
             divisor += 2;
         }
-        sum * 2
+        Ok(sum * 2)
     }
 
-    fn ln(self, x: &Numeric) -> BigInt {
+    fn ln(self, x: &Numeric) -> Result<BigInt> {
         let (numerator, denominator) = (x.unscaled(), power_of_ten(x.scale().into()));
         let (up, down) = (denominator.bits(), numerator.bits());
         let reduced = (numerator << (self.bits + up)) / (denominator << down);
-        self.ln_near_one(&reduced) + self.ln_near_one(&(self.one() * 2)) * (down as i64 - up as i64)
+        let ln_two = self.ln_near_one(&(self.one() * 2))?;
+        Ok(self.ln_near_one(&reduced)? + ln_two * (down as i64 - up as i64))
     }
 
-    fn exp(self, x: &BigInt) -> BigInt {
+    fn exp(self, x: &BigInt) -> Result<BigInt> {
         let halvings = (x.bits() + 8).saturating_sub(self.bits);
         let x = x >> halvings;
         let (mut sum, mut term, mut index) = (BigInt::ZERO, self.one(), 1u32);
         while term != BigInt::ZERO {
             sum += &term;
-            term = self.multiply(&term, &x) / index;
+            term = self.multiply(&term, &x)? / index;
             index += 1;
         }
-        (0..halvings).fold(sum, |power, _| self.multiply(&power, &power))
+        (0..halvings).try_fold(sum, |power, _| self.multiply(&power, &power))
     }
 
     fn to_numeric(self, x: &BigInt, scale: i64) -> Result<Numeric> {
@@ -155,7 +158,7 @@ impl Numeric {
         }
         let scale = inexact_scale(self.ln_exponent()?, self.scale());
         let fixed = Fixed::with_digits(scale)?;
-        fixed.to_numeric(&fixed.ln(self), scale)
+        fixed.to_numeric(&fixed.ln(self)?, scale)
     }
 
     pub(crate) fn log(&self, base: &Numeric) -> Result<Numeric> {
@@ -176,7 +179,7 @@ impl Numeric {
         );
         let fixed = Fixed::with_digits(scale + 2 * base_exponent.abs())?;
         Numeric::checked(
-            divide_rounded(&shift(&fixed.ln(self), scale), &fixed.ln(base)),
+            divide_rounded(&shift(&fixed.ln(self)?, scale), &fixed.ln(base)?),
             scale,
         )
     }
@@ -196,7 +199,7 @@ impl Numeric {
         }
         let fixed = Fixed::with_digits(scale + exponent.max(0))?;
         let x = shift(&(self.unscaled() << fixed.bits), -i64::from(self.scale()));
-        fixed.to_numeric(&fixed.exp(&x), scale)
+        fixed.to_numeric(&fixed.exp(&x)?, scale)
     }
 
     pub(crate) fn power(&self, exponent: &Numeric) -> Result<Numeric> {
@@ -231,7 +234,7 @@ impl Numeric {
         // The result's scale follows from an estimate with eight digits, as in PostgreSQL.
         let coarse_scale = 8 - self.ln_exponent()?;
         let coarse = Fixed::with_digits(coarse_scale)?;
-        let coarse_ln = coarse.to_numeric(&coarse.ln(self), coarse_scale)?;
+        let coarse_ln = coarse.to_numeric(&coarse.ln(self)?, coarse_scale)?;
         let rough = coarse_ln.multiply(exponent)?.round(coarse_scale)?.to_f64();
         if rough >= EXP_ARGUMENT_MAX {
             return Err(overflow());
@@ -243,10 +246,10 @@ impl Numeric {
         let scale = inexact_scale(first, self.scale().max(exponent.scale()));
         let fixed = Fixed::with_digits(scale + first.max(0) + lost_digits)?;
         let product = shift(
-            &(fixed.ln(self) * exponent.unscaled()),
+            &(fixed.ln(self)? * exponent.unscaled()),
             -i64::from(exponent.scale()),
         );
-        fixed.to_numeric(&fixed.exp(&product), scale)
+        fixed.to_numeric(&fixed.exp(&product)?, scale)
     }
 
     fn integer_power(&self, exponent: i32) -> Result<Numeric> {
@@ -265,6 +268,7 @@ impl Numeric {
         let kept = first + scale + 30;
         let (mut digits, mut position) = (BigInt::from(1), 0);
         for bit in (0..=exponent.unsigned_abs().ilog2()).rev() {
+            spend(digits.bits() as usize + self.work())?;
             (digits, position) = (&digits * &digits, position * 2);
             if exponent.unsigned_abs() >> bit & 1 == 1 {
                 (digits, position) = (digits * self.unscaled(), position - i64::from(self.scale()));

@@ -1,9 +1,12 @@
 //! `LIKE` patterns, and the translation of `SIMILAR TO`.
 
 use crate::error::{Result, SqlState};
+use crate::interrupt::spend;
 
 /// Matching takes quadratic time at worst, so it gives up after this much backtracking.
 const RETRIED_BYTES_MAX: usize = 1 << 30;
+/// Short texts, which nearly all are, report no work.
+const REPORTED_BYTES_MIN: usize = 1 << 12;
 
 /// Matches a `LIKE` pattern whose escape character is the backslash.
 pub(crate) fn matches(text: &[u8], pattern: &[u8], is_utf8: bool) -> Result<bool> {
@@ -14,7 +17,7 @@ pub(crate) fn matches(text: &[u8], pattern: &[u8], is_utf8: bool) -> Result<bool
             1
         }
     };
-    let (mut at, mut next, mut retried) = (0, 0, 0);
+    let (mut at, mut next, mut retried, mut reported) = (0, 0, 0, 0);
     // Only the latest `%` ever has to take more: where its text ends, and what follows it.
     let mut wildcard = None;
     while let Some(&byte) = text.get(at) {
@@ -39,6 +42,9 @@ pub(crate) fn matches(text: &[u8], pattern: &[u8], is_utf8: bool) -> Result<bool
                 if retried > RETRIED_BYTES_MAX {
                     return Err(SqlState::PROGRAM_LIMIT_EXCEEDED
                         .error("LIKE pattern is too complex for this text"));
+                }
+                if retried + end - reported >= REPORTED_BYTES_MIN {
+                    spend(retried + end - std::mem::replace(&mut reported, retried + end))?;
                 }
                 (at, next) = (end + width(text[end]), after);
                 if !matches!(pattern[after], b'_' | b'\\') {

@@ -1,5 +1,7 @@
 //! `LIKE`, `SIMILAR TO` and regular expressions.
 
+mod complexity;
 pub(crate) mod like;
 pub(crate) mod regex;
+pub(crate) mod search;
 mod translate;

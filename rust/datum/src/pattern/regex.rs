@@ -4,14 +4,16 @@ use std::cell::{OnceCell, RefCell};
 use std::ops::Range;
 use std::rc::Rc;
 
-use regex_automata::meta;
+use regex_automata::util::syntax;
 use regex_automata::{Anchored, Input, MatchKind};
 
+use super::search::{Groups, Searcher};
 pub(crate) use super::translate::Options;
 use super::translate::{Translated, invalid, translate};
 use crate::error::{Result, SqlState};
 
 const CACHED_MAX: usize = 32;
+const COMPILED_BYTES_MAX: usize = 10 << 20;
 /// A search takes at worst the product of the lengths of text and pattern. This bounds it.
 const STEPS_MAX: usize = 1 << 34;
 
@@ -25,16 +27,16 @@ pub(crate) struct Regex {
     options: Options,
     translated: Translated,
     /// Finds where the first match starts.
-    leftmost: meta::Regex,
+    leftmost: Searcher,
     /// Finds where it ends. PostgreSQL takes the longest or the shortest match, not the first
     /// alternative that matches.
-    exhaustive: OnceCell<meta::Regex>,
+    exhaustive: OnceCell<Searcher>,
 }
 
 /// The byte ranges of a match and of its groups.
 pub(crate) struct Match {
     pub whole: Range<usize>,
-    pub groups: Vec<Option<Range<usize>>>,
+    pub groups: Groups,
 }
 
 impl Match {
@@ -47,49 +49,38 @@ impl Match {
     }
 }
 
-fn build(pattern: &str, kind: MatchKind) -> Result<meta::Regex> {
-    let config = meta::Config::new()
-        .match_kind(kind)
-        .auto_prefilter(kind == MatchKind::LeftmostFirst);
-    let build = || {
-        meta::Builder::new()
-            .configure(config)
-            .build(pattern)
-            .map_err(|_| invalid("regular expression is too complex"))
-    };
-    // The compiler recurses over nested groups.
-    stacker::maybe_grow(1 << 20, 4 << 20, build)
+fn build(pattern: &str, kind: MatchKind) -> Result<Searcher> {
+    Searcher::new(pattern, syntax::Config::new(), kind, COMPILED_BYTES_MAX)?
+        .ok_or_else(|| invalid("regular expression is too complex"))
 }
 
 impl Regex {
     pub fn get(source: &str, options: Options) -> Result<Rc<Regex>> {
+        let cached = CACHE.with_borrow_mut(|cache| {
+            let is_it = |regex: &Rc<Regex>| regex.options == options && regex.source == source;
+            let at = cache.iter().position(is_it)?;
+            cache[..=at].rotate_right(1);
+            Some(cache[0].clone())
+        });
+        if let Some(regex) = cached {
+            return Ok(regex);
+        }
+        if source.len() > 1 << 20 {
+            return Err(invalid("regular expression is too complex"));
+        }
+        let translated = translate(source, options)?;
+        let regex = Rc::new(Regex {
+            source: source.into(),
+            options,
+            leftmost: build(&translated.pattern, MatchKind::LeftmostFirst)?,
+            translated,
+            exhaustive: OnceCell::new(),
+        });
         CACHE.with_borrow_mut(|cache| {
-            match cache
-                .iter()
-                .position(|regex| regex.options == options && regex.source == source)
-            {
-                Some(at) => cache[..=at].rotate_right(1),
-                None => {
-                    if source.len() > 1 << 20 {
-                        return Err(invalid("regular expression is too complex"));
-                    }
-                    let translated = translate(source, options)?;
-                    let leftmost = build(&translated.pattern, MatchKind::LeftmostFirst)?;
-                    cache.truncate(CACHED_MAX - 1);
-                    cache.insert(
-                        0,
-                        Rc::new(Regex {
-                            source: source.into(),
-                            options,
-                            translated,
-                            leftmost,
-                            exhaustive: OnceCell::new(),
-                        }),
-                    );
-                }
-            }
-            Ok(cache[0].clone())
-        })
+            cache.truncate(CACHED_MAX - 1);
+            cache.insert(0, regex.clone());
+        });
+        Ok(regex)
     }
 
     fn check_cost(&self, text: &str) -> Result<()> {
@@ -101,12 +92,13 @@ impl Regex {
     }
 
     pub fn is_match(&self, text: &str) -> Result<bool> {
-        self.check_cost(text).map(|()| self.leftmost.is_match(text))
+        self.check_cost(text)?;
+        self.leftmost.is_match(text)
     }
 
     /// The first match that starts at or after the byte `start`.
     fn find(&self, text: &str, start: usize) -> Result<Option<Match>> {
-        let Some(first) = self.leftmost.find(Input::new(text).range(start..)) else {
+        let Some(first) = self.leftmost.find(&Input::new(text).range(start..))? else {
             return Ok(None);
         };
         let exhaustive = match self.exhaustive.get() {
@@ -115,31 +107,21 @@ impl Regex {
                 .map(|regex| self.exhaustive.get_or_init(|| regex))?,
         };
         let input = Input::new(text)
-            .range(first.start()..)
-            .anchored(Anchored::Yes);
-        let end = exhaustive
-            .search_half(&input.clone().earliest(self.translated.is_lazy))
-            .map_or(first.end(), |end| end.offset());
+            .range(first.start..)
+            .anchored(Anchored::Yes)
+            .earliest(self.translated.is_lazy);
+        let whole = first.start..exhaustive.end(&input)?.unwrap_or(first.end);
         let mut groups = Vec::new();
-        if self.leftmost.captures_len() > 1 {
-            let regex = if end == first.end() {
+        if self.leftmost.group_count() > 1 {
+            let regex = if whole == first {
                 &self.leftmost
             } else {
                 exhaustive
             };
-            let mut captures = regex.create_captures();
-            regex.search_captures(&input.range(first.start()..end), &mut captures);
-            groups.extend(
-                captures
-                    .iter()
-                    .skip(1)
-                    .map(|span| span.map(|span| span.range())),
-            );
+            groups = regex.groups(text, whole.clone())?;
+            groups.remove(0);
         }
-        Ok(Some(Match {
-            whole: first.start()..end,
-            groups,
-        }))
+        Ok(Some(Match { whole, groups }))
     }
 
     /// The matches from the byte `start` on. After an empty one, the search moves by a character.

@@ -2,6 +2,7 @@
 
 use super::literal;
 use crate::error::{Result, SqlState};
+use crate::interrupt::spend;
 use crate::scanner::Scanner;
 
 /// Each name is accepted in upper or lower case. A name comes before those that it starts with.
@@ -48,6 +49,7 @@ pub(super) fn parse(template: &str) -> Result<Vec<Item>> {
     }
     let (mut scanner, mut items) = (Scanner::new(template), Vec::new());
     while !scanner.is_done() {
+        spend(256)?;
         let prefix = ["FM", "fm", "TM", "tm"]
             .into_iter()
             .find(|prefix| scanner.eat(prefix));

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::Datum;
+use super::{Datum, each};
 use crate::error::{Error, Result, SqlState, check_size};
 
 pub(crate) const DIMENSIONS_MAX: usize = 6;
@@ -190,8 +190,9 @@ impl Array {
     /// An array of the same shape with converted elements.
     pub fn map(&self, convert: &dyn Fn(&Datum) -> Result<Datum>) -> Result<Datum> {
         let (mut items, mut bytes) = (Vec::with_capacity(self.items.len()), 0);
-        for item in &self.items {
-            let item = convert(item)?;
+        for item in each(&self.items) {
+            let item = convert(item?)?;
+            item.spend_if_large()?;
             bytes += item.heap_bytes();
             check_size(bytes)?;
             items.push(item);

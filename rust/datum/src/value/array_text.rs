@@ -5,6 +5,7 @@ use std::iter::repeat_n;
 use super::array::{Array, Dimension, check_dimension_count, subscript_error};
 use super::{Datum, Record};
 use crate::error::{Error, Result, SqlState, check_size};
+use crate::interrupt::{Pieces, step};
 use crate::scanner::{Scanner, is_space};
 use crate::time::Context;
 use crate::types::Type;
@@ -130,6 +131,7 @@ impl Reader<'_> {
                 check_size(size_of_val(&self.items[..]))?;
             }
             length += 1;
+            step(length)?;
         }
         let is_too_deep = self
             .depth
@@ -172,25 +174,33 @@ impl Reader<'_> {
 }
 
 /// Writes an element or a field, in quotes if it must be.
-fn write_item(out: &mut String, text: &str, is_element: bool) {
+fn write_item(out: &mut String, text: &str, is_element: bool) -> Result<()> {
     let special = if is_element { "{},\"\\" } else { "(),\"\\" };
     let looks_null = text.is_empty() || is_element && text.eq_ignore_ascii_case("null");
-    if !looks_null && !text.contains(|c| is_space(c) || special.contains(c)) {
-        return out.push_str(text);
+    let mut needs_quotes = looks_null;
+    for piece in Pieces(text) {
+        needs_quotes = needs_quotes || piece?.contains(|c| is_space(c) || special.contains(c));
+    }
+    if !needs_quotes {
+        out.push_str(text);
+        return Ok(());
     }
     out.push('"');
-    for c in text.chars() {
-        if matches!(c, '"' | '\\') {
-            out.push(if is_element { '\\' } else { c });
+    for piece in Pieces(text) {
+        for c in piece?.chars() {
+            if matches!(c, '"' | '\\') {
+                out.push(if is_element { '\\' } else { c });
+            }
+            out.push(c);
         }
-        out.push(c);
     }
     out.push('"');
+    Ok(())
 }
 
-pub(super) fn format_array(context: &Context, array: &Array) -> String {
+pub(super) fn format_array(context: &Context, array: &Array) -> Result<String> {
     if array.items().is_empty() {
-        return "{}".into();
+        return Ok("{}".into());
     }
     let has_bounds = array
         .dimensions()
@@ -206,24 +216,24 @@ pub(super) fn format_array(context: &Context, array: &Array) -> String {
             out.push(',');
         }
         out.extend(repeat_n('{', array.lists_starting_at(index)));
-        match item.to_text(context) {
-            Some(text) => write_item(&mut out, &text, true),
+        match item.try_text(context)? {
+            Some(text) => write_item(&mut out, &text, true)?,
             None => out.push_str("NULL"),
         }
         out.extend(repeat_n('}', array.lists_starting_at(index + 1)));
     }
-    out
+    Ok(out)
 }
 
-pub(super) fn format_record(context: &Context, record: &Record) -> String {
+pub(super) fn format_record(context: &Context, record: &Record) -> Result<String> {
     let mut out = String::from("(");
     for (index, value) in record.values.iter().enumerate() {
         if index > 0 {
             out.push(',');
         }
-        if let Some(text) = value.to_text(context) {
-            write_item(&mut out, &text, false);
+        if let Some(text) = value.try_text(context)? {
+            write_item(&mut out, &text, false)?;
         }
     }
-    out + ")"
+    Ok(out + ")")
 }

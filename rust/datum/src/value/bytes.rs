@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use crate::error::{Error, Result, SqlState};
+use crate::interrupt::{byte_pieces, step};
 use crate::scanner::Scanner;
 
 pub(crate) fn to_hex(bytes: &[u8]) -> String {
@@ -13,9 +14,20 @@ pub(crate) fn to_hex(bytes: &[u8]) -> String {
         .collect()
 }
 
+/// A prefix, and then bytes of any length in hexadecimal.
+pub(crate) fn with_hex(prefix: &str, bytes: &[u8]) -> Result<String> {
+    let mut out = String::with_capacity(prefix.len() + 2 * bytes.len());
+    out.push_str(prefix);
+    for piece in byte_pieces(bytes) {
+        out.push_str(&to_hex(piece?));
+    }
+    Ok(out)
+}
+
 pub(crate) fn from_hex(text: &str) -> Result<Vec<u8>> {
     let (mut scanner, mut bytes) = (Scanner::new(text), Vec::with_capacity(text.len() / 2));
     loop {
+        step(bytes.len())?;
         scanner.skip_space();
         if scanner.is_done() {
             return Ok(bytes);
@@ -27,21 +39,23 @@ pub(crate) fn from_hex(text: &str) -> Result<Vec<u8>> {
     }
 }
 
-pub(crate) fn to_escaped(bytes: &[u8]) -> String {
+pub(crate) fn to_escaped(bytes: &[u8]) -> Result<String> {
     let mut out = String::new();
-    for &byte in bytes {
+    for (at, &byte) in bytes.iter().enumerate() {
+        step(at)?;
         match byte {
             0 | 128.. => _ = write!(out, "\\{byte:03o}"),
             b'\\' => out.push_str("\\\\"),
             _ => out.push(byte.into()),
         }
     }
-    out
+    Ok(out)
 }
 
 pub(crate) fn from_escaped(text: &str) -> Result<Vec<u8>> {
     let (mut rest, mut bytes) = (text.as_bytes(), Vec::new());
     loop {
+        step(bytes.len())?;
         let (byte, length) = match *rest {
             [] => return Ok(bytes),
             [b'\\', b'\\', ..] => (b'\\', 2),

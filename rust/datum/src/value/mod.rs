@@ -10,6 +10,8 @@ pub(crate) mod to_json;
 
 use std::sync::Arc;
 
+use crate::error::Result;
+use crate::interrupt::{paced, spend};
 use crate::json::jsonb::Jsonb;
 use crate::numeric::Numeric;
 use crate::time::interval::Interval;
@@ -109,6 +111,49 @@ impl Datum {
             _ => 0,
         }
     }
+
+    /// Reports the work of one pass over the value, and fails if the statement should stop. See [`crate::interrupt`].
+    ///
+    /// A small value counts for nothing, so the caller must also check after some hundred rounds of its loop.
+    #[inline]
+    pub fn spend_if_large(&self) -> Result<()> {
+        const SMALL_UNITS_MAX: usize = 256;
+        match self.work() {
+            0..=SMALL_UNITS_MAX => Ok(()),
+            units => spend(units),
+        }
+    }
+
+    /// A guess at the work of one pass over the value, which needs no such pass.
+    #[inline]
+    pub(crate) fn work(&self) -> usize {
+        match self {
+            Datum::Text(text) | Datum::Char(text) | Datum::Json(text) => text.len(),
+            Datum::Bytes(bytes) => bytes.len(),
+            Datum::Numeric(number) => number.work(),
+            Datum::Jsonb(value) => value.heap_bytes(),
+            Datum::Array(array) => list_work(array.items()),
+            Datum::Record(record) => list_work(&record.values),
+            _ => 0,
+        }
+    }
+}
+
+/// Takes the first and the last value as samples, and looks no deeper.
+fn list_work(values: &[Datum]) -> usize {
+    let work = |value: &Datum| match value {
+        Datum::Array(array) => size_of_val(array.items()),
+        Datum::Record(record) => size_of_val(&record.values[..]),
+        _ => value.work(),
+    };
+    let samples = values.first().into_iter().chain(values.last());
+    let each = size_of::<Datum>() + samples.map(work).max().unwrap_or(0);
+    values.len().saturating_mul(each)
+}
+
+/// The values, each after reporting the work of a pass over it.
+pub(crate) fn each(values: &[Datum]) -> impl Iterator<Item = Result<&Datum>> {
+    paced(values.iter()).map(|value| value.and_then(|value| value.spend_if_large().map(|()| value)))
 }
 
 /// The contents of a value whose type is known. The binder casts each argument to its parameter's

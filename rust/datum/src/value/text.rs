@@ -3,6 +3,7 @@
 use super::{Datum, array_text, bytes};
 use crate::error::{Error, Result, SqlState};
 use crate::float;
+use crate::interrupt::{paced, spend, unwatched};
 use crate::json::reader;
 use crate::numeric::Numeric;
 use crate::scanner::{all_digits, split_sign, trim};
@@ -70,27 +71,37 @@ impl Datum {
             Datum::Float8(value) => float::format8(*value),
             Datum::Numeric(value) => value.to_string(),
             Datum::Text(text) | Datum::Char(text) | Datum::Json(text) => String::from(&**text),
-            Datum::Bytes(value) => format!("\\x{}", bytes::to_hex(value)),
             Datum::Date(days) => output::date(*days),
             Datum::Time(us) => Interval::from_micros(*us).to_string(),
             Datum::Timestamp(us) => output::timestamp(*us, None, false),
             Datum::TimestampTz(us) => output::timestamp(*us, Some(&context.zone), false),
             Datum::Interval(value) => value.to_string(),
             Datum::Uuid(value) => bytes::format_uuid(value),
-            Datum::Jsonb(value) => value.to_string(),
             Datum::Label(label) => label.text.clone(),
-            Datum::Array(array) => array_text::format_array(context, array),
-            Datum::Record(record) => array_text::format_record(context, record),
+            Datum::Bytes(_) | Datum::Jsonb(_) | Datum::Array(_) | Datum::Record(_) => {
+                return unwatched(|| self.try_text(context));
+            }
         })
     }
 
+    /// As [`Datum::to_text`], but it fails if the statement should stop.
+    pub(crate) fn try_text(&self, context: &Context) -> Result<Option<String>> {
+        Ok(Some(match self {
+            Datum::Bytes(value) => bytes::with_hex("\\x", value)?,
+            Datum::Jsonb(value) => value.text()?,
+            Datum::Array(array) => array_text::format_array(context, array)?,
+            Datum::Record(record) => array_text::format_record(context, record)?,
+            _ => return spend(32 + self.work()).map(|()| self.to_text(context)),
+        }))
+    }
+
     /// The text that a cast gives. It spells out booleans and drops padding.
-    pub(crate) fn cast_to_text(&self, context: &Context) -> String {
-        match self {
+    pub(crate) fn cast_to_text(&self, context: &Context) -> Result<String> {
+        Ok(match self {
             Datum::Bool(value) => value.to_string(),
             Datum::Char(text) => text.trim_end_matches(' ').into(),
-            _ => self.to_text(context).unwrap_or_default(),
-        }
+            _ => self.try_text(context)?.unwrap_or_default(),
+        })
     }
 }
 
@@ -98,7 +109,9 @@ impl Datum {
 pub(crate) fn vector_items(text: &str, ty: Type) -> Result<Vec<Datum>> {
     let element = ty.vector_as_array().element().unwrap_or(ty);
     let number = |word| parse_integer(word, element).map(Datum::Int);
-    text.split_ascii_whitespace().map(number).collect()
+    paced(text.split_ascii_whitespace())
+        .map(|word| number(word?))
+        .collect()
 }
 
 fn parse_bool(text: &str) -> Option<bool> {

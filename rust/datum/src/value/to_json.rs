@@ -4,19 +4,20 @@ use std::iter::repeat_n;
 
 use super::Datum;
 use crate::error::{Error, Result, check_size};
+use crate::interrupt::spend;
 use crate::json::jsonb::{Jsonb, Node};
 use crate::json::{reader, write_string};
 use crate::numeric::Numeric;
 use crate::time::{Context, output};
 
 /// The text of a scalar within JSON, without quotes.
-fn scalar_text(context: &Context, value: &Datum) -> String {
-    match value {
+fn scalar_text(context: &Context, value: &Datum) -> Result<String> {
+    Ok(match value {
         Datum::Bool(value) => value.to_string(),
         Datum::Timestamp(us) => output::timestamp(*us, None, true),
         Datum::TimestampTz(us) => output::timestamp(*us, Some(&context.zone), true),
-        _ => value.to_text(context).unwrap_or_else(|| "null".into()),
-    }
+        _ => value.try_text(context)?.unwrap_or_else(|| "null".into()),
+    })
 }
 
 /// The key of an object that a value stands for.
@@ -26,7 +27,7 @@ pub(crate) fn key(context: &Context, value: &Datum) -> Result<String> {
         Datum::Json(_) | Datum::Jsonb(_) | Datum::Array(_) | Datum::Record(_) => Err(
             Error::invalid_parameter("key value must be scalar, not array, composite, or json"),
         ),
-        _ => Ok(scalar_text(context, value)),
+        _ => scalar_text(context, value),
     }
 }
 
@@ -60,7 +61,7 @@ pub(crate) fn write(
                 if index > 0 {
                     out.push_str(separator);
                 }
-                write_string(out, name);
+                write_string(out, name)?;
                 out.push(':');
                 write(out, context, value, ",")?;
             }
@@ -75,11 +76,11 @@ pub(crate) fn write(
                 Datum::Numeric(number) => number.is_finite(),
                 _ => false,
             };
-            let text = scalar_text(context, value);
+            let text = scalar_text(context, value)?;
             if is_bare {
                 out.push_str(&text)
             } else {
-                write_string(out, &text)
+                write_string(out, &text)?
             }
         }
     }
@@ -87,6 +88,7 @@ pub(crate) fn write(
 }
 
 pub(crate) fn to_jsonb(context: &Context, value: &Datum) -> Result<Jsonb> {
+    spend(32)?;
     Ok(match value {
         Datum::Jsonb(value) => value.clone(),
         Datum::Int(value) => Jsonb::scalar(Node::Number(Numeric::integer(*value))),

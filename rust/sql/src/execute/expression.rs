@@ -78,9 +78,13 @@ impl<'p> Env<'_, 'p> {
 
     #[inline]
     pub fn value(&mut self, expr: &'p Expr) -> Result<Datum> {
+        // A few hundred rows pass between two checks for an interrupt, which is too long if their values are large.
         match self.peek(expr) {
-            Some(value) => Ok(value.clone()),
-            None => self.deeper(|env| env.compute(expr)),
+            Some(value) => value.spend_if_large().map(|()| value.clone()),
+            None => self.deeper(|env| {
+                let value = env.compute(expr)?;
+                value.spend_if_large().map(|()| value)
+            }),
         }
     }
 
@@ -229,7 +233,7 @@ impl<'p> Env<'_, 'p> {
         test: impl FnOnce(&Datum, &Datum) -> Truth,
     ) -> Result<Truth> {
         if let (Some(left), Some(right)) = (self.peek(left), self.peek(right)) {
-            return Ok(test(left, right));
+            return left.spend_if_large().map(|()| test(left, right));
         }
         Ok(test(&self.value(left)?, &self.value(right)?))
     }
@@ -350,6 +354,7 @@ impl<'p> Env<'_, 'p> {
         };
         let mut verdict = Verdict::new(quantifier);
         for item in array.items() {
+            item.spend_if_large()?;
             if verdict.settles(compare(comparison, &value, item)) {
                 break;
             }
@@ -371,6 +376,8 @@ impl<'p> Env<'_, 'p> {
             {
                 let set = set.insert(KeySet::new(&self.run.memory, 1));
                 for item in array.items() {
+                    self.tick()?;
+                    item.spend_if_large()?;
                     set.insert(std::slice::from_ref(item))?;
                 }
             }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Result, SqlState, interrupt};
 use aurora_session::Waiter;
 use parking_lot::{Mutex, MutexGuard};
 
@@ -88,7 +88,23 @@ fn is_past(deadline: Option<Instant>) -> bool {
     deadline.is_some_and(|deadline| Instant::now() >= deadline)
 }
 
-impl Timed<'_> {
+impl<'a> Timed<'a> {
+    /// A waiter for a statement that starts now.
+    #[inline]
+    pub fn starting(host: &'a dyn Host, limit: Option<Duration>) -> Timed<'a> {
+        Timed {
+            host,
+            deadline: limit.and_then(|limit| Instant::now().checked_add(limit)),
+            lock_timeout: None,
+        }
+    }
+
+    /// Does work in which an interrupt or the deadline also stops functions.
+    #[inline]
+    pub fn watch<T>(self, work: impl FnOnce() -> T) -> T {
+        interrupt::watching(&|| self.check(), work)
+    }
+
     /// Converts the result of a call that used this waiter.
     pub fn finish<T>(self, result: aurora_session::Result<T>) -> Result<T> {
         result.or_sql().map_err(|error| self.explain(error))

@@ -57,7 +57,7 @@ mod write;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_datum::{Context, Datum, Result};
+use aurora_datum::{Context, Datum, Result, interrupt};
 use aurora_session::{Thread, Transaction};
 
 pub use explain::{Explain, Explained};
@@ -285,7 +285,10 @@ impl<'p> State<'p> {
             .and_then(|left| Instant::now().checked_add(left));
         self.run.settings.apply_memory_limit();
         let mut env = Env::new(self.run, &mut self.slots, &mut self.caches, host, deadline);
-        let result = recurse(|| work(&mut env, &mut self.output));
+        let result = env.waiter.watch(|| {
+            let result = recurse(|| work(&mut env, &mut self.output));
+            interrupt::confirm().and(result)
+        });
         self.time_left =
             deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
         result

@@ -7,7 +7,7 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 
-use aurora_datum::{Error, Result};
+use aurora_datum::{Error, Result, interrupt};
 use aurora_memory::{Statement, held};
 use aurora_runtime::Error::Interrupted;
 use aurora_session::Waiter;
@@ -70,7 +70,10 @@ pub(super) fn in_parallel<T: Send>(
     let take_tasks = |waiter: Timed<'_>| {
         let next = || tasks.lock().next();
         while let Some(task) = next().filter(|_| !has_failed.load(Ordering::Acquire)) {
-            note(work(task, waiter));
+            note(waiter.watch(|| {
+                let done = work(task, waiter);
+                interrupt::confirm().and(done)
+            }));
         }
     };
     let (deadline, lock_timeout) = (waiter.deadline, waiter.lock_timeout);

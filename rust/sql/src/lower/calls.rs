@@ -11,6 +11,8 @@ use super::digits::Lowered;
 use crate::plan;
 
 const PATTERN_BYTES_MAX: usize = 4096;
+/// A pattern with wildcards inside becomes a regular expression, whose search in one value cannot be interrupted.
+const WILD_PATTERN_BYTES_MAX: usize = 128;
 
 impl Lowering<'_> {
     pub(super) fn call(
@@ -161,9 +163,13 @@ impl Lowering<'_> {
             .split('\\')
             .skip(1)
             .all(|rest| rest.starts_with(['%', '_']));
+        let bytes_max = match pattern.trim_matches('%').contains(['%', '_', '\\']) {
+            true => WILD_PATTERN_BYTES_MAX,
+            false => PATTERN_BYTES_MAX,
+        };
         let is_exact = (text.ty == Type::Text || text.ty == Type::Char && ignores_padding)
             && escapes_only_wildcards
-            && pattern.len() <= PATTERN_BYTES_MAX
+            && pattern.len() <= bytes_max
             && (!ignores_case || pattern.is_ascii());
         let text = self.expr(text).filter(|_| is_exact)?;
         Some(match ignores_case {

@@ -23,7 +23,7 @@ use super::statements::Statements;
 use crate::catalog::SearchPath;
 use crate::client::{SessionState, is_standby};
 use crate::error::OrSql;
-use crate::execute::{Host, Via, target_of};
+use crate::execute::{Host, Timed, Via, target_of};
 use crate::settings::Settings;
 use crate::syntax::Control;
 
@@ -339,7 +339,19 @@ impl Session {
         Ok(command)
     }
 
+    /// The waiter for all of a statement. Its planning needs one too, because that computes constant expressions.
+    #[inline]
+    pub(super) fn timed<'a>(&self, request: Request<'a>) -> Timed<'a> {
+        let is_query = |_: &_| request.starts_with("select") || request.starts_with("with");
+        let limit = (self.settings.mysql.query_timeout).filter(is_query);
+        Timed::starting(request.host, limit.or(self.settings.statement_timeout))
+    }
+
     pub(super) fn dispatch(&mut self, request: Request<'_>) -> Result<Outcome> {
+        self.timed(request).watch(|| self.run_command(request))
+    }
+
+    fn run_command(&mut self, request: Request<'_>) -> Result<Outcome> {
         match self.admit(request)? {
             Command::Empty => Ok(Outcome::command("")),
             Command::Control(control) => self.control(request, control),

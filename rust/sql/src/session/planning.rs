@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_datum::{Context, Error, Result, SqlState};
+use aurora_datum::{Context, Error, Result, SqlState, interrupt};
 use aurora_engine::{Attempt, Txn};
 use aurora_page::Lsn;
 use aurora_session::{Engine, Transaction};
@@ -129,6 +129,8 @@ impl SqlDatabase {
                 path,
                 context,
             )?);
+            // A constant whose computation was interrupted has stayed an expression, which makes a poor plan.
+            interrupt::confirm()?;
             if prepared.explain.is_none() {
                 let bytes = aurora_memory::held().saturating_sub(held);
                 self.with_plans(path, |plans| plans.insert(request, &prepared, bytes));

@@ -117,8 +117,8 @@ fn unknown(name: &str) -> Error {
 }
 
 impl Session {
-    /// Runs a statement, sends its rows as text, and returns its command tag.
-    pub fn query(&mut self, text: &str, host: &dyn Host, client: &dyn Client) -> Result<String> {
+    /// Starts the statement of [`Session::query`].
+    fn start_query(&mut self, text: &str, host: &dyn Host, client: &dyn Client) -> Result<Outcome> {
         let lifted = self.with_shared_plan(text, host);
         let (text, parameters) = lifted
             .as_ref()
@@ -129,14 +129,21 @@ impl Session {
             ..Request::new(text, parameters, host)
         };
         // A position would be one in the text with parameters.
-        let outcome = self.run(request).map_err(|error| {
+        self.run(request).map_err(|error| {
             if lifted.is_some() {
                 error.without_position()
             } else {
                 error
             }
-        });
-        let mut cursor = Cursor::new(outcome?);
+        })
+    }
+
+    /// Runs a statement, sends its rows as text, and returns its command tag.
+    pub fn query(&mut self, text: &str, host: &dyn Host, client: &dyn Client) -> Result<String> {
+        // Both attempts at a plan count towards one timeout.
+        let timed = self.timed(Request::new(text, &[], host));
+        let outcome = timed.watch(|| self.start_query(text, host, client))?;
+        let mut cursor = Cursor::new(outcome);
         if let Some(columns) = cursor.outcome.columns() {
             client.columns(columns);
         }

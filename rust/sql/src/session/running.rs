@@ -16,7 +16,7 @@ use super::request::{Reading, Request};
 use super::retry::{RETRIES_MAX, retrying};
 use super::schema_change::change_schema;
 use crate::error::{OrSql, cluster_cause};
-use crate::execute::{self, Execution, Host, Inputs, Via};
+use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
 use crate::schema;
 use crate::settings::{Modes, Settings, canonical_name};
 use crate::syntax::{Control, Dialect};
@@ -25,12 +25,14 @@ impl SqlDatabase {
     /// Runs a statement and commits it. The rows of a query are streamed from a snapshot.
     pub fn run(&self, request: Request<'_>) -> Result<Outcome> {
         let defaults = self.defaults_for(request);
-        match self.command(request, &defaults.path)? {
-            Command::Empty => Ok(Outcome::command("")),
-            Command::Control(control) => without_session(&control, defaults),
-            Command::SchemaChange(tree) => self.autocommit_schema(request, &tree, defaults),
-            Command::Data(data) => self.autocommit(request, data, defaults),
-        }
+        Timed::starting(request.host, None).watch(|| {
+            match self.command(request, &defaults.path)? {
+                Command::Empty => Ok(Outcome::command("")),
+                Command::Control(control) => without_session(&control, defaults),
+                Command::SchemaChange(tree) => self.autocommit_schema(request, &tree, defaults),
+                Command::Data(data) => self.autocommit(request, data, defaults),
+            }
+        })
     }
 
     #[inline]
@@ -86,7 +88,8 @@ impl SqlDatabase {
             .then(|| txn.savepoint(waiter, None))
             .transpose()
             .or_sql()?;
-        let outcome = self.run_in_block(request, command, txn, &settings, context);
+        let outcome = Timed::starting(request.host, None)
+            .watch(|| self.run_in_block(request, command, txn, &settings, context));
         if let Some(savepoint) = savepoint {
             txn.leave_savepoint(waiter, savepoint, outcome.is_err())
                 .or_sql()?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use aurora_datum::{Context, Result, SqlState};
+use aurora_datum::{Context, Result, SqlState, interrupt};
 use aurora_engine::Isolation;
 use aurora_session::Transaction;
 use sqlparser::ast;
@@ -129,7 +129,9 @@ pub(super) fn change_schema(
         SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
         SchemaChange::MySql(statement) => with_large_stack(|| ddl.run_mysql(statement)),
     };
-    let tag = tag.map_err(|error| timed.explain(error))?;
+    let tag = interrupt::confirm()
+        .and(tag)
+        .map_err(|error| timed.explain(error))?;
     if let SchemaChange::MySql(statement) = tree
         && let MySqlStatement::Analyze(tables) = &**statement
     {

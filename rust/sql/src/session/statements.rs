@@ -259,6 +259,10 @@ impl Session {
 
     /// The types of a statement's parameters and columns. The statement does not run.
     pub(super) fn describe(&mut self, request: Request<'_>) -> Result<PreparedStatement> {
+        self.timed(request).watch(|| self.describe_command(request))
+    }
+
+    fn describe_command(&mut self, request: Request<'_>) -> Result<PreparedStatement> {
         let mut statement = PreparedStatement::default();
         match self.admit(request)? {
             Command::Data(data) => {

@@ -3,6 +3,7 @@
 use crate::builtins::json_build::{member, write_member};
 use crate::error::{Result, SqlState, check_size};
 use crate::function::{Accumulator, Declaration, aggregate};
+use crate::interrupt::spend;
 use crate::json::jsonb::Jsonb;
 use crate::time::Context;
 use crate::value::Datum;
@@ -108,6 +109,8 @@ impl Accumulator for Gather {
     }
 
     fn result(&self, context: &Context) -> Result<Datum> {
+        // A window asks once for each row.
+        spend(self.bytes)?;
         if self.values.is_empty() {
             Ok(Datum::Null)
         } else {

@@ -169,15 +169,15 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         })
     }),
     scalar("date_format(any, text) text", |c, a| {
-        Ok(to_parts(c, &a[0])?.map_or(Datum::Null, |(date, time)| formatted(date, time, &a[1])))
+        to_parts(c, &a[0])?.map_or(Ok(Datum::Null), |(date, time)| formatted(date, time, &a[1]))
     }),
     scalar("time_format(interval, text) text", |_, a| {
-        Ok(formatted(NO_DATE, span(&a[0]), &a[1]))
+        formatted(NO_DATE, span(&a[0]), &a[1])
     }),
     // The flag says whether the template has a date.
     scalar(
         "_str_to_date(text, text, bool) timestamp",
-        |c, a| match format::read(a[0].str(), a[1].str(), a[2].bool()) {
+        |c, a| match format::read(a[0].str(), short(&a[1])?, a[2].bool()) {
             Some(us) => Ok(datetime(us)),
             None => {
                 let message = format!(
@@ -264,9 +264,17 @@ fn as_text(c: &Context, value: &Datum, us: i64) -> Datum {
         .map_or(Datum::Null, Datum::text)
 }
 
-fn formatted(date: Civil, time: i64, template: &Datum) -> Datum {
-    let text = format::write(date, time, template.str()).filter(|_| !template.str().is_empty());
-    text.map_or(Datum::Null, Datum::text)
+fn formatted(date: Civil, time: i64, template: &Datum) -> Result<Datum> {
+    let text = format::write(date, time, short(template)?).filter(|_| !template.str().is_empty());
+    Ok(text.map_or(Datum::Null, Datum::text))
+}
+
+/// The text of a template, unless it would take long to apply.
+fn short(template: &Datum) -> Result<&str> {
+    if template.str().len() > 1 << 20 {
+        return Err(SqlState::PROGRAM_LIMIT_EXCEEDED.error("the template is longer than 1 MB"));
+    }
+    Ok(template.str())
 }
 
 fn zone(name: &str) -> Option<Zone> {

@@ -4,21 +4,24 @@ use std::net::Ipv4Addr;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use md5::{Digest, Md5};
 use ring::digest;
 
+use crate::builtins::binary::{digest_of, md5, without_space};
 use crate::builtins::random::random_bytes;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
+use crate::interrupt::{byte_pieces, paced};
 use crate::mysql::number::to_bits;
 use crate::types::Type;
 use crate::value::Datum;
-use crate::value::bytes::{from_hex, to_hex};
+use crate::value::bytes::{from_hex, to_hex, with_hex};
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("hex(bytea) text", |_, a| {
         check_size(2 * a[0].bytes().len())?;
-        Ok(Datum::text(to_hex(a[0].bytes()).to_ascii_uppercase()))
+        Ok(Datum::text(
+            with_hex("", a[0].bytes())?.to_ascii_uppercase(),
+        ))
     }),
     scalar("_hex(any) text", |c, a| {
         Ok(Datum::text(format!("{:X}", to_bits(c, &a[0])?)))
@@ -52,27 +55,25 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("to_base64(bytea) text", |_, a| {
         const LINE_BYTES: usize = 57;
         check_size(2 * a[0].bytes().len())?;
-        let lines: Vec<String> = a[0]
-            .bytes()
-            .chunks(LINE_BYTES)
-            .map(|line| STANDARD.encode(line))
-            .collect();
-        Ok(Datum::text(lines.join("\n")))
+        let mut out = String::new();
+        for line in paced(a[0].bytes().chunks(LINE_BYTES)) {
+            out.extend((!out.is_empty()).then_some('\n'));
+            STANDARD.encode_string(line?, &mut out);
+        }
+        Ok(Datum::text(out))
     }),
     scalar("from_base64(text) bytea", |_, a| {
-        let bytes = STANDARD.decode(a[0].str().replace([' ', '\t', '\r', '\n'], ""));
+        let bytes = STANDARD.decode(without_space(a[0].str())?);
         Ok(bytes.map_or(Datum::Null, |bytes| Datum::Bytes(bytes.into())))
     }),
-    scalar("md5(bytea) text", |_, a| {
-        Ok(Datum::text(to_hex(&Md5::digest(a[0].bytes()))))
-    }),
+    scalar("md5(bytea) text", |_, a| md5(a[0].bytes())),
     scalar("sha sha1(bytea) text", |_, a| {
-        Ok(hashed(&digest::SHA1_FOR_LEGACY_USE_ONLY, &a[0]))
+        hashed(&digest::SHA1_FOR_LEGACY_USE_ONLY, &a[0])
     }),
     scalar("sha2(bytea, int8) text", |_, a| match a[1].int() {
-        0 | 256 => Ok(hashed(&digest::SHA256, &a[0])),
-        384 => Ok(hashed(&digest::SHA384, &a[0])),
-        512 => Ok(hashed(&digest::SHA512, &a[0])),
+        0 | 256 => hashed(&digest::SHA256, &a[0]),
+        384 => hashed(&digest::SHA384, &a[0]),
+        512 => hashed(&digest::SHA512, &a[0]),
         224 => Err(Error::unsupported("SHA2 with 224 bits")),
         _ => Ok(Datum::Null),
     }),
@@ -80,9 +81,11 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         const POLYNOMIAL: u32 = 0xedb8_8320;
         let shift = |sum: u32, _| (sum >> 1) ^ ((sum & 1) * POLYNOMIAL);
         let add = |sum: u32, byte: &u8| (0..8).fold(sum ^ u32::from(*byte), shift);
-        Ok(Datum::Int(
-            (!a[0].bytes().iter().fold(u32::MAX, add)).into(),
-        ))
+        let mut sum = u32::MAX;
+        for piece in byte_pieces(a[0].bytes()) {
+            sum = piece?.iter().fold(sum, add);
+        }
+        Ok(Datum::Int((!sum).into()))
     }),
     scalar("uuid() text volatile", |c, _| {
         // Version 1, with a random clock sequence and node. Time counts 100 ns since 1582.
@@ -127,7 +130,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("inet_aton(text) int8", |_, a| {
         let parts: Option<Vec<u8>> = a[0]
             .str()
-            .split('.')
+            .splitn(5, '.')
             .map(|part| part.parse().ok())
             .collect();
         let Some((last, first)) = parts
@@ -148,8 +151,10 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
 ];
 
-fn hashed(algorithm: &'static digest::Algorithm, value: &Datum) -> Datum {
-    Datum::text(to_hex(digest::digest(algorithm, value.bytes()).as_ref()))
+fn hashed(algorithm: &'static digest::Algorithm, value: &Datum) -> Result<Datum> {
+    Ok(Datum::text(to_hex(
+        digest_of(algorithm, value.bytes())?.as_ref(),
+    )))
 }
 
 fn swaps(a: &[Datum]) -> bool {

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::error::{Error, Result, SqlState};
+use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
+use crate::interrupt::{spend, try_all, try_any};
 use crate::json::jsonb::{Jsonb, Member, Node};
 use crate::json::{descend, reader};
 use crate::mysql::json::{Path, depth};
@@ -25,11 +26,11 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             .iter()
             .map(|path| Path::parse(path.str()))
             .collect::<Result<Vec<_>>>()?;
-        let found: Vec<Jsonb> = paths
-            .iter()
-            .flat_map(|path| path.find(a[0].jsonb()))
-            .cloned()
-            .collect();
+        let mut found: Vec<Jsonb> = Vec::new();
+        for path in &paths {
+            found.extend(path.find(a[0].jsonb())?.into_iter().cloned());
+            check_size(size_of_val(&found[..]))?;
+        }
         Ok(match (&paths[..], &found[..]) {
             (_, []) => Datum::Null,
             ([path], [only]) if path.is_single() => Datum::Jsonb(only.clone()),
@@ -37,17 +38,17 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         })
     }),
     scalar("json_unquote(any) text", |c, a| match &a[0] {
-        Datum::Jsonb(json) => Ok(Datum::Text(unquoted(json))),
+        Datum::Jsonb(json) => unquoted(json).map(Datum::Text),
         Datum::Text(text) if text.len() > 1 && text.starts_with('"') && text.ends_with('"') => {
             Ok(Datum::Text(unquoted(
                 &reader::parse(text).map_err(|error| error.mysql(3141))?,
-            )))
+            )?))
         }
         other => Ok(other.to_mysql_text(0, c).map_or(Datum::Null, Datum::text)),
     }),
     scalar("json_quote(text) text", |_, a| {
         Ok(Datum::text(
-            Jsonb::scalar(Node::String(a[0].str().into())).to_string(),
+            Jsonb::scalar(Node::String(a[0].str().into())).text()?,
         ))
     }),
     scalar("json_valid(any) bool", |_, a| {
@@ -93,12 +94,12 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         }
     }),
     scalar("json_contains(jsonb, jsonb, text?) bool", |_, a| {
-        Ok(part(&a[0], a.get(2))?.map_or(Datum::Null, |json| {
-            Datum::Bool(contains(json, a[1].jsonb()))
-        }))
+        part(&a[0], a.get(2))?.map_or(Ok(Datum::Null), |json| {
+            contains(json, a[1].jsonb()).map(Datum::Bool)
+        })
     }),
     scalar("json_contains_path(jsonb, text, text...) bool", |_, a| {
-        let has = |path: &Datum| Ok(!Path::parse(path.str())?.find(a[0].jsonb()).is_empty());
+        let has = |path: &Datum| Ok(!Path::parse(path.str())?.find(a[0].jsonb())?.is_empty());
         let found = a[2..].iter().map(has).collect::<Result<Vec<bool>>>()?;
         match a[1].str().to_ascii_lowercase().as_str() {
             "one" => Ok(Datum::Bool(found.contains(&true))),
@@ -112,17 +113,19 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("json_overlaps(jsonb, jsonb) bool", |_, a| {
         let (own, other) = (a[0].jsonb(), a[1].jsonb());
         Ok(Datum::Bool(match (own.node(), other.node()) {
-            (Node::Object(members), Node::Object(_)) => members
-                .iter()
-                .any(|(key, value)| other.field(key) == Some(value)),
+            (Node::Object(members), Node::Object(_)) => try_any(members, |(key, value)| {
+                other
+                    .field(key)
+                    .map_or(Ok(false), |other| other.equals(value))
+            })?,
             _ => {
-                let items: rustc_hash::FxHashSet<_> = other.as_items().iter().collect();
-                own.as_items().iter().any(|item| items.contains(item))
+                let items = Jsonb::set_of(other.as_items())?;
+                try_any(own.as_items(), |item| Ok(items.contains(item.visited()?)))?
             }
         }))
     }),
     scalar("_member_of(jsonb, jsonb) bool", |_, a| {
-        Ok(Datum::Bool(a[1].jsonb().as_items().contains(a[0].jsonb())))
+        try_any(a[1].jsonb().as_items(), |item| item.equals(a[0].jsonb())).map(Datum::Bool)
     }),
     scalar("json_set(jsonb, json, json...) jsonb", |_, a| {
         edit(a, |_, new| Ok(Some(new.clone())))
@@ -182,11 +185,11 @@ fn pairs(values: &[Datum]) -> Result<&[[Datum; 2]]> {
     }
 }
 
-fn unquoted(json: &Jsonb) -> Arc<str> {
-    match json.node() {
+fn unquoted(json: &Jsonb) -> Result<Arc<str>> {
+    Ok(match json.node() {
         Node::String(text) => text.clone(),
-        _ => json.to_string().into(),
-    }
+        _ => json.text()?.into(),
+    })
 }
 
 pub(super) fn member(key: &Jsonb, value: &Jsonb) -> Result<Member> {
@@ -195,28 +198,30 @@ pub(super) fn member(key: &Jsonb, value: &Jsonb) -> Result<Member> {
             "JSON documents may not contain NULL member names",
         )
         .mysql(3158)),
-        _ => Ok((unquoted(key), value.clone())),
+        _ => Ok((unquoted(key)?, value.clone())),
     }
 }
 
 /// The document, or the part of it that a path names.
 fn part<'j>(json: &'j Datum, path: Option<&Datum>) -> Result<Option<&'j Jsonb>> {
     match path {
-        Some(path) => Ok(Path::parse_single(path.str())?.find(json.jsonb()).pop()),
+        Some(path) => Ok(Path::parse_single(path.str())?.find(json.jsonb())?.pop()),
         None => Ok(Some(json.jsonb())),
     }
 }
 
-fn contains(own: &Jsonb, other: &Jsonb) -> bool {
+fn contains(own: &Jsonb, other: &Jsonb) -> Result<bool> {
+    spend(8)?;
     descend(|| match (own.node(), other.node()) {
-        (Node::Array(items), _) => other
-            .as_items()
-            .iter()
-            .all(|wanted| items.iter().any(|item| contains(item, wanted))),
-        (Node::Object(_), Node::Object(members)) => members
-            .iter()
-            .all(|(key, wanted)| own.field(key).is_some_and(|value| contains(value, wanted))),
-        _ => own == other,
+        (Node::Array(items), _) => try_all(other.as_items(), |wanted| {
+            try_any(items, |item| contains(item, wanted))
+        }),
+        (Node::Object(_), Node::Object(members)) => try_all(members, |(key, wanted)| {
+            spend(key.len())?;
+            own.field(key)
+                .map_or(Ok(false), |value| contains(value, wanted))
+        }),
+        _ => own.equals(other),
     })
 }
 
@@ -227,7 +232,7 @@ fn edit(a: &[Datum], choose: fn(Option<&Jsonb>, &Jsonb) -> Result<Option<Jsonb>>
         if matches!(path.jsonb().node(), Node::Null) {
             return Ok(Datum::Null);
         }
-        json = Path::parse_single(&unquoted(path.jsonb()))?
+        json = Path::parse_single(&unquoted(path.jsonb())?)?
             .edited(&json, &|old| choose(old, value.jsonb()))?;
     }
     Ok(Datum::Jsonb(json))

@@ -46,12 +46,13 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     functions
 });
 
-pub(super) fn all() -> &'static [Function] {
+/// All of MySQL's functions and aggregates. Their names begin with `mysql_`.
+pub fn mysql_functions() -> &'static [Function] {
     &FUNCTIONS
 }
 
 /// MySQL's function with a name in lower case.
 pub fn mysql_function(name: &str) -> Option<&'static Function> {
-    let found = all().binary_search_by(|function| function.name[PREFIX.len()..].cmp(name));
-    found.ok().map(|at| &all()[at])
+    let found = FUNCTIONS.binary_search_by(|function| function.name[PREFIX.len()..].cmp(name));
+    found.ok().map(|at| &FUNCTIONS[at])
 }

@@ -1,15 +1,18 @@
 //! `LIKE` and regular expressions. The first argument of the latter has the flags that the collation implies.
 
 use std::cell::RefCell;
+use std::ops::Range;
+use std::rc::Rc;
 
-use regex_automata::meta::Regex;
 use regex_automata::util::{interpolate, syntax};
-use regex_automata::{Input, Match};
+use regex_automata::{Input, MatchKind};
 
 use super::strings::{length, skip};
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
+use crate::interrupt::spend;
 use crate::pattern::like;
+use crate::pattern::search::Searcher;
 use crate::value::Datum;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
@@ -31,23 +34,20 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             .map_err(|error| error.mysql(1210))
     }),
     scalar("_regexp_like(text, text, text, text?) bool", |_, a| {
-        with_regex(a, 3, |regex| Ok(Datum::Bool(regex.is_match(a[1].str()))))
+        regex(a, 3)?.is_match(a[1].str()).map(Datum::Bool)
     }),
     scalar(
         "_regexp_substr(text, text, text, int8?, int8?, text?) text",
-        |_, a| {
-            Ok(nth_match(a, 5)?
-                .map_or(Datum::Null, |found| Datum::text(&a[1].str()[found.range()])))
-        },
+        |_, a| Ok(nth_match(a, 5)?.map_or(Datum::Null, |found| Datum::text(&a[1].str()[found]))),
     ),
     scalar(
         "_regexp_instr(text, text, text, int8?, int8?, int8?, text?) int8",
         |_, a| {
-            let end = |found: Match| {
+            let end = |found: Range<usize>| {
                 if number(a, 5, 0) == 0 {
-                    found.start()
+                    found.start
                 } else {
-                    found.end()
+                    found.end
                 }
             };
             Ok(Datum::Int(
@@ -57,21 +57,21 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     ),
     scalar(
         "_regexp_replace(text, text, text, text, int8?, int8?, text?) text",
-        |_, a| with_regex(a, 6, |regex| replace(regex, a)),
+        |_, a| replace(&*regex(a, 6)?, a),
     ),
 ];
 
 thread_local! {
     /// The expressions that were used last, with their flags.
-    static COMPILED: RefCell<Vec<(String, String, Regex)>> = const { RefCell::new(Vec::new()) };
+    static COMPILED: RefCell<Vec<(String, String, Rc<Searcher>)>> = const { RefCell::new(Vec::new()) };
 }
 
 fn number(a: &[Datum], at: usize, default: i64) -> i64 {
     a.get(at).map_or(default, Datum::int)
 }
 
-fn compile(pattern: &str, flags: &str) -> Result<Regex> {
-    const COMPILED_BYTES_MAX: usize = 1 << 20;
+fn compile(pattern: &str, flags: &str) -> Result<Searcher> {
+    const BYTES_MAX: usize = 1 << 20;
     let mut config = syntax::Config::new();
     for flag in flags.chars() {
         config = match flag {
@@ -86,12 +86,11 @@ fn compile(pattern: &str, flags: &str) -> Result<Regex> {
             }
         };
     }
-    let limits = Regex::config().nfa_size_limit(Some(COMPILED_BYTES_MAX));
-    let built = Regex::builder()
-        .syntax(config)
-        .configure(limits)
-        .build(pattern);
-    built.ok().filter(|_| !pattern.is_empty()).ok_or_else(|| {
+    let built = match pattern.len() {
+        1..=BYTES_MAX => Searcher::new(pattern, config, MatchKind::LeftmostFirst, BYTES_MAX)?,
+        _ => None,
+    };
+    built.ok_or_else(|| {
         let message =
             "the regular expression is invalid, too large, or has look-around or a back reference";
         SqlState::INVALID_REGULAR_EXPRESSION.error(message)
@@ -99,13 +98,9 @@ fn compile(pattern: &str, flags: &str) -> Result<Regex> {
 }
 
 /// `flags_at` is the position of the argument with further flags.
-fn with_regex<T>(
-    a: &[Datum],
-    flags_at: usize,
-    work: impl FnOnce(&Regex) -> Result<T>,
-) -> Result<T> {
+fn regex(a: &[Datum], flags_at: usize) -> Result<Rc<Searcher>> {
     const KEPT_MAX: usize = 8;
-    /// Matching cannot be interrupted, and its time grows with the product of both lengths.
+    /// The time of a search grows with the product of both lengths.
     const STEPS_MAX: usize = 1 << 32;
     let (pattern, flags) = (
         a[2].str(),
@@ -115,20 +110,22 @@ fn with_regex<T>(
         return Err(SqlState::PROGRAM_LIMIT_EXCEEDED
             .error("the regular expression is too complex for this text"));
     }
-    COMPILED.with_borrow_mut(|compiled| {
-        match compiled
+    let known = COMPILED.with_borrow_mut(|compiled| {
+        let at = compiled
             .iter()
-            .position(|known| known.0 == pattern && known.1 == flags)
-        {
-            Some(at) => compiled[..=at].rotate_right(1),
-            None => compiled.insert(
-                0,
-                (pattern.to_owned(), flags.clone(), compile(pattern, &flags)?),
-            ),
-        }
-        compiled.truncate(KEPT_MAX);
-        work(&compiled[0].2)
-    })
+            .position(|known| known.0 == pattern && known.1 == flags)?;
+        compiled[..=at].rotate_right(1);
+        Some(compiled[0].2.clone())
+    });
+    if let Some(regex) = known {
+        return Ok(regex);
+    }
+    let regex = Rc::new(compile(pattern, &flags)?);
+    COMPILED.with_borrow_mut(|compiled| {
+        compiled.truncate(KEPT_MAX - 1);
+        compiled.insert(0, (pattern.to_owned(), flags, regex.clone()));
+    });
+    Ok(regex)
 }
 
 /// The text from a position on.
@@ -142,21 +139,47 @@ fn input(text: &str, position: i64) -> Result<Input<'_>> {
     Ok(Input::new(text).range(text.len() - skip(text, position - 1).len()..))
 }
 
-fn nth_match(a: &[Datum], flags_at: usize) -> Result<Option<Match>> {
-    let (input, nth) = (
-        input(a[1].str(), number(a, 3, 1))?,
-        number(a, 4, 1).max(1) - 1,
-    );
-    with_regex(a, flags_at, |regex| {
-        Ok(regex.find_iter(input).nth(nth as usize))
-    })
+/// The matches in turn. An empty one right after another does not count.
+fn matches<'a>(
+    regex: &'a Searcher,
+    mut input: Input<'a>,
+) -> impl Iterator<Item = Result<Range<usize>>> + 'a {
+    let mut last_end = None;
+    let mut next = move || -> Result<Option<Range<usize>>> {
+        let mut found = regex.find(&input)?;
+        if found.as_ref().map(|found| found.end) == last_end && last_end.is_some() {
+            let Some(start) =
+                (input.start() + 1..=input.end()).find(|at| input.is_char_boundary(*at))
+            else {
+                return Ok(None);
+            };
+            input.set_start(start);
+            found = regex.find(&input)?;
+        }
+        if let Some(found) = &found {
+            input.set_start(found.end);
+            last_end = Some(found.end);
+        }
+        Ok(found)
+    };
+    std::iter::from_fn(move || next().transpose())
 }
 
-fn replace(regex: &Regex, a: &[Datum]) -> Result<Datum> {
+fn nth_match(a: &[Datum], flags_at: usize) -> Result<Option<Range<usize>>> {
+    let (input, nth) = (input(a[1].str(), number(a, 3, 1))?, number(a, 4, 1).max(1));
+    let regex = regex(a, flags_at)?;
+    let found = (1..)
+        .zip(matches(&regex, input))
+        .find(|(count, found)| *count == nth || found.is_err());
+    found.map(|(_, found)| found).transpose()
+}
+
+fn replace(regex: &Searcher, a: &[Datum]) -> Result<Datum> {
     let (text, wanted, mut out, mut copied) = (a[1].str(), number(a, 5, 0), String::new(), 0);
     // Without braces, the letters after the number of a group would count as its name.
     let (mut template, mut chars) = (String::new(), a[3].str().chars().peekable());
     while let Some(char) = chars.next() {
+        spend(1)?;
         match (
             char,
             chars.next_if(|next| char == '\\' || char == '$' && next.is_ascii_digit()),
@@ -166,24 +189,30 @@ fn replace(regex: &Regex, a: &[Datum]) -> Result<Datum> {
             (_, escaped) => template.push(escaped.unwrap_or(char)),
         }
     }
-    for (count, groups) in (1..).zip(regex.captures_iter(input(text, number(a, 4, 1))?)) {
-        let Some(found) = groups
-            .get_match()
-            .filter(|_| wanted <= 0 || count == wanted)
-        else {
+    for (count, found) in (1..).zip(matches(regex, input(text, number(a, 4, 1))?)) {
+        let found = found?;
+        if count < wanted {
             continue;
+        }
+        let bytes = template.len().saturating_mul(found.len() + 1) / 4;
+        check_size(out.len() + bytes)?;
+        spend(template.len() + bytes)?;
+        out.push_str(&text[copied..found.start]);
+        copied = found.end;
+        let groups = regex.groups(text, found)?;
+        let add = |number: usize, out: &mut String| {
+            out.extend(
+                groups
+                    .get(number)
+                    .cloned()
+                    .flatten()
+                    .map(|span| &text[span]),
+            );
         };
-        check_size(out.len() + template.len().saturating_mul(found.len() + 1) / 4)?;
-        out.push_str(&text[copied..found.start()]);
-        let add =
-            |group, out: &mut String| out.extend(groups.get_group(group).map(|span| &text[span]));
-        interpolate::string(
-            &template,
-            add,
-            |name| groups.group_info().to_index(found.pattern(), name),
-            &mut out,
-        );
-        copied = found.end();
+        interpolate::string(&template, add, |name| regex.group_named(name), &mut out);
+        if count == wanted {
+            break;
+        }
     }
     Ok(Datum::text(out + &text[copied..]))
 }

@@ -1,6 +1,7 @@
 //! Functions on strings.
 
-use crate::error::{Result, SqlState};
+use crate::builtins::strings::{occurrences, replaced, reversed};
+use crate::error::{Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
 use crate::time::Context;
 use crate::value::Datum;
@@ -84,19 +85,18 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
     scalar("space(int8) text", |c, a| repeated(c, " ", a[0].int())),
     scalar("reverse(text) text", |_, a| {
-        Ok(Datum::text(a[0].str().chars().rev().collect::<String>()))
+        reversed(a[0].str()).map(Datum::text)
     }),
     scalar("replace(text, text, text) text", |c, a| {
         let (text, old, new) = (a[0].str(), a[1].str(), a[2].str());
         if old.is_empty() {
             return Ok(a[0].clone());
         }
-        let count = text.matches(old).count();
-        within_packet(
-            c,
-            text.len() - count * old.len() + count * new.len(),
-            || text.replace(old, new),
-        )
+        let count = occurrences(text, old)?;
+        match fits_packet(c, text.len() - count * old.len() + count * new.len())? {
+            true => replaced(text, old, new).map(Datum::text),
+            false => Ok(Datum::Null),
+        }
     }),
     scalar("insert(text, int8, int8, text) text", |c, a| {
         let (text, first, count) = (a[0].str(), a[1].int(), a[2].int());
@@ -184,14 +184,21 @@ pub(super) fn within_packet(
     bytes: usize,
     build: impl FnOnce() -> String,
 ) -> Result<Datum> {
+    Ok(match fits_packet(c, bytes)? {
+        true => Datum::text(build()),
+        false => Datum::Null,
+    })
+}
+
+/// Whether a result may have so many bytes. If not, this warns.
+fn fits_packet(c: &Context, bytes: usize) -> Result<bool> {
     if bytes <= RESULT_BYTES_MAX {
-        crate::error::check_size(bytes)?;
-        return Ok(Datum::text(build()));
+        return check_size(bytes).map(|()| true);
     }
     let message =
         format!("Result of a function was larger than max_allowed_packet ({RESULT_BYTES_MAX})");
     c.warn(SqlState::PROGRAM_LIMIT_EXCEEDED.error(message).mysql(1301))
-        .map(|()| Datum::Null)
+        .map(|()| false)
 }
 
 pub(super) fn length(text: &str) -> i64 {

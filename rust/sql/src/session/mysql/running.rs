@@ -35,11 +35,13 @@ impl Session {
     /// Starts a statement. Read all its rows, and then call [`Session::finish`] or [`Session::fail_mysql`].
     pub fn start(&mut self, text: &str, host: &dyn Host) -> Result<Outcome> {
         self.clear_diagnostics();
-        let lifted = self.with_shared_mysql_plan(text, host);
-        let (text, parameters) = lifted
-            .as_ref()
-            .map_or((text, &[][..]), |(shape, parameters)| (shape, parameters));
-        self.dispatch_mysql(streamed(text, parameters, host))
+        self.timed(Request::new(text, &[], host)).watch(|| {
+            let lifted = self.with_shared_mysql_plan(text, host);
+            let (text, parameters) = lifted
+                .as_ref()
+                .map_or((text, &[][..]), |(shape, parameters)| (shape, parameters));
+            self.run_mysql_command(streamed(text, parameters, host))
+        })
     }
 
     pub(super) fn clear_diagnostics(&self) {
@@ -138,12 +140,16 @@ impl Session {
     pub(super) fn current_plan(&self, request: Request<'_>, data: Data) -> Result<Arc<Prepared>> {
         let (source, settings) = (self.source(), &self.settings);
         let (txn, context) = (source.begin(request.host, settings, true)?, self.context()?);
-        Ok(source
-            .begin_statement(request, data, &txn, &context, &settings.path)?
-            .0)
+        let plan = || source.begin_statement(request, data, &txn, &context, &settings.path);
+        Ok(self.timed(request).watch(plan)?.0)
     }
 
     pub(super) fn dispatch_mysql(&mut self, request: Request<'_>) -> Result<Outcome> {
+        self.timed(request)
+            .watch(|| self.run_mysql_command(request))
+    }
+
+    fn run_mysql_command(&mut self, request: Request<'_>) -> Result<Outcome> {
         // `@@read_only` must not be one statement late.
         self.refresh_role(request.host)?;
         let with_variables = self.with_variables(request)?;

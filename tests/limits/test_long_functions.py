@@ -1,0 +1,145 @@
+"""Timeouts, cancel requests, Ctrl-C and a shutdown stop a statement in the middle of a function or a cascade."""
+
+from __future__ import annotations
+
+import random
+import re
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+import psycopg
+import pytest
+
+import aurora_engine as au
+from aurora_engine import exceptions as ex
+from tests.interrupts import ctrl_c
+from tests.server.running import serving
+from tests.support import eventually, size
+
+# Each takes minutes, or at least many seconds.
+ENDLESS = "SELECT length(regexp_replace(repeat('a', 300000), 'a*b|a', 'x', 'g'))"
+NESTED = "('[' || repeat('[1],', 30000) || '[2]]')::jsonb"
+WANTED = "('[' || repeat('[2],', 30000) || '[2]]')::jsonb"
+POSTGRESQL = [
+    ENDLESS,
+    "SELECT regexp_count(repeat('é', 150000), 'é*\\yb|é')",
+    "SELECT regexp_match(repeat('a', 500000), '((a{1,100}){1,50})*$')",
+    f"SELECT {NESTED} @> {WANTED}",
+    "SELECT to_jsonb(array_fill('a'::text, '{40000}')) ?| array_fill('b'::text, '{400000}')",
+    "SELECT repeat('a', 1000000) LIKE '%' || repeat('a_', 5000) || 'b'",
+    "SELECT gcd(3::numeric ^ 270000, 7::numeric ^ 150000 + 2)",
+    "SELECT length(array_fill(1e131071, '{5000}')::text)",
+    "SELECT count(*) FROM generate_series(1, 250) n WHERE md5(repeat('a', 30000000) || n) = ''",
+    "SELECT sum(length(factorial(32000 + n)::text)) FROM generate_series(1, 170) n",
+    "CREATE TABLE made AS " + ENDLESS,
+    f"CREATE TABLE defaulted (n int DEFAULT {ENDLESS.removeprefix('SELECT')})",
+]
+MYSQL = [
+    "SELECT length(regexp_replace(repeat('a', 300000), 'a*b|a', 'x'))",
+    "SELECT json_contains(concat('[', repeat('1,', 50000), '2]'), concat('[', repeat('2,', 50000), '2]'))",
+    "SELECT repeat('a', 1000000) LIKE concat('%', repeat('a_', 5000), 'b')",
+]
+
+
+@contextmanager
+def ends_soon() -> Iterator[None]:
+    """Counts the processor's time, so that a busy machine does not matter."""
+    started = time.process_time()
+    yield
+    assert time.process_time() - started < 4
+
+
+@pytest.fixture(scope="module")
+def db() -> Iterator[au.Cluster]:
+    with au.open(memory=True) as db:
+        yield db
+
+
+@pytest.mark.parametrize("text", POSTGRESQL + MYSQL)
+def test_a_timeout_stops_a_function(db: au.Cluster, text: str) -> None:
+    with db.sql_session(dialect="mysql" if text in MYSQL else "postgresql") as session:
+        session.sql(f"SET {'max_execution_time' if text in MYSQL else 'statement_timeout'} = 100")
+        with ends_soon(), pytest.raises(ex.SqlError, match="statement timeout"):
+            session.sql(text)
+        assert not db.tables()
+
+
+def test_a_function_that_ignores_errors_gives_no_result_after_a_timeout(db: au.Cluster) -> None:
+    with db.sql_session(dialect="mysql") as session:
+        session.sql("SET max_execution_time = 50")
+        with pytest.raises(ex.SqlError, match="statement timeout"):
+            session.sql("SELECT json_valid(?)", ["[" + "1e100000," * 5000 + "1]"])
+
+
+def test_ctrl_c_stops_a_function(db: au.Cluster) -> None:
+    started = time.process_time()
+    with ends_soon(), ctrl_c(lambda: time.process_time() > started + 0.1):
+        db.sql(ENDLESS)
+
+
+@pytest.mark.parametrize("how", ["cancel", "stop", "timeout"])
+def test_the_server_stops_a_function(db: au.Cluster, how: str) -> None:
+    with serving(db) as served, served.connect() as connection, ThreadPoolExecutor(1) as pool, ends_soon():
+        if how == "timeout":
+            connection.execute("SET statement_timeout = 200")
+        started = time.process_time()
+        running = pool.submit(connection.execute, ENDLESS)
+        assert eventually(lambda: running.done() or time.process_time() > started + 0.1)
+        if how == "cancel":
+            assert eventually(lambda: connection.cancel() or running.done(), every_s=0.1)
+        elif how == "stop":
+            served.server.stop()
+        with pytest.raises(psycopg.OperationalError) as caught:
+            running.result()
+        assert caught.value.sqlstate == ("57P01" if how == "stop" else "57014")
+
+
+def test_a_timeout_stops_a_cascade() -> None:
+    rows = size(quick=30_000, full=300_000)
+    with au.open(memory=True) as db, db.sql_session() as session:
+        session.sql("CREATE TABLE parent (id int PRIMARY KEY)")
+        session.sql("CREATE TABLE child (id int PRIMARY KEY, p int REFERENCES parent ON DELETE CASCADE)")
+        session.sql("INSERT INTO parent VALUES (1), (2)")
+        session.sql(f"INSERT INTO child SELECT n, 1 + (n <= 1000)::int FROM generate_series(1, {rows}) n")
+        session.sql("SET statement_timeout = 10")
+        with pytest.raises(ex.SqlError, match="statement timeout"):
+            session.sql("DELETE FROM parent WHERE id = 1")
+        session.sql("RESET statement_timeout")
+        session.sql("DELETE FROM parent WHERE id = 2")
+        assert db.scan("child").count() == rows - 1000
+
+
+@pytest.mark.parametrize(
+    "pattern", [r"(b+)(c|cd)?", r"^(a|b)|d$", r"c*", r"\b(é\w*)\b", r"(?:(a)|b){2,3}?d", r"(?i)É(B)", r"x"]
+)
+def test_a_search_in_steps_finds_the_same(db: au.Cluster, pattern: str) -> None:
+    """An alternative that never matches makes the automaton so large that the search is not left to the library."""
+    chance = random.Random(pattern)
+    text = "".join(chance.choice("aabbcdé ") for _ in range(3000))
+    large = f"{pattern}|(?:#{{100}}){{100}}"
+    replacement = "<$0$1>" if re.compile(pattern).groups else "<$0>"
+    with db.sql_session(dialect="mysql") as session:
+        query = "SELECT regexp_replace(?, ?, ?, 1, 0, 'c'), regexp_like(?, ?, 'c')"
+        small, stepwise = (list(session.sql(query, [text, it, replacement, text, it])) for it in (pattern, large))
+    assert small == stepwise
+    assert bool(stepwise[0][1]) == bool(re.search(pattern, text))
+
+
+def test_the_groups_of_a_long_match(db: au.Cluster) -> None:
+    query = "SELECT m[1], length(m[2]), m[3] FROM regexp_match('x' || repeat('ab', 3000) || 'cd', $1) m"
+    assert list(db.sql(query, ["(a|ab)((?:ab|b)*)(c|cd)|(?:#{100}){20}"])) == [("a", 5999, "cd")]
+
+
+@pytest.mark.parametrize("pattern", [r"\w" * 10_000, "(?i)" + r"[\u0001-\U0010ffff]" * 2000, "(a)" * 10_000], ids=len)
+def test_a_pattern_that_would_compile_for_long_is_refused(db: au.Cluster, pattern: str) -> None:
+    with pytest.raises(ex.SqlError, match=r"too complex|limit|memory"):
+        db.sql("SELECT regexp_match('a', $1)", [pattern])
+
+
+def test_long_strings_are_cut_between_characters(db: au.Cluster) -> None:
+    text = "x" * 70_000 + "é😀ß " * 20_000 + "x" * 70_000
+    query = "SELECT reverse($1), upper($1), btrim($1, 'x'), translate($1, 'éx', 'e'), to_json($1::text) #>> '{}'"
+    upper = text.replace("x", "X").replace("é", "É")
+    assert list(db.sql(query, [text])) == [(text[::-1], upper, text.strip("x"), "e😀ß " * 20_000, text)]
