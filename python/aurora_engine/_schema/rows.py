@@ -20,8 +20,9 @@ import inspect
 import keyword
 import operator
 import typing
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, ClassVar, NoReturn, Protocol, Self, TypeVar, cast, dataclass_transform
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, ClassVar, NoReturn, ParamSpec, Protocol, Self, TypeVar, cast, dataclass_transform
+from weakref import WeakValueDictionary
 
 from aurora_engine._engine import Schema
 from aurora_engine._schema.constraints import Constraint, Default, IndexOn
@@ -29,6 +30,8 @@ from aurora_engine._schema.keys import Key, desc, key_parts
 from aurora_engine._schema.serialization import Deferred, dataclass_attributes, pydantic_schema
 from aurora_engine._schema.types import annotation_of, stored_type
 from aurora_engine.exceptions import SchemaError
+
+_P = ParamSpec("_P")
 
 
 def _own_columns(namespace: dict[str, Any]) -> list[str]:
@@ -384,7 +387,24 @@ def replace(row: R, **changes: Any) -> R:
     return type(row)(**{**asdict(row), **changes})
 
 
-@functools.lru_cache(maxsize=1024)
+def _while_in_use(make: Callable[_P, type[Row]]) -> Callable[_P, type[Row]]:
+    """Gives the same class for the same arguments for as long as it is in use, or is one of the latest.
+
+    A class takes tens of kilobytes, so those of dropped tables must go.
+    """
+    alive: WeakValueDictionary[object, type[Row]] = WeakValueDictionary()
+
+    @functools.lru_cache(maxsize=64)
+    @functools.wraps(make)
+    def cached(*args: _P.args, **kwargs: _P.kwargs) -> type[Row]:
+        key = (args, *kwargs.items())
+        known = alive.get(key)
+        return alive.setdefault(key, make(*args, **kwargs)) if known is None else known
+
+    return cast("Callable[_P, type[Row]]", cached)
+
+
+@_while_in_use
 def part_class(cls: RowType, columns: tuple[str, ...]) -> type[Row]:
     """Returns the row class for a subset of columns, which reads with ``columns=`` use."""
     namespace = {
@@ -397,7 +417,7 @@ def part_class(cls: RowType, columns: tuple[str, ...]) -> type[Row]:
     return cast("type[Row]", RowType(cls.__name__, (Row,), namespace))
 
 
-@functools.lru_cache(maxsize=1024)
+@_while_in_use
 def row_class(name: str, schema: Schema) -> type[Row]:
     """Generates the row class for a table that was created from an Arrow schema, or opened without a class."""
     title = "".join(part.capitalize() for part in name.split("_")) or "Record"

@@ -171,7 +171,12 @@ impl<V: Volume> Engine<V> {
 
     /// Notes, under the commit lock, that a table has another definition from now on.
     pub(crate) fn note_altered(&self, was: ObjectId, table: &Arc<Table>) {
-        self.names.write().alter(was, table);
+        let oldest = self.points.oldest().unwrap_or_else(|| self.published());
+        {
+            let mut names = self.names.write();
+            names.prune(oldest);
+            names.alter(was, table);
+        }
         self.altered.fetch_max(table.since.0, Ordering::Release);
         self.feed
             .note_catalog(|| CatalogChange::Altered(was, StoredTable::of(table)));

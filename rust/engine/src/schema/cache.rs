@@ -8,6 +8,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use crate::schema::table::{DropMark, Table};
 use crate::schema::table_list::LastList;
 
+/// Fewer altered tables than twice this are not worth pruning.
+const PRUNED_MIN: usize = 32;
+
 /// What this engine knows of tables, so that it need not ask the catalogue.
 #[derive(Default)]
 pub(crate) struct Names {
@@ -22,6 +25,8 @@ pub(crate) struct Names {
     /// The definitions that this engine has given to tables that had other columns or another name, oldest first. A table
     /// that was emptied goes on under another number, which is that of its next definition.
     altered: FxHashMap<ObjectId, Vec<Arc<Table>>>,
+    /// The size of `altered` after its last pruning.
+    pruned_to: usize,
     /// Tells those who have a table, in whichever version, that it was dropped.
     marks: FxHashMap<ObjectId, DropMark>,
     /// The marks of tables that a forked process inherited.
@@ -126,6 +131,44 @@ impl Names {
         }
         self.define(table);
         self.altered.entry(was).or_default().push(table.clone());
+    }
+
+    /// Frees the definitions of tables that were dropped, or went on under another number, once nobody has such a table.
+    /// No read point below `oldest` is open. It does something only when their number has doubled.
+    pub fn prune(&mut self, oldest: Lsn) {
+        if self.altered.len() < 2 * self.pruned_to.max(PRUNED_MIN) {
+            return;
+        }
+        let live = &self.live;
+        self.known.retain(|(id, _), _| live.contains_key(id));
+        // The last definition under one number holds the mark of the next.
+        let mut ids: Vec<ObjectId> = self.altered.keys().copied().collect();
+        ids.sort_unstable();
+        for id in ids {
+            if let Some(ended) = self.unused_since(id).filter(|ended| *ended <= oldest) {
+                self.altered.remove(&id);
+                // Whoever finds it in the past from now on must not use it in the present.
+                self.dropped.insert(id);
+                self.mark(id).set(ended);
+            }
+        }
+        self.pruned_to = self.altered.len();
+    }
+
+    /// The commit that has dropped or replaced a table, if only `altered` still has definitions of it.
+    fn unused_since(&self, id: ObjectId) -> Option<Lsn> {
+        let (definitions, mark) = (self.altered.get(&id)?, self.marks.get(&id)?);
+        let replaced = definitions.last().filter(|last| last.id != id);
+        let ended = replaced.map(|last| last.since).or(mark.get())?;
+        // The cache has the mark itself, and so have its tables and their indexes.
+        let (mut tables, mut indexes) = (0, FxHashSet::default());
+        for table in definitions.iter().filter(|table| table.id == id) {
+            (Arc::strong_count(table) == 1).then_some(())?;
+            tables += 1;
+            indexes.extend(table.indexes.iter().map(Arc::as_ptr));
+        }
+        let is_adopted = self.adopted.iter().any(|(table, _)| *table == id);
+        (mark.holders() == 1 + tables + indexes.len() && !is_adopted).then_some(ended)
     }
 
     pub(crate) fn define(&mut self, table: &Arc<Table>) {

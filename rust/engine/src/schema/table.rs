@@ -77,6 +77,11 @@ impl DropMark {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
+    /// How many have this mark.
+    pub fn holders(&self) -> usize {
+        Arc::strong_count(&self.0)
+    }
+
     /// It was not dropped after all.
     pub fn clear(&self) {
         self.0.store(0, Ordering::Release);

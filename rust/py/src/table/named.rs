@@ -5,15 +5,17 @@ use std::sync::Arc;
 use aurora_page::Lsn;
 use aurora_session::{TableHandle, Transaction};
 use pyo3::prelude::*;
-use pyo3::types::PyString;
+use pyo3::types::{PyDict, PyString};
 
 use crate::db::Db;
 use crate::session::{Gil, OrRaise, unknown_table};
 use crate::table::arguments::{check_reachable, not_a_table, text};
 use crate::table::handle::PyTable;
 
-/// The cache is emptied at this size, because it also keeps the names of dropped tables.
+/// The cache is emptied at this size.
 const CACHED_NAMES_MAX: usize = 4096;
+/// Whenever it has grown by so many, it loses the handles of dropped tables, each of which keeps a row class alive.
+const PRUNED_EVERY: usize = 16;
 
 /// The handle for an argument that is not a handle: the table that has this name at `at`, or now.
 ///
@@ -82,9 +84,23 @@ fn newest_named<'py>(
         if cache.len() >= CACHED_NAMES_MAX {
             cache.clear();
         }
+        if cache.len() % PRUNED_EVERY == PRUNED_EVERY - 1 {
+            forget_outdated(db, cache)?;
+        }
         cache.set_item(name, found)?;
     }
     Ok(found)
+}
+
+fn forget_outdated(db: &Db, cache: &Bound<'_, PyDict>) -> PyResult<()> {
+    let engine = db.cluster(cache.py())?.engine();
+    for (name, table) in cache.copy()? {
+        if !table.cast::<PyTable>()?.get().is_newest(&engine) {
+            // Another thread may have been quicker.
+            cache.call_method1("pop", (name, cache.py().None()))?;
+        }
+    }
+    Ok(())
 }
 
 fn open<'py>(
