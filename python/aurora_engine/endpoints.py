@@ -35,6 +35,7 @@ R = TypeVar("R", bound=Row)
 Kind = Literal["READER", "WRITER", "ANY"]
 ENDPOINTS_MAX = 5
 """The maximum number of custom endpoints per cluster."""
+_NAME_BYTES_MAX = 255
 _KINDS = ("READER", "WRITER", "ANY")
 _PICK_AGAIN_S = 0.02
 """So long one instance is waited for before the others are asked: one that keeps up shows a commit sooner."""
@@ -256,6 +257,10 @@ class Rule:
         return name in self.static if self.static else name not in self.exclude
 
 
+def _distinct(names: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(names))
+
+
 class Endpoints(Mapping[str, Endpoint]):
     """The custom endpoints of a cluster: ``db.endpoints["reports"].view()``."""
 
@@ -279,15 +284,15 @@ class Endpoints(Mapping[str, Endpoint]):
         """Creates a custom endpoint, which exists until it is dropped.
 
         Args:
-            name: The endpoint's name.
+            name: The endpoint's name, of at most 255 bytes.
             static: Its instances. Instances that are added to the cluster later are not included.
             exclude: Include all instances except these. Instances that are added later are included.
             kind: ``READER``, ``WRITER`` or ``ANY``: the role that an instance must currently have to serve requests.
             exist_ok: If the endpoint exists, replace its rule with this one.
 
         Raises:
-            InvalidOption: There are already 5 endpoints, the name is taken, both lists are given, or ``kind`` is
-                invalid.
+            InvalidOption: There are already 5 endpoints, the name is taken or too long, both lists are given, or
+                ``kind`` is invalid.
             UnknownInstance: A listed instance does not exist.
         """
         if kind not in _KINDS:
@@ -300,6 +305,8 @@ class Endpoints(Mapping[str, Endpoint]):
         with self._changing:
             if not isinstance(name, str) or not name or (name in self._rules and not exist_ok):
                 raise invalid_option("name", "an unused endpoint name", repr(name))
+            if name not in self._rules and (size := len(name.encode(errors="replace"))) > _NAME_BYTES_MAX:
+                raise invalid_option("name", f"at most {_NAME_BYTES_MAX} bytes", str(size))
             if name not in self._rules and len(self._rules) >= ENDPOINTS_MAX:
                 raise invalid_option("endpoints", f"at most {ENDPOINTS_MAX}", str(ENDPOINTS_MAX + 1))
             expected = "a list of instances in either static= or exclude="
@@ -310,7 +317,7 @@ class Endpoints(Mapping[str, Endpoint]):
                 raise invalid_option("static", expected, "an empty list")
             for member in (members or ()) + excluded:
                 self._cluster._instance(member)
-            self._keep({**self._rules, name: Rule(kind, members, excluded)})
+            self._keep({**self._rules, name: Rule(kind, members and _distinct(members), _distinct(excluded))})
         return self[name]
 
     def drop(self, name: str) -> None:

@@ -9,6 +9,7 @@ import pytest
 
 from aurora_engine import exceptions as ex
 from tests.distributed.deployment import NAMES, insert, keys, wait_for_event, wait_until_whole
+from tests.limits.test_growth import wal_bytes
 from tests.load.aborts import OPTIONS, check_freed, each_abort
 from tests.storage.test_space import MB, NO_WINDOW, Doc, delete_large_values, reload_often, stored_bytes
 from tests.support import QUICK, eventually
@@ -28,6 +29,17 @@ def test_idle_nodes_free_what_is_unreachable(cluster, work):
 @each_abort
 def test_an_aborted_load_leaves_no_blobs(cluster, abort):
     check_freed(cluster.open(**OPTIONS), abort, cluster.directory)
+
+
+@pytest.mark.skipif(QUICK, reason="it writes half a gigabyte")
+def test_the_wals_of_idle_nodes_shrink(cluster):
+    db = cluster.open()
+    db.insert_many(db.create_table("docs", Doc), [Doc(key, 0, os.urandom(1 << 20)) for key in range(80)])
+    assert eventually(lambda: all(wal_bytes(cluster.directory / name) <= 64 << 20 for name in NAMES), every_s=0.1)
+    db.close()
+    cluster.kill(*NAMES)
+    cluster.start(*NAMES)
+    assert cluster.open().scan("docs").count() == 80
 
 
 def test_status_tells_live_data_from_history(cluster):

@@ -452,7 +452,7 @@ impl OpenOptions {
         }
         match self.region.as_deref().map(str::trim) {
             Some("") => Err(Error::invalid("region", "a name", "an empty string")),
-            _ => Ok(()),
+            _ => check_name("region", self.region.as_deref().unwrap_or_default()),
         }
     }
 
@@ -461,6 +461,9 @@ impl OpenOptions {
         let Some(nodes) = &self.nodes else {
             return Ok(());
         };
+        nodes
+            .iter()
+            .try_for_each(|node| check_name("zone", &node.az))?;
         let count_in = |az: &str| nodes.iter().filter(|other| other.az == *az).count();
         let zones: BTreeSet<&str> = nodes.iter().map(|node| node.az.as_str()).collect();
         let few = zones.iter().find(|az| count_in(az) < COPIES_PER_ZONE);
@@ -509,6 +512,14 @@ pub(crate) fn check_window(window: Duration) -> Result<(), Error> {
     }
     let got = format!("{} hours", window.as_secs_f64() / 3600.0);
     Err(Error::invalid("window", "0 to 72 hours", got))
+}
+
+/// The manifest stores these names, and messages repeat them.
+fn check_name(option: &'static str, name: &str) -> Result<(), Error> {
+    match name.len() {
+        ..=255 => Ok(()),
+        bytes => Err(Error::invalid(option, "a name of at most 255 bytes", bytes)),
+    }
 }
 
 #[cfg(test)]

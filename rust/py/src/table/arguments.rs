@@ -5,7 +5,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyString;
 
 use crate::convert::errors::raise_engine;
-use crate::exceptions::{Raise, describe};
+use crate::exceptions::{Raise, describe, invalid_option};
 use crate::table::handle::PyTable;
 use crate::table::index::PyIndex;
 
@@ -45,7 +45,17 @@ pub fn token_if_any(got: &Bound<'_, PyAny>) -> PyResult<Option<String>> {
 
 /// The name of a savepoint.
 pub fn savepoint(got: &Bound<'_, PyAny>) -> PyResult<String> {
-    text("savepoint", got)
+    let name = text("savepoint", got)?;
+    if name.len() > 255 {
+        let expected = "a name of at most 255 bytes";
+        return Err(invalid_option(
+            got.py(),
+            "savepoint",
+            expected,
+            &name.len().to_string(),
+        ));
+    }
+    Ok(name)
 }
 
 /// The same, or `None`.

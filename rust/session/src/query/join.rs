@@ -20,6 +20,8 @@ use crate::step::{Waiter, block};
 /// A key set larger than this fraction of the memory limit stays at the instance, and only a Bloom
 /// filter of it is pushed down.
 const PUSHED_SHARE: usize = 64;
+/// The longest chain of joins, after one another or nested. Each step may copy all those before it.
+const CHAIN_MAX: usize = 1000;
 
 /// For each key, the kind of the other side's values and the kind in which they are compared.
 type KeyKinds = Vec<(Kind, Kind)>;
@@ -44,6 +46,8 @@ pub(super) struct Join {
     other: Other,
     /// The other side, for `explain`.
     name: String,
+    /// The length of the longest chain of joins that ends with this one.
+    chain: usize,
 }
 
 #[derive(Clone)]
@@ -81,6 +85,7 @@ impl Scan {
             on: left,
             kinds,
             anti: on.anti,
+            chain: self.next_chain().max(other.next_chain()),
             name: format!(
                 "{} of table {:?}",
                 comma_separated(&on.right),
@@ -136,7 +141,9 @@ impl Scan {
             }
             Ok(builder.finish(memory / PUSHED_SHARE))
         })?;
+        let chain = self.next_chain();
         self.with_join(Join {
+            chain,
             on: left,
             kinds,
             anti: on.anti,
@@ -145,7 +152,16 @@ impl Scan {
         })
     }
 
+    /// The length of the chain that a further join with this scan has at least.
+    fn next_chain(&self) -> usize {
+        self.joins.last().map_or(0, |join| join.chain) + 1
+    }
+
     fn with_join(mut self, join: Join) -> Result<Scan> {
+        if join.chain > CHAIN_MAX {
+            let expected = format!("at most {CHAIN_MAX} joins after one another or nested");
+            return Err(Error::invalid("join", expected, join.chain));
+        }
         let query = self.query.without_conditions();
         query.prepare(self.schema(), vec![join.unread()])?;
         self.joins.push(Arc::new(join));
@@ -329,6 +345,7 @@ impl Join {
             anti,
             other: Other::Keys(keys),
             name: "the keys of a partition".into(),
+            chain: 1,
         }
     }
 

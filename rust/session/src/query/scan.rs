@@ -18,6 +18,8 @@ use crate::transaction::Transaction;
 
 /// The smallest memory limit of a query: room for the groups of a few pages.
 const MEMORY_BYTES_MIN: usize = 64 << 10;
+/// A scan with so many conditions takes no further step of `filter`, because each step copies them all.
+const CONDITIONS_MAX: usize = 5000;
 
 /// The order in which rows are read.
 #[derive(Clone)]
@@ -133,6 +135,11 @@ impl Scan {
     pub fn filter<'e>(mut self, conditions: impl IntoIterator<Item = &'e Expr>) -> Result<Scan> {
         self.check_no_limit("filter")?;
         let checked = self.query.having.len();
+        if self.query.filter.len() + checked >= CONDITIONS_MAX {
+            let expected =
+                format!("a chain of at most {CONDITIONS_MAX} conditions (is_in takes many values)");
+            return Err(Error::invalid("filter", expected, "a longer one"));
+        }
         for condition in conditions {
             let resolved = self.query.resolve(self.schema(), condition)?;
             if self.query.groups.is_some() {
