@@ -76,3 +76,40 @@ def test_the_process_exits_with_its_own_status(cluster_dir: Path, works: str) ->
     assert (child.returncode, child.stdout, child.stderr) == (7, "200", "")
     with au.open(cluster_dir) as db:
         assert db.scan(db.table("items")).count() == 200
+
+
+FIRST_CALL = """
+import builtins, sys, threading, time
+import aurora_engine as au
+
+db = au.open(memory=True)
+db.sql("CREATE TABLE t (id int PRIMARY KEY)")
+db.sql("INSERT INTO t VALUES (1)")
+scan, result, inside = db.scan("t"), db.sql("SELECT 1"), threading.Semaphore(0)
+batches = scan.batches()
+
+def slow_import(name, *rest, real=builtins.__import__, **more):
+    # Keeps a thread in Python code that the engine has called.
+    if name in ("pyarrow", "polars"):
+        inside.release()
+        while True:
+            time.sleep(0.001)
+    return real(name, *rest, **more)
+
+class Finalized:
+    def __del__(self, sleep=time.sleep):
+        sleep(0.1)
+
+sys.modules["holder"] = type(sys)("holder")
+sys.modules["holder"].finalized = Finalized()
+builtins.__import__ = slow_import
+threading.Thread(target=eval(sys.argv[1]), daemon=True).start()
+inside.acquire()
+sys.exit(7)
+"""
+
+
+@pytest.mark.parametrize("call", ["scan.to_arrow", "scan.to_polars", "batches.__next__", "result.to_arrow"])
+def test_a_thread_in_its_first_call(call: str) -> None:
+    child = run_capped(FIRST_CALL, call)
+    assert (child.returncode, child.stderr) == (7, "")

@@ -12,7 +12,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use crate::convert::errors::raise;
-use crate::interpreter::exit::protect_thread;
+use crate::interpreter::exit::{detach, protect_thread};
 use crate::session::{Gil, OrRaise};
 
 /// An open cluster.
@@ -83,8 +83,7 @@ impl Db {
         call: impl FnOnce(&Cluster) -> Result<T, Error> + Send,
     ) -> PyResult<T> {
         let cluster = self.local(py)?;
-        py.detach(|| call(cluster))
-            .map_err(|error| raise(py, error))
+        detach(py, || call(cluster)).map_err(|error| raise(py, error))
     }
 
     /// The cluster, even if it is closed.

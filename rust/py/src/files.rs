@@ -7,6 +7,7 @@ use pyo3::pybacked::PyBackedStr;
 use pyo3_arrow::PySchema as ArrowSchema;
 
 use crate::convert::schema::parse_type;
+use crate::interpreter::exit::detach;
 use crate::table::batches::Batches;
 
 /// A record's flaw, line, field, and number of fields.
@@ -119,7 +120,7 @@ impl Cells {
                 style: &style.get().0,
             });
         }
-        let converted = py.detach(|| aurora_files::convert(&self.0, &targets));
+        let converted = detach(py, || aurora_files::convert(&self.0, &targets));
         Ok(match converted {
             Ok(batch) => (Some(Batches::from(batch)), None),
             Err(bad) => (None, Some((miss_name(bad.miss), bad.row, bad.target))),
@@ -185,7 +186,7 @@ impl CsvSplitter {
         width: Option<usize>,
         is_last: bool,
     ) -> (Cells, usize, u64, Option<BadRecord>) {
-        let split = py.detach(|| self.0.split(data, line, width, is_last));
+        let split = detach(py, || self.0.split(data, line, width, is_last));
         let bad = split.bad.map(|bad| match bad.flaw {
             Flaw::OpenQuote => ("open quote", bad.line, bad.column, None),
             Flaw::QuotedRows => ("quoted rows", bad.line, bad.column, None),
@@ -209,7 +210,7 @@ impl TypeGuess {
 
     fn observe(&mut self, py: Python<'_>, cells: &Cells, column: usize) -> PyResult<()> {
         let column = cells.column(column)?;
-        py.detach(|| self.0.observe(&cells.0, column));
+        detach(py, || self.0.observe(&cells.0, column));
         Ok(())
     }
 

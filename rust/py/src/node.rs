@@ -7,6 +7,7 @@ use aurora_runtime::{ClusterState, NodeOptions, RemoteOptions};
 use pyo3::prelude::*;
 
 use crate::convert::errors::raise;
+use crate::interpreter::exit::detach;
 
 /// How long a call waits for log lines, which bounds the delay of Ctrl-C.
 const EVENTS_LIMIT: Duration = Duration::from_millis(200);
@@ -42,7 +43,9 @@ impl StorageNode {
             tls,
             cache_bytes,
         };
-        let started = py.detach(|| aurora_runtime::StorageNode::start(&directory, &options));
+        let started = detach(py, || {
+            aurora_runtime::StorageNode::start(&directory, &options)
+        });
         started.map(StorageNode).map_err(|error| raise(py, error))
     }
 
@@ -60,12 +63,12 @@ impl StorageNode {
 
     /// Waits a moment for new lines for the log. Each says whether it is a warning.
     fn events(&self, py: Python<'_>) -> Vec<(bool, String)> {
-        py.detach(|| self.0.take_events(EVENTS_LIMIT))
+        detach(py, || self.0.take_events(EVENTS_LIMIT))
     }
 
     /// Stops the node.
     fn close(&self, py: Python<'_>) {
-        py.detach(|| self.0.stop());
+        detach(py, || self.0.stop());
     }
 }
 
@@ -77,7 +80,7 @@ pub struct MetadataServer(aurora_runtime::MetadataServer);
 impl MetadataServer {
     #[new]
     fn new(py: Python<'_>, directory: PathBuf, tls: PathBuf) -> PyResult<MetadataServer> {
-        let started = py.detach(|| aurora_runtime::serve_metadata(&directory, &tls));
+        let started = detach(py, || aurora_runtime::serve_metadata(&directory, &tls));
         started
             .map(MetadataServer)
             .map_err(|error| raise(py, error))
@@ -91,7 +94,7 @@ impl MetadataServer {
 
     /// Stops the server.
     fn close(&self, py: Python<'_>) {
-        py.detach(|| self.0.stop());
+        detach(py, || self.0.stop());
     }
 }
 
@@ -105,7 +108,7 @@ pub fn make_certificates(py: Python<'_>, directory: PathBuf, hosts: Vec<String>)
 #[pyfunction]
 pub fn drop_distributed(py: Python<'_>, url: String, tls: PathBuf) -> PyResult<Vec<String>> {
     let at = RemoteOptions::at(url, tls);
-    let dropped = py.detach(|| aurora_runtime::drop_cluster(&at));
+    let dropped = detach(py, || aurora_runtime::drop_cluster(&at));
     dropped.map_err(|error| raise(py, error))
 }
 
@@ -117,7 +120,7 @@ pub fn recover_manifest(
     tls: PathBuf,
 ) -> PyResult<(u64, u64, Vec<String>, Vec<String>)> {
     let at = RemoteOptions::at(url, tls);
-    let recovered = py.detach(|| aurora_runtime::recover_manifest(&at));
+    let recovered = detach(py, || aurora_runtime::recover_manifest(&at));
     let it = recovered.map_err(|error| raise(py, error))?;
     Ok((it.copy_epoch, it.epoch, it.snapshots, it.absent))
 }
@@ -148,7 +151,7 @@ type Surveyed = (
 /// Asks etcd and the storage servers of a distributed cluster.
 #[pyfunction]
 pub fn survey(py: Python<'_>, url: &str, tls: PathBuf) -> PyResult<Surveyed> {
-    let found = py.detach(|| aurora_runtime::survey(url, &tls));
+    let found = detach(py, || aurora_runtime::survey(url, &tls));
     let ClusterState {
         writer,
         instances,

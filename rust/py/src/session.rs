@@ -94,6 +94,8 @@ pub trait OrRaise<T> {
 impl<T> OrRaise<T> for Result<T, Error> {
     #[inline]
     fn or_raise(self, py: Python<'_>) -> PyResult<T> {
+        // Nearly every call comes through here before it makes an object, which can run a finalizer.
+        protect_thread();
         self.map_err(|error| raise_session(py, error))
     }
 }

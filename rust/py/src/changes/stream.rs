@@ -12,6 +12,7 @@ use pyo3::prelude::*;
 use crate::changes::rows::RowChanges;
 use crate::cluster::handle::Cluster;
 use crate::cluster::instance::Instance;
+use crate::interpreter::exit::detach;
 use crate::session::{Gil, OrRaise, blocking};
 use crate::transaction::view::View;
 
@@ -97,7 +98,7 @@ impl LogReader {
     /// The position of the last commit that was read.
     #[getter]
     fn position(&self, py: Python<'_>) -> u64 {
-        py.detach(|| self.0.lock().position())
+        detach(py, || self.0.lock().position())
     }
 
     /// The next commits. It waits up to `wait_s` for the first.

@@ -18,6 +18,7 @@ use crate::convert::to_py::timestamp_to_py;
 use crate::db::{Db, interruptible};
 use crate::exceptions::duration;
 use crate::interpreter::attach::attached;
+use crate::interpreter::exit::detach;
 use crate::interpreter::signals::signalled;
 
 const TIME: DataType = DataType::Timestamp { zoned: true };
@@ -164,7 +165,7 @@ fn watched<T: Send>(
         let told = report.as_ref().map_or(Ok(()), told);
         told.map_err(|error| *pending.lock() = Some(error)).is_err() || signalled(&pending)
     };
-    match (py.detach(|| call(&watch)), pending.into_inner()) {
+    match (detach(py, || call(&watch)), pending.into_inner()) {
         (Ok(done), _) => Ok(done),
         (Err(_), Some(raised)) => Err(raised),
         (Err(error), None) => Err(raise(py, error)),

@@ -27,6 +27,7 @@ use crate::db::Db;
 use crate::event_loop::in_flight::InFlight;
 use crate::exceptions::{both_given, duration};
 use crate::exceptions::{describe, invalid_option, is_a};
+use crate::interpreter::exit::detach;
 use crate::interpreter::signals::signalled;
 use crate::query::options::{mode_name, parse_mode};
 use crate::query::scan::Scan;
@@ -232,7 +233,7 @@ impl Cluster {
         let cluster = self.db.cluster_any(py)?;
         let fd = cluster.completions().fd();
         let pending = Mutex::new(None);
-        let closed = py.detach(|| cluster.close_unless(&|| signalled(&pending)));
+        let closed = detach(py, || cluster.close_unless(&|| signalled(&pending)));
         self.in_flight.close(py, fd);
         self.budget.lock().take();
         match pending.into_inner() {
@@ -732,7 +733,9 @@ impl Cluster {
         }
         let cluster = self.db.local(py)?;
         let pending = Mutex::new(None);
-        let done = py.detach(|| cluster.failover(to.as_deref(), forced, &|| signalled(&pending)));
+        let done = detach(py, || {
+            cluster.failover(to.as_deref(), forced, &|| signalled(&pending))
+        });
         // One that came too late to end it is raised all the same: it was heard, and comes once.
         if let Some(signal) = pending.into_inner() {
             return Err(signal);

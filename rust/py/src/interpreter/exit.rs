@@ -11,6 +11,7 @@ use std::ptr::null_mut;
 use std::sync::OnceLock;
 use std::thread::{self, ThreadId};
 
+use pyo3::marker::Ungil;
 use pyo3::prelude::*;
 
 /// Room for the C library's record of a handler, which has at most four words.
@@ -72,6 +73,12 @@ fn park_forever() -> ! {
 pub fn protect_thread() {
     // It fails only in a thread that is already ending.
     let _ = HANDLER.try_with(|_| ());
+}
+
+/// [`Python::detach`], in a thread that the interpreter may end when it attaches again.
+pub fn detach<T: Ungil>(py: Python<'_>, call: impl FnOnce() -> T + Ungil) -> T {
+    protect_thread();
+    py.detach(call)
 }
 
 /// Never returns in a thread that can no longer attach, because another thread has finalized the interpreter.

@@ -1,5 +1,6 @@
 //! Waiting for a lock without holding the interpreter.
 
+use crate::interpreter::exit::detach;
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::prelude::*;
 
@@ -9,6 +10,6 @@ pub fn lock<'a, T: Send>(py: Python<'_>, mutex: &'a Mutex<T>) -> MutexGuard<'a, 
         if let Some(guard) = mutex.try_lock() {
             return guard;
         }
-        py.detach(|| drop(mutex.lock()));
+        detach(py, || drop(mutex.lock()));
     }
 }

@@ -14,6 +14,7 @@ use pyo3_arrow::PyRecordBatch;
 
 use crate::convert::to_py::to_py;
 use crate::interpreter::attach::attached;
+use crate::interpreter::exit::protect_thread;
 use crate::interpreter::lock::lock;
 use crate::interpreter::signals::signalled;
 use crate::session::{Gil, OrRaise, raise_session};
@@ -150,6 +151,7 @@ impl AnswerIterator {
     }
 
     fn __next__<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyAny>>> {
+        protect_thread();
         let mut open = lock(py, &self.0);
         let next = open
             .as_mut()

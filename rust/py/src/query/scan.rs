@@ -16,6 +16,7 @@ use crate::exceptions::{describe, invalid_option};
 use crate::expr::expression::{Expr, named};
 use crate::interpreter::allocator::keep_a_while;
 use crate::interpreter::attach::attached;
+use crate::interpreter::exit::protect_thread;
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::progress_bar::Bar;
 use crate::query::answer::{AnswerIterator, Pending, Stream, dict};
@@ -129,6 +130,7 @@ impl Scan {
         module: &str,
         class: &str,
     ) -> PyResult<Bound<'py, PyAny>> {
+        protect_thread();
         // Discard the exception of an earlier stream that another consumer read.
         slf.get().pending.lock().take();
         let made = slf.py().import(module)?.call_method1(class, (slf,));

@@ -19,6 +19,7 @@ use crate::convert::errors::{raise, raise_engine, raise_rows};
 use crate::db::Db;
 use crate::exceptions::{Raise, at_row, in_table, invalid_option};
 use crate::interpreter::attach::attached;
+use crate::interpreter::exit::detach;
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::signals::signalled;
 use crate::table::arguments::wrong_type;
@@ -105,7 +106,7 @@ pub fn load(
     let pending = Mutex::new(None);
     let failed = Mutex::new(None);
     crate::interpreter::allocator::keep_a_while();
-    let loaded = py.detach(|| {
+    let loaded = detach(py, || {
         let interrupt = || signalled(&pending);
         let mut job = Job {
             table,
