@@ -26,6 +26,8 @@ const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
 
 /// The nodes get one more heartbeat for so many bytes in flight, before the batches count as lost.
 const BYTES_PER_TICK: u64 = 2 << 20;
+/// A batch that is really lost stalls all commits, for at most so many more heartbeats.
+const EXTRA_TICKS_MAX: u64 = 20;
 
 /// What the watching thread remembers from one heartbeat to the next.
 #[derive(Default)]
@@ -43,7 +45,8 @@ impl Watch {
     /// second copy of it would delay every later commit.
     fn is_resend_due(&mut self, is_stalled: bool, bytes_in_flight: u64) -> bool {
         let waited = std::mem::take(&mut self.stalled_ticks);
-        let is_due = is_stalled && waited >= bytes_in_flight / BYTES_PER_TICK;
+        let is_due =
+            is_stalled && waited >= (bytes_in_flight / BYTES_PER_TICK).min(EXTRA_TICKS_MAX);
         if is_stalled && !is_due {
             self.stalled_ticks = waited + 1;
         }
