@@ -49,7 +49,7 @@ ALLOWED: dict[str, set[str]] = {
     "runtime": _BELOW_SHELL | {"backup", "fork", "memory", "net"},
     "sim": _BELOW_SHELL,
     "fuzz": _BELOW_SHELL | {"sim"},
-    "shuttle": _BELOW_SHELL | {"runtime"},
+    "shuttle": _BELOW_SHELL | {"memory", "runtime"},
     "session": _BELOW_SHELL | {"memory", "runtime"},
     "datum": {"memory"},
     "sql": _BELOW_SHELL | {"memory", "runtime", "session", "datum"},

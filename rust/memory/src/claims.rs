@@ -3,8 +3,19 @@
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
-use crate::ledger::{self, own_limit, small_bytes, spill_mark};
+use crate::ledger::{self, own_limit, refusal_mark, small_bytes, spill_mark};
 use crate::shortage::{Shortage, WAIT_MAX, take};
+
+/// The sum of all claims.
+static CLAIMED: AtomicUsize = AtomicUsize::new(0);
+
+/// The bytes that a commit can still get for its pages. Claims were made for such pages, so they count as free here.
+pub fn free_for_commit() -> usize {
+    let used = ledger::used().saturating_sub(CLAIMED.load(Relaxed));
+    let limit = own_limit();
+    // A few hundred scattered rows must still commit while memory is short.
+    refusal_mark(limit).saturating_sub(used).max(limit / 64)
+}
 
 /// Bytes that count as used until it is dropped.
 #[derive(Debug)]
@@ -17,12 +28,15 @@ impl Claim {
         bytes: usize,
         interrupted: &dyn Fn() -> bool,
     ) -> Result<Claim, Shortage> {
-        take(held, bytes, WAIT_MAX, interrupted).map(|()| Claim(bytes))
+        take(held, bytes, WAIT_MAX, interrupted)?;
+        CLAIMED.fetch_add(bytes, Relaxed);
+        Ok(Claim(bytes))
     }
 }
 
 impl Drop for Claim {
     fn drop(&mut self) {
+        CLAIMED.fetch_sub(self.0, Relaxed);
         ledger::subtract(self.0);
     }
 }

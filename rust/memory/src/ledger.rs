@@ -65,11 +65,6 @@ pub fn used() -> usize {
     USED.0.load(Relaxed)
 }
 
-/// The bytes that large work can still get.
-pub fn free() -> usize {
-    refusal_mark(own_limit()).saturating_sub(used())
-}
-
 /// Whether the use has fallen by a good part of the budget since the last true answer.
 pub(crate) fn has_fallen() -> bool {
     let used = used();

@@ -110,7 +110,7 @@ pub use instance::registry::EndpointRule;
 pub use instance::set::{Choose, ReplicaSpec};
 pub use instance::volume::InstanceVolume;
 pub use instance::{Connection, Instance, InstanceSpec, Progress};
-pub use io::memory::available_memory;
+pub use io::memory::{available_memory, lasting_memory};
 pub use io::os_disk::OsDisk;
 pub use load::bulk::BulkLoad;
 pub use load::{Ingest, LoadOptions, LoadPhase, Loaded, OnConflict};

@@ -1,7 +1,7 @@
 //! Derives the memory budget of the process from the options of its open clusters.
 
 use aurora_memory::address_space;
-use aurora_runtime::{OpenOptions, available_memory};
+use aurora_runtime::{OpenOptions, available_memory, lasting_memory};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
@@ -37,7 +37,6 @@ impl Budget {
             .unwrap_or(0)
             .saturating_add(options.scan_cache_bytes.unwrap_or(0));
         let least = caches.saturating_mul(2).max(BUDGET_BYTES_MIN);
-        let machine = default_memory_bytes();
         let wish = match memory_bytes {
             Some(bytes) if bytes < least => {
                 let expected =
@@ -50,7 +49,7 @@ impl Budget {
                 ));
             }
             Some(bytes) => Wish::Given(bytes),
-            None => Wish::Default(machine.max(least)),
+            None => Wish::Default(default_memory_bytes().max(least)),
         };
         address_space::economize();
         let mut wishes = WISHES.lock();
@@ -62,7 +61,8 @@ impl Budget {
                 // The logs and the buffers of the storage nodes take as much again as the process itself.
                 let fixed = 2 * aurora_memory::PROCESS_BYTES as u64;
                 // A pool never shrinks, so it must not count on what other clusters of the process hold.
-                let unused = machine.saturating_sub(aurora_memory::used() as u64);
+                let unused =
+                    budget_for(available_memory()).saturating_sub(aurora_memory::used() as u64);
                 options.fit_cache_to(Some(given.unwrap_or(unused).saturating_sub(fixed)));
             }
         }
@@ -97,7 +97,11 @@ fn enforce(wishes: &[Wish]) -> Option<u64> {
 /// The memory that the engine has and can still get, within the limits of the process's cgroups and address space.
 #[pyfunction]
 pub fn default_memory_bytes() -> u64 {
-    let available = available_memory().unwrap_or(UNKNOWN_MACHINE_BYTES);
+    budget_for(lasting_memory())
+}
+
+fn budget_for(available: Option<u64>) -> u64 {
+    let available = available.unwrap_or(UNKNOWN_MACHINE_BYTES);
     // Stacks and libraries take much address space and little memory.
     let mappable = address_space::limit().map_or(u64::MAX, |bytes| bytes as u64 / 2);
     (available + aurora_memory::used() as u64)

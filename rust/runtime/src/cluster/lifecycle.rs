@@ -145,7 +145,7 @@ impl Cluster {
             conflict_bytes: options.conflict_bytes,
             last_time_us,
             replication: true,
-            free_memory: aurora_memory::free,
+            free_memory: aurora_memory::free_for_commit,
             ..EngineConfig::default()
         };
         let engine = Engine::new(Arc::new(InstanceVolume::Embedded(volume.clone())), config)?;

@@ -306,7 +306,7 @@ impl Instances {
         EngineConfig {
             cache_bytes: cache_bytes(class, self.storage.options.replica_cache_bytes()),
             replication: true,
-            free_memory: aurora_memory::free,
+            free_memory: aurora_memory::free_for_commit,
             ..EngineConfig::default()
         }
     }

@@ -29,20 +29,43 @@ pub fn available_memory() -> Option<u64> {
     available_bytes(Path::new("/"))
 }
 
+/// The same, but at least half of the host's memory and of each limit. Others may use the memory only for a moment.
+pub fn lasting_memory() -> Option<u64> {
+    least_bytes(Path::new("/"), lasting)
+}
+
+fn lasting(total: u64, available: u64) -> u64 {
+    available.max(total / 2)
+}
+
 /// The available bytes; `None` if the system does not say. `root` holds `proc` and `sys`.
 pub(crate) fn available_bytes(root: &Path) -> Option<u64> {
+    least_bytes(root, |_, available| available)
+}
+
+/// What counts of the host or of a cgroup, given its total and its available bytes.
+type Measure = fn(u64, u64) -> u64;
+
+fn least_bytes(root: &Path, measure: Measure) -> Option<u64> {
     let meminfo = read_to_string(root.join("proc/meminfo")).unwrap_or_default();
-    let host = field(&meminfo, "MemAvailable:").map(|kib| kib << 10);
+    let bytes = |name: &str| field(&meminfo, name).map(|kib| kib << 10);
+    let total = bytes("MemTotal:").unwrap_or(0);
+    let host = bytes("MemAvailable:").map(|available| measure(total, available));
     let groups = read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
     let mounts = mount_table::read(root);
     let limited = groups
         .lines()
-        .filter_map(|line| available_in_hierarchy(root, &mounts, line));
+        .filter_map(|line| available_in_hierarchy(root, &mounts, line, measure));
     limited.chain(host).min()
 }
 
 /// The least that a cgroup and its ancestors leave, for one line of `/proc/self/cgroup`.
-fn available_in_hierarchy(root: &Path, mounts: &[MountEntry], line: &str) -> Option<u64> {
+fn available_in_hierarchy(
+    root: &Path,
+    mounts: &[MountEntry],
+    line: &str,
+    measure: Measure,
+) -> Option<u64> {
     let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
     let has_memory = |list: &str| list.split(',').any(|name| name == "memory");
     let (interface, kind) = match controllers {
@@ -59,14 +82,14 @@ fn available_in_hierarchy(root: &Path, mounts: &[MountEntry], line: &str) -> Opt
         let top = root.join(mount.point.strip_prefix("/").ok()?);
         let levels = below.ancestors();
         levels
-            .filter_map(|level| available_in(&top.join(level), interface))
+            .filter_map(|level| available_in(&top.join(level), interface, measure))
             .min()
     };
     mounts.iter().filter(is_hierarchy).filter_map(through).min()
 }
 
 /// What one cgroup leaves; `None` if it has no limit.
-fn available_in(dir: &Path, interface: &Interface) -> Option<u64> {
+fn available_in(dir: &Path, interface: &Interface, measure: Measure) -> Option<u64> {
     let read = |name: &str| read_to_string(dir.join(name)).unwrap_or_default();
     let number = |name: &str| read(name).trim().parse::<u64>().ok();
     let limits = interface.limits.iter();
@@ -74,7 +97,8 @@ fn available_in(dir: &Path, interface: &Interface) -> Option<u64> {
     let stat = read("memory.stat");
     let cache = interface.cache.iter().filter_map(|name| field(&stat, name));
     let usage = number(interface.usage).unwrap_or(0);
-    Some(limit.saturating_sub(usage.saturating_sub(cache.sum())))
+    let available = limit.saturating_sub(usage.saturating_sub(cache.sum()));
+    Some(measure(limit, available))
 }
 
 /// The number that follows `name` at the start of a line.
@@ -114,6 +138,7 @@ mod tests {
         assert_eq!(available_bytes(&root.0), Some(800));
         root.write("sys/fs/cgroup/pod/memory.high", "4000\n");
         assert_eq!(available_bytes(&root.0), Some(0));
+        assert_eq!(least_bytes(&root.0, lasting), Some(2000));
     }
 
     #[test]

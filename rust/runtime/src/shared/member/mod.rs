@@ -196,7 +196,7 @@ impl Member {
             cache_bytes: seeker.options.member_cache_bytes(false),
             conflict_bytes: seeker.options.conflict_bytes,
             replication: true,
-            free_memory: aurora_memory::free,
+            free_memory: aurora_memory::free_for_commit,
             ..EngineConfig::default()
         };
         let followed = Arc::new(InstanceVolume::Followed(volume.clone()));
