@@ -108,11 +108,11 @@ def test_thousands_of_query_steps_work() -> None:
         groups = db.scan(items).group_by("id").agg(total=col("n").sum())
         assert ids(chain(groups, 2000, lambda scan, n: scan.filter(col("total") != n + 3))) == [1, 2]
         keys = pa.table({"id": [2, 3]})
-        assert ids(chain(db.scan(items), 1000, lambda scan, _: scan.join(keys, "id", "semi"))) == [2, 3]
+        assert ids(chain(db.scan(items), 2000, lambda scan, _: scan.join(keys, "id", "semi"))) == [2, 3]
         with db.view() as view:
             some = view.scan(items).filter(col("n") > 3)
             assert ids(chain(view.scan(items), 1000, lambda scan, _: scan.join(some, "id", "anti"))) == [1, 2, 3]
-            nested = chain(some, 999, lambda scan, _: view.scan(items).join(scan, "id", "anti"))
+            nested = chain(some, 2001, lambda scan, _: view.scan(items).join(scan, "id", "anti"))
             assert ids(nested) == [1, 2, 3]
             # This moves every nested scan to the snapshot of another view.
             floating = chain(db.scan(items, 4), 200, lambda scan, _: db.scan(items).join(scan, "id", "semi"))
@@ -134,7 +134,7 @@ def test_longer_chains_are_refused() -> None:
                 lambda scan, _: scan.join(view.scan(items), "id", "semi"),
                 lambda scan, _: view.scan(items).join(scan, "id", "semi"),
             ):
-                with pytest.raises(ex.InvalidOption, match="at most 1000 joins"):
+                with pytest.raises(ex.InvalidOption, match="at most 2048 joins"):
                     reduce(step, range(4000), view.scan(items))
         with pytest.raises(ex.InvalidOption, match="at most 5000 conditions"):
             reduce(lambda scan, n: scan.filter(*[col("n") != n] * 100), range(4000), db.scan(items))

@@ -21,7 +21,7 @@ use crate::step::{Waiter, block};
 /// filter of it is pushed down.
 const PUSHED_SHARE: usize = 64;
 /// The longest chain of joins, after one another or nested. Each step may copy all those before it.
-const CHAIN_MAX: usize = 1000;
+const CHAIN_MAX: usize = 2048;
 
 /// For each key, the kind of the other side's values and the kind in which they are compared.
 type KeyKinds = Vec<(Kind, Kind)>;
