@@ -490,8 +490,8 @@ const KNOWN: [Known; 126] = [
     known(
         InjectedBug::SplitInTwoParts,
         Kind::Database(Workload::Indexes),
-        9,
-        "indexes: at # by_owner has #",
+        7,
+        "indexes: at # by_tag has #",
     ),
     known(
         InjectedBug::PanicAtStart,
@@ -520,7 +520,7 @@ const KNOWN: [Known; 126] = [
     known(
         InjectedBug::In(Bug::ConflictFloorIgnored),
         Kind::Database(Workload::Bank),
-        2,
+        7,
         "bank: at # the sum of #",
     ),
     known(
@@ -598,7 +598,7 @@ const KNOWN: [Known; 126] = [
     known(
         InjectedBug::In(Bug::UniqueIgnored),
         Kind::Database(Workload::Indexes),
-        2,
+        6,
         "indexes: at # rows # and # both have",
     ),
     known(
@@ -628,8 +628,8 @@ const KNOWN: [Known; 126] = [
     known(
         InjectedBug::In(Bug::RedoNotNoted),
         Kind::Database(Workload::Replicas),
-        14,
-        "[5] record # of page # follows #,",
+        3,
+        "bank: at # the index has",
     ),
     known(
         InjectedBug::In(Bug::RetiredWrites),
