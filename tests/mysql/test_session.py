@@ -334,7 +334,9 @@ def test_a_table_lock_stops_the_writers_until_it_is_released(connect, lock):
 
 
 @pytest.mark.parametrize("lock", ["flush tables with read lock", "lock tables s read, t read, u write"])
-def test_many_tables_are_locked_while_transactions_write_them_in_any_order(connect, lock):
+def test_many_tables_are_locked_while_transactions_write_them_in_any_order(connect, lock, request):
+    if request.node.callspec.params["server"] == "mysql" and lock.startswith("lock"):
+        pytest.skip("MySQL takes these locks one by one, and a writer may lose a deadlock with it")
     holder, stop, commits = connect(), threading.Event(), []
     for name in "su":
         ask(holder, f"create table {name} like t")
