@@ -61,6 +61,18 @@ def test_up_restarts_its_members_and_keeps_its_data(tmp_path: Path, capsys) -> N
         assert all(map(has_exited, second["pids"].values()))
 
 
+def test_up_says_why_its_server_is_not_ready(tmp_path: Path) -> None:
+    with up(tmp_path, "--trust", "--replicas", "0"):
+        pass
+    (tmp_path / "metadata.json").unlink()
+    command = [*COMMAND, "up", str(tmp_path), "--trust", "--replicas", "0", "--pg-port", "0"]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as process:
+        try:
+            assert any("recover-manifest" in line for line in process.stderr)
+        finally:
+            process.terminate()
+
+
 def test_a_directory_with_other_files_is_left_alone(bare: Deployment, capsys) -> None:
     (bare.directory / "az1-a" / "store").mkdir(parents=True)
     assert main(["up", str(bare.directory / "az1-a")]) == 2

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import logging
 import signal
 import subprocess
 import time
@@ -16,6 +17,9 @@ from aurora_engine.exceptions import ClusterUnreachable
 
 _STOP_S = 10
 _POLL_S = 0.02
+_REPORT_S = 5
+
+_log = logging.getLogger("aurora_engine.server")
 
 
 @dataclass(slots=True)
@@ -28,6 +32,7 @@ class Member:
     """Holds its log and its output."""
     process: subprocess.Popen[bytes] | None = None
     died_at: float | None = field(default=None, init=False)
+    _log_start: int = field(default=0, init=False)
 
     @property
     def log(self) -> Path:
@@ -48,6 +53,7 @@ class Member:
         self.stop()
         command, environment = module_command("aurora_engine")
         with self.log.open("ab") as log, self._output.open("wb") as output:
+            self._log_start = log.tell()
             self.process = subprocess.Popen(
                 [*command, *self.arguments, "--json"],
                 stdin=subprocess.PIPE, stdout=output, stderr=log, start_new_session=True,
@@ -56,18 +62,29 @@ class Member:
         self.died_at = None
 
     def wait_until_ready(self) -> dict[str, Any]:
-        """Returns what it has printed."""
+        """Returns what it has printed. If that takes long, it passes on the reason from the member's log."""
+        reported, due = "", time.monotonic() + _REPORT_S
         while self.pid is not None:
             try:
                 ready: dict[str, Any] = json.loads(self._output.read_bytes())
             except ValueError:
+                if time.monotonic() >= due:
+                    last, due = self._last_logged(), time.monotonic() + _REPORT_S
+                    if last != reported:
+                        _log.warning("%s is not ready yet (%s); see %s", self.name, last, self.log)
+                    reported = last
                 time.sleep(_POLL_S)
                 continue
             # It may hold a password.
             self._output.unlink()
             return ready
-        last = self.log.read_text(encoding="utf-8", errors="replace").strip().rpartition("\n")[2]
-        raise ClusterUnreachable(f"{self.name} did not start ({last}); see {self.log}")
+        raise ClusterUnreachable(f"{self.name} did not start ({self._last_logged()}); see {self.log}")
+
+    def _last_logged(self) -> str:
+        """The last line that it has logged since its start."""
+        with self.log.open("rb") as log:
+            log.seek(self._log_start)
+            return log.read().decode(errors="replace").strip().rpartition("\n")[2]
 
     def is_due(self, delay_s: float) -> bool:
         """Whether it has been dead for ``delay_s``."""
