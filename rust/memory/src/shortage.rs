@@ -36,7 +36,7 @@ impl fmt::Display for Shortage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "out of memory: the process's budget of {} bytes has no room for work that needs {} or more; \
+            "out of memory: the process's budget of {} bytes is too full for work that needs {} or more; \
              handle less data at a time, try again later, or raise memory_bytes (--memory-bytes)",
             self.limit, self.needed
         )
