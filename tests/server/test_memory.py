@@ -30,8 +30,8 @@ def status_bytes(served: Served, name: str) -> int:
 class Watched:
     """A server, and what it takes when it is idle."""
 
-    def __init__(self, served: Served) -> None:
-        self.served = served
+    def __init__(self, served: Served, budget: int = BUDGET) -> None:
+        self.served, self.budget = served, budget
         with connect(served.url) as admin:
             admin.execute("CREATE TABLE beats (id bigint PRIMARY KEY, n bigint); INSERT INTO beats VALUES (1, 0)")
             admin.execute("CREATE TABLE notes (id bigint PRIMARY KEY, body text)")
@@ -70,7 +70,7 @@ class Watched:
                 stop.set()
             committer.result()
         assert set(commits) == {1}
-        assert status_bytes(self.served, "VmHWM") < self.idle_bytes + BUDGET
+        assert status_bytes(self.served, "VmHWM") < self.idle_bytes + self.budget
 
 
 @pytest.fixture(scope="module")
@@ -125,7 +125,7 @@ def test_mysql_gets_its_own_error(server: Watched, statement: str) -> None:
         assert cursor.execute("SELECT 1") == 1
 
 
-def test_many_sorts_spill(server: Watched) -> None:
+def test_many_sorts_spill(tmp_path: Path) -> None:
     rows = 2000
     query = f"""SELECT n FROM (SELECT n, repeat('x', 10000) || n AS v FROM generate_series(1, {rows}) n ORDER BY -n, v
                 OFFSET {rows - 1}) s"""
@@ -134,9 +134,12 @@ def test_many_sorts_spill(server: Watched) -> None:
         with server.guest() as connection:
             return connection.execute(query).fetchall()
 
-    clients = size(quick=20, full=100)
-    with server.within_budget():
-        assert at_once(clients, sort) == [[(1,)]] * clients
+    # The budget does not count the megabyte that each busy connection's thread takes.
+    clients, budget = size(quick=20, full=100), size(quick=BUDGET, full=4 * BUDGET)
+    with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(budget)) as served:
+        server = Watched(served, budget)
+        with server.within_budget():
+            assert at_once(clients, sort) == [[(1,)]] * clients
 
 
 def test_large_values_wait_for_each_other(server: Watched) -> None:
