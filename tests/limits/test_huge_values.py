@@ -170,11 +170,16 @@ def test_errors_shorten_a_huge_name() -> None:
         assert caught.value.table == "a b" * MIB
 
 
-def test_names_without_a_limit_survive_a_reopening(cluster_dir: Path) -> None:
-    name = "n" * MIB
-    nodes = [(zone + name, f"{zone}{n}") for zone in "abc" for n in (1, 2)]
+def test_the_longest_names_survive_a_reopening_and_longer_ones_are_refused(cluster_dir: Path) -> None:
+    name = "n" * 255
+    nodes = [(zone + name[1:], f"{zone}{n}") for zone in "abc" for n in (1, 2)]
+    for options in ({"region": name + "n"}, {"nodes": [(zone + "n", path) for zone, path in nodes]}):
+        with pytest.raises(ex.AuroraError, match="at most 255 bytes"):
+            au.open(cluster_dir, **options)
     with au.open(cluster_dir, nodes=nodes, region=name) as db:
         db.endpoints.create(name)
-    with au.open(cluster_dir, region=name) as db:
+        with pytest.raises(ex.InvalidOption, match="at most 255 bytes"):
+            db.endpoints.create(name + "n")
+    with au.open(cluster_dir) as db:
         assert set(db.faults.zones) == {zone for zone, _ in nodes}
         assert list(db.endpoints) == [name]
