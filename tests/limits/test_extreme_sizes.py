@@ -24,7 +24,8 @@ TIMEOUT_MS = 200
 # The promise is one second in an optimized build. Work that grows faster than these arguments takes far longer.
 CPU_SECONDS_MAX = 5
 SHARDS = 24
-TEXT_BYTES = size(quick=300_000, full=3_000_000)
+# One linear pass is not interrupted, and the unoptimized build needs 1.7 s for the collation keys of each megabyte.
+TEXT_BYTES = size(quick=300_000, full=1_500_000)
 ITEMS = 40_000
 # The call has not reached the function: a syntax error, or no function with such arguments.
 NOT_CALLED = {"42601", "42883", "42809", "42725", "42804"}
