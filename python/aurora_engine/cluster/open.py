@@ -149,8 +149,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             that WAL loses the newest ones. A writable open converts the cluster, and the choice is remembered.
         region: The region of a new cluster (``"local"`` by default), or the expected region of an existing one.
         memory_bytes: The memory budget of the engine in this process: at least 64 MiB, and twice the caches. Work that
-            does not fit spills, waits or fails. Defaults to the available memory within the cgroup's limit. If several
-            open clusters name one, the least applies to all.
+            does not fit spills, waits or fails. Defaults to the available memory, but at least half of the machine's
+            or of the cgroup's limit. If several open clusters name one, the least applies to all.
         cache_bytes: The most memory for the buffer pool, at least 4 MiB. The pool grows as it is used. Defaults to a
             quarter of ``memory_bytes`` less 16 MiB, and to at most 256 MiB for a replica. In a shared cluster the
             owner has the large pool, and other processes have at most 256 MiB.
