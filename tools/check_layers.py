@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 # What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- session <- sql <-
 # server <- py.
 _BELOW_SHELL = {"page", "redo", "proto", "control", "store", "scan", "engine", "node", "coordinator"}
+_BELOW_SQL = _BELOW_SHELL | {"memory", "runtime", "session", "datum"}
+_SQL_LAYERS = ("sql-syntax", "sql-execute", "sql-planner", "sql-schema", "sql")
 ALLOWED: dict[str, set[str]] = {
     "page": set(),
     "redo": {"page"},
@@ -52,14 +54,14 @@ ALLOWED: dict[str, set[str]] = {
     "shuttle": _BELOW_SHELL | {"memory", "runtime"},
     "session": _BELOW_SHELL | {"memory", "runtime"},
     "datum": {"memory"},
-    "sql": _BELOW_SHELL | {"memory", "runtime", "session", "datum"},
+    **{layer: _BELOW_SQL | set(_SQL_LAYERS[:rank]) for rank, layer in enumerate(_SQL_LAYERS)},
     "server": _BELOW_SHELL | {"memory", "runtime", "session", "datum", "sql"},
     "py": _BELOW_SHELL | {"files", "memory", "runtime", "session", "datum", "sql", "server"},
 }
-SHELLS = {"backup", "files", "fork", "memory", "net", "runtime", "session", "datum", "sql", "server", "shuttle", "py"}
+SHELLS = {*"backup files fork memory net runtime session datum server shuttle py".split(), *_SQL_LAYERS}
 TESTING = {"sim", "fuzz", "shuttle"}
 # Crates that must list their modules in order.
-LAYERED = set("store node coordinator net scan files engine backup runtime session datum sql server py".split())
+LAYERED = {*"store node coordinator net scan files engine backup runtime session datum server py".split(), *_SQL_LAYERS}
 
 # Crates that bring randomness, a clock, threads or an executor of their own.
 BANNED_CRATES = set(

@@ -7,41 +7,23 @@
 //! The dialect ends at the binder. A plan spells out every cast and function, so the optimizer and the executor never
 //! ask which dialect a statement had. What is not supported is refused with SQLSTATE 0A000, and never ignored.
 //!
-//! A module imports only from those listed before it.
+//! This crate holds the sessions, and exports what the server and the binding need of the crates below it:
+//!
+//! - [`aurora_sql_syntax`] parses.
+//! - [`aurora_sql_execute`] has the catalog, the plans and the executor.
+//! - [`aurora_sql_planner`] binds and optimizes.
+//! - [`aurora_sql_schema`] changes the schema.
 //!
 //! | module | contents |
 //! |---|---|
-//! | `error` | the SQLSTATE of each error of the engine |
-//! | `password` | what is stored of a password |
-//! | `syntax` | the parser, its limits, and statements that control a session |
-//! | `catalog` | tables and other objects as SQL sees them, their names, who may use them, and values as the engine stores them |
-//! | `collation` | the functions that ignore case and accents |
-//! | `plan` | bound expressions and operators |
-//! | `lower` | expressions in the form that the storage nodes evaluate |
-//! | `client` | notices, advisory locks and the activity of connections |
-//! | `settings` | session variables |
-//! | `system` | `pg_catalog` and `information_schema` |
-//! | `execute` | runs plans |
-//! | `bind` | resolves names and types |
-//! | `optimize` | chooses join order, join methods and indexes |
-//! | `schema` | statements that change the schema |
 //! | `session` | transaction state, the plan cache and results |
 
-mod bind;
-mod catalog;
-mod client;
-mod collation;
-mod error;
-mod execute;
-mod lower;
-mod optimize;
-mod password;
-mod plan;
-mod schema;
 mod session;
-mod settings;
-mod syntax;
-mod system;
+
+use aurora_sql_execute::{catalog, client, execute, plan, settings};
+use aurora_sql_planner::{bind, optimize};
+use aurora_sql_schema::schema;
+use aurora_sql_syntax::{error, password, recurse, syntax};
 
 pub use catalog::mysql::{
     Charset, Collation, IntSize, KeyKind, KeySource, LobSize, MySqlCheck, MySqlColumn,
@@ -62,9 +44,3 @@ pub use settings::{LoggedSettings, MYSQL_VERSION};
 pub use syntax::mysql::BinlogStatement;
 pub use syntax::mysql::{decode as decode_mysql, statements as mysql_statements};
 pub use syntax::{Dialect, check_syntax, split, statements};
-
-/// Runs one level of a recursion over a tree, on an additional stack if little of the current one is left.
-#[inline]
-pub(crate) fn recurse<T>(level: impl FnOnce() -> T) -> T {
-    stacker::maybe_grow(256 << 10, 4 << 20, level)
-}

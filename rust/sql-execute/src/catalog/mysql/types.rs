@@ -216,7 +216,7 @@ impl MySqlType {
     }
 
     /// Whether it is stored in one byte, for which SQL has no type.
-    pub(crate) fn is_byte(&self) -> bool {
+    pub fn is_byte(&self) -> bool {
         self.int_range()
             == DataType::Int8
                 .int_range()

@@ -20,7 +20,7 @@ mod default;
 mod definition;
 mod logged;
 mod names;
-pub(crate) mod notes;
+pub mod notes;
 mod privileges;
 mod table;
 mod text;

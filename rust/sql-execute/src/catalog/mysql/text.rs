@@ -38,11 +38,11 @@ pub(super) fn hex_literal(bytes: &[u8]) -> String {
 
 /// The text of an expression on a row. It has each column's id between two zero bytes, so columns can be renamed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct RowText(pub(crate) String);
+pub struct RowText(pub String);
 
 impl RowText {
     /// What stands for a column in the text.
-    pub(crate) fn column(id: u16) -> String {
+    pub fn column(id: u16) -> String {
         format!("\0{id}\0")
     }
 

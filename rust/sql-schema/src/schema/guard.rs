@@ -23,7 +23,7 @@ impl<'a> Ddl<'a> {
     }
 
     /// `what` completes "permission denied for".
-    pub(crate) fn require_superuser(&self, what: &str) -> Result<()> {
+    pub fn require_superuser(&self, what: &str) -> Result<()> {
         self.authority()?.require_superuser(what)
     }
 

@@ -61,13 +61,13 @@ pub struct MySqlKey {
     /// Whether it was made for a foreign key. It then gives way to another key that can serve that.
     pub is_implicit: bool,
     /// Its place among the keys of its kind.
-    pub(crate) rank: usize,
+    pub rank: usize,
     /// The name of its index in the engine, if it has one yet.
     #[serde(skip)]
-    pub(crate) member: Option<String>,
+    pub member: Option<String>,
     /// Whether another interface has declared it.
     #[serde(skip)]
-    pub(crate) is_adopted: bool,
+    pub is_adopted: bool,
 }
 
 /// One column or expression of a key.
@@ -108,7 +108,7 @@ pub struct MySqlForeignKey {
     /// `ON UPDATE`
     pub on_update: ReferenceAction,
     /// Its name in the engine, if it has one yet.
-    pub(crate) member: Option<String>,
+    pub member: Option<String>,
 }
 
 /// A check constraint.
@@ -121,13 +121,13 @@ pub struct MySqlCheck {
     /// False for `NOT ENFORCED`.
     pub is_enforced: bool,
     /// Its name in the engine, if it has one yet.
-    pub(crate) member: Option<String>,
+    pub member: Option<String>,
     /// Whether another interface has declared it.
-    pub(crate) is_adopted: bool,
+    pub is_adopted: bool,
 }
 
 impl MySqlKeyPart {
-    pub(crate) fn whole(id: u16) -> MySqlKeyPart {
+    pub fn whole(id: u16) -> MySqlKeyPart {
         MySqlKeyPart {
             source: KeySource::Column(id),
             prefix: None,
@@ -145,7 +145,7 @@ impl MySqlKeyPart {
 }
 
 impl MySqlKey {
-    pub(crate) fn new(name: &str, kind: KeyKind, parts: Vec<MySqlKeyPart>) -> MySqlKey {
+    pub fn new(name: &str, kind: KeyKind, parts: Vec<MySqlKeyPart>) -> MySqlKey {
         MySqlKey {
             name: name.to_owned(),
             kind,

@@ -62,7 +62,7 @@ impl MySqlColumn {
     }
 
     /// A column that belongs to no table.
-    pub(crate) fn with_type(column: &SqlColumn, ty: MySqlType) -> MySqlColumn {
+    pub fn with_type(column: &SqlColumn, ty: MySqlType) -> MySqlColumn {
         MySqlColumn {
             id: 0,
             name: column.name.clone(),

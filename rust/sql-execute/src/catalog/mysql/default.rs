@@ -36,7 +36,7 @@ pub fn now_expression(digits: u8) -> String {
 
 impl SqlColumn {
     /// A text that changes whenever the stored default does.
-    pub(crate) fn default_text(&self) -> String {
+    pub fn default_text(&self) -> String {
         match &self.default {
             ColumnDefault::Expression(text) => text.clone(),
             ColumnDefault::Value(value) => value.to_text(&Context::default()).unwrap_or_default(),
@@ -88,7 +88,7 @@ impl MySqlType {
     }
 
     /// The same as `information_schema` shows it.
-    pub(crate) fn shown(&self, value: &Datum) -> String {
+    pub fn shown(&self, value: &Datum) -> String {
         let text = value.to_text(&Context::default()).unwrap_or_default();
         let with_fraction = |text: String| {
             let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));

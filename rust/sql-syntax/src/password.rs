@@ -68,7 +68,7 @@ impl fmt::Debug for MySqlVerifier {
 
 impl Verifier {
     /// The verifier for the text after PASSWORD, which may be one already. The empty text stands for no password.
-    pub(crate) fn of_clause(text: &str) -> Result<Option<Verifier>> {
+    pub fn of_clause(text: &str) -> Result<Option<Verifier>> {
         let is_md5 = text.strip_prefix("md5").is_some_and(|hash| {
             hash.len() == 32 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())
         });
@@ -80,7 +80,7 @@ impl Verifier {
     }
 
     /// The verifier for a password, with a new salt. The empty text stands for no password.
-    pub(crate) fn of_password(password: &str) -> Result<Option<Verifier>> {
+    pub fn of_password(password: &str) -> Result<Option<Verifier>> {
         if password.is_empty() {
             return Ok(None);
         }

@@ -61,27 +61,27 @@ pub enum Firmness {
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub struct Shape {
     /// `None` if it follows from the type.
-    pub(crate) field: Option<FieldType>,
-    pub(crate) is_unsigned: bool,
+    pub field: Option<FieldType>,
+    pub is_unsigned: bool,
     /// Whether a text compares by its code points.
-    pub(crate) is_exact: bool,
-    pub(crate) firmness: Firmness,
+    pub is_exact: bool,
+    pub firmness: Firmness,
     /// Whether it is a hexadecimal or bit literal, which is a number among numbers.
-    pub(crate) is_bits: bool,
+    pub is_bits: bool,
     /// The bytes of a `BIT` column.
-    pub(crate) bit_bytes: u8,
+    pub bit_bytes: u8,
     /// The digits after the point of a decimal or of a second, if all values have the same.
-    pub(crate) scale: Option<u8>,
+    pub scale: Option<u8>,
     /// Whether a decimal has other digits than those, until it is shown. A quotient has more.
-    pub(crate) is_unrounded: bool,
+    pub is_unrounded: bool,
     /// Whether a column or a literal is a decimal that may be beyond the range of a `BIGINT`.
-    pub(crate) is_long: bool,
+    pub is_long: bool,
     /// The digits that a `DOUBLE` shows after the point, if they are fixed. Those of `PI()` are.
-    pub(crate) fixed_digits: Option<u8>,
+    pub fixed_digits: Option<u8>,
     /// Whether a text is a computed date or time. As a number, it has all its digits.
-    pub(crate) is_moment: bool,
+    pub is_moment: bool,
     /// The labels of an `ENUM`, which sorts by their positions.
-    pub(crate) labels: Option<&'static EnumType>,
+    pub labels: Option<&'static EnumType>,
 }
 
 /// A result column as MySQL's protocol describes it.
@@ -107,7 +107,7 @@ impl MySqlField {
 }
 
 impl Shape {
-    pub(crate) fn field_for(self, ty: Type) -> FieldType {
+    pub fn field_for(self, ty: Type) -> FieldType {
         self.field.unwrap_or(match ty {
             Type::Bool | Type::Int2 | Type::Int4 | Type::Int8 => FieldType::LongLong,
             Type::Float4 => FieldType::Float,

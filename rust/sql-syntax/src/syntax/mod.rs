@@ -69,7 +69,7 @@ pub enum Parsed {
 
 impl Dialect {
     /// Parses one statement. Call it, and drop the tree, inside `with_large_stack`.
-    pub(crate) fn parse(self, text: &str) -> Result<Parsed> {
+    pub fn parse(self, text: &str) -> Result<Parsed> {
         limits::reserve_memory(
             text,
             match self {
@@ -84,13 +84,13 @@ impl Dialect {
     }
 
     /// Whether two names stand for the same column.
-    pub(crate) fn same_column(self, one: &str, other: &str) -> bool {
+    pub fn same_column(self, one: &str, other: &str) -> bool {
         let lower = |name| str::chars(name).flat_map(char::to_lowercase);
         one == other || self == Dialect::MySql && lower(one).eq(lower(other))
     }
 
     /// The number of parameters that a statement takes.
-    pub(crate) fn parameter_count(self, text: &str) -> usize {
+    pub fn parameter_count(self, text: &str) -> usize {
         match self {
             Dialect::Postgres => highest_placeholder(text),
             Dialect::MySql => mysql::placeholder_count(text) + mysql::variables_in(text).len(),

@@ -43,7 +43,7 @@ pub struct OutputColumn {
     pub base: Option<BaseColumn>,
     /// Set in MySQL's dialect if it only repeats a column of the FROM clause.
     pub origin: Option<Arc<ColumnOrigin>>,
-    pub(crate) shape: Shape,
+    pub shape: Shape,
 }
 
 /// A column of a relation, as `pg_attribute` identifies it.
@@ -56,7 +56,7 @@ pub struct BaseColumn {
     /// Whether it is known to have no null in this result. Only MySQL's dialect sets it.
     pub is_not_null: bool,
     /// The position of its origin among those that the binder has noted.
-    pub(crate) origin: Option<usize>,
+    pub origin: Option<usize>,
 }
 
 /// The names that tell a MySQL client where a column of a result comes from.
@@ -73,7 +73,7 @@ pub struct ColumnOrigin {
 }
 
 impl OutputColumn {
-    pub(crate) fn text(name: &str) -> OutputColumn {
+    pub fn text(name: &str) -> OutputColumn {
         OutputColumn {
             name: name.to_owned(),
             ty: Type::Text,

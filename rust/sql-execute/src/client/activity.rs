@@ -45,8 +45,8 @@ pub struct Activity {
     pub id: i32,
     /// The client's address.
     pub peer: SocketAddr,
-    pub(crate) connected_us: i64,
-    pub(crate) progress: Mutex<Progress>,
+    pub connected_us: i64,
+    pub progress: Mutex<Progress>,
     signal: AtomicU8,
     wake: Box<dyn Fn() + Send + Sync>,
 }
@@ -117,7 +117,7 @@ impl Activity {
         self.progress.lock().is_failing_over
     }
 
-    pub(crate) fn wait(&self, state: &'static str, transaction_us: Option<i64>) {
+    pub fn wait(&self, state: &'static str, transaction_us: Option<i64>) {
         let mut progress = self.progress.lock();
         (progress.state, progress.changed_us, progress.transaction_us) =
             (state, wall_us(), transaction_us);

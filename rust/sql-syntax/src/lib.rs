@@ -1,0 +1,21 @@
+//! The parsers of PostgreSQL's and MySQL's dialects, from text to a syntax tree.
+//!
+//! A module imports only from those listed before it.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `error` | the SQLSTATE of each error of the engine |
+//! | `password` | what is stored of a password |
+//! | `syntax` | the parser, its limits, and statements that control a session |
+
+#![allow(missing_docs, reason = "only the other SQL crates use these items")]
+
+pub mod error;
+pub mod password;
+pub mod syntax;
+
+/// Runs one level of a recursion over a tree, on an additional stack if little of the current one is left.
+#[inline]
+pub fn recurse<T>(level: impl FnOnce() -> T) -> T {
+    stacker::maybe_grow(256 << 10, 4 << 20, level)
+}
