@@ -277,17 +277,29 @@ impl<V: Volume> Engine<V> {
         let Some(write) = write.filter(|write| write.may_change(index)) else {
             return Ok(true);
         };
-        let found = || Attempt::Ok(index.tree.key_of(&entry.values()?)?);
+        let values = entry.values()?;
+        let found = index.tree.key_of(&values)?;
         // The rows of a large update may not be in memory, and the search begins again after each page that it misses.
         if let Write::Update { changes, .. } = write
-            && let Some(now) = index.key_after(entry.values()?, changes)
+            && let Some(now) = index.key_after(values, changes)
         {
-            return Ok(now == found()?);
+            return Ok(now == found);
         }
-        let Some(row) = self.written(txn, table, key, write)? else {
-            return Ok(false);
-        };
-        let now = self.entry_of(txn, table, index, &row)?;
-        Ok(now.map(|now| now.key) == Some(found()?))
+        match self.written(txn, table, key, write)? {
+            Some(row) => self.has_entry(txn, (table, index), &row, &found),
+            None => Ok(false),
+        }
+    }
+
+    /// Whether a row has the entry with this key in an index.
+    pub(crate) fn has_entry(
+        &self,
+        txn: &Txn,
+        (table, index): (&Table, &Index),
+        row: &RowView,
+        entry: &KeyBuf,
+    ) -> Attempt<bool> {
+        let now = self.entry_of(txn, table, index, row)?;
+        Ok(now.is_some_and(|now| now.key == *entry))
     }
 }

@@ -287,18 +287,18 @@ impl IndexCursor {
         row: Option<RowView>,
         entry: &RowView,
     ) -> Attempt<Option<RowView>> {
-        let entry = || Attempt::Ok(self.index.tree.key_of(&entry.values()?)?);
+        let entry = self.index.tree.key_of(&entry.values()?)?;
         let moved = self.had_own || !txn.writes.is_empty();
         match row {
             Some(row) => {
-                let now = engine.entry_of(txn, &self.table, &self.index, &row)?;
-                Ok((now.map(|now| now.key) == Some(entry()?)).then_some(row))
+                let is_current = engine.has_entry(txn, (&self.table, &self.index), &row, &entry)?;
+                Ok(is_current.then_some(row))
             }
             None if moved => Ok(None),
             None => {
                 let fault = format!(
                     "entry {} of index {:?} has no row",
-                    self.index.tree.show_key(&entry()?),
+                    self.index.tree.show_key(&entry),
                     self.index.tree.name
                 );
                 let (root, at) = (self.table.root, txn.snapshot());

@@ -102,7 +102,7 @@ impl Txn {
                 below.schema = mark.schema;
             }
             for (place, before) in mark.replaced {
-                let bytes = crate::txn::weight_of(&place.1, before.as_ref());
+                let bytes = crate::txn::writes::weight_of(&place.1, before.as_ref());
                 // What the savepoint before has kept of a place is older.
                 let kept = match self.writes.marks.last_mut() {
                     Some(below) => below.keep(&place, before),

@@ -1,0 +1,405 @@
+//! A transaction's write buffer: its changes of rows and index entries, and the limits on their size.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, Lsn, ObjectId, Value};
+use rustc_hash::FxHashMap;
+
+use crate::error::EngineError;
+use crate::schema::index::Index;
+use crate::schema::table::Table;
+use crate::storage::overflow::Spill;
+use crate::txn::conflicts;
+use crate::txn::drafts::Draft;
+use crate::txn::savepoint::Mark;
+
+/// A change of one row, not yet committed.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Write {
+    /// The whole row.
+    Put {
+        row: Row,
+        /// The transaction knows that there is no such row at its snapshot.
+        new: bool,
+    },
+    /// Columns of a row that is there at the snapshot.
+    Update {
+        changes: Vec<(u16, Value)>,
+        spill: Spill,
+    },
+    /// No row.
+    Delete,
+}
+
+/// A transaction's change of one row, or the lack of one. Two differ if the row was changed in between.
+pub struct OwnChange(pub(super) Option<Write>);
+
+impl PartialEq for OwnChange {
+    fn eq(&self, other: &OwnChange) -> bool {
+        match (&self.0, &other.0) {
+            // A NaN differs from itself, but its text does not.
+            (Some(one), Some(other)) => one == other || format!("{one:?}") == format!("{other:?}"),
+            (one, other) => one.is_none() && other.is_none(),
+        }
+    }
+}
+
+/// A row in the write buffer.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Row {
+    /// As it goes into its leaf.
+    Inline(Vec<u8>),
+    /// Values that go to overflow pages at the commit are still among the others.
+    Spilled { values: Vec<Value>, spill: Spill },
+}
+
+/// The changes of index entries that follow from one change of a row.
+#[derive(Default)]
+pub(crate) struct EntryWrites {
+    pub writes: Vec<(Arc<Table>, KeyBuf, Write)>,
+    /// The number of further entries that the commit will remove.
+    pub unbuffered: usize,
+}
+
+/// A table that a transaction changes.
+#[derive(Clone)]
+pub(crate) struct Written {
+    /// As it was defined at the first change.
+    table: Arc<Table>,
+    /// Trees of the indexes in which the entries of all changes are: an index that came or went between two changes is
+    /// not among them.
+    pub(super) followed: Vec<ObjectId>,
+}
+
+impl Written {
+    pub(super) fn new(table: &Arc<Table>) -> Written {
+        Written {
+            table: table.clone(),
+            followed: table.indexes.iter().map(|index| index.tree.id).collect(),
+        }
+    }
+
+    /// A change follows this definition.
+    fn note(&mut self, table: &Table) {
+        let has = |id: &ObjectId| table.indexes.iter().any(|index| index.tree.id == *id);
+        self.followed.retain(has);
+    }
+}
+
+/// The changes of a transaction by table and key.
+#[derive(Default)]
+pub(crate) struct Writes {
+    rows: BTreeMap<(ObjectId, KeyBuf), Write>,
+    pub(super) tables: FxHashMap<ObjectId, Written>,
+    pub(super) bytes: u64,
+    /// The index entries that the commit will remove and that `rows` lacks. They count towards the limit on changes.
+    pub unbuffered: usize,
+    /// Savepoints, the newest last.
+    pub marks: Vec<Mark>,
+    /// Savepoints that were ever made.
+    pub savepoints: u64,
+    /// Bytes of what the savepoints keep.
+    pub saved: u64,
+    /// The newest state when the first change was made.
+    pub since: Option<Lsn>,
+    /// Tables that are locked for schema changes.
+    pub drafts: Vec<Draft>,
+    /// The names of the scratch tables that it has reserved. A rollback to a savepoint keeps them.
+    pub scratch: Vec<String>,
+    /// The rows that have changed since the last read of a kept snapshot. `None` without such a snapshot.
+    pub unreconciled: Option<BTreeSet<(ObjectId, KeyBuf)>>,
+    /// Grows with every change.
+    pub(super) edits: u64,
+}
+
+impl Row {
+    pub(crate) fn weight(&self) -> usize {
+        match self {
+            Row::Inline(bytes) => bytes.len(),
+            Row::Spilled { values, .. } => values.iter().map(value_weight).sum(),
+        }
+    }
+}
+
+pub(crate) fn value_weight(value: &Value) -> usize {
+    let outside = match value {
+        Value::Text(text) | Value::Json(text) => text.len(),
+        Value::Bytes(bytes) => bytes.len(),
+        _ => 0,
+    };
+    size_of::<Value>() + outside
+}
+
+impl Write {
+    /// Whether the row's entry in an index has to be looked at. That also finds a value that an unfinished index cannot take.
+    pub(crate) fn may_change(&self, index: &Index) -> bool {
+        let Write::Update { changes, .. } = self else {
+            return true;
+        };
+        let is_read = |(column, _): &(u16, Value)| index.reads(usize::from(*column));
+        !index.is_ready() || changes.iter().any(is_read)
+    }
+
+    fn weight(&self) -> usize {
+        match self {
+            Write::Put { row, .. } => row.weight(),
+            Write::Update { changes, .. } => changes
+                .iter()
+                .map(|(_, value)| 2 + value_weight(value))
+                .sum(),
+            Write::Delete => 0,
+        }
+    }
+}
+
+/// Bytes of a change beside key and content.
+const CHANGE_BYTES: usize = 64;
+
+fn weight(key: &KeyBuf, write: &Write) -> u64 {
+    (CHANGE_BYTES + key.len() + write.weight()) as u64
+}
+
+/// Bytes of a change that a savepoint keeps, or of knowing that there was none.
+pub(super) fn weight_of(key: &KeyBuf, write: Option<&Write>) -> u64 {
+    (CHANGE_BYTES + key.len() + write.map_or(0, Write::weight)) as u64
+}
+
+/// Refuses a transaction of more bytes or more changes than `limits` allow.
+#[inline]
+pub(crate) fn check_limits(bytes: u64, count: u64, limits: (u64, u64)) -> Result<(), EngineError> {
+    let (what, limit, got) = match limits {
+        (limit, _) if bytes > limit => ("bytes", limit, bytes),
+        (_, limit) if count > limit => ("changes", limit, count),
+        _ => return Ok(()),
+    };
+    Err(EngineError::TransactionTooLarge { what, limit, got })
+}
+
+impl Writes {
+    pub fn is_empty(&self) -> bool {
+        self.rows.is_empty()
+    }
+
+    /// How many rows and entries of indexes are changed.
+    pub fn len(&self) -> usize {
+        self.rows.len() + self.unbuffered
+    }
+
+    #[inline]
+    pub fn get(&self, table: &Table, key: &[u8]) -> Option<&Write> {
+        if self.rows.is_empty() {
+            return None;
+        }
+        self.rows.get(&(table.id, KeyBuf::from_slice(key)))
+    }
+
+    /// Puts a change in the place of the one that was there. Over a limit it changes nothing and fails.
+    pub fn put(
+        &mut self,
+        table: &Arc<Table>,
+        key: KeyBuf,
+        write: Write,
+        limits: (u64, u64),
+    ) -> Result<(), EngineError> {
+        let (place, count) = ((table.id, key), self.len() as u64);
+        let entry = self.rows.entry((table.id, KeyBuf::from_slice(&place.1)));
+        let replaced = match &entry {
+            Entry::Occupied(old) => Some(weight(&place.1, old.get())),
+            Entry::Vacant(_) => None,
+        };
+        let bytes = self.bytes - replaced.unwrap_or(0) + weight(&place.1, &write);
+        let count = count + u64::from(replaced.is_none());
+        check_limits(bytes + self.saved, count, limits)?;
+        let before = match entry {
+            Entry::Occupied(mut old) => Some(old.insert(write)),
+            Entry::Vacant(free) => {
+                free.insert(write);
+                None
+            }
+        };
+        self.bytes = bytes;
+        self.edits += 1;
+        self.tables
+            .entry(table.id)
+            .or_insert_with(|| Written::new(table))
+            .note(table);
+        if let Some(places) = self
+            .unreconciled
+            .as_mut()
+            .filter(|_| table.index_of.is_none())
+        {
+            places.insert(place.clone());
+        }
+        if let Some(mark) = self.marks.last_mut() {
+            let bytes = weight_of(&place.1, before.as_ref());
+            if mark.keep(&place, before) {
+                self.saved += bytes;
+            }
+        }
+        Ok(())
+    }
+
+    /// Puts whole rows, no two of them with one key. There is room for them.
+    pub fn put_rows(
+        &mut self,
+        table: &Arc<Table>,
+        rows: impl Iterator<Item = (KeyBuf, Write)>,
+    ) -> Result<(), EngineError> {
+        if !self.rows.is_empty() || !self.marks.is_empty() || self.unreconciled.is_some() {
+            let mut rows = rows;
+            return rows
+                .try_for_each(|(key, write)| self.put(table, key, write, (u64::MAX, u64::MAX)));
+        }
+        self.edits += 1;
+        let bytes = &mut self.bytes;
+        // A tree that is made at once is not searched for each row.
+        self.rows = rows
+            .map(|(key, write)| {
+                *bytes += weight(&key, &write);
+                ((table.id, key), write)
+            })
+            .collect();
+        if !self.rows.is_empty() {
+            let written = self.tables.entry(table.id);
+            written.or_insert_with(|| Written::new(table)).note(table);
+        }
+        Ok(())
+    }
+
+    /// Whether a change and the changes of entries that follow from it are within the limits, all of them counted as new.
+    pub fn check_room(
+        &self,
+        table: &Table,
+        key: &KeyBuf,
+        write: &Write,
+        entries: &EntryWrites,
+        limits: (u64, u64),
+    ) -> Result<(), EngineError> {
+        let more: u64 = entries
+            .writes
+            .iter()
+            .map(|(_, key, write)| weight(key, write))
+            .sum();
+        let bytes = self.bytes + self.saved + weight(key, write) + more;
+        let count = (self.len() + 1 + entries.writes.len() + entries.unbuffered) as u64;
+        // What it replaces matters only near the limit, and costs a search.
+        check_limits(bytes, count, limits).or_else(|_| {
+            let replaced = self.get(table, key).map_or(0, |old| weight(key, old));
+            check_limits(bytes - replaced, count, limits)
+        })
+    }
+
+    /// Whether so many more changes of so many bytes are within the limits, whatever keys they have.
+    pub fn room_for(&self, bytes: u64, count: usize, (bytes_max, count_max): (u64, u64)) -> bool {
+        let all = bytes + (CHANGE_BYTES * count) as u64;
+        // A savepoint keeps at the most the key of what was not there, or what was.
+        let kept = if self.marks.is_empty() { 0 } else { all };
+        self.bytes + self.saved + all + kept <= bytes_max
+            && (self.len() + count) as u64 <= count_max
+    }
+
+    /// Puts back what a change was before another one took its place.
+    pub fn put_back(&mut self, table: &Table, key: KeyBuf, before: Option<Write>) {
+        self.remove(table, &key);
+        if let Some(write) = before {
+            self.bytes += weight(&key, &write);
+            self.rows.insert((table.id, key), write);
+        }
+    }
+
+    /// Forgets a change.
+    pub fn remove(&mut self, table: &Table, key: &[u8]) {
+        let place = (table.id, KeyBuf::from_slice(key));
+        if let Some(written) = self.tables.get_mut(&table.id) {
+            written.note(table);
+        }
+        if let Some(write) = self.rows.remove(&place) {
+            self.edits += 1;
+            self.bytes -= weight(&place.1, &write);
+            if let Some(mark) = self.marks.last_mut() {
+                let bytes = weight_of(&place.1, Some(&write));
+                if mark.keep(&place, Some(write)) {
+                    self.saved += bytes;
+                }
+            }
+        }
+    }
+
+    /// Puts back what a savepoint has kept.
+    pub fn restore(&mut self, replaced: FxHashMap<(ObjectId, KeyBuf), Option<Write>>) {
+        if let Some(places) = &mut self.unreconciled {
+            places.extend(replaced.keys().cloned());
+        }
+        for (place, before) in replaced {
+            self.saved -= weight_of(&place.1, before.as_ref());
+            self.bytes += before.as_ref().map_or(0, |write| weight(&place.1, write));
+            let now = match before {
+                Some(write) => self.rows.insert(place.clone(), write),
+                None => self.rows.remove(&place),
+            };
+            self.bytes -= now.map_or(0, |write| weight(&place.1, &write));
+        }
+    }
+
+    /// The tables that are changed.
+    pub fn tables(&self) -> impl Iterator<Item = &Arc<Table>> {
+        self.tables.values().map(|written| &written.table)
+    }
+
+    /// The table of a change.
+    pub fn table(&self, object: ObjectId) -> Option<&Arc<Table>> {
+        self.tables.get(&object).map(|written| &written.table)
+    }
+
+    /// Whether changes of the table have left no entries in the tree of one of its indexes.
+    pub fn lack_entries(&self, table: ObjectId, tree: ObjectId) -> bool {
+        let written = self.tables.get(&table);
+        written.is_some_and(|written| !written.followed.contains(&tree))
+    }
+
+    /// The changes of a table, or those of an index's entries, by key.
+    pub fn of(&self, object: ObjectId) -> impl Iterator<Item = (&KeyBuf, &Write)> {
+        let first = |object| (object, KeyBuf::new());
+        let all = first(object)..first(ObjectId(object.0 + 1));
+        self.rows.range(all).map(|((_, key), write)| (key, write))
+    }
+
+    /// All changes by table and key.
+    pub fn iter(&self) -> impl Iterator<Item = (ObjectId, &KeyBuf, &Write)> + Clone {
+        self.rows
+            .iter()
+            .map(|((object, key), write)| (*object, key, write))
+    }
+
+    /// The changes of a table from `low` (included) to `high` (left out), ascending: those that `limit` rows can meet which are read from one
+    /// end, the last one if `reverse`.
+    pub fn range(
+        &self,
+        table: &Table,
+        (low, high): (Option<&KeyBuf>, Option<&KeyBuf>),
+        (reverse, limit): (bool, usize),
+    ) -> Vec<(KeyBuf, Write)> {
+        let Some(keys) = conflicts::keys_of(table.id, low, high) else {
+            return Vec::new();
+        };
+        let mut left = limit;
+        let mut met = |write: &Write| {
+            let is_met = left > 0;
+            // Each of these is a row; of the others that is not known yet.
+            left = left.saturating_sub(usize::from(matches!(write, Write::Put { .. })));
+            is_met
+        };
+        let changes = self.rows.range(keys);
+        let own = |((_, key), write): (&(ObjectId, KeyBuf), &Write)| (key.clone(), write.clone());
+        if reverse {
+            let changes = changes.rev().take_while(|(_, write)| met(write));
+            let mut changes: Vec<_> = changes.map(own).collect();
+            changes.reverse();
+            return changes;
+        }
+        let changes = changes.take_while(|(_, write)| met(write));
+        changes.map(own).collect()
+    }
+}
