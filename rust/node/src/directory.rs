@@ -319,6 +319,20 @@ impl Directory {
         Ok(self.erase(&[WAL, STORE, SEED])?)
     }
 
+    /// Removes the records that recoveries have missed. Only the end of their cluster may do that unasked.
+    pub fn remove_discarded(&self) -> Result<(), HostError> {
+        let folders = self
+            .discarded()
+            .into_iter()
+            .chain([self.path.join(DISCARDING)]);
+        for folder in folders.filter(|it| self.disk.exists(it)) {
+            self.disk
+                .remove_dir_all(&folder)
+                .map_err(io_error(&folder))?;
+        }
+        Ok(())
+    }
+
     /// Makes the directory blank, and then removes these folders.
     fn erase(&self, folders: &[&str]) -> Result<(), StoreError> {
         let erase = || {

@@ -13,7 +13,7 @@ use aurora_store::{Disk, NodeStore};
 
 use crate::node::Node;
 
-/// The name of each folder with such records begins with this, and ends with the LSN of the cut.
+/// The name of each folder with such records begins with this.
 pub const DISCARDED_PREFIX: &str = "discarded-";
 /// Such a folder while it is being written.
 pub const DISCARDING: &str = "discarding";
@@ -23,6 +23,8 @@ pub const DISCARDING: &str = "discarding";
 pub struct SuspectedLoss {
     /// The VDL of the recovery that missed them.
     pub cut: Lsn,
+    /// The first LSN of the interval that the recovery has ended.
+    pub first: Lsn,
     /// The newest LSN that the node knows of.
     pub newest: Lsn,
     /// Whether some were certainly durable. Otherwise they may have been in flight.
@@ -35,7 +37,12 @@ pub struct SuspectedLoss {
 impl SuspectedLoss {
     /// The folder in a node's directory that keeps the records.
     pub fn folder(&self, dir: &Path) -> PathBuf {
-        dir.join(format!("{DISCARDED_PREFIX}{}", self.cut.0))
+        let (cut, first) = (self.cut.0, self.first.0);
+        // A recovery that finds no commit of its interval cuts where the recovery before it did.
+        dir.join(match cut < first {
+            true => format!("{DISCARDED_PREFIX}{cut}-{first}"),
+            false => format!("{DISCARDED_PREFIX}{cut}"),
+        })
     }
 }
 
@@ -80,6 +87,7 @@ impl Node {
         let is_reused = highest.0 > cut.at.max(first.prev()).0.saturating_add(manifest.window);
         (is_certain || is_unheard && highest > cut.at).then(|| SuspectedLoss {
             cut: cut.at,
+            first,
             newest: highest.max(self.vdl_hint()),
             is_certain,
             conflicts: has_skipped || is_reused,

@@ -362,6 +362,9 @@ impl State {
         let mut slot = self.slot.write();
         let may = matches!(&*slot, Slot::Served(old) if old.identity == identity);
         (may && !self.is_stopped()).then(|| {
+            // First, because a drop that is repeated passes over a blank server.
+            self.directory.remove_discarded()?;
+            self.list_discarded();
             *slot = Slot::Blank;
             self.directory.clear()?;
             self.events.info(format!(
