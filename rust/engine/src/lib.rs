@@ -91,7 +91,7 @@ pub use changes::tables::{
 };
 pub use constraint_build::RuleBuild;
 pub use ddl::{RowScan, SchemaChange};
-pub use engine::counters::{Range as NumberRange, UnusedNumbers};
+pub use engine::counters::{CounterState, Range as NumberRange, UnusedNumbers};
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
 pub use engine::{Engine, EngineConfig, Prefetch};

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Table, TableRef};
-use aurora_page::{KeyBuf, Value, encode_key_from, read_row, wire};
+use aurora_engine::{Table, TableRef, UnusedNumbers};
+use aurora_page::{KeyBuf, Value, ValueRef, encode_key_from, read_row, wire};
 use aurora_runtime::{
     Conversation, Courier, Error, Heard, Ingest, LoadOptions, LoadPhase, Loaded, Member, wall_us,
 };
@@ -40,6 +40,8 @@ struct Batch {
     lengths: Vec<usize>,
     #[serde(with = "wire::bytes")]
     bytes: Vec<u8>,
+    /// With the end of the rows: the rest of the member's auto-increment range, which the load would make it skip.
+    unused: Option<UnusedNumbers>,
 }
 
 impl Backend {
@@ -138,6 +140,7 @@ impl Load<'_> {
             load.send(interrupt)?;
         }
         // An empty batch ends the rows.
+        load.batch.unused = load.member.engine().give_up_range(load.table.id);
         load.send(interrupt)?;
         loop {
             match load.conversation.next::<Outcome<Loaded>>(interrupt)? {
@@ -186,6 +189,7 @@ fn receive_rows(at: AtOwner<'_>, table: &TableRef, options: LoadOptions) -> Resu
             table.name
         ),
     };
+    let mut highest = None;
     while !batch.lengths.is_empty() {
         let (mut rest, mut values) = (&batch.bytes[..], Vec::new());
         for length in &batch.lengths {
@@ -194,10 +198,30 @@ fn receive_rows(at: AtOwner<'_>, table: &TableRef, options: LoadOptions) -> Resu
             for value in read_row(&table.schema, row) {
                 values.push(value.map_err(|_| unfit())?);
             }
+            if let Some(ValueRef::Int(number)) =
+                table.auto.and_then(|auto| values.get(usize::from(auto)))
+            {
+                highest = highest.max(Some(*number));
+            }
             let key = encode_key_from(&table.schema, &values).map_err(|_| unfit())?;
             ingest.push(&key, row, at.interrupt)?;
         }
         batch = served.receive()?;
     }
-    ingest.finish(&|_, rows, bytes| served.report(rows, bytes), at.interrupt)
+    // A failure only skips numbers.
+    let take_back = |unused: Option<UnusedNumbers>| {
+        let _ = unused.map(|unused| at.cluster.take_back_numbers(&unused));
+    };
+    let own_range = || at.cluster.engine().give_up_range(table.id);
+    // The rows have made the owner reserve a range above the member's. They may also have numbers from the member's rest.
+    take_back(own_range());
+    take_back(batch.unused);
+    if let Some(number) = highest {
+        (at.cluster).run(at.interrupt, |engine| {
+            engine.pass_number(table.id, number, wall_us())
+        })?;
+    }
+    let loaded = ingest.finish(&|_, rows, bytes| served.report(rows, bytes), at.interrupt);
+    take_back(own_range());
+    loaded
 }

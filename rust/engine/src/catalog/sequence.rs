@@ -6,12 +6,14 @@
 //! A clean close returns the rest of each range, and a clone continues with it. After a crash or a failover the rest is
 //! skipped. A statement of many rows reserves long ranges, and at its end returns all but the length of an ordinary one.
 
+use std::collections::hash_map::Entry;
+
 use aurora_page::{LeafRef, Lsn, ObjectId, Value, ValueRef, encode_changes, encode_row};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::engine::claims::Turn;
-use crate::engine::counters::{Range, UnusedNumbers};
+use crate::engine::counters::{CounterState, Range, UnusedNumbers};
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::Table;
 use crate::storage::btree::{Pages, descend};
@@ -28,6 +30,12 @@ pub const SHORT_RANGE_ROWS_MAX: u64 = RANGE as u64 * BULK_SHARE;
 
 /// The column of `aurora.sequences` that holds the first free number.
 const NEXT: usize = 1;
+
+/// The key of a counter's second row, which it gets when SQL sets it. The row has the number at which the counter is not
+/// called yet, or 0. Earlier releases ignore it, and it has no effect on the numbers that are given.
+fn uncalled_row(id: ObjectId) -> ObjectId {
+    ObjectId(id.0.wrapping_neg())
+}
 
 impl<V: Volume> Engine<V> {
     /// Numbers a row: a null in the table's auto-increment column becomes the next number, another value moves the next
@@ -55,7 +63,7 @@ impl<V: Volume> Engine<V> {
             .map_or(i64::MAX, |(_, max)| max);
         match row.get(usize::from(auto)) {
             Some(Value::Null) => {
-                let number = self.take_number(table.id, count, now_us)?;
+                let number = self.take_number(table, count, now_us)?;
                 let number = number.filter(|number| *number <= last);
                 row[usize::from(auto)] =
                     Value::Int(number.ok_or_else(|| EngineError::AutoIncrementEnd {
@@ -73,12 +81,19 @@ impl<V: Volume> Engine<V> {
     }
 
     /// The next number; `None` if there is none. It reserves up to `count` at a time, and a crash skips those that are left.
-    pub fn next_number(&self, id: ObjectId, count: i64, now_us: i64) -> Attempt<Option<i64>> {
-        self.take_number(id, count.min(RANGE), now_us)
+    pub fn next_number(&self, table: &Table, count: i64, now_us: i64) -> Attempt<Option<i64>> {
+        self.take_number(table, count.min(RANGE), now_us)
     }
 
-    fn take_number(&self, id: ObjectId, count: i64, now_us: i64) -> Attempt<Option<i64>> {
+    fn take_number(&self, table: &Table, count: i64, now_us: i64) -> Attempt<Option<i64>> {
+        let id = table.id;
         loop {
+            // Only one transaction has a draft, so this is the number that it is about to take.
+            for earlier in &table.earlier_counters {
+                if let Some(range) = self.reserved_range(id) {
+                    self.pass_number(*earlier, range.next, now_us)?;
+                }
+            }
             if let Some(range) = self.sequences.lock().get_mut(&id) {
                 if range.next < range.end {
                     if self.volume.vdl() < range.reserved {
@@ -96,7 +111,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// A row has this number.
-    pub(crate) fn pass_number(&self, id: ObjectId, number: i64, now_us: i64) -> Attempt<()> {
+    pub fn pass_number(&self, id: ObjectId, number: i64, now_us: i64) -> Attempt<()> {
         match self.pass_reserved_number(id, number) {
             true => Ok(()),
             false => self.reserve(id, (number.saturating_add(1), RANGE), now_us),
@@ -131,14 +146,33 @@ impl<V: Volume> Engine<V> {
         Ok(last.map_or(stored, |range| range.next))
     }
 
+    /// The state of a counter whose next number is known.
+    pub fn counter_state(&self, id: ObjectId, next: i64) -> Attempt<CounterState> {
+        let view = self.view(self.published());
+        let uncalled = stored_number(&view, &self.system.sequences, uncalled_row(id))?;
+        let is_called = uncalled.map(|at| at != next);
+        Ok(CounterState { next, is_called })
+    }
+
     /// The range that this engine has reserved since the counter was last set, if any.
     pub fn reserved_range(&self, id: ObjectId) -> Option<Range> {
         self.sequences.lock().get(&id).copied()
     }
 
     /// Sets the next number, to a lower one too. It is at least 1. No rollback takes it back.
-    pub fn restart_numbers(&self, id: ObjectId, next: i64, now_us: i64) -> Attempt<Option<Commit>> {
-        let set = |edit: &mut Edit<'_>, _: &_| edit.set_sequence(id, next.max(1));
+    pub fn set_counter(
+        &self,
+        id: ObjectId,
+        state: CounterState,
+        now_us: i64,
+    ) -> Attempt<Option<Commit>> {
+        let next = state.next.max(1);
+        let set = |edit: &mut Edit<'_>, _: &_| {
+            if let Some(is_called) = state.is_called {
+                edit.store_number(uncalled_row(id), if is_called { 0 } else { next })?;
+            }
+            edit.set_sequence(id, next)
+        };
         let forget = |_: &mut _, lsn: Lsn, (): &()| self.forget_numbers(id, lsn);
         Ok(self.mutate_pinning(Turn::Beside, now_us, set, forget)?.1)
     }
@@ -157,6 +191,14 @@ impl<V: Volume> Engine<V> {
     /// Shortens the range that a statement of many rows has left to an ordinary one, which limits what a crash skips.
     pub fn give_up_surplus(&self, table: ObjectId) -> Option<UnusedNumbers> {
         self.shorten_ranges(RANGE, |id| id == table)
+    }
+
+    /// Ends the range of one table, and forgets it: its counter may then move back below the range.
+    pub fn give_up_range(&self, table: ObjectId) -> Option<UnusedNumbers> {
+        let at = self.published();
+        let Range { next, end, .. } = self.sequences.lock().remove(&table)?;
+        let tails = vec![(table, next, end)];
+        (next < end).then_some(UnusedNumbers { tails, at })
     }
 
     fn shorten_ranges(
@@ -229,7 +271,7 @@ impl<V: Volume> Engine<V> {
         (least, count): (i64, i64),
         now_us: i64,
     ) -> Attempt<Range> {
-        // This engine's own range is no longer the last one, so its rest must not be returned.
+        // The follower's range takes the place of this engine's own.
         let forget = |_| _ = self.sequences.lock().remove(&id);
         self.reserve_range(id, (least, count), now_us, forget)
     }
@@ -253,7 +295,14 @@ impl<V: Volume> Engine<V> {
         noted: impl FnOnce(Range),
     ) -> Attempt<Range> {
         let reserve = |edit: &mut Edit<'_>, _: &_| {
-            let next = edit.sequence(id)?.unwrap_or(1).max(least);
+            let mut next = edit.sequence(id)?.unwrap_or(1);
+            // It continues with the rest of this engine's own range, which a follower's load has left.
+            if let Entry::Occupied(own) = self.sequences.lock().entry(id)
+                && own.get().end == next
+            {
+                next = own.remove().next;
+            }
+            let next = next.max(least);
             let end = next.saturating_add(count.clamp(1, BULK_RANGE_MAX));
             edit.set_sequence(id, end)?;
             Ok((next, end))
@@ -290,6 +339,10 @@ impl Edit<'_> {
         if self.effects.is_watched() {
             self.effects.numbers.push((id, next));
         }
+        self.store_number(id, next)
+    }
+
+    fn store_number(&mut self, id: ObjectId, next: i64) -> Attempt<()> {
         let table = self.system.sequences.clone();
         let key = key_of(&table, id)?;
         let found = self.find(&table, &key)?;
@@ -309,11 +362,12 @@ impl Edit<'_> {
     /// The table is dropped.
     pub fn forget_sequence(&mut self, id: ObjectId) -> Attempt<()> {
         let table = self.system.sequences.clone();
-        let found = self.find(&table, &key_of(&table, id)?)?;
-        match found.rank {
-            Ok(rank) => self.delete_at(&table, &found, rank),
-            Err(_) => Ok(()),
+        for row in [id, uncalled_row(id)] {
+            let found = self.find(&table, &key_of(&table, row)?)?;
+            let Ok(rank) = found.rank else { break };
+            self.delete_at(&table, &found, rank)?;
         }
+        Ok(())
     }
 }
 

@@ -127,6 +127,22 @@ impl<V: Volume> Engine<V> {
         self.head_for(txn, name)
     }
 
+    /// Notes that a table which was just adopted continues the auto-increment numbers of the one that it replaces.
+    pub fn continue_counter(
+        &self,
+        txn: &mut Txn,
+        name: &str,
+        replaced: &Table,
+    ) -> Attempt<Arc<Table>> {
+        let before = self.draft_existing(txn, name)?;
+        let after = Table {
+            earlier_counters: [&replaced.earlier_counters[..], &[replaced.id]].concat(),
+            ..Table::clone(&before)
+        };
+        self.redraft(txn, Some(&before), Some(after))?;
+        self.head_for(txn, name)
+    }
+
     /// Makes a scratch table's tree an index. Together with `more` it has the entries of all rows that the transaction sees.
     ///
     /// The caller checks that a unique index has no duplicates.

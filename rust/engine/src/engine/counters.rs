@@ -71,3 +71,12 @@ pub struct UnusedNumbers {
     /// The engine had seen all commits up to here.
     pub(crate) at: Lsn,
 }
+
+/// Where an auto-increment counter stands.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct CounterState {
+    /// The number that it gives next.
+    pub next: i64,
+    /// Whether the number before that counts as given, as `is_called` of a sequence says. `None` if that was never stored.
+    pub is_called: Option<bool>,
+}

@@ -45,6 +45,9 @@ pub struct Table {
     pub references: Vec<Reference>,
     /// The column that is numbered where a row does not say.
     pub auto: Option<u16>,
+    /// Of a draft: the trees that it has replaced and whose numbers it continues. Their counters follow its own, so that a
+    /// rollback gives no number again.
+    pub earlier_counters: Vec<ObjectId>,
     /// The table whose index this tree is.
     pub index_of: Option<ObjectId>,
     /// Whether it was dropped since.
@@ -129,6 +132,7 @@ impl Table {
             auto: None,
             index_of: None,
             dropped: DropMark::default(),
+            earlier_counters: Vec::new(),
         }
     }
 

@@ -173,6 +173,7 @@ impl<V: Volume> Engine<V> {
             Table {
                 schema,
                 since,
+                earlier_counters: Vec::new(),
                 ..table.clone()
             }
             .defined(version, definition)?,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_engine::{Alter, Attempt, SchemaChange, Table, TableRef, TableSpec, check_new_name};
-use aurora_page::{ObjectId, Schema};
+use aurora_page::Schema;
 
 use crate::database::Database;
 use crate::ddl::calls;
@@ -78,17 +78,6 @@ impl Database {
                 engine.create_scratch(name, spec, now_us)
             })?
             .0)
-    }
-
-    /// Sets the next number of a table's auto-increment column, which is at least 1. No rollback takes it back.
-    pub fn restart_numbers(&self, waiter: impl Waiter, table: ObjectId, next: i64) -> Result<()> {
-        if self.is_member() {
-            return self.call(waiter, calls::RestartNumbers { table, next });
-        }
-        let commit = self.ddl_step(waiter, |engine, now_us| {
-            engine.restart_numbers(table, next, now_us)
-        })?;
-        self.confirm(waiter, commit)
     }
 
     /// Drops a table.
@@ -218,7 +207,7 @@ impl Database {
     }
 
     /// Runs a step that writes the catalog. The step gets the current time.
-    fn ddl_step<T>(
+    pub(super) fn ddl_step<T>(
         &self,
         waiter: impl Waiter,
         mut step: impl FnMut(&Engine, i64) -> Attempt<T>,

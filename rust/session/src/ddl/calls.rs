@@ -1,6 +1,6 @@
 //! Schema changes as calls to the owner. Each runs the `Database` method of the same name there.
 
-use aurora_engine::{Alter, IndexSpec, NewRule, TableRef, TableSpec};
+use aurora_engine::{Alter, CounterState, IndexSpec, NewRule, TableRef, TableSpec};
 use aurora_page::ObjectId;
 
 use crate::call::{AtOwner, owner_calls};
@@ -23,7 +23,7 @@ owner_calls! {
         at.db.create_scratch(at, &name, &spec)?;
         at.db.wait_durable(at, at.cluster.engine().published())?
     };
-    Write RestartNumbers { table: ObjectId, next: i64 } -> () = |at| at.db.restart_numbers(at, table, next)?;
+    Write SetCounter { table: ObjectId, state: CounterState } -> () = |at| at.db.set_counter(at, table, state)?;
     Write AllowDeclarations {} -> () = |at| at.db.allow_declarations(at)?;
     Write AllowFormat8 {} -> () = |at| at.cluster.allow_format_8()?;
     Write DropTable { name: String } -> () = |at| at.db.drop_table(at, &name)?;

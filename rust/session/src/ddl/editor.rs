@@ -154,8 +154,8 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
                     }
                     .into());
                 }
-                let builder = TableBuilder::new(self, name, TableSpec::of(&table))?;
-                builder.start_numbers(first.map_or_else(|| self.next_number(&table), Ok)?)?;
+                let mut builder = TableBuilder::new(self, name, TableSpec::of(&table))?;
+                builder.number_after(&table, *first)?;
                 builder.adopt()?;
             }
             Ok(())
@@ -174,11 +174,10 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         mut convert: impl FnMut(Vec<Value>) -> Result<Vec<Value>>,
     ) -> Result<Arc<Table>> {
         let table = self.existing(name)?;
-        let first = first.map_or_else(|| self.next_number(&table), Ok)?;
         let mut build = |sort: Option<bool>| {
             let mut builder = TableBuilder::new(self, name, spec.clone())?;
             builder.set_sort(sort);
-            builder.start_numbers(first)?;
+            builder.number_after(&table, first)?;
             self.copy_rows(&table, &mut builder, &mut convert)?;
             builder.finish()
         };

@@ -1,19 +1,44 @@
-//! Reads auto-increment counters, and keeps what they have reserved short.
+//! Reads and sets auto-increment counters, and keeps what they have reserved short.
 
+use aurora_engine::CounterState;
 use aurora_page::ObjectId;
 
 use crate::backend::Backend;
 use crate::database::Database;
+use crate::ddl::calls;
 use crate::error::Result;
 use crate::step::Waiter;
 
 impl Database {
-    /// The next number of a table's counter. A replica asks the writer, because its own pages show the reserved numbers as given.
-    pub fn peek_number(&self, waiter: impl Waiter, table: ObjectId) -> Result<i64> {
-        match self.cluster()?.member() {
-            Some(member) => waiter.block(|interrupt| member.peek_number(table, interrupt)),
-            None => self.step(waiter, |engine| engine.peek_number_beside(table, None)),
+    /// The state of a table's counter. A replica asks the writer, because its own pages show the reserved numbers as given.
+    pub fn counter_state(&self, waiter: impl Waiter, table: ObjectId) -> Result<CounterState> {
+        let next = match self.cluster()?.member() {
+            Some(member) => waiter.block(|interrupt| member.peek_number(table, interrupt))?,
+            None => self.step(waiter, |engine| engine.peek_number_beside(table, None))?,
+        };
+        self.step(waiter, |engine| engine.counter_state(table, next))
+    }
+
+    /// Sets the next number of a table's auto-increment column, which is at least 1. No rollback takes it back.
+    pub fn restart_numbers(&self, waiter: impl Waiter, table: ObjectId, next: i64) -> Result<()> {
+        let is_called = None;
+        self.set_counter(waiter, table, CounterState { next, is_called })
+    }
+
+    /// The same for a counter that SQL shows as a sequence.
+    pub fn set_counter(
+        &self,
+        waiter: impl Waiter,
+        table: ObjectId,
+        state: CounterState,
+    ) -> Result<()> {
+        if self.is_member() {
+            return self.call(waiter, calls::SetCounter { table, state });
         }
+        let commit = self.ddl_step(waiter, |engine, now_us| {
+            engine.set_counter(table, state, now_us)
+        })?;
+        self.confirm(waiter, commit)
     }
 
     /// Shortens the range that a statement of many rows has reserved, also after an interrupt. A failure only skips numbers.

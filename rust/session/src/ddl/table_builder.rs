@@ -6,7 +6,8 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use aurora_engine::{
-    EngineError, LockMode, LockWaiting, NewRule, RowScan, Stop, Table, TableSpec, Timing, Txn,
+    CounterState, EngineError, LockMode, LockWaiting, NewRule, RowScan, Stop, Table, TableSpec,
+    Timing, Txn,
 };
 use aurora_page::{KeyBuf, Value, encode_row};
 
@@ -38,6 +39,11 @@ fn weight(row: &[Value]) -> usize {
         _ => 8,
     };
     row.iter().map(bytes).sum()
+}
+
+/// Whether it has an auto-increment column that is not hidden.
+fn shows_numbers(table: &Table) -> bool {
+    (table.auto).is_some_and(|auto| table.declaration(auto.into()).is_none_or(|of| !of.hidden))
 }
 
 /// Numbers a row that follows `earlier` others, and counts it.
@@ -114,6 +120,8 @@ pub struct TableBuilder<'t, W> {
     numbered: u64,
     /// Above all auto-increment values of its rows.
     next_number: Cell<i64>,
+    /// The table whose numbers it continues.
+    continued: Option<Arc<Table>>,
 }
 
 impl<'t, W: Waiter> TableBuilder<'t, W> {
@@ -131,6 +139,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             bytes: 0,
             numbered: 0,
             next_number: Cell::new(1),
+            continued: None,
         })
     }
 
@@ -140,14 +149,31 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
     }
 
     /// Makes the auto-increment column begin with a number.
-    pub fn start_numbers(&self, first: i64) -> Result<()> {
-        self.next_number.update(|next| next.max(first));
-        match first > 1 && self.spec.auto.is_some() {
-            true => self.editor.txn.database().restart_numbers(
-                self.editor.waiter,
-                self.fill.scratch.id,
-                first,
-            ),
+    pub fn start_numbers(&self, next: i64) -> Result<()> {
+        let is_called = None;
+        self.set_counter(CounterState { next, is_called })
+    }
+
+    /// Makes it begin with `first`, or else continue the numbers of the table that it replaces.
+    pub(super) fn number_after(&mut self, replaced: &Arc<Table>, first: Option<i64>) -> Result<()> {
+        if let Some(first) = first {
+            return self.start_numbers(first);
+        }
+        let next = self.editor.next_number(replaced)?;
+        if shows_numbers(replaced) && shows_numbers(&self.fill.scratch) {
+            self.continued = Some(replaced.clone());
+        }
+        self.set_counter(
+            self.editor
+                .step(|engine, _| engine.counter_state(replaced.id, next))?,
+        )
+    }
+
+    fn set_counter(&self, state: CounterState) -> Result<()> {
+        self.next_number.update(|next| next.max(state.next));
+        let db = self.editor.txn.database();
+        match state.next > 1 && self.spec.auto.is_some() {
+            true => db.set_counter(self.editor.waiter, self.fill.scratch.id, state),
             false => Ok(()),
         }
     }
@@ -228,9 +254,13 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
         }
         db.return_surplus_numbers(self.editor.waiter, scratch.id);
         let (name, references) = (&self.name, &self.spec.references);
-        let table = self
+        let mut table = self
             .editor
             .step(|engine, txn| engine.adopt_table(txn, name, &scratch.name, references))?;
+        if let Some(replaced) = &self.continued {
+            table =
+                (self.editor).step(|engine, txn| engine.continue_counter(txn, name, replaced))?;
+        }
         self.editor.insert_all(&table, &self.rows)?;
         Ok(table)
     }
@@ -308,9 +338,8 @@ impl<'t, W: Waiter> Appender<'t, W> {
     /// Whether the key is a hidden number, and no rows with lower ones will follow from the table itself.
     fn is_in_key_order(&self) -> Result<bool> {
         let table = &self.table;
-        let is_hidden = |auto: u16| table.declaration(auto.into()).is_some_and(|of| of.hidden);
         let mut rows = RowScan::new(table.clone());
-        Ok(table.auto.is_some_and(is_hidden)
+        Ok(!shows_numbers(table)
             && table
                 .schema
                 .key()
@@ -387,7 +416,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
             .into());
         }
         editor.copy_rows(&newest, &mut builder, Ok)?;
-        builder.start_numbers(editor.next_number(&newest)?)?;
+        builder.number_after(&newest, None)?;
         builder.finish().map(drop)
     }
 }

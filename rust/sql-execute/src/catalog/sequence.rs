@@ -5,6 +5,7 @@
 //! distance has one of n remainders, and each remainder gets its own region of the counter's numbers.
 
 use aurora_datum::{Error, Result, SqlState, Type};
+use aurora_engine::CounterState;
 use serde::{Deserialize, Serialize};
 
 use crate::error::fail;
@@ -199,23 +200,30 @@ impl Sequence {
             .then(|| (value * self.sign()).try_into().ok())?
     }
 
-    /// The state from which `new` continues this sequence, whose counter gives this number next.
+    /// The state from which `new` continues this sequence.
     ///
-    /// A stored counter does not tell whether it was set or has counted. So unless it is known that it `has_counted`, `new`
-    /// never gives less than this one would have.
-    pub fn state_for(&self, new: &Sequence, next: i64, has_counted: bool) -> (i64, bool) {
-        let is_shorter = !has_counted && new.sign() == self.sign() && new.step() < self.step();
+    /// The counter of an earlier release does not tell whether it was set or has counted. So unless it is known that it
+    /// `has_counted`, `new` never gives less than this one would have.
+    pub fn state_for(
+        &self,
+        new: &Sequence,
+        counter: CounterState,
+        has_counted: bool,
+    ) -> (i64, bool) {
+        let is_known = has_counted || counter.is_called.is_some();
+        let is_shorter = !is_known && new.sign() == self.sign() && new.step() < self.step();
         let upcoming = self
-            .value_of(next)
+            .value_of(counter.next)
             .filter(|value| is_shorter && (new.min..=new.max).contains(value));
-        upcoming.map_or_else(|| self.state(next), |value| (value, false))
+        upcoming.map_or_else(|| self.state(counter), |value| (value, false))
     }
 
-    /// `last_value` and `is_called` of a sequence whose counter gives this number next.
-    pub fn state(&self, next: i64) -> (i64, bool) {
-        let is_fresh = self
+    /// `last_value` and `is_called`.
+    pub fn state(&self, CounterState { next, is_called }: CounterState) -> (i64, bool) {
+        let is_at_start = self
             .number_of(self.start, false)
             .is_ok_and(|start| start == next);
+        let is_fresh = is_called.map_or(is_at_start, |is_called| !is_called);
         match (
             self.value_of(next - 1).filter(|_| !is_fresh),
             self.value_of(next),

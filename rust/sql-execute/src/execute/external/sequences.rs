@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
-use aurora_engine::Table;
+use aurora_engine::{CounterState, Table};
 use aurora_session::Transaction;
 
 use super::call::{Scalar, Set, flag, integer, oid, text};
@@ -54,7 +54,7 @@ pub(super) const SETS: &[(&str, Set)] = &[(
 /// `last_value` and `is_called`.
 fn state(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<(i64, bool)> {
     let db = env.run.transaction()?.database();
-    Ok(sequence.state(env.waiter.finish(db.peek_number(env.waiter, table.id))?))
+    Ok(sequence.state(env.waiter.finish(db.counter_state(env.waiter, table.id))?))
 }
 
 /// Completes the rows of `pg_sequences`.
@@ -166,13 +166,11 @@ fn find(
     Ok(found)
 }
 
-fn restart(env: &Env<'_, '_>, table: &Table, next: i64) -> Result<()> {
-    env.waiter.finish(
-        env.run
-            .transaction()?
-            .database()
-            .restart_numbers(env.waiter, table.id, next),
-    )
+fn restart(env: &Env<'_, '_>, table: &Table, next: i64, is_called: bool) -> Result<()> {
+    let (db, is_called) = (env.run.transaction()?.database(), Some(is_called));
+    let state = CounterState { next, is_called };
+    let mut counters = table.earlier_counters.iter().chain([&table.id]);
+    counters.try_for_each(|id| env.waiter.finish(db.set_counter(env.waiter, *id, state)))
 }
 
 fn next_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
@@ -185,10 +183,10 @@ fn next_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         .or_sql()?
         .now_us();
     let number =
-        env.step(|engine, _| engine.next_number(table.id, sequence.reserved_at_once(), now_us))?;
+        env.step(|engine, _| engine.next_number(&table, sequence.reserved_at_once(), now_us))?;
     let Some(value) = number.and_then(|number| sequence.value_of(number)) else {
         // Further calls must not count on into another region.
-        restart(env, &table, number.unwrap_or(i64::MAX))?;
+        restart(env, &table, number.unwrap_or(i64::MAX), true)?;
         let (which, bound) = if sequence.increment > 0 {
             ("maximum", sequence.max)
         } else {
@@ -214,7 +212,7 @@ fn set_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         flag(a.get(2)).unwrap_or(true),
     );
     sequence.check("setval", value, SqlState::NUMERIC_VALUE_OUT_OF_RANGE)?;
-    restart(env, &table, sequence.number_of(value, is_taken)?)?;
+    restart(env, &table, sequence.number_of(value, is_taken)?, is_taken)?;
     if is_taken {
         env.run
             .settings

@@ -1,7 +1,7 @@
 //! CREATE SEQUENCE and ALTER SEQUENCE, and the sequences of serial and identity columns.
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Alter, SchemaChange, Table, Txn};
+use aurora_engine::{Alter, CounterState, SchemaChange, Table, Txn};
 use aurora_session::Engine;
 
 use super::find::Found;
@@ -29,7 +29,7 @@ impl Ddl<'_> {
         }
         names.claim_relation(&name.name)?;
         let sequence = Sequence::with(None, options)?;
-        let first = number_after(&sequence, options, (sequence.start, false))?;
+        let first = counter_after(&sequence, options, (sequence.start, false))?.next;
         let owner = self
             .owner((&name, self.settings.identity.current().oid), options)?
             .flatten();
@@ -49,10 +49,12 @@ impl Ddl<'_> {
             created = oid;
             let spec = spec_of_columns(&mut Vec::new(), Vec::new(), &|position| position as u16)?;
             let counter = self.edit().new_table(&internal_name(oid), spec).or_sql()?;
-            counter
-                .start_numbers(first)
-                .and_then(|()| counter.finish())
-                .or_sql()?;
+            let id = counter.finish().or_sql()?.id;
+            let state = CounterState {
+                next: first,
+                is_called: Some(false),
+            };
+            self.db().set_counter(self.waiter, id, state).or_sql()?;
             Ok(ObjectBody::Sequence(sequence, owner))
         })?;
         Ok(created)
@@ -116,13 +118,15 @@ impl Ddl<'_> {
             let read = |engine: &Engine, _: &mut Txn| {
                 let has_counted = engine.reserved_range(table.table().id).is_some();
                 (engine.peek_number(table.table()))
-                    .map(|next| old.state_for(&new, next, has_counted))
+                    .and_then(|next| engine.counter_state(table.table().id, next))
+                    .map(|counter| old.state_for(&new, counter, has_counted))
             };
             let state = self.txn.step(self.waiter, read).or_sql()?;
+            let state = counter_after(&new, options, state)?;
             // A new counter, which a rollback discards.
-            self.edit()
-                .truncate(&[(&counter, Some(number_after(&new, options, state)?))])
-                .or_sql()?;
+            self.edit().truncate(&[(&counter, Some(1))]).or_sql()?;
+            let id = self.table(&counter)?.table().id;
+            self.db().set_counter(self.waiter, id, state).or_sql()?;
         }
         if options.owner.is_some() {
             self.check_not_identity(object, SqlState::FEATURE_NOT_SUPPORTED)?;
@@ -195,10 +199,10 @@ impl Ddl<'_> {
         match options.restart {
             Some(_) => self
                 .db()
-                .restart_numbers(
+                .set_counter(
                     self.waiter,
                     table.id,
-                    number_after(&new, options, (1, false))?,
+                    counter_after(&new, options, (1, false))?,
                 )
                 .or_sql(),
             None => Ok(()),
@@ -236,11 +240,18 @@ pub(super) fn no_column(name: &str) -> Error {
     )
 }
 
-/// The next number of a counter after a statement. `state` is the sequence's value so far, and whether that is taken.
-fn number_after(sequence: &Sequence, options: &SequenceOptions, state: (i64, bool)) -> Result<i64> {
+/// A counter after a statement. `state` is the sequence's value so far, and whether that is taken.
+fn counter_after(
+    sequence: &Sequence,
+    options: &SequenceOptions,
+    state: (i64, bool),
+) -> Result<CounterState> {
     let (value, is_taken) = options
         .restart
         .map_or(state, |value| (value.unwrap_or(sequence.start), false));
     sequence.check("RESTART", value, SqlState::INVALID_PARAMETER_VALUE)?;
-    sequence.number_of(value, is_taken)
+    Ok(CounterState {
+        next: sequence.number_of(value, is_taken)?,
+        is_called: Some(is_taken),
+    })
 }
