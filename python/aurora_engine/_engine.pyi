@@ -1795,6 +1795,7 @@ class Cluster:
     def committed(self, token: str) -> Commit | None:
         """Returns the commit that used this token in the last 24 hours, or ``None``."""
     def _own_instance(self) -> tuple[str, bool, bool]: ...
+    def _raised_lease(self) -> str | None: ...
     def _quorum_fault(self) -> str | None: ...
     def _set_opens_any_past(self, is_open: bool) -> None: ...
     def _kept_replicas(self) -> list[tuple[str, int, str]]: ...
@@ -1926,16 +1927,7 @@ def make_certificates(directory: str, hosts: list[str]) -> None:
 def recover_manifest(url: str, tls: str) -> tuple[int, int, list[str], list[str]]:
     """Rebuilds a lost manifest. Returns the newest copy's epoch, the new epoch, the snapshots and the absent nodes."""
 
-def survey(
-    url: str, tls: str
-) -> tuple[
-    str | None,
-    int | None,
-    list[tuple[str, str, int | None, str, int, str | None]],
-    list[tuple[str, str, str, bool]],
-    bool,
-    str | None,
-]:
+def survey(url: str, tls: str) -> dict[str, Any]:
     """The writer, the epoch, the servers and the instances of a cluster, whether it has a quorum, and etcd's fault."""
 
 @final

@@ -15,7 +15,7 @@ from typing import Literal
 
 from aurora_engine._supervisor.events import log_events
 from aurora_engine._util.paths import file_path
-from aurora_engine._util.text import printable, printable_lines, takeover_in_flags
+from aurora_engine._util.text import printable, printable_lines
 from aurora_engine._util.urls import is_url
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
@@ -55,10 +55,10 @@ class InstanceOptions:
 
 
 class _Formatter(logging.Formatter):
-    """Keeps each message on one line, and control characters from the terminal. Advice names flags."""
+    """Keeps each message on one line, and control characters from the terminal."""
 
     def formatMessage(self, record: logging.LogRecord) -> str:  # noqa: N802 - an override
-        return printable(takeover_in_flags(super().formatMessage(record)).rstrip())
+        return printable(super().formatMessage(record).rstrip())
 
     def format(self, record: logging.LogRecord) -> str:
         # A traceback follows the message.

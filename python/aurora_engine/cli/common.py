@@ -57,8 +57,8 @@ def add_tls(command: argparse.ArgumentParser) -> None:
     command.add_argument("--tls", metavar="DIR", help=text)
 
 
-def add_memory(command: argparse.ArgumentParser) -> None:
-    """Adds ``--memory-bytes``."""
+def add_memory(command: argparse._ActionsContainer) -> None:
+    """Adds ``--memory-bytes`` to a command, or to a group of its arguments."""
     text = "the memory budget of an instance (default: from the available memory)"
     command.add_argument("--memory-bytes", type=int, metavar="N", help=text)
 

@@ -5,8 +5,6 @@ from __future__ import annotations
 import argparse
 import re
 
-from aurora_engine._util.text import takeover_in_flags
-
 _FILES = {"key": "key_file", "backup_key": "backup_key_file"}
 """The arguments that a flag reads from a file."""
 _ARGUMENT = re.compile(r"^(?:option )?(\w+)(?=: )|(?<= )(\w+)=(?=[ ,;:]|$)")
@@ -21,5 +19,5 @@ def in_flags(message: str, command: argparse.ArgumentParser) -> str:
             if flag.startswith("--"):
                 flags.setdefault(action.dest, flag)
     flags |= {name: flags[dest] for name, dest in _FILES.items() if dest in flags}
-    message = _ARGUMENT.sub(lambda found: flags.get(found[1] or found[2], found[0]), takeover_in_flags(message))
+    message = _ARGUMENT.sub(lambda found: flags.get(found[1] or found[2], found[0]), message)
     return _LEFT_OUT.sub(r"--column \1= to leave it out, or --column \1=COLUMN", message)

@@ -16,7 +16,16 @@ from aurora_engine._supervisor.instance import NAME, InstanceOptions, open_insta
 from aurora_engine._supervisor.supervisor import Supervisor
 from aurora_engine._util.arguments import REPLICAS_MAX, check_number
 from aurora_engine._util.urls import TLS_VARIABLE, is_url, tls_directory
-from aurora_engine.cli.common import Commands, add_command, add_directory, add_log_level, add_output, add_tls, show
+from aurora_engine.cli.common import (
+    Commands,
+    add_command,
+    add_directory,
+    add_log_level,
+    add_memory,
+    add_output,
+    add_tls,
+    show,
+)
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.cluster.shared import WRITERS_MAX
@@ -52,14 +61,15 @@ def add_commands(commands: Commands) -> None:
     add("--http-port", type=int, metavar="PORT", help="serve /health and /metrics here, without authentication")
     add("--http-host", default=HOST, metavar="HOST", help="the address for --http-port (default: %(default)s)")
 
-    add = command.add_argument_group("instances").add_argument
+    instances = command.add_argument_group("instances")
+    add = instances.add_argument
     add("--replicas", type=int, metavar="N", help="run a writer and N replicas as processes, and restart them")
     add("--name", help=f"the instance's name, or with --replicas the stem of all names (default: {NAME}-N)")
     add("--role", choices=["writer", "replica"], help="default: the writer if there is none, else a replica")
     add("--writers", type=int, metavar="N", help=f"admit N writers, up to {WRITERS_MAX}, and be one of them")
     add("--tier", type=int, metavar="N", help="the promotion priority, from 0 (first) to 15 (default: 1)")
     add("--takeover", action="store_true", help="replace a writer that has not answered for a lease, by killing it")
-    add("--memory-bytes", type=int, metavar="N", help="each instance's memory budget (default: from the machine)")
+    add_memory(instances)
     add("--cache-bytes", type=int, metavar="N", help="the size of each instance's buffer pool")
     add("--recovery-wait", type=float, metavar="SECONDS", help="after a crash, the wait for absent nodes (default: 30)")
     add("--backup", metavar="URL", help="back up continuously to a directory or s3://bucket/prefix")

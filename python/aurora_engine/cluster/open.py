@@ -32,7 +32,7 @@ from aurora_engine.cluster.drill import Drills
 from aurora_engine.cluster.drill_space import DrillSpace, check_drill_directory, remove_killed_drills
 from aurora_engine.cluster.instance_classes import instance
 from aurora_engine.cluster.shared import Role, close_at_exit, shared_options
-from aurora_engine.exceptions import AuroraError, InvalidOption
+from aurora_engine.exceptions import InvalidOption
 from aurora_engine.status.server import StatusServer
 
 DETECTION = dt.timedelta(seconds=1)
@@ -308,7 +308,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             remove_killed_drills(Path(directory))
         _start_drills(cluster, place, backup_drill, DrillSpace.choose(drill_directory, where, read_only=read_only))
         cluster._watch_backup()  # noqa: SLF001
-        _log_raised_lease(cluster, is_distributed=remote is not None)
+        _log_raised_lease(cluster)
         if not read_only:
             is_named = sharing is not None and sharing[0] != "worker"
             cluster._start_following(is_named=is_named, only_as_owner=True)  # noqa: SLF001
@@ -325,12 +325,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     return cluster
 
 
-def _log_raised_lease(cluster: Cluster, *, is_distributed: bool) -> None:
-    # A member has nobody to ask during a failover.
-    with contextlib.suppress(AuroraError):
-        for event in cluster.events() if is_distributed else ():
-            if event.what == "lease raised":
-                logging.getLogger("aurora_engine").warning("%s", event.detail)
+def _log_raised_lease(cluster: Cluster) -> None:
+    if raised := cluster._raised_lease():  # noqa: SLF001
+        logging.getLogger("aurora_engine").warning("%s", raised)
 
 
 def _check_replicas(replicas: int, detection: dt.timedelta, *, shared: bool) -> None:

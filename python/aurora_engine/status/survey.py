@@ -14,17 +14,17 @@ _NO_WRITER = "no writer; start one with aurora-engine serve"
 
 def survey(url: str, tls: str) -> dict[str, Any]:
     """The writer, the instances, the servers and what keeps commits out, with a rendering under ``text``."""
-    writer, epoch, servers, members, has_write_quorum, etcd_fault = _engine.survey(url, tls)
-    names = ("address", "zone", "node", "state", "bytes", "detail")
-    nodes: list[dict[str, Any]] = [dict(zip(names, server, strict=True)) for server in servers]
+    found = _engine.survey(url, tls)
+    writer, epoch, etcd_fault = found["writer"], found["epoch"], found["etcd_fault"]
+    nodes, members = found["servers"], found["instances"]
     nodes.sort(key=lambda node: (node["node"] is None, node["node"], node["address"]))
     # The holder of the lease comes first. A replica that holds it has been promoted.
-    members.sort(key=lambda member: (not member[3], member[0]))
+    members.sort(key=lambda member: (not member["holds_lease"], member["name"]))
     instances = [
-        {"name": name, "role": "writer" if holds_lease else role, "process": process}
-        for name, role, process, holds_lease in members
+        {"name": one["name"], "role": "writer" if one["holds_lease"] else one["role"], "process": one["process"]}
+        for one in members
     ]
-    writer_name = next((name for name, _, _, holds_lease in members if holds_lease), None)
+    writer_name = next((one["name"] for one in members if one["holds_lease"]), None)
     made = f"epoch {epoch}" if epoch is not None else "no manifest" if etcd_fault else "not created yet"
     named = f"{writer_name} ({writer})" if writer_name else writer
     lines = [f"{url}: {made}, {f'the writer is {named}' if writer else 'no writer'}"]
@@ -35,7 +35,7 @@ def survey(url: str, tls: str) -> dict[str, Any]:
         problems = ["no node runs under this name; check the name at the end of the URL, or start the nodes"]
     elif epoch is None:
         problems = ["the cluster is not created yet; start six nodes in three zones, and aurora-engine serve"]
-    elif not has_write_quorum:
+    elif not found["has_write_quorum"]:
         problems.insert(0, "no write quorum: too few nodes are up; start the others, or empty ones in their zones")
     if etcd_fault:
         problems.insert(0, etcd_fault)

@@ -125,28 +125,34 @@ pub fn recover_manifest(
     Ok((it.copy_epoch, it.epoch, it.snapshots, it.absent))
 }
 
-/// A server's address, zone, node number, state, bytes and fault.
-type Server = (
-    String,
-    String,
-    Option<u16>,
-    &'static str,
-    u64,
-    Option<String>,
-);
+#[derive(IntoPyObject)]
+struct Server {
+    address: String,
+    zone: String,
+    node: Option<u16>,
+    state: &'static str,
+    bytes: u64,
+    detail: Option<String>,
+}
 
-/// An instance's name, role and process, and whether it holds the writer's lease.
-type Instance = (String, String, String, bool);
+#[derive(IntoPyObject)]
+struct Instance {
+    name: String,
+    role: String,
+    process: String,
+    holds_lease: bool,
+}
 
-/// The writer, the epoch, the servers, the instances, whether there is a write quorum, and what is wrong with etcd.
-type Surveyed = (
-    Option<String>,
-    Option<u64>,
-    Vec<Server>,
-    Vec<Instance>,
-    bool,
-    Option<String>,
-);
+/// A [`ClusterState`] as a dictionary.
+#[derive(IntoPyObject)]
+pub struct Surveyed {
+    writer: Option<String>,
+    epoch: Option<u64>,
+    servers: Vec<Server>,
+    instances: Vec<Instance>,
+    has_write_quorum: bool,
+    etcd_fault: Option<String>,
+}
 
 /// Asks etcd and the storage servers of a distributed cluster.
 #[pyfunction]
@@ -160,18 +166,26 @@ pub fn survey(py: Python<'_>, url: &str, tls: PathBuf) -> PyResult<Surveyed> {
         servers,
         etcd_fault,
     } = found.map_err(|error| raise(py, error))?;
-    let servers = servers.into_iter().map(|it| {
-        let number = it.node.map(|node| node.0);
-        (it.address, it.zone, number, it.state, it.bytes, it.detail)
+    let servers = servers.into_iter().map(|it| Server {
+        address: it.address,
+        zone: it.zone,
+        node: it.node.map(|node| node.0),
+        state: it.state,
+        bytes: it.bytes,
+        detail: it.detail,
     });
-    let instances =
-        (instances.into_iter()).map(|(it, is_owner)| (it.name, it.role, it.process, is_owner));
-    Ok((
+    let instances = instances.into_iter().map(|(it, holds_lease)| Instance {
+        name: it.name,
+        role: it.role,
+        process: it.process,
+        holds_lease,
+    });
+    Ok(Surveyed {
         writer,
         epoch,
-        servers.collect(),
-        instances.collect(),
+        servers: servers.collect(),
+        instances: instances.collect(),
         has_write_quorum,
         etcd_fault,
-    ))
+    })
 }

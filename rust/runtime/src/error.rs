@@ -459,9 +459,7 @@ fn owner(pid: Option<u32>) -> String {
             "this process; use that cluster, close it first, or pass shared=True to both opens"
                 .into()
         }
-        Some(pid) => format!(
-            "process {pid}; pass shared=True in every process, close it there, or open with takeover=True and without shared=True to end that process"
-        ),
+        Some(pid) => format!("process {pid}; pass shared=True in every process, or close it there"),
         None => "an unknown process, which may have opened it with read_only=True; close it there"
             .into(),
     }

@@ -283,6 +283,15 @@ impl Cluster {
         Ok(fault)
     }
 
+    /// A warning, if this process holds a lease that etcd has raised.
+    fn _raised_lease(&self, py: Python<'_>) -> PyResult<Option<String>> {
+        let backend = self.db.cluster(py)?;
+        Ok(match backend.member() {
+            Some(member) => member.own_cluster().and_then(|own| own.raised_lease()),
+            None => backend.local().ok().and_then(|own| own.raised_lease()),
+        })
+    }
+
     /// Sets whether SELECT reads all of a table's past, whenever it was granted.
     fn _set_opens_any_past(&self, is_open: bool) {
         self.db.sql.set_opens_any_past(is_open);

@@ -37,6 +37,28 @@ pub(crate) use exception_table;
 
 /// The exception for an error of the cluster.
 pub fn raise(py: Python<'_>, error: Error) -> PyErr {
+    let remedy = remedy_in_python(&error);
+    let exception = exception_of(py, error);
+    if let Some(remedy) = remedy {
+        let _ = exception.value(py).call_method1("add_note", (remedy,));
+    }
+    exception
+}
+
+/// A remedy that a user of the command line cannot follow. It is a note of the exception, which only a traceback shows.
+fn remedy_in_python(error: &Error) -> Option<&'static str> {
+    match error {
+        Error::AlreadyOpen { pid: Some(pid), .. } if *pid != std::process::id() => {
+            Some("To end that process, open with takeover=True and without shared=True.")
+        }
+        Error::Engine(EngineError::OwnerUnavailable { .. }) => {
+            Some("To replace an owner that does not answer, open with takeover=True.")
+        }
+        _ => None,
+    }
+}
+
+fn exception_of(py: Python<'_>, error: Error) -> PyErr {
     let message = error.to_string();
     let text = |path: std::path::PathBuf| path.display().to_string();
     exception_table! {

@@ -299,6 +299,11 @@ impl Cluster {
         })
     }
 
+    /// A warning, if etcd has granted this writer a longer lease than it asked for.
+    pub fn raised_lease(&self) -> Option<String> {
+        self.parts().storage.remote.as_ref()?.raised_lease()
+    }
+
     fn status_at(&self, manifest: &Manifest, vdl: Lsn) -> Status {
         let parts = self.parts();
         let volume = &parts.volume;

@@ -278,7 +278,7 @@ impl Seeker {
 
 pub(super) fn silence(lease: Duration) -> String {
     format!(
-        "has not answered for {lease:?}; continue it, kill it, or replace it: open with takeover=True, or run `aurora-engine serve --takeover`"
+        "has not answered for {lease:?}; continue it, kill it, or replace it with `aurora-engine serve --takeover`"
     )
 }
 
