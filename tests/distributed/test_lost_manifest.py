@@ -67,6 +67,7 @@ def test_an_open_names_the_command_which_brings_everything_back(cluster: Deploym
     result = recover(cluster, capsys)
     assert (result["snapshots"], result["absent"]) == (["three"], [])
     assert HINT not in cluster.survey()["text"]
+    assert [node["state"] for node in cluster.survey()["nodes"]] == ["up"] * 6
     # The second loss comes before any writer has used the first result.
     own_etcd.lose_data()
     assert recover(cluster, capsys)["epoch"] > result["epoch"]

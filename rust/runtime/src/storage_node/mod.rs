@@ -247,7 +247,12 @@ pub fn survey(url: &str, tls: &Path) -> Result<ClusterState, Error> {
             detail,
         }
     };
-    let servers: Vec<ServerState> = servers.iter().map(state).collect();
+    let mut servers: Vec<ServerState> = servers.iter().map(state).collect();
+    // The manifest has the old address of a node that has moved, until a writer corrects it.
+    let nodes = manifest.into_iter().flat_map(|it| &it.nodes);
+    for moved in nodes.filter(|it| found.contains(&it.id)) {
+        servers.retain(|it| it.address != moved.path || it.state != "unreachable");
+    }
     // A node that repairs corruption still takes writes.
     let up = servers
         .iter()
