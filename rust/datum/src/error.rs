@@ -120,6 +120,30 @@ impl SqlState {
     }
 }
 
+/// What an error can tell besides its code and its text. The value is the field's code in PostgreSQL's protocol.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[repr(u8)]
+pub enum Field {
+    /// PostgreSQL's wording, where that of the Python API is another.
+    Message = b'M',
+    /// More about the fault, such as the values of a key.
+    Detail = b'D',
+    /// The remedy.
+    Hint = b'H',
+    /// What was running, such as a line of a `COPY`.
+    Context = b'W',
+    /// The schema of the table or type.
+    Schema = b's',
+    /// The table.
+    Table = b't',
+    /// The column.
+    Column = b'c',
+    /// The type.
+    DataType = b'd',
+    /// The constraint or unique index.
+    Constraint = b'n',
+}
+
 type Cause = Box<dyn std::error::Error + Send + Sync>;
 
 /// A failed SQL operation. It is one pointer wide, which keeps results small.
@@ -131,7 +155,7 @@ struct Details {
     state: SqlState,
     message: String,
     position: Option<usize>,
-    constraint: Option<String>,
+    fields: Vec<(Field, String)>,
     mysql_number: Option<u16>,
     cause: Option<Cause>,
 }
@@ -144,7 +168,7 @@ impl Error {
             state,
             message: message.into(),
             position: None,
-            constraint: None,
+            fields: Vec::new(),
             mysql_number: None,
             cause: None,
         }))
@@ -182,16 +206,47 @@ impl Error {
         self.0.position
     }
 
-    /// Names the constraint that was violated.
+    /// Sets a field.
     #[must_use]
-    pub fn with_constraint(mut self, name: Option<String>) -> Error {
-        self.0.constraint = name;
+    pub fn with(mut self, field: Field, text: impl Into<String>) -> Error {
+        self.0.fields.retain(|(known, _)| *known != field);
+        self.0.fields.push((field, text.into()));
         self
     }
 
-    /// The name of the constraint that was violated, if it is known.
-    pub fn constraint(&self) -> Option<&str> {
-        self.0.constraint.as_deref()
+    /// Sets the detail.
+    #[must_use]
+    pub fn with_detail(self, text: impl Into<String>) -> Error {
+        self.with(Field::Detail, text)
+    }
+
+    /// Sets the remedy. It is displayed after the fault, and PostgreSQL's clients get it as a field.
+    #[must_use]
+    pub fn with_hint(self, text: impl Into<String>) -> Error {
+        self.with(Field::Hint, text)
+    }
+
+    /// Puts a place before the displayed text. [`Error::message`] stays as it is.
+    #[must_use]
+    pub fn within(mut self, place: impl Display) -> Error {
+        let message = self.message().to_owned();
+        self.0.message = format!("{place}: {}", self.0.message);
+        self.with(Field::Message, message)
+    }
+
+    /// The fields that are set.
+    pub fn fields(&self) -> impl Iterator<Item = (Field, &str)> {
+        self.0.fields.iter().map(|(field, text)| (*field, &**text))
+    }
+
+    /// A field, if it is set.
+    pub fn field(&self, field: Field) -> Option<&str> {
+        self.fields().find(|set| set.0 == field).map(|set| set.1)
+    }
+
+    /// The fault as PostgreSQL's clients are told it.
+    pub fn message(&self) -> &str {
+        self.field(Field::Message).unwrap_or(&self.0.message)
     }
 
     /// Sets the number that MySQL's clients get, where the SQLSTATE alone would give another.
@@ -239,7 +294,9 @@ impl Error {
 
 impl Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.message)
+        f.write_str(&self.0.message)?;
+        self.field(Field::Hint)
+            .map_or(Ok(()), |hint| write!(f, "; {hint}"))
     }
 }
 

@@ -64,6 +64,25 @@ fn format(value: f64, magnitude: &dyn LowerExp, bits: u32, plain_digits_max: u32
         (digits, exponent) = split(&format!("{magnitude:.precision$e}"));
         precision += 1;
     }
+    layout(sign, &digits, exponent, plain_digits_max)
+}
+
+/// A float with at most so many significant digits, like C's `%g`.
+pub(crate) fn format_rounded(value: f64, digits_max: u32) -> String {
+    if !value.is_finite() || value == 0.0 {
+        return format8(value);
+    }
+    let count = digits_max.max(1);
+    let (digits, exponent) = split(&format!("{:.*e}", count as usize - 1, value.abs()));
+    layout(
+        if value < 0.0 { "-" } else { "" },
+        digits.trim_end_matches('0'),
+        exponent,
+        count,
+    )
+}
+
+fn layout(sign: &str, digits: &str, exponent: i32, plain_digits_max: u32) -> String {
     let whole = exponent.unsigned_abs() as usize + 1;
     if exponent < -4 || exponent >= plain_digits_max as i32 {
         let point = if digits.len() > 1 { "." } else { "" };

@@ -1,7 +1,7 @@
 //! SQL types, values, casts, and the built-in functions, operators and aggregates.
 //!
-//! The behaviour is that of PostgreSQL 15 with UTF-8, the collation "C", `DateStyle` ISO and
-//! `IntervalStyle` postgres. What is not implemented fails with SQLSTATE 0A000.
+//! The behaviour is that of PostgreSQL 15 with UTF-8 and the collation "C".
+//! What is not implemented fails with SQLSTATE 0A000.
 //!
 //! A [`Datum`] does not carry its full type. The binder knows the types: it resolves each call once
 //! and casts the arguments to the parameters' types, so a function's body can rely on their variants.
@@ -28,6 +28,7 @@
 //! | `identifier` | quotes around names |
 //! | `types` | types, enums and modifiers |
 //! | `scanner` | a cursor over text, for the input functions |
+//! | `style` | the settings that decide the text of values |
 //! | `float` | text and range checks of floating-point numbers |
 //! | `numeric` | decimal numbers of arbitrary precision |
 //! | `time` | the calendar, time zones, intervals, and their text |
@@ -54,6 +55,7 @@ mod numeric;
 mod pattern;
 mod resolve;
 mod scanner;
+mod style;
 mod template;
 mod time;
 mod types;
@@ -64,14 +66,15 @@ pub use builtins::mysql::{mysql_function, mysql_functions};
 pub use cast::convert::cast;
 pub use cast::modifier::apply_modifier;
 pub use cast::rules::{Coercion, cast_is_immutable, coercion, common_type, comparison_type};
-pub use error::{Error, Result, SqlState};
+pub use error::{Error, Field, Result, SqlState};
 pub use function::{Accumulator, Body, Function, RowIter, Volatility};
 pub use identifier::{quoted, truncated};
 pub use json::jsonb::{Jsonb, Node as JsonbNode};
 pub use numeric::Numeric;
 pub use resolve::{Resolved, resolve_among, resolve_function, resolve_operator};
+pub use style::{DateFormat, DateOrder, IntervalStyle, Styles};
 pub use time::interval::Interval;
-pub use time::zone::Zone;
+pub use time::zone::{Zone, ZoneState};
 pub use time::{Context, Warnings};
 pub use types::enums::{EnumType, Label};
 pub use types::{Modifier, Type, format_type};

@@ -78,7 +78,12 @@ pub fn cast_is_immutable(from: Type, to: Type) -> bool {
         (from.is_string() || from == Type::Unknown) && to.category() == Category::Datetime;
     // A record may hold a timestamp with a time zone.
     let uses_zone = matches!(from, Type::TimestampTz | Type::Record) || to == Type::TimestampTz;
-    from == to || !reads_time && !uses_zone
+    let has_styles = matches!(
+        from,
+        Type::Date | Type::Timestamp | Type::Interval | Type::Float4 | Type::Float8 | Type::Bytea
+    );
+    let uses_style = has_styles && to.is_string() || from.is_string() && to == Type::Interval;
+    from == to || !reads_time && !uses_zone && !uses_style
 }
 
 /// The type of a `UNION`, `CASE` or `VALUES` column. `construct` names it in an error.

@@ -1,4 +1,4 @@
-//! Reads dates, times and timestamps. Ambiguous dates are month, day, year.
+//! Reads dates, times and timestamps. `DateStyle` gives the order of the fields of an ambiguous date.
 
 use super::Context;
 use super::calendar::{
@@ -7,6 +7,7 @@ use super::calendar::{
 use super::zone::{UTC, Zone};
 use crate::error::{Error, Result, SqlState};
 use crate::scanner::{Scanner, all_digits, split_sign};
+use crate::style::DateOrder;
 use crate::types::Type;
 
 /// Why a text is not a date, a time or an interval.
@@ -79,14 +80,20 @@ pub(crate) fn date(context: &Context, text: &str) -> Result<i32> {
 }
 
 pub(crate) fn time(context: &Context, text: &str) -> Result<i64> {
+    time_with_zone(context, text).map(|(time, _)| time)
+}
+
+/// A time of day, and its offset in seconds east of UTC.
+pub(crate) fn time_with_zone(context: &Context, text: &str) -> Result<(i64, i64)> {
     let fields = Fields::read(context, text, Type::Time)?;
-    let time = fields.time.ok_or(Fault::Syntax).and_then(|time| {
-        if fields.has_any_date() {
-            fields.days()?;
-        }
-        Ok(time)
-    });
-    time.map_err(|fault| fault.error(Type::Time, text))
+    let error = |fault: Fault| fault.error(Type::Time, text);
+    let time = fields.time.ok_or(Fault::Syntax).map_err(error)?;
+    let days = match fields.has_any_date() || fields.zone.as_ref().is_some_and(Zone::needs_date) {
+        true => fields.days().map_err(error)?,
+        false => context.zone.split(context.transaction_us).0,
+    };
+    let zone = fields.zone.as_ref().unwrap_or(&context.zone);
+    Ok((time, zone.offset_of_local(days, time)))
 }
 
 pub(crate) fn timestamp(context: &Context, text: &str, ty: Type) -> Result<i64> {
@@ -195,6 +202,7 @@ fn set<T>(field: &mut Option<T>, value: T) -> Parsed<()> {
 /// What a text has said so far.
 #[derive(Default)]
 struct Fields {
+    order: DateOrder,
     year: Option<i64>,
     month: Option<i64>,
     day: Option<i64>,
@@ -216,6 +224,7 @@ struct Fields {
 impl Fields {
     fn read(context: &Context, text: &str, ty: Type) -> Result<Fields> {
         let mut fields = Fields {
+            order: context.styles.date_order,
             expects_time: ty == Type::Time,
             ..Fields::default()
         };
@@ -363,7 +372,7 @@ impl Fields {
 
     fn set_month_name(&mut self, word: &str) -> Parsed<()> {
         let month = name_index(&MONTHS, word).ok_or(Fault::Syntax)? as i64 + 1;
-        if !self.has_month_name && self.day.is_none() {
+        if !self.has_month_name && self.day.is_none() && matches!(self.month, Some(1..=31)) {
             // A number before the name was the day.
             self.day = self.month.take();
         }
@@ -419,12 +428,19 @@ impl Fields {
 
     fn set_date_field(&mut self, digits: &str) -> Parsed<()> {
         let (value, is_long) = (integer(digits)?, digits.len() > 2);
+        let is_year = is_long || self.order == DateOrder::Ymd;
         match (self.year, self.month, self.day) {
             (Some(_), None, None) if digits.len() == 3 && (1..=366).contains(&value) => {
                 (self.month, self.day, self.day_of_year) = (Some(1), Some(1), Some(value));
             }
-            (None, None, None) if is_long => self.year = Some(value),
-            (None, Some(_), None) if is_long && self.has_month_name => self.year = Some(value),
+            (None, month, None) if is_year && (month.is_none() || self.has_month_name) => {
+                (self.year, self.has_short_year) = (Some(value), !is_long);
+            }
+            (None, None, None) if self.order == DateOrder::Dmy => self.day = Some(value),
+            // In `8 Jan 1999`, what was taken for the year is the day.
+            (Some(_), Some(_), None) if is_long && self.has_month_name && self.has_short_year => {
+                (self.day, self.has_short_year) = (self.year.replace(value), false);
+            }
             (_, None, _) => self.month = Some(value),
             (_, Some(_), None) => self.day = Some(value),
             (None, Some(_), Some(_)) => (self.year, self.has_short_year) = (Some(value), !is_long),

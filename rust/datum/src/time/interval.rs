@@ -1,11 +1,9 @@
 //! Intervals and their arithmetic.
 
 use std::cmp::Ordering;
-use std::fmt::{self, Display, Write};
 use std::hash::{Hash, Hasher};
 
 use super::calendar::{DAY_US, join, out_of_range};
-use super::output::write_time;
 use crate::error::{Error, Result};
 use crate::float;
 
@@ -106,34 +104,6 @@ impl Interval {
     pub(crate) fn justify(self) -> Result<Interval> {
         let days = (self.span() / i128::from(DAY_US)) as i64;
         Interval::checked(days / 30, days % 30, self.span() % i128::from(DAY_US))
-    }
-}
-
-impl Display for Interval {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut out = String::new();
-        // A positive field shows its sign after a negative one.
-        let mut plus = "";
-        for (count, unit) in [
-            (self.months / 12, "year"),
-            (self.months % 12, "mon"),
-            (self.days, "day"),
-        ] {
-            if count != 0 {
-                let sign = if count > 0 { plus } else { "" };
-                write!(
-                    out,
-                    "{sign}{count} {unit}{} ",
-                    if count == 1 { "" } else { "s" }
-                )?;
-                plus = if count < 0 { "+" } else { "" };
-            }
-        }
-        if self.micros != 0 || out.is_empty() {
-            out.push_str(if self.micros < 0 { "-" } else { plus });
-            write_time(&mut out, self.micros);
-        }
-        f.write_str(out.trim_end())
     }
 }
 

@@ -6,14 +6,15 @@ use super::interval::Interval;
 use super::unit::Unit;
 use crate::error::{Result, SqlState};
 use crate::scanner::{Scanner, all_digits, split_sign};
+use crate::style::IntervalStyle;
 use crate::types::Type;
 
 impl Interval {
-    pub(crate) fn parse(text: &str) -> Result<Interval> {
+    pub(crate) fn parse(text: &str, style: IntervalStyle) -> Result<Interval> {
         let mut sum = Sum::default();
         let outcome = match text.strip_prefix('P') {
             Some(rest) => sum.read_iso(rest),
-            None => sum.read_words(text),
+            None => sum.read_words(text, style),
         };
         match outcome.and_then(|()| sum.check()) {
             Ok(()) => Interval::checked(
@@ -150,9 +151,19 @@ impl Sum {
     }
 
     /// Reads from the right, because a unit follows its number.
-    fn read_words(&mut self, text: &str) -> Parsed<()> {
+    fn read_words(&mut self, text: &str, style: IntervalStyle) -> Parsed<()> {
         let (mut unit, mut is_ago) = (Unit::Second, false);
-        for token in tokens(text)?.iter().rev() {
+        let mut tokens = tokens(text)?;
+        if let (IntervalStyle::SqlStandard, [first, rest @ ..]) = (style, &mut tokens[..])
+            && first.starts_with('-')
+            && !rest.iter().any(|token| token.starts_with(['+', '-']))
+        {
+            let numbers = rest
+                .iter_mut()
+                .filter(|token| !token.starts_with(char::is_alphabetic));
+            numbers.for_each(|number| number.insert(0, '-'));
+        }
+        for token in tokens.iter().rev() {
             let (negative, digits) = split_sign(token);
             if token == "ago" {
                 is_ago = true;

@@ -4,12 +4,14 @@
 //! calendar. The smallest and the largest integer stand for `-infinity` and `infinity`. A timestamp
 //! without a time zone is handled as one in UTC.
 
+mod abbreviations;
 pub(crate) mod arithmetic;
 pub(crate) mod calendar;
 pub(crate) mod fields;
 pub(crate) mod input;
 pub(crate) mod interval;
 mod interval_input;
+mod interval_output;
 pub(crate) mod output;
 pub(crate) mod unit;
 pub(crate) mod zone;
@@ -18,6 +20,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::error::{Error, Result};
+use crate::style::Styles;
 use zone::Zone;
 
 /// What the value of a stable expression may depend on.
@@ -25,6 +28,8 @@ use zone::Zone;
 pub struct Context {
     /// The session's time zone.
     pub zone: Zone,
+    /// How the session reads and writes values as text.
+    pub styles: Styles,
     /// When the transaction began, in microseconds since 1970.
     pub transaction_us: i64,
     /// When the statement began, in microseconds since 1970.

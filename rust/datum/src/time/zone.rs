@@ -4,12 +4,15 @@ use std::sync::Arc;
 
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 
+use super::abbreviations::{CHANGED, DAYLIGHT, STANDARD, meaning};
 use super::calendar::{
     CYCLE_DAYS, Civil, DAY_US, SECOND_US, checked_timestamp, is_finite, join, split,
 };
+use super::interval::Interval;
 use super::output::write_offset;
 use crate::error::{Error, Result};
 use crate::scanner::Scanner;
+use crate::style::IntervalStyle;
 
 /// A time zone. It is cheap to clone, and UTC by default.
 #[derive(Clone, Debug, Default)]
@@ -37,20 +40,17 @@ pub(crate) static UTC: Zone = Zone(None);
 /// A fixed offset is less than a week.
 const OFFSET_END: i64 = 7 * 24 * 3600;
 
-/// The common abbreviations, by their offset in minutes.
-#[rustfmt::skip]
-const ABBREVIATIONS: &[(i64, &str)] = &[
-    (-600, "hst"), (-540, "akst"), (-480, "pst akdt"), (-420, "mst pdt"), (-360, "cst mdt"),
-    (-300, "est cdt"), (-240, "ast edt"), (-210, "nst"), (-180, "adt brt"), (-150, "ndt"),
-    (0, "z zulu ut utc uct gmt wet"), (60, "cet met bst wat"), (120, "cest mest eet ist sast"),
-    (180, "eest eat idt"), (240, "msd"), (300, "pkt"), (420, "ict"), (480, "hkt awst pht"),
-    (540, "jst kst"), (570, "acst"), (600, "aest"), (630, "acdt"), (660, "aedt"), (720, "nzst"),
-    (780, "nzdt"),
-];
-
-/// The abbreviations whose offsets have changed over the years.
-const CHANGED_ABBREVIATIONS: [(&str, &str); 2] =
-    [("MSK", "Europe/Moscow"), ("SGT", "Asia/Singapore")];
+/// What the clocks of a zone follow at some instant.
+pub struct ZoneState {
+    /// The name of the zone, or the abbreviation that stands for it.
+    pub name: String,
+    /// The abbreviation in use.
+    pub abbreviation: String,
+    /// The distance east of UTC.
+    pub offset: Interval,
+    /// Whether it is daylight saving time.
+    pub is_daylight: bool,
+}
 
 impl Zone {
     /// UTC.
@@ -58,17 +58,68 @@ impl Zone {
         Zone(None)
     }
 
-    /// The zone that `SET TIME ZONE` selects: hours east of UTC, an IANA name, or a POSIX rule.
+    /// The zone that `SET TIME ZONE` selects: hours or an interval east of UTC, an IANA name, or a POSIX rule.
     pub fn named(name: &str) -> Result<Zone> {
         let zone = match name.parse::<f64>() {
             Ok(hours) => Zone::fixed((hours * 3600.0) as i64).filter(|_| hours.is_finite()),
-            Err(_) => Zone::find(name),
+            Err(_) => Zone::of_interval(name).or_else(|| Zone::find(name)),
         };
         zone.ok_or_else(|| {
             Error::invalid_parameter(format!(
                 "invalid value for parameter \"TimeZone\": \"{name}\""
             ))
         })
+    }
+
+    /// The zone of `INTERVAL '+05:30'`.
+    fn of_interval(text: &str) -> Option<Zone> {
+        let (word, quoted) = text.strip_suffix('\'')?.split_once('\'')?;
+        let offset = Interval::parse(quoted, IntervalStyle::default()).ok()?;
+        let is_valid =
+            word.trim().eq_ignore_ascii_case("interval") && offset.months == 0 && offset.days == 0;
+        Zone::fixed(offset.micros / SECOND_US).filter(|_| is_valid)
+    }
+
+    /// Each zone that has an IANA name.
+    pub fn all_at(instant: i64) -> Vec<ZoneState> {
+        let state = |name: &str| Some(Zone::find(name)?.state_at(name, instant));
+        jiff::tz::db()
+            .available()
+            .filter_map(|name| state(name.as_str()))
+            .collect()
+    }
+
+    /// Each abbreviation that input may use.
+    pub fn abbreviations_at(instant: i64) -> Vec<ZoneState> {
+        let lists = STANDARD
+            .iter()
+            .chain(DAYLIGHT)
+            .map(|entry| entry.1)
+            .chain(CHANGED.iter().map(|entry| entry.1));
+        let mut names: Vec<_> = lists.flat_map(|list| list.split(' ')).collect();
+        names.sort_unstable();
+        let state = |name| Some(Zone::lookup(name).ok()?.state_at(name, instant));
+        names.into_iter().filter_map(state).collect()
+    }
+
+    fn state_at(&self, name: &str, instant: i64) -> ZoneState {
+        ZoneState {
+            name: name.to_owned(),
+            abbreviation: self.abbreviation_at(instant),
+            offset: Interval::from_micros(self.offset_at(instant) * SECOND_US),
+            is_daylight: match self.rules() {
+                Some(Rules::Changing(zone) | Rules::Abbreviated(zone)) => zone
+                    .to_offset_info(equivalent(instant.into()))
+                    .dst()
+                    .is_dst(),
+                _ => meaning(DAYLIGHT, name).is_some(),
+            },
+        }
+    }
+
+    /// Whether its offset has ever changed, so that a time of day in it needs a date.
+    pub(super) fn needs_date(&self) -> bool {
+        matches!(self.rules(), Some(Rules::Changing(zone)) if zone.following(equivalent(i64::MIN.into())).next().is_some())
     }
 
     /// The name that `SHOW TIME ZONE` gives.
@@ -88,7 +139,7 @@ impl Zone {
         write_offset(&mut abbreviation, offset, false);
         let name = format!(
             "<{abbreviation}>{}{}",
-            if offset > 0 { '-' } else { '+' },
+            if offset >= 0 { '-' } else { '+' },
             &abbreviation[1..]
         );
         Some(Zone::new(
@@ -102,22 +153,21 @@ impl Zone {
 
     /// The zone of an abbreviation, an IANA name or a POSIX rule, as `AT TIME ZONE` takes them.
     pub(crate) fn lookup(name: &str) -> Result<Zone> {
-        let known = ABBREVIATIONS
-            .iter()
-            .find(|(_, names)| names.split(' ').any(|n| n.eq_ignore_ascii_case(name)));
-        let zone = match known {
-            Some((0, _)) => Some(Zone::utc()),
-            Some((minutes, _)) => Zone::fixed(minutes * 60),
-            None => Zone::abbreviated(name).or_else(|| Zone::find(name)),
+        // It may run for each row, so the usual names skip the tables.
+        let zone = match name {
+            "z" | "utc" | "UTC" => Some(Zone::utc()),
+            _ if name.contains('/') => Zone::find(name),
+            _ => Zone::abbreviated(name).or_else(|| Zone::find(name)),
         };
         zone.ok_or_else(|| Error::invalid_parameter(format!("time zone \"{name}\" not recognized")))
     }
 
     fn abbreviated(name: &str) -> Option<Zone> {
-        let (name, zone) =
-            (CHANGED_ABBREVIATIONS.iter()).find(|(own, _)| own.eq_ignore_ascii_case(name))?;
-        let rules = Rules::Abbreviated(TimeZone::get(zone).ok()?);
-        Some(Zone::new((*name).to_owned(), rules))
+        if let Some(minutes) = meaning(STANDARD, name).or_else(|| meaning(DAYLIGHT, name)) {
+            return Zone::fixed(minutes * 60);
+        }
+        let rules = Rules::Abbreviated(TimeZone::get(meaning(CHANGED, name)?).ok()?);
+        Some(Zone::new(name.to_ascii_uppercase(), rules))
     }
 
     fn find(name: &str) -> Option<Zone> {
@@ -181,8 +231,13 @@ impl Zone {
 
     /// The instant of a local day and time. A skipped or repeated time gives the later instant.
     pub(crate) fn join(&self, days: i64, time: i64) -> Result<i64> {
+        let offset = self.offset_of_local(days, time);
+        checked_timestamp(join(days, time) - i128::from(offset * SECOND_US))
+    }
+
+    pub(super) fn offset_of_local(&self, days: i64, time: i64) -> i64 {
         let local = join(days, time);
-        let offset = match self.rules() {
+        match self.rules() {
             None => 0,
             Some(Rules::Fixed { offset, .. }) => *offset,
             Some(Rules::Changing(zone)) => local_offset(zone, local),
@@ -190,8 +245,7 @@ impl Zone {
                 let instant = local - i128::from(local_offset(zone, local) * SECOND_US);
                 abbreviated_offset(zone, self.name(), instant)
             }
-        };
-        checked_timestamp(local - i128::from(offset * SECOND_US))
+        }
     }
 
     /// The instant at which this zone's clocks show what those of `source` show at `instant`.

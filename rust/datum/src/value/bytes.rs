@@ -1,6 +1,7 @@
 //! Bytes as text: the hexadecimal form, the escape form, and UUIDs.
 
 use std::fmt::Write;
+use std::ops::RangeInclusive;
 
 use crate::error::{Error, Result, SqlState};
 use crate::interrupt::{byte_pieces, step};
@@ -40,11 +41,15 @@ pub(crate) fn from_hex(text: &str) -> Result<Vec<u8>> {
 }
 
 pub(crate) fn to_escaped(bytes: &[u8]) -> Result<String> {
+    escaping_all_but(1..=127, bytes)
+}
+
+pub(super) fn escaping_all_but(plain: RangeInclusive<u8>, bytes: &[u8]) -> Result<String> {
     let mut out = String::new();
     for (at, &byte) in bytes.iter().enumerate() {
         step(at)?;
         match byte {
-            0 | 128.. => _ = write!(out, "\\{byte:03o}"),
+            _ if !plain.contains(&byte) => _ = write!(out, "\\{byte:03o}"),
             b'\\' => out.push_str("\\\\"),
             _ => out.push(byte.into()),
         }

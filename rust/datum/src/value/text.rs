@@ -52,7 +52,7 @@ impl Datum {
             Type::Time => Datum::Time(input::time(context, text)?),
             Type::Timestamp => Datum::Timestamp(input::timestamp(context, text, ty)?),
             Type::TimestampTz => Datum::TimestampTz(input::timestamp(context, text, ty)?),
-            Type::Interval => Datum::Interval(Interval::parse(text)?),
+            Type::Interval => Datum::Interval(Interval::parse(text, context.styles.interval)?),
             Type::Uuid => Datum::Uuid(bytes::parse_uuid(text).ok_or_else(invalid)?),
             Type::Json => reader::validate(text).map(|()| Datum::Json(text.into()))?,
             Type::Jsonb => Datum::Jsonb(reader::parse(text)?),
@@ -63,19 +63,28 @@ impl Datum {
 
     /// The text that a client is sent, unless the value is null.
     pub fn to_text(&self, context: &Context) -> Option<String> {
+        let styles = context.styles;
+        let rounded = |value, digits: u32| {
+            let dropped = styles.float_digits_dropped?.into();
+            Some(float::format_rounded(value, digits.saturating_sub(dropped)))
+        };
         Some(match self {
             Datum::Null => return None,
             Datum::Bool(value) => if *value { "t" } else { "f" }.into(),
             Datum::Int(value) => value.to_string(),
-            Datum::Float4(value) => float::format4(*value),
-            Datum::Float8(value) => float::format8(*value),
+            Datum::Float4(value) => {
+                rounded(f64::from(*value), f32::DIGITS).unwrap_or_else(|| float::format4(*value))
+            }
+            Datum::Float8(value) => {
+                rounded(*value, f64::DIGITS).unwrap_or_else(|| float::format8(*value))
+            }
             Datum::Numeric(value) => value.to_string(),
             Datum::Text(text) | Datum::Char(text) | Datum::Json(text) => String::from(&**text),
-            Datum::Date(days) => output::date(*days),
+            Datum::Date(days) => output::styled_date(*days, styles),
             Datum::Time(us) => Interval::from_micros(*us).to_string(),
-            Datum::Timestamp(us) => output::timestamp(*us, None, false),
-            Datum::TimestampTz(us) => output::timestamp(*us, Some(&context.zone), false),
-            Datum::Interval(value) => value.to_string(),
+            Datum::Timestamp(us) => output::styled_timestamp(*us, None, styles),
+            Datum::TimestampTz(us) => output::styled_timestamp(*us, Some(&context.zone), styles),
+            Datum::Interval(value) => value.styled(styles.interval),
             Datum::Uuid(value) => bytes::format_uuid(value),
             Datum::Label(label) => label.text.clone(),
             Datum::Bytes(_) | Datum::Jsonb(_) | Datum::Array(_) | Datum::Record(_) => {
@@ -87,6 +96,9 @@ impl Datum {
     /// As [`Datum::to_text`], but it fails if the statement should stop.
     pub(crate) fn try_text(&self, context: &Context) -> Result<Option<String>> {
         Ok(Some(match self {
+            Datum::Bytes(value) if context.styles.escapes_bytes => {
+                bytes::escaping_all_but(b' '..=b'~', value)?
+            }
             Datum::Bytes(value) => bytes::with_hex("\\x", value)?,
             Datum::Jsonb(value) => value.text()?,
             Datum::Array(array) => array_text::format_array(context, array)?,

@@ -14,6 +14,7 @@ use crate::time::{Context, output};
 fn scalar_text(context: &Context, value: &Datum) -> Result<String> {
     Ok(match value {
         Datum::Bool(value) => value.to_string(),
+        Datum::Date(days) => output::date(*days),
         Datum::Timestamp(us) => output::timestamp(*us, None, true),
         Datum::TimestampTz(us) => output::timestamp(*us, Some(&context.zone), true),
         _ => value.try_text(context)?.unwrap_or_else(|| "null".into()),

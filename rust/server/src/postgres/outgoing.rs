@@ -1,6 +1,6 @@
 //! The server's messages. They are written straight into the send buffer, so that a row costs no allocation.
 
-use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
+use aurora_datum::{Context, Datum, Error, Field, Result, SqlState, Type};
 use aurora_sql::{OutputColumn, RESULT_CHANGED, TransactionStatus};
 use bytes::BufMut;
 
@@ -192,19 +192,20 @@ impl Outgoing {
     /// `offset` is the number of characters before the statement in the client's text.
     pub fn error(&mut self, severity: &str, error: &Error, offset: usize) {
         let (message, position) = (
-            error.to_string(),
+            error.message(),
             error
                 .position()
                 .map(|position| (position + offset).to_string()),
         );
         // Drivers look for this name before they prepare a statement again.
         let routine = (message == RESULT_CHANGED).then_some("RevalidateCachedQuery");
-        let fields = [
-            (b'M', Some(&*message)),
+        let mut fields = vec![
+            (b'M', Some(message)),
             (b'P', position.as_deref()),
-            (b'n', error.constraint()),
             (b'R', routine),
         ];
+        let others = error.fields().filter(|(field, _)| *field != Field::Message);
+        fields.extend(others.map(|(field, text)| (field as u8, Some(text))));
         self.report(b'E', severity, error.state(), &fields);
     }
 

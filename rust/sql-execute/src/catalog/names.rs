@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Result, SqlState, Styles};
 use aurora_engine::QUALIFIED_PREFIX;
 use serde::{Deserialize, Serialize};
 
@@ -139,6 +139,8 @@ pub struct SearchPath {
     pub dialect: Dialect,
     /// Whether a query of MySQL may read a column that has several values in a group.
     pub allows_ungrouped: bool,
+    /// The styles in which literals are read.
+    pub styles: Styles,
     /// It changes no meaning, but plans are cached by their path.
     pub access_paths: AccessPaths,
     /// The current user. It is what `$user` stands for, and the search skips the schemas that it may not use.
@@ -154,6 +156,7 @@ impl Default for SearchPath {
         SearchPath {
             dialect: Dialect::Postgres,
             allows_ungrouped: false,
+            styles: Styles::default(),
             access_paths: AccessPaths::On,
             user: User::default(),
             database: DEFAULT_DATABASE.to_owned(),
@@ -176,6 +179,7 @@ impl SearchPath {
         Some(SearchPath {
             dialect: self.dialect,
             allows_ungrouped: self.allows_ungrouped,
+            styles: self.styles,
             access_paths: self.access_paths,
             user: self.user.clone(),
             database: self.database.clone(),

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use aurora_datum::{Error, Result, SqlState, Zone};
+use aurora_datum::{Error, Result, SqlState, Styles, Zone};
 use aurora_engine::Isolation;
 use aurora_runtime::PqMode;
 
@@ -30,6 +30,7 @@ const CUSTOM_BYTES_MAX: usize = 1 << 20;
 #[derive(Clone, Debug)]
 pub struct Settings {
     pub zone: Zone,
+    pub styles: Styles,
     pub statement_timeout: Option<Duration>,
     pub lock_timeout: Option<Duration>,
     /// `None` uses the cluster's mode.
@@ -90,6 +91,7 @@ impl Default for Settings {
         };
         Settings {
             zone: Zone::utc(),
+            styles: Styles::default(),
             statement_timeout: None,
             lock_timeout: None,
             parallel_query: None,

@@ -35,7 +35,7 @@ pub(super) fn modified(value: Expr, modifier: Modifier, context: Coercion) -> Ex
 }
 
 /// Whether a literal can mean another value in another session or at another time.
-fn depends_on_session(text: &str, ty: Type) -> bool {
+pub(super) fn depends_on_session(text: &str, ty: Type) -> bool {
     match ty.element().unwrap_or(ty) {
         Type::TimestampTz => true,
         Type::Date | Type::Time | Type::Timestamp => {
@@ -73,7 +73,7 @@ impl Binder<'_> {
         match (&value.kind, value.ty, to) {
             (ExprKind::Constant(Datum::Null), ..) => return Ok(Expr::null(to)),
             (ExprKind::Constant(Datum::Text(text)), Type::Unknown, _) => {
-                let parsed = Datum::parse(&Context::default(), text, to)?;
+                let parsed = self.read_literal(text, to)?;
                 if !depends_on_session(text, to) {
                     return Ok(Expr::constant(parsed, to));
                 }

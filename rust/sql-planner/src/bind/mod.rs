@@ -24,6 +24,7 @@ mod query;
 mod scope;
 mod select;
 mod show;
+mod styles;
 mod subquery;
 mod window;
 mod with;
@@ -82,6 +83,8 @@ struct Binder<'a> {
     /// The views that are being expanded, innermost last, and the number of all so far.
     views: Vec<Arc<Object>>,
     view_count: usize,
+    /// Whether the text is the query of a new view.
+    defines_view: bool,
     /// Whether `t.*` in a row or in parentheses is one value, as it was for the views of earlier releases.
     keeps_rows_whole: bool,
     /// The parts of the expressions that aliases and aggregates have repeated.
@@ -124,7 +127,21 @@ pub fn bind_query(
     query: &ast::Query,
     names: &Namespace<'_>,
 ) -> Result<(Statement, Vec<Use>)> {
+    query_with_uses(Binder::of_statement(text, names, &[]), query)
+}
+
+/// Binds the query of a new view, as [`bind_query`] does.
+pub fn bind_view(
+    text: &str,
+    query: &ast::Query,
+    names: &Namespace<'_>,
+) -> Result<(Statement, Vec<Use>)> {
     let mut binder = Binder::of_statement(text, names, &[]);
+    binder.defines_view = true;
+    query_with_uses(binder, query)
+}
+
+fn query_with_uses(mut binder: Binder<'_>, query: &ast::Query) -> Result<(Statement, Vec<Use>)> {
     let (action, columns) = binder.top_query(query)?;
     let uses = match &action {
         Action::Query(query) => binder.take_uses(&query.plan),
@@ -235,6 +252,7 @@ impl<'a> Binder<'a> {
             assumed: Vec::new(),
             views: Vec::new(),
             view_count: 0,
+            defines_view: false,
             keeps_rows_whole: false,
             copied_parts: 0,
             uses: Vec::new(),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Body, Context, Datum, Error, Modifier, Result, SqlState, Type};
+use aurora_datum::{Body, Context, Datum, Error, Modifier, Result, SqlState, Styles, Type};
 use aurora_engine::Table;
 use aurora_page::Value;
 use aurora_session::{Database, Transaction};
@@ -92,7 +92,7 @@ pub(super) fn converted(
     let constant = match value {
         // Its shortest digits are those that were written.
         Datum::Float4(_) => {
-            let digits = value.to_text(context).unwrap_or_default();
+            let digits = value.to_text(&Context::default()).unwrap_or_default();
             Expr::constant(Datum::parse(context, &digits, Type::Float8)?, Type::Float8)
         }
         _ => Expr::constant(value.clone(), from),
@@ -119,7 +119,12 @@ impl Ddl<'_> {
         let reads_back = parse_expr(&text).is_ok_and(|again| again == *expr);
         refuse(&[(!reads_back, "this form of a default expression")])?;
         // The stored text is bound without a session, so it cannot name a type.
-        bind_default(self.text, expr, column)?;
+        let (stored, _) = bind_default(self.text, expr, column)?;
+        let is_ambiguous = self.path().styles != Styles::default() && stored != bound;
+        refuse(&[(
+            is_ambiguous,
+            "a literal that depends on DateStyle or IntervalStyle in a computed default",
+        )])?;
         self.with_oids(&text).map(ColumnDefault::Expression)
     }
 

@@ -141,6 +141,7 @@ impl SqlDatabase {
         let transaction_us = transaction_us.unwrap_or(statement_us);
         Ok(Context {
             zone: settings.zone.clone(),
+            styles: settings.styles,
             transaction_us,
             statement_us,
             warnings: None,

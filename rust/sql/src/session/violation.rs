@@ -1,6 +1,6 @@
 //! Completes the error of a statement or a commit for the session's client.
 
-use aurora_datum::Error;
+use aurora_datum::{Error, Field};
 use aurora_engine::EngineError;
 use aurora_runtime::Error as ClusterError;
 
@@ -23,10 +23,11 @@ impl Session {
             .settings
             .is_mysql()
             .then(|| self.duplicate_entry(&error, host));
-        reworded
-            .flatten()
-            .unwrap_or(error)
-            .with_constraint(constraint)
+        let error = reworded.flatten().unwrap_or(error);
+        match constraint {
+            Some(name) => error.with(Field::Constraint, name),
+            None => error,
+        }
     }
 
     /// A duplicate key in MySQL's words. Applications read the name of the key from them.

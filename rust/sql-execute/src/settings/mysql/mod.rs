@@ -79,6 +79,7 @@ impl Settings {
             path: Arc::new(SearchPath {
                 dialect: Dialect::MySql,
                 allows_ungrouped: false,
+                styles: self.path.styles,
                 access_paths: self.path.access_paths,
                 user: self.path.user.clone(),
                 database: database.to_owned(),

@@ -4,7 +4,7 @@ use aurora_datum::{Error, Result, SqlState, Type, quoted};
 use sqlparser::ast::{self, CreateTableOptions};
 
 use super::sequences::no_column;
-use crate::bind::bind_query;
+use crate::bind::bind_view;
 use crate::catalog::{
     Guarded, Object, ObjectBody, Used, View, ViewColumn, declared_type, type_declaration,
 };
@@ -99,7 +99,7 @@ impl Ddl<'_> {
     }
 
     fn view_of(&self, query: &ast::Query, names: &[ast::ViewColumnDef]) -> Result<View> {
-        let (statement, uses) = self.binding(|names| bind_query(self.text, query, names))?;
+        let (statement, uses) = self.binding(|names| bind_view(self.text, query, names))?;
         // Its owner's rights on the relations are checked when it is read, but their names are not looked up again.
         let mut needs = statement.needs;
         needs
@@ -192,7 +192,7 @@ impl Ddl<'_> {
                 quoted(&object.name.name)
             );
             if crate::syntax::with_large_stack(|| {
-                self.binding(|names| bind_query(&text, &*parse_query(&text)?, names))
+                self.binding(|names| bind_view(&text, &*parse_query(&text)?, names))
                     .is_err()
             }) {
                 return fail(
