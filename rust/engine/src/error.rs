@@ -342,6 +342,18 @@ pub enum EngineError {
         /// Why it has none.
         got: Box<str>,
     },
+    /// A SQL call in a check, an index or a generated column has failed for a row.
+    #[error("table {table:?}: cannot compute {member:?}: {message}")]
+    SqlCall {
+        /// The table.
+        table: String,
+        /// The name of the check, the index or the column.
+        member: String,
+        /// The SQLSTATE.
+        state: String,
+        /// Why it has failed.
+        message: String,
+    },
     /// There is no such index at this read point, or it does not have every row yet.
     #[error("index {index:?} of table {table:?} {got} at LSN {at}")]
     UnknownIndex {
@@ -726,6 +738,7 @@ impl EngineError {
             | Key { table, .. }
             | IndexKey { table, .. }
             | IndexExpr { table, .. }
+            | SqlCall { table, .. }
             | IndexSpec { table, .. }
             | IndexExists { table, .. }
             | ConstraintSpec { table, .. }
@@ -740,6 +753,16 @@ impl EngineError {
         self
     }
 
+    /// Whether it shows that an index can never have had an entry for a row. A lack of memory does not.
+    pub fn leaves_no_entry(&self) -> bool {
+        const DATA_EXCEPTION: &str = "22";
+        match self {
+            EngineError::IndexKey { .. } | EngineError::IndexExpr { .. } => true,
+            EngineError::SqlCall { state, .. } => state.starts_with(DATA_EXCEPTION),
+            _ => false,
+        }
+    }
+
     /// Whether one of the rows that were written together is to blame.
     pub(crate) fn blames_a_row(&self) -> bool {
         matches!(
@@ -749,6 +772,7 @@ impl EngineError {
                 | EngineError::DuplicateKey { .. }
                 | EngineError::IndexKey { .. }
                 | EngineError::IndexExpr { .. }
+                | EngineError::SqlCall { .. }
         )
     }
 

@@ -121,6 +121,7 @@ pub use schema::definition::{
     ReferenceAction, ReferenceDef, Subject, Timing,
 };
 pub use schema::evolve::{Alter, NewRule};
+pub use schema::generated::{Generated, Generation};
 pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
 pub use schema::statistics::{ColumnStatistics, Statistics};
 pub use schema::table::Table;

@@ -33,11 +33,13 @@ pub enum FeatureLevel {
     ChangeLog = 8,
     /// The manifest stores once what its timelines share. Older code would fail to parse them.
     SharedTimelines = 9,
+    /// Definitions hold SQL calls, or types and objects that came with them. Older code would misread or ignore them.
+    SqlCalls = 10,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::SharedTimelines;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::SqlCalls;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -58,6 +60,9 @@ impl Manifest {
     /// The setting that a volume gets before it needs [`FeatureLevel::ChangeLog`].
     pub const CHANGE_LOG_KEY: &str = "change-log";
 
+    /// The setting that a volume gets before it needs [`FeatureLevel::SqlCalls`].
+    pub const SQL_CALLS_KEY: &str = "sql-calls";
+
     /// Whether the nodes on the cluster directory's disk have a WAL for each zone.
     pub fn has_zone_wals(&self) -> bool {
         let mut keys = self.config.keys();
@@ -66,7 +71,9 @@ impl Manifest {
 
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.shares_timelines() {
+        if self.config.contains_key(Manifest::SQL_CALLS_KEY) {
+            FeatureLevel::SqlCalls
+        } else if self.shares_timelines() {
             FeatureLevel::SharedTimelines
         } else if self.config.contains_key(Manifest::CHANGE_LOG_KEY) {
             FeatureLevel::ChangeLog

@@ -101,7 +101,8 @@ impl Load<'_> {
         match &self.0 {
             Kind::Local(ingest) => ingest.number(row, interrupt),
             Kind::Forwarded(load) => (load.member).run(interrupt, |engine| {
-                engine.number_row(&load.table, row, wall_us())
+                engine.number_row(&load.table, row, wall_us())?;
+                Ok(load.table.generate(row)?)
             }),
         }
     }

@@ -112,6 +112,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<usize> {
         let after = after.map(|mut after| {
             after.definition.origin = Some(before.map_or(after.id, |before| before.stable_id()));
+            txn.mark_level(&mut after.definition.annotations);
             Arc::new(Table {
                 since: txn.next_draft_since(),
                 ..after

@@ -93,14 +93,15 @@ impl RowScan {
         &mut self,
         engine: &Engine<V>,
         txn: &Txn,
-        table: &Table,
+        table: &Arc<Table>,
         index: &Index,
     ) -> Attempt<bool> {
         let mut last = self.last.take();
         let step = self.step(engine, txn, |row| {
             let values = row.values()?;
             let own = &values[..index.def.parts.len()];
-            let prefix = (!own.contains(&Value::Null))
+            let prefix = index
+                .is_unique_for(own)
                 .then(|| index.tree.key(own))
                 .transpose()?;
             if prefix.is_some() && prefix == last {
@@ -109,7 +110,7 @@ impl RowScan {
                     values,
                     unique: None,
                 };
-                return Err(index.duplicate(table, &entry, txn.newest_read()).into());
+                return Err(engine.duplicate_of(txn, table, index, &entry)?.into());
             }
             last = prefix;
             Ok(())
@@ -210,6 +211,7 @@ impl RowScan {
                 Box::new(
                     move |row| match engine.referred_by(txn, table, reference, row)? {
                         Some(values) if !engine.has_parent(txn, reference, &parent, &values)? => {
+                            let values = reference.readable(&values, |column| row.shown(column));
                             Err(table
                                 .parent_missing(
                                     &spec.name,

@@ -11,7 +11,7 @@ use aurora_page::{KeyBuf, Value, ValueRef, encode_row};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
-use crate::error::{Attempt, EngineError, Stop};
+use crate::error::{Attempt, Stop};
 use crate::index::maintain::indexed_value;
 use crate::locks::LockWaiting;
 use crate::read::cursor::RangeSpec;
@@ -71,9 +71,7 @@ impl<V: Volume> Engine<V> {
                 .map(|row| self.entry_of(txn, table, index, row));
             let leaving = match leaving.transpose() {
                 // Older than the index, and too long for it: it has none.
-                Err(Stop::Failed(EngineError::IndexKey { .. } | EngineError::IndexExpr { .. })) => {
-                    None
-                }
+                Err(Stop::Failed(error)) if error.leaves_no_entry() => None,
                 leaving => leaving?.flatten(),
             };
             let coming = after

@@ -97,7 +97,9 @@ impl<'t> Derived<'t> {
                 .filter(|entry| is_referenced && entry.unique.is_some())
             {
                 let values = entry.values[..index.def.parts.len()].to_vec();
-                self.gone.push((table, Some(index.name()), values));
+                if !values.contains(&Value::Null) {
+                    self.gone.push((table, Some(index.name()), values));
+                }
             }
             if !self.skipped.contains(&index.tree.id) {
                 self.leaving
@@ -294,11 +296,7 @@ impl Edit<'_> {
             indexed_value(self, table, index, column, value)
         };
         match index.entry(table, self.geometry.page_bytes, value) {
-            Err(Stop::Failed(EngineError::IndexKey { .. } | EngineError::IndexExpr { .. }))
-                if !strict =>
-            {
-                Ok(None)
-            }
+            Err(Stop::Failed(error)) if error.leaves_no_entry() && !strict => Ok(None),
             entry => entry,
         }
     }

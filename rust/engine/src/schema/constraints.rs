@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::{Attempt, EngineError};
 use crate::schema::definition::{CheckDef, ReferenceAction, ReferenceDef, Timing};
-use crate::schema::index::{Index, IndexSpec};
+use crate::schema::index::{Index, IndexOn, IndexSource, IndexSpec};
 use crate::schema::table::{Table, column_of, show_value, show_values};
 
 /// Why a check or an index cannot use a named time zone: stored rows and entries would no longer agree with it.
@@ -32,7 +32,7 @@ pub struct CheckSpec {
 }
 
 /// A foreign key that is asked for.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct ReferenceSpec {
     /// Its name, unique within the table, and that of its index.
     pub name: String,
@@ -48,6 +48,8 @@ pub struct ReferenceSpec {
     pub parent_index: Option<String>,
     /// When it is checked.
     pub timing: Timing,
+    /// Where the parent's index has keys in place of values: the place in `columns`, and the expression for the same keys.
+    pub keys: Vec<(usize, Expr)>,
 }
 
 /// A condition that no row may make false.
@@ -62,7 +64,7 @@ pub struct Check {
 }
 
 /// A foreign key.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub struct Reference {
     /// As the catalogue has it.
     pub def: ReferenceDef,
@@ -70,6 +72,8 @@ pub struct Reference {
     pub columns: Vec<u16>,
     /// Which of the table's indexes is by its columns.
     pub(crate) index: usize,
+    /// See [`ReferenceSpec::keys`]. Its index stores them.
+    pub(crate) keys: Vec<(usize, Expr)>,
 }
 
 pub(crate) fn constraint_error(
@@ -127,7 +131,13 @@ impl ReferenceSpec {
     /// The index by which the rows that refer to a parent are found.
     pub fn index(&self) -> IndexSpec {
         let columns: Vec<_> = self.columns.iter().map(|column| (*column, false)).collect();
-        IndexSpec::by(&self.name, &columns, false)
+        let mut index = IndexSpec::by(&self.name, &columns, false);
+        for (place, key) in &self.keys {
+            if let Some((on, _)) = index.parts.get_mut(*place) {
+                *on = IndexOn::Expr(key.clone());
+            }
+        }
+        index
     }
 }
 
@@ -234,6 +244,7 @@ impl Reference {
             on_delete: self.def.on_delete,
             on_update: self.def.on_update,
             timing: self.def.timing,
+            keys: self.keys.clone(),
         }
     }
 
@@ -252,6 +263,21 @@ impl Reference {
             .index(name)
             .map(|index| &index.tree)
             .ok_or_else(missing)
+    }
+
+    /// What a row refers to for a message: its own values in place of their keys.
+    pub(crate) fn readable(
+        &self,
+        values: &[Value],
+        value: impl Fn(usize) -> Option<Value>,
+    ) -> Vec<Value> {
+        let mut shown = values.to_vec();
+        for (place, _) in &self.keys {
+            if let Some(own) = value(self.columns[*place].into()) {
+                shown[*place] = own;
+            }
+        }
+        shown
     }
 
     /// The referred values for a message.
@@ -277,7 +303,13 @@ impl Reference {
             table.damaged(expected, format!("{} other indexes", indexes.len()))
         };
         let index = index.ok_or_else(missing)?;
+        let parts = indexes[index].parts().enumerate();
+        let keys = parts.filter_map(|(place, (source, _))| match source {
+            IndexSource::Expr(key) => Some((place, key.expr().clone())),
+            IndexSource::Column(_) => None,
+        });
         Ok(Reference {
+            keys: keys.collect(),
             def: def.clone(),
             columns,
             index,
@@ -316,12 +348,28 @@ impl Reference {
             );
             return wrong(expected, spec.columns.len().to_string());
         }
-        for (column, part) in spec.columns.iter().zip(key) {
+        let index = spec
+            .parent_index
+            .as_ref()
+            .and_then(|name| parent.index(name));
+        for (place, (column, part)) in spec.columns.iter().zip(key).enumerate() {
             let Some(column) = table.schema.columns().get(usize::from(*column)) else {
                 return wrong("a column of the table".into(), column.to_string());
             };
             let target = &parent.schema.columns()[usize::from(part)];
-            if !can_refer(column.data_type, target.data_type) {
+            let is_keyed = spec.keys.iter().any(|(own, _)| *own == place);
+            if is_keyed != index.is_some_and(|index| index.def.parts[place].expr.is_some()) {
+                let expected = format!(
+                    "column {:?} to compare like column {:?} of table {:?}",
+                    column.name, target.name, parent.name
+                );
+                return wrong(
+                    expected,
+                    "another comparison; declare the foreign key in SQL".into(),
+                );
+            }
+            let needs_values = !is_keyed || spec.on_update == ReferenceAction::Cascade;
+            if needs_values && !can_refer(column.data_type, target.data_type) {
                 let expected = format!(
                     "column {:?} to have type {}, like column {:?} of table {:?}",
                     column.name, target.data_type, target.name, parent.name
@@ -389,6 +437,9 @@ pub(crate) fn check_values(
                 }
                 Err(EvalError::LongValue { column, reference }) => {
                     row[column] = fetch(column, reference)?;
+                }
+                Err(error @ EvalError::Sql { .. }) => {
+                    return Err(table.call_error(&check.name, &error).into());
                 }
                 Err(error) => {
                     return Err(check.violation(table, &row, error.to_string()).into());

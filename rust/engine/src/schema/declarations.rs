@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::EngineError;
 use crate::schema::constraints::{Check, constraint_error};
 use crate::schema::definition::{CheckDef, Definition};
+use crate::schema::generated::Generation;
 use crate::schema::table::{Table, column_of};
 
 /// The declaration of a column. The default value declares nothing, and is not stored.
@@ -29,12 +30,21 @@ pub struct Declaration {
     pub unpadded: bool,
     /// The most characters that a value may have.
     pub chars_max: Option<u32>,
+    /// The SQL collation; empty for the default one.
+    pub collation: String,
+    /// Set for a generated column.
+    pub generation: Option<Generation>,
 }
 
 impl Declaration {
     /// Whether it declares nothing.
     pub fn is_empty(&self) -> bool {
         *self == Declaration::default()
+    }
+
+    /// Whether it has a part that needs feature level 10.
+    pub(crate) fn is_extended(&self) -> bool {
+        !self.collation.is_empty() || self.generation.is_some()
     }
 
     /// Whether it admits every value that `earlier` does.
@@ -102,6 +112,7 @@ impl Definition {
         }
         self.declare(table, name, |declaration| {
             declaration.sql_type.clone_from(&to.sql_type);
+            declaration.collation.clone_from(&to.collation);
             (declaration.chars_max, declaration.unpadded) = (to.chars_max, to.unpadded);
         })
     }

@@ -43,6 +43,8 @@ pub struct IndexDef {
     pub parts: Vec<IndexPart>,
     /// Whether two rows may not have the same values, unless one of them is null.
     pub unique: bool,
+    /// Whether a unique index treats null as a value like any other.
+    pub nulls_equal: bool,
     /// Whether it can be read.
     pub state: IndexState,
     /// The encoded condition of a partial index; its columns are named by id.

@@ -6,6 +6,7 @@
 //! format u8 = 1 | sections
 //! section      tag u8 | length u32 | content
 //! tag 1        an index: id u64 | root u64 | unique u8 | state u8 | ready after u64 | name | parts u16 | parts
+//!   unique     0 no, 1 yes, 2 yes, and nulls are equal
 //!   part       column id u16 | flags u8: 1 descending, 2 with a mark for null, 4 an expression:
 //!              then, instead of the column, length u32 | expression, its columns by id
 //! tag 2        a check: name | length u32 | expression, its columns by id
@@ -21,6 +22,8 @@
 //!   subject    u8: 0 the table; 1 a column, then its id u16; 2 an index or a constraint, then its name
 //! tag 10       an index as in tag 1 | timing u8 | condition: length u32 | expression, empty for none
 //! tag 11       a foreign key as in tag 4 | timing u8 | on update u8 | the parent's index: name, empty for its key
+//! tag 12       more of a declaration in tag 7: column id u16 | collation: name | of a generated column, or else empty:
+//!              length u32 | expression | length u32 | its text
 //! action       0 restrict, 1 cascade, 2 set null, 3 no action, 4 set default
 //! timing       0 immediate, 1 deferrable, 2 deferred
 //! tag 32       statistics: at u64 | time u64 | rows u64 | columns u16 | columns
@@ -37,6 +40,7 @@ use crate::schema::definition::{
     CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState, ReferenceAction,
     ReferenceDef, Subject, Timing,
 };
+use crate::schema::generated::Generation;
 use crate::schema::statistics::{ColumnStatistics, Statistics};
 
 const FORMAT: u8 = 1;
@@ -53,6 +57,7 @@ mod tag {
     pub const ANNOTATION: u8 = 9;
     pub const EXTENDED_INDEX: u8 = 10;
     pub const EXTENDED_REFERENCE: u8 = 11;
+    pub const EXTENDED_DECLARATION: u8 = 12;
     pub const STATISTICS: u8 = 32;
 }
 
@@ -108,6 +113,12 @@ impl Definition {
                     out.extend_from_slice(&column.to_le_bytes());
                     declaration.encode(out);
                 }
+            });
+        }
+        for (column, declaration) in self.declarations.iter().filter(|(_, of)| of.is_extended()) {
+            section(&mut out, tag::EXTENDED_DECLARATION, |out| {
+                out.extend_from_slice(&column.to_le_bytes());
+                declaration.encode_extension(out);
             });
         }
         if let Some(origin) = self.origin {
@@ -170,6 +181,14 @@ impl Definition {
                         definition.declarations.insert(column, declaration);
                     }
                 }
+                tag::EXTENDED_DECLARATION => {
+                    let column = reader.u16("a column id")?;
+                    definition
+                        .declarations
+                        .entry(column)
+                        .or_default()
+                        .decode_extension(&mut reader)?;
+                }
                 tag::ORIGIN => {
                     definition.origin = Some(ObjectId(reader.u64("an object")?));
                     definition.adopted = Lsn(reader.u64("an LSN")?);
@@ -183,7 +202,7 @@ impl Definition {
                 tag::STATISTICS => definition.statistics = Some(Statistics::decode(&mut reader)?),
                 other => {
                     let got = format!("tag {other}, written by a newer version of aurora-engine");
-                    return Err(reader.wrong(offset, "a tag from 1 to 11, or 32", got));
+                    return Err(reader.wrong(offset, "a tag from 1 to 12, or 32", got));
                 }
             }
             if reader.offset != end {
@@ -203,7 +222,8 @@ impl IndexDef {
         };
         out.extend_from_slice(&self.id.0.to_le_bytes());
         out.extend_from_slice(&self.root.0.to_le_bytes());
-        out.extend_from_slice(&[u8::from(self.unique), state]);
+        let unique = u8::from(self.unique) + u8::from(self.nulls_equal);
+        out.extend_from_slice(&[unique, state]);
         out.extend_from_slice(&after.0.to_le_bytes());
         put_name(out, &self.name);
         out.extend_from_slice(&(self.parts.len() as u16).to_le_bytes());
@@ -226,7 +246,7 @@ impl IndexDef {
             ObjectId(reader.u64("an object")?),
             PageId(reader.u64("a page")?),
         );
-        let unique = reader.flag("unique, 0 or 1")?;
+        let unique = reader.flags("unique, 0 to 2", 2)?;
         let ready = reader.flag("a state, 0 or 1")?;
         let after = Lsn(reader.u64("an LSN")?);
         let name = reader.name("an index's name")?;
@@ -262,7 +282,8 @@ impl IndexDef {
             root,
             name,
             parts,
-            unique,
+            unique: unique > 0,
+            nulls_equal: unique == 2,
             state,
         })
     }
@@ -379,7 +400,23 @@ impl Declaration {
             always: flags & 2 != 0,
             unpadded: flags & 4 != 0,
             chars_max: Some(chars_max).filter(|most| *most > 0),
+            ..Declaration::default()
         })
+    }
+
+    fn encode_extension(&self, out: &mut Vec<u8>) {
+        let generation = self.generation.as_ref();
+        put_name(out, &self.collation);
+        put_bytes(out, generation.map_or(&[], |of| &of.expr));
+        put_bytes(out, generation.map_or(&[], |of| of.text.as_bytes()));
+    }
+
+    fn decode_extension(&mut self, reader: &mut Reader<'_>) -> Result<(), EngineError> {
+        self.collation = reader.name("a collation")?;
+        let expr = reader.bytes("a length", "an expression")?;
+        let text = reader.text("an expression")?;
+        self.generation = (!expr.is_empty()).then_some(Generation { expr, text });
+        Ok(())
     }
 }
 
@@ -577,6 +614,7 @@ mod tests {
             parts: vec![part(3, true), part(1, false)],
             unique,
             state,
+            nulls_equal: unique,
             filter: unique.then(|| vec![8, 9]),
             timing: if unique {
                 Timing::Deferred

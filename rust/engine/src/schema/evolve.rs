@@ -109,6 +109,11 @@ pub enum Alter {
         /// The name that it gets.
         to: String,
     },
+    /// Makes a generated column an ordinary one, which keeps its values.
+    DropGeneration {
+        /// The column's name.
+        name: String,
+    },
 }
 
 impl Alter {
@@ -171,6 +176,9 @@ impl Alter {
                     (of.always, of.default) = (*always, start.clone())
                 })
             }
+            Alter::DropGeneration { name } => {
+                definition.declare(table, name, |of| of.generation = None)
+            }
             Alter::RenameKey { to } => {
                 definition.key_name = Some(to.clone());
                 Ok(())
@@ -203,6 +211,7 @@ impl Alter {
             | Alter::WidenDeclaration { .. }
             | Alter::SetAuto { .. }
             | Alter::RenameKey { .. }
+            | Alter::DropGeneration { .. }
             | Alter::Rename { .. } => Ok(schema.next_version()),
         }
     }
@@ -431,9 +440,17 @@ fn check_users(table: &Table, change: &Alter) -> Attempt<()> {
         .iter()
         .find(|check| !check.is_implied && check.condition.columns().contains(&place));
     let dropped = matches!(change, Alter::DropColumn { .. });
+    let mut generated = table.generated.iter();
     let by = match (index, check) {
         (Some(index), _) => format!("index {:?}", index.name),
         (None, Some(check)) if !nullable => format!("check {:?}", check.name),
+        _ if !nullable
+            && generated.any(|of| {
+                of.expr.columns().contains(&place) || !dropped && of.position == place
+            }) =>
+        {
+            "a generated column".to_owned()
+        }
         _ if (dropped || nullable) && table.auto == Some(place as u16) => {
             "auto-increment".to_owned()
         }

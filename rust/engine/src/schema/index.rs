@@ -16,7 +16,7 @@ use aurora_page::{
     Column, KEY_BYTES_MAX, KeyBuf, KeyError, KeyPart, Lsn, ObjectId, Schema, Value, ValueRef,
     encode_key_values, row_heap_max,
 };
-use aurora_scan::expr::{BoundExpr, Expr, Function};
+use aurora_scan::expr::{BoundExpr, EvalError, Expr, Function, Node};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
@@ -51,6 +51,8 @@ pub struct IndexSpec {
     pub parts: Vec<(IndexOn, bool)>,
     /// Whether two rows may not have the same values, unless one of them is null.
     pub unique: bool,
+    /// Whether a unique index treats null as a value like any other.
+    pub nulls_equal: bool,
     /// Makes it a partial index: it has only the rows for which this is true.
     pub filter: Option<Expr>,
     /// When uniqueness is checked.
@@ -88,6 +90,17 @@ pub enum IndexSource {
 }
 
 impl IndexSource {
+    /// The position of the column whose values it has, as they are or as their keys.
+    pub fn column(&self) -> Option<u16> {
+        match self {
+            IndexSource::Column(position) => Some(*position),
+            IndexSource::Expr(bound) => bound
+                .expr()
+                .keyed_column()
+                .map(|_| bound.columns()[0] as u16),
+        }
+    }
+
     fn is_column(&self, place: u16) -> bool {
         matches!(self, IndexSource::Column(column) if *column == place)
     }
@@ -153,7 +166,7 @@ impl Index {
         let of = |part: &IndexPart| (part.column, part.expr.clone(), part.descending);
         let same = want.parts.iter().map(of).eq(self.def.parts.iter().map(of));
         let rest = |def: &IndexDef| (def.name.clone(), def.unique, def.filter.clone(), def.timing);
-        same && rest(&want) == rest(&self.def)
+        same && rest(&want) == rest(&self.def) && want.nulls_equal == self.def.nulls_equal
     }
 
     /// The condition of a partial index.
@@ -171,6 +184,7 @@ impl Index {
             name: self.def.name.clone(),
             parts: self.parts().map(part).collect(),
             unique: self.def.unique,
+            nulls_equal: self.def.nulls_equal,
             filter: self.filter().map(|filter| filter.expr().clone()),
             timing: self.def.timing,
         }
@@ -178,10 +192,7 @@ impl Index {
 
     /// The positions of its columns, if a foreign key can refer to it.
     pub fn referable_columns(&self) -> Option<Vec<u16>> {
-        let column = |(source, _): (&IndexSource, bool)| match source {
-            IndexSource::Column(position) => Some(*position),
-            IndexSource::Expr(_) => None,
-        };
+        let column = |(source, _): (&IndexSource, bool)| source.column();
         let is_plain = self.def.unique && self.is_ready() && !self.def.is_extended();
         is_plain.then(|| self.parts().map(column).collect())?
     }
@@ -287,7 +298,7 @@ impl Index {
         }
         let own = &values[..self.def.parts.len()];
         let named = |source| self.key_error(table, source);
-        let unique = if self.def.unique && !own.contains(&Value::Null) {
+        let unique = if self.is_unique_for(own) {
             Some(
                 encode_key_values(&self.tree.schema, own)
                     .map_err(named)?
@@ -313,6 +324,11 @@ impl Index {
         }))
     }
 
+    /// Whether no two rows may have these values in its own columns.
+    pub(crate) fn is_unique_for(&self, values: &[Value]) -> bool {
+        self.def.unique && (self.def.nulls_equal || !values.contains(&Value::Null))
+    }
+
     /// The key of an entry after these changes of its row. `None` if it takes the whole row to tell.
     pub(crate) fn key_after(
         &self,
@@ -334,18 +350,21 @@ impl Index {
     }
 
     /// Evaluates an expression for a row.
-    fn compute<T, E: ToString>(
+    fn compute<T>(
         &self,
         table: &Table,
         expr: &BoundExpr,
         value: &mut impl FnMut(u16) -> Attempt<Value>,
-        evaluate: impl FnOnce(&[Value]) -> Result<T, E>,
+        evaluate: impl FnOnce(&[Value]) -> Result<T, EvalError>,
     ) -> Attempt<T> {
         let mut row = vec![Value::Null; table.schema.columns().len()];
         for column in expr.columns() {
             row[*column] = value(*column as u16)?;
         }
         evaluate(&row).or_else(|error| {
+            if let EvalError::Sql { .. } = error {
+                return Err(table.call_error(self.name(), &error).into());
+            }
             let key = table.key_columns().map(&mut *value);
             let key = table.key(&key.collect::<Attempt<Vec<_>>>()?)?;
             Err(EngineError::IndexExpr {
@@ -412,7 +431,7 @@ impl Index {
         }
     }
 
-    /// The entry of a row for a message: it has the row's texts in place of their collation keys, which nobody can read.
+    /// The entry of a row for a message: it has the row's values in place of their keys, which nobody can read.
     pub(crate) fn readable(&self, entry: &Entry, value: impl Fn(usize) -> Option<Value>) -> Entry {
         let mut shown = entry.clone();
         for (source, part) in self.sources.iter().zip(&mut shown.values) {
@@ -422,6 +441,8 @@ impl Index {
                 && let Some(text @ Value::Text(_)) = value(*column)
             {
                 *part = text;
+            } else if let Some(keyed) = keyed_value(source, &value) {
+                *part = keyed;
             }
         }
         shown
@@ -454,6 +475,7 @@ impl Index {
             name: spec.name.clone(),
             parts: parts.collect::<Result<_, EngineError>>()?,
             unique: spec.unique,
+            nulls_equal: spec.unique && spec.nulls_equal,
             filter: spec
                 .filter
                 .as_ref()
@@ -463,6 +485,22 @@ impl Index {
             state,
         })
     }
+}
+
+/// The value of a row whose key a column of an index has, if it has keys.
+fn keyed_value(source: &IndexSource, value: impl Fn(usize) -> Option<Value>) -> Option<Value> {
+    let IndexSource::Expr(bound) = source else {
+        return None;
+    };
+    let Node::Sql(call, arguments) = &bound.root().node else {
+        return None;
+    };
+    let keyed = arguments.first().filter(|_| call.is_key)?;
+    let row: Vec<Value> = (0..=*bound.columns().last()?)
+        .map(value)
+        .collect::<Option<_>>()?;
+    let datum = keyed.evaluate(&|column| row[column].as_ref()).ok()?;
+    datum.into_value(keyed.kind.data_type()?).ok()
 }
 
 /// Columns of an index's tree in the making.
@@ -490,7 +528,8 @@ impl Parts {
         let data_type = bound.data_type().ok_or("a null without type")?;
         let text = expr_text(table, bound.expr());
         let name = match text.len() {
-            0..=EXPR_NAME_BYTES_MAX => text,
+            // The text of a SQL call need not differ from that of another column.
+            0..=EXPR_NAME_BYTES_MAX if !bound.expr().has_sql_call() => text,
             _ => format!("expression {}", self.columns.len() + 1),
         };
         // Whether it ever is null nobody says.
@@ -532,7 +571,7 @@ fn stored_expr(table: &Table, spec: &IndexSpec, expr: &Expr) -> Result<Vec<u8>, 
     let bound = expr
         .bind(&table.schema)
         .map_err(|error| wrong(error.to_string()))?;
-    if bound.data_type().is_none() || bound.columns().is_empty() {
+    if bound.data_type().is_none() || bound.columns().is_empty() && !expr.has_sql_call() {
         return Err(wrong(format!("{expr}, which uses no column")));
     }
     if expr.uses_time_zone() {
@@ -571,7 +610,9 @@ fn check_spec(table: &Table, spec: &IndexSpec) -> Result<(), EngineError> {
             },
             IndexOn::Expr(expr) => expr.to_string(),
         };
-        if spec.parts[..place].iter().any(|(earlier, _)| earlier == on) {
+        // SQL allows a part twice, and gives the second one as a call.
+        let is_call = matches!(on, IndexOn::Expr(expr) if expr.has_sql_call());
+        if !is_call && spec.parts[..place].iter().any(|(earlier, _)| earlier == on) {
             return Err(wrong("distinct columns".into(), format!("{name} twice")));
         }
     }

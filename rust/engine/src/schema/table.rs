@@ -7,11 +7,12 @@ use aurora_page::{
     PageId, Schema, SchemaError, Value, ValueError, decode_bound, decode_key, encode_key,
     encode_key_values,
 };
-use aurora_scan::expr::{format_date, format_time, format_timestamp, format_uuid};
+use aurora_scan::expr::{EvalError, format_date, format_time, format_timestamp, format_uuid};
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::{Check, Reference};
 use crate::schema::definition::{Definition, Subject};
+use crate::schema::generated::Generated;
 use crate::schema::index::Index;
 use crate::sync::atomic::{AtomicU64, Ordering};
 
@@ -43,6 +44,8 @@ pub struct Table {
     pub checks: Vec<Check>,
     /// Its foreign keys.
     pub references: Vec<Reference>,
+    /// Its generated columns.
+    pub generated: Vec<Generated>,
     /// The column that is numbered where a row does not say.
     pub auto: Option<u16>,
     /// Of a draft: the trees that it has replaced and whose numbers it continues. Their counters follow its own, so that a
@@ -129,6 +132,7 @@ impl Table {
             indexes: Vec::new(),
             checks: Vec::new(),
             references: Vec::new(),
+            generated: Vec::new(),
             auto: None,
             index_of: None,
             dropped: DropMark::default(),
@@ -169,6 +173,7 @@ impl Table {
             .map(|id| column_of(&table, id, "an auto-increment column"));
         Ok(Table {
             auto: auto.transpose()?,
+            generated: definition.generated_columns(&table)?,
             definition,
             indexes,
             checks,
@@ -259,6 +264,21 @@ impl Table {
     pub(crate) fn alter_error(&self, source: EvolveError) -> EngineError {
         let table = self.name.clone();
         EngineError::Alter { table, source }
+    }
+
+    /// The error of a SQL call in the check, the index or the generated column called `member`.
+    pub(crate) fn call_error(&self, member: &str, source: &EvalError) -> EngineError {
+        let state = if let EvalError::Sql { state, .. } = source {
+            *state
+        } else {
+            "XX000"
+        };
+        EngineError::SqlCall {
+            table: self.name.clone(),
+            member: member.to_owned(),
+            state: state.to_owned(),
+            message: source.to_string(),
+        }
     }
 
     /// Others' writes stand in the way of a load of this table.

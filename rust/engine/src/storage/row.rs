@@ -28,6 +28,11 @@ enum Inner {
 }
 
 impl RowView {
+    /// A value for a message.
+    pub(crate) fn shown(&self, column: usize) -> Option<Value> {
+        Some(self.value(column).ok()?.to_owned())
+    }
+
     pub(crate) fn stored(page: Arc<Page>, slot: u16) -> RowView {
         RowView(Inner::Stored { page, slot })
     }

@@ -107,6 +107,8 @@ pub struct Txn {
     /// How far its commit has logged the tables that it has built. The type belongs to a higher layer.
     pub(crate) spools: Option<Box<dyn Any + Send + Sync>>,
     pub(crate) deferred: Deferred,
+    /// See [`Txn::require_level_10`].
+    pub(crate) needs_level_10: bool,
     /// The tables that it has read without locks. A schema change can move the snapshot while these are unchanged.
     pub(crate) tables_read: Mutex<SmallVec<[ObjectId; 4]>>,
     last_table_read: AtomicU64,
@@ -144,6 +146,7 @@ impl Txn {
             applied: None,
             spools: None,
             deferred: Deferred::default(),
+            needs_level_10: false,
             tables_read: Mutex::default(),
             last_table_read: AtomicU64::new(0),
             draft_count: 0,

@@ -230,9 +230,12 @@ impl<V: Volume> Engine<V> {
         let keys = self.referring(txn, link, old, if only_checks { 1 } else { usize::MAX })?;
         match action {
             _ if keys.is_empty() => {}
-            Restrict => return Err(link.violation(parent, old, cause).into()),
             // A default may be the value that is gone.
-            NoAction | SetDefault => link.postpone(txn, parent, old, cause)?,
+            NoAction | SetDefault if link.postpone(txn, old, cause) => {}
+            Restrict | NoAction | SetDefault => {
+                let shown = self.readable_orphans(txn, link, old)?;
+                return Err(link.violation(parent, &shown, cause).into());
+            }
             _ => {}
         }
         Ok(if only_checks { Vec::new() } else { keys })
@@ -263,6 +266,7 @@ impl<V: Volume> Engine<V> {
                 .collect(),
             _ => columns.map(|column| (column, Value::Null)).collect(),
         };
+        let changes = self.with_generated(txn, child, key, changes)?;
         check_values_of(child, &changes)?;
         self.update_parent(txn, child, key, changes).map(drop)
     }
@@ -329,11 +333,16 @@ impl<V: Volume> Engine<V> {
             };
             let new = after.map(values_of).transpose()?;
             let tree = link.reference().target(parent)?;
-            // Equal keys can come from values that differ, such as 0 and -0.
-            if new
-                .as_ref()
-                .is_none_or(|new| tree.key(new).ok() != tree.key(&old).ok())
-            {
+            let is_lost = match &new {
+                None => true,
+                // Equal keys can come from values that differ, such as 0 and -0.
+                Some(new) if link.reference().keys.is_empty() => {
+                    tree.key(new).ok() != tree.key(&old).ok()
+                }
+                // As in PostgreSQL, a change from 1.0 to 1.00 runs the action.
+                Some(new) => *new != values_of(before)?,
+            };
+            if is_lost {
                 let loss = Loss {
                     parent: parent.clone(),
                     link,

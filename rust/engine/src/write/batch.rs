@@ -129,6 +129,15 @@ impl NewRows {
     /// # Errors
     /// As [`NewRows::push`].
     pub fn push_values(&mut self, values: &[ValueRef<'_>]) -> Result<(), EngineError> {
+        if self.table.generated.is_empty() {
+            return self.push_complete(values);
+        }
+        let mut row: Vec<Value> = values.iter().map(|value| (*value).to_owned()).collect();
+        self.table.generate(&mut row)?;
+        self.push_complete(&Vec::from_iter(row.iter().map(Value::as_ref)))
+    }
+
+    fn push_complete(&mut self, values: &[ValueRef<'_>]) -> Result<(), EngineError> {
         let table = &self.table;
         let checked = table.schema.check_values(values.iter().copied());
         checked.map_err(|source| table.value_error(source))?;
@@ -166,7 +175,7 @@ impl NewRows {
     /// As [`NewRows::push`].
     pub fn push_encoded(&mut self, key: KeyBuf, row: Vec<u8>) -> Result<(), EngineError> {
         let is_long = row.len() > aurora_page::row_heap_max(self.page_bytes);
-        if is_long || self.table.auto.is_some() {
+        if is_long || self.table.filled_columns().next().is_some() {
             // Only a row as long as this can have a value that belongs into overflow pages.
             let page = self.table.root;
             let table = self.table.clone();

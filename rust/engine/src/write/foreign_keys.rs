@@ -8,6 +8,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::schema::constraints::Reference;
+use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
 use crate::txn::deferred::{Cause, Link, Pending, Violation};
@@ -36,23 +37,13 @@ impl Link {
         }
     }
 
-    /// Notes the violation for later if the foreign key may wait, and fails otherwise.
-    pub fn postpone(
-        &self,
-        txn: &Txn,
-        parent: &Arc<Table>,
-        values: &[Value],
-        cause: Cause,
-    ) -> Attempt<()> {
-        let def = &self.reference().def;
-        match txn.postpone(
-            &self.child,
-            (&def.name, def.timing),
+    /// Notes the violation for later if the foreign key may wait. Returns whether it did.
+    pub fn postpone(&self, txn: &Txn, values: &[Value], cause: Cause) -> bool {
+        let (def, orphans) = (
+            &self.reference().def,
             Violation::Orphans(values.to_vec(), cause),
-        ) {
-            true => Ok(()),
-            false => Err(self.violation(parent, values, cause).into()),
-        }
+        );
+        txn.postpone(&self.child, (&def.name, def.timing), orphans)
     }
 }
 
@@ -83,7 +74,11 @@ impl<V: Volume> Engine<V> {
                 };
             if !is_itself && !self.has_parent(txn, reference, &parent, &values)? {
                 let child = table.clone();
-                Link { child, position }.postpone(txn, &parent, &values, Cause::Child)?;
+                let link = Link { child, position };
+                if !link.postpone(txn, &values, Cause::Child) {
+                    let shown = reference.readable(&values, |column| after.shown(column));
+                    return Err(link.violation(&parent, &shown, Cause::Child).into());
+                }
             }
         }
         Ok(())
@@ -267,6 +262,39 @@ impl<V: Volume> Engine<V> {
         self.first_rows(txn, (&link.child, index), &prefix, most)
     }
 
+    /// Values that some rows refer to, for a message.
+    pub(crate) fn readable_orphans(
+        &self,
+        txn: &Txn,
+        link: &Link,
+        values: &[Value],
+    ) -> Attempt<Vec<Value>> {
+        let (reference, mut row) = (link.reference(), None);
+        if !reference.keys.is_empty()
+            && let Some(key) = self.referring(txn, link, values, 1)?.pop()
+        {
+            row = self.get(txn, &link.child, &key)?;
+        }
+        Ok(reference.readable(values, |column| row.as_ref()?.shown(column)))
+    }
+
+    /// The error of a written row that has the same unique values as another.
+    pub(crate) fn duplicate_of(
+        &self,
+        txn: &Txn,
+        table: &Arc<Table>,
+        index: &Index,
+        entry: &Entry,
+    ) -> Attempt<EngineError> {
+        let mut row = None;
+        if index.spec().needs_level_10() {
+            let key = index.row_key(table, |column| Ok(entry.values[column].as_ref()))?;
+            row = self.get(txn, table, &key)?;
+        }
+        let shown = index.readable(entry, |column| row.as_ref()?.shown(column));
+        Ok(index.duplicate(table, &shown, txn.newest_read()))
+    }
+
     /// Ends a statement: runs the actions of foreign keys, and checks the postponed violations of all constraints that do not wait for the commit.
     pub fn check_constraints(&self, txn: &mut Txn) -> Attempt<()> {
         while !self.advance_constraints(txn)? {}
@@ -347,7 +375,7 @@ impl<V: Volume> Engine<V> {
                 };
                 match self.first_rows(txn, (table, index), prefix, 2)?.len() {
                     0 | 1 => Ok(()),
-                    _ => Err(index.duplicate(table, entry, txn.newest_read()).into()),
+                    _ => Err(self.duplicate_of(txn, table, index, entry)?.into()),
                 }
             }
             Violation::Orphans(values, cause) => {
@@ -368,7 +396,8 @@ impl<V: Volume> Engine<V> {
                 {
                     return Ok(());
                 }
-                Err(link.violation(&parent, values, *cause).into())
+                let shown = self.readable_orphans(txn, &link, values)?;
+                Err(link.violation(&parent, &shown, *cause).into())
             }
         }
     }

@@ -21,7 +21,7 @@ use crate::error::{Attempt, EngineError};
 use crate::index::maintain::long_value;
 use crate::locks::LockWaiting;
 use crate::read::row_values;
-use crate::schema::constraints::check_values;
+use crate::schema::constraints::{check_values, constraint_fault};
 use crate::schema::table::{Table, plain_parts, same_definition};
 use crate::storage::overflow::{VALUE_BYTES_MAX, spill, var_bytes};
 use crate::storage::row::RowView;
@@ -42,8 +42,9 @@ impl Table {
 
 impl<V: Volume> Engine<V> {
     /// Inserts a row; a row with its key must not be there.
-    pub fn insert(&self, txn: &mut Txn, table: &Arc<Table>, row: Vec<Value>) -> Attempt<()> {
+    pub fn insert(&self, txn: &mut Txn, table: &Arc<Table>, mut row: Vec<Value>) -> Attempt<()> {
         let table = &self.prepare(txn, table, "insert")?;
+        table.generate(&mut row)?;
         let key = self.check_row(table, &row)?;
         self.lock(txn, table, &key, LockWaiting::Wait)?;
         let new = match txn.writes.get(table, &key) {
@@ -58,8 +59,9 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Inserts a row, or replaces the one with its key.
-    pub fn upsert(&self, txn: &mut Txn, table: &Arc<Table>, row: Vec<Value>) -> Attempt<()> {
+    pub fn upsert(&self, txn: &mut Txn, table: &Arc<Table>, mut row: Vec<Value>) -> Attempt<()> {
         let table = &self.prepare(txn, table, "upsert")?;
+        table.generate(&mut row)?;
         let key = self.check_row(table, &row)?;
         self.lock(txn, table, &key, LockWaiting::Wait)?;
         if self.is_referred_by_index(txn, table)? && self.current(txn, table, &key)?.is_some() {
@@ -83,6 +85,7 @@ impl<V: Volume> Engine<V> {
         changes: Vec<(u16, Value)>,
     ) -> Attempt<bool> {
         check_outside_key(table, &changes)?;
+        check_not_generated(table, &changes)?;
         self.update_row(txn, table, key, changes)
     }
 
@@ -96,11 +99,39 @@ impl<V: Volume> Engine<V> {
         changes: Vec<(u16, Value)>,
     ) -> Attempt<bool> {
         let table = &self.prepare(txn, table, "update")?;
+        let changes = self.with_generated(txn, table, key, changes)?;
         check_values_of(table, &changes)?;
         match table.is_referable_change(&changes) {
             true => self.update_with_actions(txn, table, key, changes),
             false => self.update_in_place(txn, table, key, changes),
         }
+    }
+
+    /// The changes of a row, together with those of its generated columns.
+    pub(crate) fn with_generated(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        key: &[u8],
+        mut changes: Vec<(u16, Value)>,
+    ) -> Attempt<Vec<(u16, Value)>> {
+        if !table
+            .generated
+            .iter()
+            .any(|column| column.is_affected_by(&changes))
+        {
+            return Ok(changes);
+        }
+        check_values_of(table, &changes)?;
+        self.lock(txn, table, key, LockWaiting::Wait)?;
+        if let Some(row) = self.current(txn, table, key)? {
+            let (mut row, view) = (row.values()?, self.view_of(&txn.point));
+            apply(&mut row, &changes);
+            table.generate_changes(row, &mut changes, |column, long| {
+                long_value(&view, table, column, long)
+            })?;
+        }
+        Ok(changes)
     }
 
     /// Changes columns outside of the key, and leaves the rows that refer to this one.
@@ -303,6 +334,26 @@ pub(crate) fn check_outside_key(
             column: table.schema.columns()[usize::from(*column)].name.clone(),
         }),
     }
+}
+
+fn check_not_generated(table: &Table, changes: &[(u16, Value)]) -> Result<(), EngineError> {
+    let is_set = |position: usize| changes.iter().any(|(at, _)| usize::from(*at) == position);
+    let Some(column) = table
+        .generated
+        .iter()
+        .find(|column| is_set(column.position))
+    else {
+        return Ok(());
+    };
+    let name = &table.schema.columns()[column.position].name;
+    let fault = "a generated column cannot be set; change the columns that it is computed from";
+    Err(constraint_fault(
+        &table.name,
+        name,
+        fault,
+        "an ordinary column",
+        "a generated one",
+    ))
 }
 
 pub(crate) fn check_values_of(table: &Table, changes: &[(u16, Value)]) -> Attempt<()> {

@@ -201,6 +201,8 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             },
             E::IndexExpr { table, index, key, expected, got } =>
                 ValueOutOfRange { table, index, key, expected: format!("a value of {expected}"), got: &**got },
+            E::SqlCall { table, member, message, .. } =>
+                ValueOutOfRange { table, expected: format!("a row for which {member:?} has a value"), got: message },
             E::UnknownConstraint { table, constraint } => UnknownConstraint { table, constraint },
             E::ConstraintSpec { table, constraint, expected, got, .. } =>
                 SchemaError { table, constraint, expected: &**expected, got: &**got },

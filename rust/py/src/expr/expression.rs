@@ -675,6 +675,7 @@ pub fn raise_expr(py: Python<'_>, context: &str, column: Option<&str>, error: Ex
 pub fn raise_eval(py: Python<'_>, context: &str, column: Option<&str>, error: &EvalError) -> PyErr {
     let (fault, expected, got) = match error {
         EvalError::OutOfRange { expected, got } => (None, expected.as_str(), got.as_str()),
+        EvalError::Sql { message, .. } => (Some(message.as_str()), "a value", "an error"),
         EvalError::DivisionByZero => (
             Some("division by zero"),
             "a divisor that is not zero",

@@ -274,7 +274,7 @@ impl Job<'_> {
                 return read.map_err(Failure::Python);
             }
             for (mut values, position) in some.into_iter().zip(first..) {
-                if table.table.auto.is_some() {
+                if table.table.filled_columns().next().is_some() {
                     self.load.number(&mut values, self.interrupt)?;
                 }
                 let (key, row) = encode(&table.table, &values).or_else(|error| {

@@ -1,4 +1,4 @@
-//! The rows of an Arrow batch that leaves columns to the table: the one that is numbered, and those with a default.
+//! The rows of an Arrow batch that leaves columns to the table: the numbered one, generated ones, and those with a default.
 
 use std::borrow::Cow;
 
@@ -30,7 +30,7 @@ impl<'t> LeftOut<'t> {
 
     /// Whether the rows are stored as they come.
     pub fn is_nothing(&self) -> bool {
-        !self.has_defaults() && self.table.table.auto.is_none()
+        !self.has_defaults() && self.table.table.filled_columns().next().is_none()
     }
 
     /// Whether [`LeftOut::fill`] has something to do.
@@ -45,7 +45,7 @@ impl<'t> LeftOut<'t> {
             return Cow::Borrowed(&table.schema);
         }
         let mut columns = table.schema.columns().to_vec();
-        for index in (self.defaulted.iter().copied()).chain(table.auto.map(usize::from)) {
+        for index in (self.defaulted.iter().copied()).chain(table.filled_columns()) {
             columns[index].nullable = true;
         }
         Schema::new(1, columns, table.schema.key().to_vec())

@@ -340,9 +340,9 @@ impl PyTable {
         }
     }
 
-    /// Whether the column is numbered where a row does not say.
-    pub fn is_auto(&self, index: usize) -> bool {
-        self.table.auto == Some(index as u16)
+    /// Whether the column is numbered or generated.
+    pub fn is_filled(&self, index: usize) -> bool {
+        self.table.filled_columns().any(|at| at == index)
     }
 
     /// The value of an object for a column. None in an auto-increment column stands for the next number.
@@ -352,7 +352,7 @@ impl PyTable {
         column: &Column,
         object: &Bound<'_, PyAny>,
     ) -> PyResult<Value> {
-        if self.is_auto(index) && is_null(object) {
+        if self.is_filled(index) && is_null(object) {
             Ok(Value::Null)
         } else {
             to_value(column, object)

@@ -115,6 +115,7 @@ impl ReferenceArgs {
             columns: self.columns.iter().map(position).collect::<PyResult<_>>()?,
             parent: self.parent.clone(),
             parent_index: self.parent_index.clone(),
+            keys: Vec::new(),
             on_delete: choice(py, "on_delete", &ACTIONS, &self.on_delete)?,
             on_update: choice(py, "on_update", &ACTIONS, &self.on_update)?,
             timing: choice(py, "timing", &TIMINGS, &self.timing)?,

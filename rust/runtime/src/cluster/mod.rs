@@ -176,6 +176,13 @@ impl Cluster {
         self.parts().storage.record_feature(key)
     }
 
+    /// Raises the volume's feature level to 10, before it gets something that needs that level.
+    pub fn allow_format_10(&self) -> Result<(), Error> {
+        self.check_writable()?;
+        let key = aurora_proto::Manifest::SQL_CALLS_KEY;
+        self.parts().storage.record_feature(key)
+    }
+
     /// The cluster's id and the time of its last backtrack. `None` unless [`Cluster::allow_format_8`] was ever called.
     pub fn replication_identity(&self) -> Option<String> {
         self.parts().storage.with_recent_manifest(|manifest| {

@@ -399,6 +399,7 @@ fn is_of_row(error: &EngineError) -> bool {
     matches!(
         error,
         EngineError::CheckViolation { .. }
+            | EngineError::SqlCall { .. }
             | EngineError::RowTooLarge { .. }
             | EngineError::LoadOrder { .. }
     )

@@ -87,8 +87,10 @@ impl Following {
                 Ok(Some(entry)) => entry,
                 Ok(None) => continue,
                 // Older than the index that is being built, and too long for it: the build says so.
-                Err(EngineError::IndexKey { .. } | EngineError::IndexExpr { .. })
-                    if number.is_none() && !load.indexes()[place].is_ready() =>
+                Err(error)
+                    if error.leaves_no_entry()
+                        && number.is_none()
+                        && !load.indexes()[place].is_ready() =>
                 {
                     continue;
                 }

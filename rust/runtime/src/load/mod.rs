@@ -212,14 +212,15 @@ impl Ingest {
         self.bytes
     }
 
-    /// Numbers a row of a table with an auto-increment column, as an insert does.
+    /// Numbers a row and computes its generated columns, as an insert does.
     ///
     /// # Errors
     /// Whatever keeps the cluster from writing, or no number being left.
     pub fn number(&self, row: &mut [Value], interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         let number =
             |engine: &Engine<InstanceVolume>| engine.number_row(&self.table, row, wall_us());
-        self.cluster.run(interrupt, number)
+        self.cluster.run(interrupt, number)?;
+        Ok(self.table.generate(row)?)
     }
 
     /// Takes a row, encoded, with its key.

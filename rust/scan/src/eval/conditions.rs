@@ -130,6 +130,7 @@ fn can_fail(typed: &Typed) -> bool {
             | Node::Arithmetic(..)
             | Node::Cast(_, Some(_))
             | Node::Round(..)
+            | Node::Sql(..)
             | Node::Truncate(..) => true,
             // Without a type it only makes two sides of one kind.
             Node::Cast(of, None)

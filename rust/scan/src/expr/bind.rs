@@ -53,6 +53,7 @@ impl Expr {
         let data_type = match &root.node {
             Node::Column(index) => Some(binder.data_type(*index)),
             Node::Cast(_, Some(to)) | Node::Kernel(Kernel::Cast(to), _) => Some(*to),
+            Node::Sql(call, _) => Some(call.result),
             _ => root.kind.data_type(),
         };
         let mut read = binder.read;
@@ -166,6 +167,16 @@ impl Binder<'_> {
                 Ok(Typed::new(kind, Node::Round(Box::new(of), to)))
             }
             Expr::Call(function, arguments) => self.call(expr, *function, arguments),
+            Expr::Sql(call, of) => {
+                let of = of
+                    .iter()
+                    .map(|of| self.bind(of))
+                    .collect::<Result<_, _>>()?;
+                Ok(Typed::new(
+                    Kind::of(call.result),
+                    Node::Sql(call.clone(), of),
+                ))
+            }
             Expr::Aggregate(aggregate) => {
                 let mut aggregates = self.aggregates.iter();
                 let index = aggregates.position(|(known, _)| is_same(known, aggregate));

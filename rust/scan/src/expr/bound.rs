@@ -1,5 +1,7 @@
 //! An expression whose columns are found and whose types are checked.
 
+use std::sync::Arc;
+
 use aurora_page::{Column, DataType};
 
 use super::datum::{Datum, Kind};
@@ -8,7 +10,7 @@ use super::every::Every;
 use super::function::Function;
 use super::kernel::Kernel;
 use super::text::Rewrite;
-use super::{Arithmetic, Comparison, Expr};
+use super::{Arithmetic, Comparison, Expr, SqlCall};
 use crate::stack::recurse;
 
 /// A node with its kind. Operands are of the kinds that the operation needs; only the scales of exact numbers differ.
@@ -81,6 +83,8 @@ pub enum Node {
     Rewrite(Box<Typed>, Rewrite),
     /// A function that has no kernel.
     Call(Function, Vec<Typed>),
+    /// What the SQL layer computes.
+    Sql(Arc<SqlCall>, Vec<Typed>),
 }
 
 impl Typed {
@@ -117,7 +121,7 @@ impl Typed {
                     visit(otherwise);
                 }
             }
-            Node::Coalesce(of) | Node::Call(_, of) | Node::Kernel(_, of) => {
+            Node::Coalesce(of) | Node::Call(_, of) | Node::Kernel(_, of) | Node::Sql(_, of) => {
                 of.iter().for_each(visit)
             }
         }

@@ -9,6 +9,7 @@
 //!    4 not              one              11 or          two                            18 call      function u8, count, expressions
 //!    5 negate           one              12 in          one, count, literals
 //!    6 is null          one              13 case        count, (condition, value) pairs, 0 | 1 and the last value
+//!   19 SQL call         type code u8, parameter u16, is a key u8, code: text, shown as: text, count, expressions
 //! literal      tag u8: 0 null, 1 bool u8, 2 exact i128 and scale u8, 3 float, 4 date i32, 5 time i64,
 //!              6 timestamp i64 and zoned u8, 7 text, 8 bytes, 9 uuid, 10 duration i64
 //! text, bytes  varint length, the bytes;  counts are varints;  numbers are little-endian
@@ -23,7 +24,7 @@ use thiserror::Error;
 
 use super::function::Function;
 use super::number::POW10_MAX;
-use super::{Arithmetic, ColumnName, Comparison, DEPTH_MAX, Expr, Literal};
+use super::{Arithmetic, ColumnName, Comparison, DEPTH_MAX, Expr, Literal, SqlCall};
 use crate::stack::recurse;
 
 /// First byte of an encoded expression.
@@ -135,6 +136,14 @@ impl Expr {
                 out.extend_from_slice(&[18, *function as u8]);
                 put_all(out, arguments);
             }
+            Expr::Sql(call, arguments) => {
+                out.extend_from_slice(&[19, call.result.code()]);
+                out.extend_from_slice(&call.result.param().to_le_bytes());
+                out.push(call.is_key.into());
+                put_bytes(out, call.code.as_bytes());
+                put_bytes(out, call.text.as_bytes());
+                put_all(out, arguments);
+            }
             // No reader takes this tag.
             Expr::Aggregate(_) => out.push(0),
         }
@@ -243,10 +252,7 @@ impl Reader<'_> {
             }
             15 => Expr::Coalesce(self.all(below)?),
             16 => {
-                let (code, param) = (self.u8("a type code")?, self.array("a type parameter")?);
-                let param = u16::from_le_bytes(param);
-                let to = DataType::from_code(code, param)
-                    .ok_or_else(|| self.wrong("a known type", format!("{code}, {param}")))?;
+                let to = self.data_type()?;
                 Expr::Cast(self.one(below)?, to)
             }
             17 => {
@@ -259,8 +265,20 @@ impl Reader<'_> {
                     .ok_or_else(|| self.wrong("a known function", code.to_string()))?;
                 Expr::Call(function, self.all(below)?)
             }
+            19 => {
+                let (result, is_key) = (self.data_type()?, self.choice("0 or 1", &[false, true])?);
+                let call = SqlCall::new(self.text()?, self.text()?, result, is_key);
+                Expr::Sql(Arc::new(call), self.all(below)?)
+            }
             other => return Err(self.wrong("a known expression", other.to_string())),
         })
+    }
+
+    fn data_type(&mut self) -> Result<DataType, CodecError> {
+        let (code, param) = (self.u8("a type code")?, self.array("a type parameter")?);
+        let param = u16::from_le_bytes(param);
+        DataType::from_code(code, param)
+            .ok_or_else(|| self.wrong("a known type", format!("{code}, {param}")))
     }
 
     fn one(&mut self, depth: usize) -> Result<Arc<Expr>, CodecError> {

@@ -62,6 +62,7 @@ impl Expr {
                 list_of(f, arguments.iter())?;
                 f.write_str(")")
             }
+            Expr::Sql(call, arguments) => call.show(f, arguments),
             Expr::Aggregate(aggregate) => aggregate.fmt(f),
         }
     }

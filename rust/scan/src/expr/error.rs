@@ -68,6 +68,14 @@ pub enum EvalError {
         /// What it is.
         got: String,
     },
+    /// A SQL call has failed.
+    #[error("{message}")]
+    Sql {
+        /// Its SQLSTATE.
+        state: &'static str,
+        /// Its message.
+        message: String,
+    },
     /// A division by zero.
     #[error("division by zero")]
     DivisionByZero,

@@ -203,6 +203,13 @@ impl Typed {
             Node::Call(function, of) => call(of, row, known, |values| {
                 function.call(values, of[0].kind.scale().unwrap_or(0))
             }),
+            Node::Sql(call, of) => {
+                let values = of.iter().map(|of| of.evaluate_with(row, known));
+                match call.apply(values.collect::<Result<_, _>>()?)? {
+                    value if self.kind.holds(&value) => Ok(value),
+                    other => null_or_wrong("value of the bound type", &other),
+                }
+            }
             Node::Kernel(kernel, of) => match known(self) {
                 Some(value) => Ok(value),
                 None => call(of, row, known, |values| kernel.on_row(of, values)),

@@ -39,6 +39,7 @@ mod kernel;
 mod number;
 mod pattern;
 mod prepare;
+mod sql_call;
 mod text;
 mod time_zone;
 
@@ -65,6 +66,7 @@ pub use kernel::Kernel;
 pub use number::{POW10_MAX, pow10, round_half_even};
 pub(crate) use number::{at_scale, nearest_float, pow10_float};
 pub use pattern::Pattern;
+pub use sql_call::{SqlCall, SqlCompiler, SqlRoutine, install_sql_compiler};
 pub use text::{COMPUTED_BYTES_MAX, Rewrite};
 pub use time_zone::TimeZone;
 
@@ -184,6 +186,8 @@ pub enum Expr {
     Round(Arc<Expr>, u8),
     /// A function of its arguments.
     Call(Function, Arc<[Expr]>),
+    /// What the SQL layer computes from its arguments.
+    Sql(Arc<SqlCall>, Arc<[Expr]>),
     /// What is computed from the rows of a group: only in expressions over groups.
     Aggregate(Arc<Aggregate>),
 }
@@ -260,7 +264,7 @@ impl Expr {
                     visit(otherwise);
                 }
             }
-            Expr::Coalesce(of) | Expr::Call(_, of) => of.iter().for_each(visit),
+            Expr::Coalesce(of) | Expr::Call(_, of) | Expr::Sql(_, of) => of.iter().for_each(visit),
             Expr::Aggregate(aggregate) => aggregate.of.iter().for_each(visit),
         }
     }
@@ -388,6 +392,7 @@ impl Expr {
             }
             Expr::Coalesce(of) => Expr::Coalesce(map_all(of, map)?),
             Expr::Call(function, of) => Expr::Call(*function, map_all(of, map)?),
+            Expr::Sql(call, of) => Expr::Sql(call.clone(), map_all(of, map)?),
             Expr::Aggregate(aggregate) => {
                 let of = aggregate.of.as_ref().map(|of| of.replace(map));
                 Expr::Aggregate(Arc::new(Aggregate {

@@ -44,6 +44,9 @@ impl Database {
             self.call(waiter, call)?;
             return self.find_table(waiter, name);
         }
+        if spec.needs_level_10() {
+            self.allow_format_10(waiter)?;
+        }
         if spec.declares() {
             self.allow_declarations(waiter)?;
         }
@@ -73,6 +76,9 @@ impl Database {
             return found.ok_or_else(|| Error::UnknownTable { table: name.into() });
         }
         self.allow_declarations(waiter)?;
+        if spec.needs_level_10() {
+            self.allow_format_10(waiter)?;
+        }
         Ok(self
             .ddl_step(waiter, |engine, now_us| {
                 engine.create_scratch(name, spec, now_us)
@@ -199,6 +205,11 @@ impl Database {
     /// Raises the volume's feature level to 8. Call it before you store something that needs that level.
     pub fn allow_format_8(&self, waiter: impl Waiter) -> Result<()> {
         self.call(waiter, calls::AllowFormat8 {})
+    }
+
+    /// Raises the volume's feature level to 10. Within a transaction, use `SchemaEditor::allow_format_10`.
+    pub fn allow_format_10(&self, waiter: impl Waiter) -> Result<()> {
+        self.call(waiter, calls::AllowFormat10 {})
     }
 
     fn head_ref(&self, waiter: impl Waiter, table: &TableHandle) -> Result<TableRef> {

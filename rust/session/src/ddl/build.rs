@@ -93,6 +93,9 @@ impl Database {
             self.call_reporting(waiter, member, call, progress)?;
             return self.find_index(waiter, table, &spec.name);
         }
+        if spec.needs_level_10() {
+            self.allow_format_10(waiter)?;
+        }
         if spec.declares() {
             self.allow_declarations(waiter)?;
         }
@@ -169,6 +172,9 @@ impl Database {
                 calls::AddConstraint { table, rule },
                 progress,
             );
+        }
+        if rule.needs_level_10() {
+            self.allow_format_10(waiter)?;
         }
         if rule.declares() {
             self.allow_declarations(waiter)?;

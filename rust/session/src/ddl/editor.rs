@@ -92,7 +92,13 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
                     apply()?;
                     self.check_rows(name, rule)
                 }
-                SchemaChange::AddRule(rule) => self.check_rows(name, rule).and_then(|()| apply()),
+                SchemaChange::AddRule(rule) => {
+                    self.check_rows(name, rule)?;
+                    if rule.needs_level_10() {
+                        self.txn.database().allow_format_10(self.waiter)?;
+                    }
+                    apply()
+                }
                 _ => apply(),
             }
         })
@@ -118,6 +124,9 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         self.atomically(|| {
             let table = self.existing(name)?;
             let planned = table.planned_index(spec)?;
+            if spec.needs_level_10() {
+                self.txn.database().allow_format_10(self.waiter)?;
+            }
             let mut fill = Fill::new(self, name, &TableSpec::new(planned.tree.schema.clone()))?;
             let (mut rows, mut entries) = (RowScan::new(table), Vec::new());
             while self.scan(|engine, txn| rows.index(engine, txn, &planned, &mut entries))? {
@@ -259,6 +268,15 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         self.txn
             .leave_savepoint(self.waiter, savepoint, done.is_err())?;
         done
+    }
+
+    /// Raises the volume's feature level to 10. A region replica follows when it gets the next changes of this transaction.
+    pub fn allow_format_10(self) -> Result<()> {
+        self.txn.database().allow_format_10(self.waiter)?;
+        self.step(|_, txn| {
+            txn.require_level_10();
+            Ok(())
+        })
     }
 
     fn begin_changes(self) -> Result<()> {

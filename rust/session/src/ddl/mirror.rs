@@ -96,6 +96,9 @@ impl SchemaEditor<'_, Interruptible<'_>> {
                     .try_for_each(|own| self.step(|engine, txn| engine.mirror_drop(txn, own)))?;
                 continue;
             };
+            if TableSpec::of(after).needs_level_10() {
+                self.txn.database().allow_format_10(self.waiter)?;
+            }
             match own
                 .as_ref()
                 .zip(change.before.as_ref())

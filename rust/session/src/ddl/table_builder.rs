@@ -188,6 +188,9 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             (&mut row, &mut self.numbered),
         )
         .map_err(|error| about(&self.name, error))?;
+        scratch
+            .generate(&mut row)
+            .map_err(|error| error.about_table(&self.name))?;
         if let Some(Value::Int(number)) = scratch.auto.and_then(|auto| row.get(usize::from(auto))) {
             self.next_number
                 .update(|next| next.max(number.saturating_add(1)));

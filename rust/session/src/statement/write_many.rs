@@ -65,7 +65,7 @@ impl WriteMany {
 
     /// Whether the next row may be added through [`WriteMany::encoded`].
     pub fn takes_encoded(&self) -> bool {
-        self.table.auto.is_none() && self.incomplete.is_empty()
+        self.table.filled_columns().next().is_none() && self.incomplete.is_empty()
     }
 
     /// Whether its rows replace those with the same keys.

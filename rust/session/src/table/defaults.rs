@@ -18,18 +18,18 @@ enum ColumnDefault<F> {
 pub struct Defaults<F>(Vec<ColumnDefault<F>>);
 
 impl<F> Defaults<F> {
-    /// Asks `function_of` for each column but the auto-increment column, which stays null until the insert.
+    /// Asks `function_of` for each column but the numbered and the generated ones, which stay null until the insert.
     pub fn new<E>(
         table: &Table,
         mut function_of: impl FnMut(&Column) -> Result<Option<F>, E>,
     ) -> Result<Defaults<F>, E> {
         let default = |(index, column): (u16, &Column)| {
-            let is_auto = table.auto == Some(index);
-            if !is_auto && let Some(function) = function_of(column)? {
+            let is_filled = table.filled_columns().any(|at| at == usize::from(index));
+            if !is_filled && let Some(function) = function_of(column)? {
                 return Ok(ColumnDefault::Function(function));
             }
             Ok(match table.default_of(index.into()) {
-                Value::Null if !column.nullable && !is_auto => {
+                Value::Null if !column.nullable && !is_filled => {
                     ColumnDefault::Required(column.clone())
                 }
                 value => ColumnDefault::Stored(value),

@@ -118,6 +118,7 @@ impl SqlColumn {
             always: matches!(self.default, ColumnDefault::Auto { always: true }),
             unpadded: self.ty == Type::Char && chars_max.is_some(),
             chars_max,
+            ..Declaration::default()
         }
     }
 

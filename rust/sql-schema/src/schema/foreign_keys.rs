@@ -104,6 +104,7 @@ impl Ddl<'_> {
             on_delete: actions[0],
             on_update: actions[1],
             timing: constraint.timing,
+            keys: Vec::new(),
         })
     }
 

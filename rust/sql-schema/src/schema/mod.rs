@@ -173,6 +173,11 @@ impl<'a> Ddl<'a> {
         )
     }
 
+    /// Raises the volume's feature level. Call it before you store something that earlier releases would misread.
+    pub fn allow_format_10(&self) -> Result<()> {
+        self.edit().allow_format_10().or_sql()
+    }
+
     fn db(&self) -> &'a Database {
         self.txn.database()
     }

@@ -2,6 +2,8 @@
 
 mod mysql;
 
+use std::sync::{Mutex, PoisonError};
+
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{EngineError, ErrorClass};
 use aurora_page::{EvolveError, KeyError, ValueError};
@@ -34,6 +36,9 @@ fn from_session(error: SessionError) -> Error {
         // Formatting the caller's error would run the caller's code.
         SessionError::Caller(_) | SessionError::Cluster(ClusterError::Interrupted) => {
             "the statement was canceled".to_owned()
+        }
+        SessionError::Cluster(ClusterError::Engine(EngineError::SqlCall { message, .. })) => {
+            message.clone()
         }
         other => other.to_string(),
     };
@@ -81,6 +86,7 @@ fn session_state(error: &SessionError) -> SqlState {
 fn evaluation_state(error: &EvalError) -> SqlState {
     match error {
         EvalError::DivisionByZero => SqlState::DIVISION_BY_ZERO,
+        EvalError::Sql { state, .. } => SqlState(state),
         EvalError::OutOfRange { .. } => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
         _ => SqlState::INTERNAL_ERROR,
     }
@@ -130,6 +136,7 @@ fn engine_state(error: &EngineError) -> SqlState {
         E::Key { source, .. } => key_state(source),
         E::IndexKey { source, .. } => key_state(source),
         E::IndexExpr { .. } => SqlState::DATA_EXCEPTION,
+        E::SqlCall { state, .. } => interned_state(state),
         E::AutoIncrementEnd { .. } => SqlState::SEQUENCE_GENERATOR_LIMIT_EXCEEDED,
         E::TransactionTooLarge { what, .. } if *what == E::FREE_MEMORY => SqlState::OUT_OF_MEMORY,
         E::ValueTooLarge { .. }
@@ -169,6 +176,20 @@ fn engine_state(error: &EngineError) -> SqlState {
             ErrorClass::Caller => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
         },
     }
+}
+
+/// A state that has passed through the engine as text. There are few different ones.
+fn interned_state(code: &str) -> SqlState {
+    static KNOWN: Mutex<Vec<&str>> = Mutex::new(Vec::new());
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let position = known
+        .iter()
+        .position(|own| *own == code)
+        .unwrap_or_else(|| {
+            known.push(code.to_owned().leak());
+            known.len() - 1
+        });
+    SqlState(known[position])
 }
 
 fn key_state(error: &KeyError) -> SqlState {

@@ -1,0 +1,59 @@
+//! Which definitions need feature level 10.
+//!
+//! The engine sees SQL calls and its own new fields. It cannot judge what SQL stores as text. So a transaction that
+//! stores such a thing marks the tables that it changes, and a region replica raises its own level when it meets the mark.
+
+use crate::catalog::spec::TableSpec;
+use crate::schema::definition::{Annotations, Subject};
+use crate::schema::evolve::NewRule;
+use crate::schema::index::{IndexOn, IndexSpec};
+use crate::txn::Txn;
+
+fn mark() -> (Subject, String) {
+    (Subject::Table, "feature level 10".to_owned())
+}
+
+impl Txn {
+    /// Marks the tables that it changes from now on.
+    pub fn require_level_10(&mut self) {
+        self.needs_level_10 = true;
+    }
+
+    pub(crate) fn mark_level(&self, annotations: &mut Annotations) {
+        annotations.extend(self.needs_level_10.then(|| (mark(), String::new())));
+    }
+}
+
+impl IndexSpec {
+    /// Whether storing it needs feature level 10.
+    pub fn needs_level_10(&self) -> bool {
+        let mut parts = self.parts.iter();
+        self.nulls_equal
+            || self
+                .filter
+                .as_ref()
+                .is_some_and(|filter| filter.has_sql_call())
+            || parts.any(|(on, _)| matches!(on, IndexOn::Expr(expr) if expr.has_sql_call()))
+    }
+}
+
+impl NewRule {
+    /// Whether storing it needs feature level 10. The index of a foreign key answers for that.
+    pub fn needs_level_10(&self) -> bool {
+        matches!(self, NewRule::Check(check) if check.condition.has_sql_call())
+    }
+}
+
+impl TableSpec {
+    /// Whether storing it needs feature level 10.
+    pub fn needs_level_10(&self) -> bool {
+        self.annotations.contains_key(&mark())
+            || self.declarations.iter().any(|(_, of)| of.is_extended())
+            || self
+                .checks
+                .iter()
+                .any(|check| check.condition.has_sql_call())
+            || self.indexes.iter().any(IndexSpec::needs_level_10)
+            || self.references.iter().any(|of| !of.keys.is_empty())
+    }
+}

@@ -1,0 +1,123 @@
+//! Parts of an expression that the SQL layer computes.
+//!
+//! The engine enforces checks and computes index entries for every interface, but lies below SQL's types and functions.
+//! So it stores such a part as code that it never reads, and the SQL layer installs a [`SqlCompiler`] at startup.
+//! Only table definitions hold SQL calls. The planner sends none to a storage node.
+
+use std::fmt;
+use std::sync::OnceLock;
+
+use aurora_page::DataType;
+
+use super::datum::Datum;
+use super::error::EvalError;
+use super::{ColumnName, Expr};
+
+/// Computes a call from the values of its arguments, any of which may be null.
+pub type SqlRoutine =
+    Box<dyn Fn(Vec<Datum<'_>>) -> Result<Datum<'static>, EvalError> + Send + Sync>;
+
+/// Turns the code of a call into its routine.
+pub type SqlCompiler = fn(&str) -> Result<SqlRoutine, EvalError>;
+
+static COMPILER: OnceLock<SqlCompiler> = OnceLock::new();
+
+/// Lets this process compute SQL calls. Only the first call has an effect.
+pub fn install_sql_compiler(compiler: SqlCompiler) {
+    COMPILER.get_or_init(|| compiler);
+}
+
+/// An immutable SQL expression over some arguments.
+pub struct SqlCall {
+    /// What it computes, in the SQL layer's format.
+    pub code: String,
+    /// How people read it. The number of an argument stands between two [`SqlCall::ARGUMENT_MARK`]s.
+    pub text: String,
+    /// The type of its result.
+    pub result: DataType,
+    /// Whether its result stands for its only argument in an index, because the stored form of that compares wrongly.
+    pub is_key: bool,
+    /// Compiled at the first use, so that a table can be read and altered even if that fails.
+    routine: OnceLock<SqlRoutine>,
+}
+
+impl SqlCall {
+    /// No SQL text has this character.
+    pub const ARGUMENT_MARK: char = '\0';
+
+    /// A call with these fields.
+    pub fn new(code: String, text: String, result: DataType, is_key: bool) -> SqlCall {
+        SqlCall {
+            code,
+            text,
+            result,
+            is_key,
+            routine: OnceLock::new(),
+        }
+    }
+
+    /// Its result for some arguments.
+    ///
+    /// # Errors
+    /// [`EvalError::Sql`].
+    pub fn apply(&self, arguments: Vec<Datum<'_>>) -> Result<Datum<'static>, EvalError> {
+        if let Some(routine) = self.routine.get() {
+            return routine(arguments);
+        }
+        let compile = COMPILER.get().ok_or_else(|| EvalError::Sql {
+            state: "0A000",
+            message: "this process cannot compute SQL expressions".to_owned(),
+        })?;
+        let routine = compile(&self.code)?;
+        self.routine.get_or_init(|| routine)(arguments)
+    }
+
+    pub(super) fn show(&self, f: &mut fmt::Formatter<'_>, arguments: &[Expr]) -> fmt::Result {
+        for (position, piece) in self.text.split(SqlCall::ARGUMENT_MARK).enumerate() {
+            let number = piece.parse::<usize>().ok().filter(|_| position % 2 == 1);
+            match number.and_then(|number| arguments.get(number)) {
+                Some(argument) => write!(f, "{argument}")?,
+                None => f.write_str(piece)?,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The code determines the rest.
+impl PartialEq for SqlCall {
+    fn eq(&self, other: &SqlCall) -> bool {
+        self.code == other.code
+    }
+}
+
+impl fmt::Debug for SqlCall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.code)
+    }
+}
+
+impl Expr {
+    /// Whether a part of it is a SQL call. Storing it needs feature level 10.
+    pub fn has_sql_call(&self) -> bool {
+        let mut found = false;
+        self.walk(&mut |part| found |= matches!(part, Expr::Sql(..)));
+        found
+    }
+
+    /// If it is the key of a value, the call and that value.
+    pub fn as_key(&self) -> Option<(&SqlCall, &Expr)> {
+        match self {
+            Expr::Sql(call, of) if call.is_key => Some((call, of.first()?)),
+            _ => None,
+        }
+    }
+
+    /// The id of the column whose key it is, if it is one.
+    pub fn keyed_column(&self) -> Option<u16> {
+        match self.as_key()? {
+            (_, Expr::Column(ColumnName::Id(id))) => Some(*id),
+            _ => None,
+        }
+    }
+}
