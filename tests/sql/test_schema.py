@@ -236,7 +236,7 @@ def test_columns_are_widened_in_place(db):
         "VACUUM (ANALYZE, VERBOSE)",
         "CREATE TABLE u (a int) PARTITION BY RANGE (a)",
         "CREATE TABLE u (a numeric PRIMARY KEY)",
-        "CREATE TABLE u (a inet)",
+        "CREATE TABLE u (a point)",
         "CREATE TABLE u (a int, b int GENERATED ALWAYS AS (a + 1) STORED)",
         "CREATE TABLE u (a int PRIMARY KEY DEFERRABLE)",
         "CREATE TABLE u (a date CHECK (a < now()))",

@@ -273,8 +273,8 @@ impl Declaration {
 
 fn exact(name: &str) -> Type {
     let ty = name.strip_suffix("[]").map_or_else(
-        || Type::named(name),
-        |element| Type::named(element)?.array(),
+        || Type::named_anywhere(name),
+        |element| Type::named_anywhere(element)?.array(),
     );
     ty.unwrap_or_else(|| panic!("a signature names the unknown type {name}"))
 }

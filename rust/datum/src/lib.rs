@@ -40,10 +40,12 @@
 //! | `mysql` | MySQL's text, conversions, calendar and JSON paths |
 //! | `function` | how functions are declared |
 //! | `builtins` | the functions, operators and aggregates, by topic |
+//! | `custom` | the types that are one file each, such as `inet` |
 //! | `resolve` | overload resolution |
 
 mod builtins;
 mod cast;
+pub mod custom;
 mod error;
 mod float;
 mod function;
@@ -76,8 +78,10 @@ pub use style::{DateFormat, DateOrder, IntervalStyle, Styles};
 pub use time::interval::Interval;
 pub use time::zone::{Zone, ZoneState};
 pub use time::{Context, Warnings};
+pub use types::custom::CustomType;
 pub use types::enums::{EnumType, Label};
 pub use types::{Modifier, Type, format_type};
 pub use value::array::Array;
 pub use value::binary::decode_text;
+pub use value::custom::{Custom, CustomValue};
 pub use value::{Datum, Record};

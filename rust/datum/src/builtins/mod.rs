@@ -2,7 +2,7 @@
 //!
 //! In the bodies, `c` is the context and `a` holds the arguments.
 
-mod aggregate;
+pub(crate) mod aggregate;
 mod arrays;
 mod binary;
 mod datetime;
@@ -16,13 +16,14 @@ mod numerics;
 mod patterns;
 mod random;
 mod series;
-mod strings;
+pub(crate) mod strings;
 #[cfg(test)]
 mod tests;
 
 use std::sync::LazyLock;
 
 use crate::function::Function;
+use crate::types::custom::CustomType;
 
 /// Sorted by name.
 static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
@@ -47,7 +48,8 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         strings::FUNCTIONS,
     ];
     let mut functions = Vec::new();
-    for declaration in topics.into_iter().flatten() {
+    let of_types = CustomType::all().map(|of| of.functions);
+    for declaration in topics.into_iter().chain(of_types).flatten() {
         declaration.expand(&mut functions);
     }
     functions.sort_by_key(|function| function.name);

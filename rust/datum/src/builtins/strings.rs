@@ -179,7 +179,7 @@ fn upper_char(c: char) -> char {
     }
 }
 
-pub(super) fn lower(text: &str) -> Result<String> {
+pub(crate) fn lower(text: &str) -> Result<String> {
     if text.is_ascii() {
         return Ok(text.to_ascii_lowercase());
     }
@@ -244,7 +244,7 @@ fn negative_length() -> Error {
 }
 
 /// The range of `substring(_, start, length)`, counted from 0.
-pub(super) fn substring_range(a: &[Datum]) -> Result<Range<usize>> {
+pub(crate) fn substring_range(a: &[Datum]) -> Result<Range<usize>> {
     let start = a[1].int() - 1;
     match a.get(2).map(Datum::int) {
         Some(..0) => Err(negative_length()),
@@ -254,7 +254,7 @@ pub(super) fn substring_range(a: &[Datum]) -> Result<Range<usize>> {
 }
 
 /// The ranges that `overlay(_, replacement, start, length)` keeps.
-pub(super) fn overlay_ranges(
+pub(crate) fn overlay_ranges(
     a: &[Datum],
     replacement_length: usize,
 ) -> Result<(Range<usize>, Range<usize>)> {

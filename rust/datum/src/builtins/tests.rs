@@ -30,6 +30,16 @@ fn inputs(ty: Type) -> &'static str {
         }
         Type::Uuid => "ffffffff-ffff-ffff-ffff-ffffffffffff",
         Type::Json | Type::Jsonb => r#"null| "é" |[]|{}|[1,[2]]|{"é":{"1":null},"":[0]}"#,
+        Type::Custom(_) => match ty.name() {
+            "bit" | "varbit" => "|1|010110011|xffffffffffffffff0",
+            "cidr" | "inet" => "0.0.0.0/0|10.1/16|255.255.255.255|::/0|::ffff:1.2.3.0/120|ffff::1",
+            "macaddr" | "macaddr8" => "000000000000|ff:ff:ff:ff:ff:ff",
+            "money" => "0|-0.01|92233720368547758.07|-92233720368547758.08",
+            "tid" => "(0,0)|(4294967295,65535)",
+            "timetz" => "00:00+15:59|24:00-15:59|12:34:56.789",
+            "xid" => "0|4294967295",
+            _ => inputs(Type::Text),
+        },
         Type::Array(Type::Text) => "{}|{é,1}|{NULL}|{-2147483648}|{{a,b},{c,d}}",
         Type::Array(_) => {
             "{}|{1,NULL}|{{1,0},{0,1}}|[2147483646:2147483646]={1}|[-2147483648:-2147483648]={-1}"
@@ -140,7 +150,7 @@ fn no_function_panics() {
 #[test]
 fn no_cast_panics_and_text_round_trips() {
     let context = context();
-    let names = "bool int2 int4 int8 float4 float8 numeric text bpchar bytea date time timestamp timestamptz interval uuid json jsonb _int4 _text";
+    let names = "bool int2 int4 int8 float4 float8 numeric text bpchar bytea date time timestamp timestamptz interval uuid json jsonb _int4 _text bit varbit cidr inet macaddr macaddr8 money tid xid";
     let types: Vec<Type> = names
         .split(' ')
         .map(|name| Type::named(name).unwrap())

@@ -10,7 +10,8 @@ use crate::time::arithmetic::{date_of, midnight};
 use crate::time::calendar::{DAY_US, is_finite};
 use crate::time::interval::Interval;
 use crate::time::zone::{UTC, Zone};
-use crate::types::Type;
+use crate::types::custom::Cast;
+use crate::types::{Category, Type};
 use crate::value::Datum;
 use crate::value::array::Array;
 use crate::value::text::vector_items;
@@ -19,6 +20,9 @@ use crate::value::text::vector_items;
 pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Datum> {
     if from == to {
         return Ok(value);
+    }
+    if let Some(cast) = Cast::between(from, to).filter(|_| !value.is_null()) {
+        return (cast.convert)(context, &value);
     }
     let zone_of = |ty| {
         if ty == Type::TimestampTz {
@@ -35,6 +39,11 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
             Some(Datum::parse(context, &value.cast_to_text(context)?, to)?)
         }
         (_, Type::Char) => Some(Datum::Char(value.cast_to_text(context)?.into())),
+        (Datum::Custom(_), _) | (_, Type::Custom(_))
+            if [from.category(), to.category()].contains(&Category::String) =>
+        {
+            Some(Datum::parse(context, &value.cast_to_text(context)?, to)?)
+        }
         (Datum::Text(text), Type::Array(_)) if from.is_vector() => {
             let array = Array::from_zero(vector_items(text, from)?);
             Some(cast(context, array.into(), from.vector_as_array(), to)?)

@@ -21,6 +21,9 @@ pub fn apply_modifier(value: Datum, modifier: Modifier, coercion: Coercion) -> R
         (Datum::Numeric(number), Modifier::Numeric { precision, scale }) => {
             Datum::Numeric(fit_numeric(number, precision.into(), scale.into())?)
         }
+        (Datum::Custom(custom), _) => custom
+            .fit(modifier, coercion == Coercion::Explicit)?
+            .unwrap_or(value),
         (Datum::Time(us), Modifier::Precision(digits)) => {
             Datum::Time(round((*us).into(), digits) as i64)
         }

@@ -1,6 +1,7 @@
 //! Which casts exist, and at which type different types meet.
 
 use crate::error::{Result, SqlState};
+use crate::types::custom::Cast;
 use crate::types::{Category, Type};
 
 /// Where a cast may be applied. Each context allows the casts of those before it.
@@ -27,6 +28,10 @@ fn width(ty: Type) -> Option<u8> {
     }
 }
 
+fn is_number(ty: Type) -> bool {
+    ty.category() == Category::Number && width(ty).is_some()
+}
+
 /// The weakest context that allows a cast, if there is such a cast.
 pub fn coercion(from: Type, to: Type) -> Option<Coercion> {
     if let (Some(source), Some(target)) = (width(from), width(to)) {
@@ -36,6 +41,9 @@ pub fn coercion(from: Type, to: Type) -> Option<Coercion> {
             Coercion::Assignment
         };
         return (from.category() == to.category()).then_some(context);
+    }
+    if let Some(cast) = Cast::between(from, to) {
+        return Some(cast.coercion);
     }
     Some(match (from, to) {
         _ if from == to => Coercion::Implicit,
@@ -58,11 +66,10 @@ pub fn coercion(from: Type, to: Type) -> Option<Coercion> {
         }
         // PostgreSQL converts these by the character's code, and not through text.
         (Type::Int4, Type::Letter) | (Type::Letter, Type::Int4) => return None,
-        (Type::Jsonb, _) if to.is_oid() => return None,
-        (Type::Jsonb, _) if to.category() == Category::Number => Coercion::Explicit,
+        (Type::Jsonb, _) if is_number(to) => Coercion::Explicit,
         _ if from.is_string() && to.is_string() => Coercion::Implicit,
-        _ if to.is_string() => Coercion::Assignment,
-        _ if from.is_string() => Coercion::Explicit,
+        _ if to.category() == Category::String => Coercion::Assignment,
+        _ if from.category() == Category::String => Coercion::Explicit,
         _ => return None,
     })
 }
@@ -74,6 +81,12 @@ pub(crate) fn is_implicit(from: Type, to: Type) -> bool {
 /// Whether a cast gives the same result in every [`Context`](crate::Context).
 pub fn cast_is_immutable(from: Type, to: Type) -> bool {
     let (from, to) = (from.element().unwrap_or(from), to.element().unwrap_or(to));
+    if [from, to]
+        .iter()
+        .any(|ty| ty.as_custom().is_some_and(|of| !of.has_immutable_text))
+    {
+        return from == to;
+    }
     let reads_time =
         (from.is_string() || from == Type::Unknown) && to.category() == Category::Datetime;
     // A record may hold a timestamp with a time zone.
@@ -116,6 +129,11 @@ pub fn comparison_type(left: Type, right: Type) -> Option<Type> {
         (ty, Type::Unknown) | (Type::Unknown, ty) => ty,
         _ if left == right => left,
         (Type::Array(_), _) => return None,
+        (Type::Custom(of), other) | (other, Type::Custom(of))
+            if of.compared_with.contains(&other) =>
+        {
+            of.ty()
+        }
         _ if left.is_string() && right.is_string() => {
             if either(Type::Text) || !either(Type::Char) {
                 Type::Text
@@ -127,7 +145,7 @@ pub fn comparison_type(left: Type, right: Type) -> Option<Type> {
             return (is_implicit(left, Type::Oid) && is_implicit(right, Type::Oid))
                 .then_some(Type::Oid);
         }
-        _ if either(Type::Float4) && left.category() == right.category() => Type::Float8,
+        _ if either(Type::Float4) && is_number(left) && is_number(right) => Type::Float8,
         _ if is_implicit(left, right) => right,
         _ if is_implicit(right, left) => left,
         _ => return None,

@@ -1,11 +1,13 @@
 //! Types and their modifiers.
 
+pub(crate) mod custom;
 pub(crate) mod enums;
 
 use std::fmt::{self, Display};
 
 use crate::error::{Error, Result, SqlState};
 use crate::identifier::quoted;
+use custom::CustomType;
 use enums::{ARRAY_OID_OFFSET, EnumType};
 
 /// A SQL type.
@@ -72,6 +74,8 @@ pub enum Type {
     OidVector,
     /// An enum.
     Enum(&'static EnumType),
+    /// A built-in type that has a table of operations.
+    Custom(&'static CustomType),
     /// An anonymous row.
     Record,
     /// An array of any number of dimensions. Its element type is not an array.
@@ -87,11 +91,14 @@ pub(crate) enum Category {
     String,
     Datetime,
     Timespan,
+    Network,
+    Bits,
     Array,
     Pseudo,
     Other,
 }
 
+#[derive(Clone, Copy)]
 struct Entry {
     ty: Type,
     /// The catalog name of the array type: the type's own name after an underscore.
@@ -145,6 +152,19 @@ static CATALOG: [Entry; 30] = [
     entry(Type::Record, ["_record", "record"], 2249, 2287),
 ];
 
+/// The entries of all types that are not defined by users.
+fn entries() -> impl Iterator<Item = Entry> {
+    CATALOG
+        .iter()
+        .copied()
+        .chain(CustomType::all().map(|of| of.ty().entry()))
+}
+
+/// The same without the types of extensions.
+fn standard_entries() -> impl Iterator<Item = Entry> {
+    entries().filter(|e| e.ty.as_custom().is_none_or(|of| of.extension.is_none()))
+}
+
 impl Type {
     /// The type with this catalog name or alias, which must be in lower case.
     pub fn named(name: &str) -> Option<Type> {
@@ -154,16 +174,35 @@ impl Type {
             "decimal" | "dec" => Some(Type::Numeric),
             "char" => Some(Type::Char),
             "char varying" => Some(Type::Varchar),
-            _ if name.starts_with('_') => CATALOG.iter().find(|e| e.array_name == name)?.ty.array(),
-            _ => CATALOG
-                .iter()
+            _ if name.starts_with('_') => standard_entries()
+                .find(|e| e.array_name == name)?
+                .ty
+                .array(),
+            _ => standard_entries()
                 .find(|e| &e.array_name[1..] == name || e.sql_name == name)
                 .map(|e| e.ty),
         }
     }
 
+    /// As [`Type::named`], but it also finds the types of extensions.
+    pub fn named_anywhere(name: &str) -> Option<Type> {
+        Type::named(name).or_else(|| Type::of_extensions().find(|ty| ty.name() == name))
+    }
+
+    /// The element type of an array type. Any other type gives itself.
+    pub fn scalar(self) -> Type {
+        self.element().unwrap_or(self)
+    }
+
     /// The entry of this type, or of its element.
-    fn entry(self) -> &'static Entry {
+    fn entry(self) -> Entry {
+        match self.as_custom() {
+            Some(of) => entry(of.ty(), [of.array_name, of.sql_name], of.oid, of.array_oid),
+            None => *self.catalog_entry(),
+        }
+    }
+
+    fn catalog_entry(self) -> &'static Entry {
         let scalar = self.element().unwrap_or(self);
         CATALOG
             .iter()
@@ -173,14 +212,12 @@ impl Type {
 
     /// The built-in types other than arrays.
     pub fn built_in() -> impl Iterator<Item = Type> {
-        CATALOG.iter().map(|entry| entry.ty)
+        standard_entries().map(|entry| entry.ty)
     }
 
     /// The built-in type with this object identifier.
     pub fn with_oid(oid: u32) -> Option<Type> {
-        let entry = CATALOG
-            .iter()
-            .find(|e| e.oid == oid || e.array_oid == oid)?;
+        let entry = entries().find(|e| e.oid == oid || e.array_oid == oid)?;
         if entry.oid == oid {
             Some(entry.ty)
         } else {
@@ -198,6 +235,7 @@ impl Type {
             Type::Int8 | Type::Float8 | Type::Time | Type::Timestamp | Type::TimestampTz => 8,
             Type::Interval | Type::Uuid => 16,
             Type::Name => 64,
+            Type::Custom(of) => of.length,
             Type::Unknown => -2,
             _ => -1,
         }
@@ -231,9 +269,11 @@ impl Type {
 
     /// The type of arrays of this type. An array type gives itself, and `Unknown` has none.
     pub fn array(self) -> Option<Type> {
-        match self.as_enum() {
-            Some(of) => Some(Type::Array(of.element.get_or_init(|| Type::Enum(of)))),
-            None => (self != Type::Unknown).then(|| Type::Array(&self.entry().ty)),
+        match self.scalar() {
+            Type::Enum(of) => Some(Type::Array(of.element.get_or_init(|| Type::Enum(of)))),
+            Type::Custom(of) => of.array(),
+            Type::Unknown => None,
+            _ => Some(Type::Array(&self.catalog_entry().ty)),
         }
     }
 
@@ -278,7 +318,10 @@ impl Type {
 
     /// Whether values of this type can be compared, sorted and grouped.
     pub fn is_comparable(self) -> bool {
-        !matches!(self, Type::Json | Type::Array(Type::Json))
+        match self.scalar() {
+            Type::Custom(of) => of.is_comparable,
+            ty => ty != Type::Json,
+        }
     }
 
     /// Whether this is a type for text.
@@ -302,6 +345,7 @@ impl Type {
             Type::Text | Type::Varchar | Type::Char | Type::Name | Type::Letter => Category::String,
             Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => Category::Datetime,
             Type::Interval => Category::Timespan,
+            Type::Custom(of) => of.category,
             Type::Record | Type::Array(Type::Record) => Category::Pseudo,
             Type::Array(_) | Type::Int2Vector | Type::OidVector => Category::Array,
             Type::Bytea | Type::Uuid | Type::Json | Type::Jsonb | Type::Enum(_) => Category::Other,
@@ -319,6 +363,8 @@ impl Type {
             (_, Category::String) => "S",
             (_, Category::Datetime) => "D",
             (_, Category::Timespan) => "T",
+            (_, Category::Network) => "I",
+            (_, Category::Bits) => "V",
             (_, Category::Array) => "A",
             (_, Category::Pseudo) => "P",
             (_, Category::Other) => "U",
@@ -329,7 +375,15 @@ impl Type {
     pub fn is_preferred(self) -> bool {
         matches!(
             self,
-            Type::Bool | Type::Float8 | Type::Text | Type::TimestampTz | Type::Interval
+            Type::Bool
+                | Type::Float8
+                | Type::Text
+                | Type::TimestampTz
+                | Type::Interval
+                | Type::Custom(CustomType {
+                    is_preferred: true,
+                    ..
+                })
         )
     }
 
@@ -363,6 +417,8 @@ pub enum Modifier {
     None,
     /// The number of characters of `character` or `character varying`.
     Length(u32),
+    /// The length of `bit` or `bit varying`.
+    Bits(u32),
     /// The digits of `numeric`.
     Numeric {
         /// The number of significant digits.
@@ -379,6 +435,7 @@ impl Modifier {
     pub fn code(self) -> i32 {
         match self {
             Modifier::None => -1,
+            Modifier::Bits(length) => length.cast_signed(),
             Modifier::Length(length) => length.cast_signed() + 4,
             Modifier::Numeric { precision, scale } => {
                 (i32::from(precision) << 16 | i32::from(scale) & 0x7ff) + 4
@@ -410,10 +467,20 @@ impl Modifier {
         };
         let has_seconds = matches!(
             ty,
-            Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval
+            Type::Time
+                | Type::Timestamp
+                | Type::TimestampTz
+                | Type::Interval
+                | Type::Custom(CustomType {
+                    category: Category::Datetime,
+                    ..
+                })
         );
         match (ty, arguments) {
             (_, []) => Ok(Modifier::None),
+            (_, &[length]) if ty.category() == Category::Bits => {
+                Ok(Modifier::Bits(within("length", length, 1, 80 << 20)? as u32))
+            }
             (Type::Varchar | Type::Char, &[length]) => {
                 Ok(Modifier::Length(
                     within("length", length, 1, 10 << 20)? as u32
@@ -447,8 +514,9 @@ pub fn format_type(ty: Type, modifier: Modifier) -> String {
         Modifier::None if ty.entry().ty == Type::Char => {
             return name.replace("character", "bpchar");
         }
+        Modifier::None if ty.entry().sql_name == "bit" => return name.replace("bit", "\"bit\""),
         Modifier::None => return name,
-        Modifier::Length(length) => format!("({length})"),
+        Modifier::Length(length) | Modifier::Bits(length) => format!("({length})"),
         Modifier::Numeric { precision, scale } => format!("({precision},{scale})"),
         Modifier::Precision(digits) => format!("({digits})"),
     };

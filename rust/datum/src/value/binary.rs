@@ -39,28 +39,42 @@ fn invalid(ty: Type) -> Error {
 }
 
 /// The unread part of a value.
-struct Input<'a>(&'a [u8], Type);
+pub(crate) struct Input<'a>(&'a [u8], Type);
 
 impl<'a> Input<'a> {
-    fn take<const N: usize>(&mut self) -> Result<[u8; N]> {
+    pub fn invalid(&self) -> Error {
+        invalid(self.1)
+    }
+
+    /// Takes all that is left.
+    pub fn rest(&mut self) -> &'a [u8] {
+        std::mem::take(&mut self.0)
+    }
+
+    /// Takes all that is left, as text.
+    pub fn text(&mut self) -> Result<&'a str> {
+        decode_text(self.rest())
+    }
+
+    pub fn take<const N: usize>(&mut self) -> Result<[u8; N]> {
         let (first, rest) = self.0.split_first_chunk().ok_or_else(|| invalid(self.1))?;
         self.0 = rest;
         Ok(*first)
     }
 
-    fn bytes(&mut self, count: usize) -> Result<&'a [u8]> {
+    pub fn bytes(&mut self, count: usize) -> Result<&'a [u8]> {
         self.0.split_off(..count).ok_or_else(|| invalid(self.1))
     }
 
-    fn i32(&mut self) -> Result<i32> {
+    pub fn i32(&mut self) -> Result<i32> {
         self.take().map(i32::from_be_bytes)
     }
 
-    fn i64(&mut self) -> Result<i64> {
+    pub fn i64(&mut self) -> Result<i64> {
         self.take().map(i64::from_be_bytes)
     }
 
-    fn count(&mut self) -> Result<usize> {
+    pub fn count(&mut self) -> Result<usize> {
         usize::try_from(self.i32()?).map_err(|_| invalid(self.1))
     }
 
@@ -166,6 +180,7 @@ impl Datum {
                 months: input.i32()?,
             }),
             Type::Uuid => Datum::Uuid(input.take()?),
+            Type::Custom(of) => (of.receive)(context, &mut input, ty)?,
             Type::Array(element) => input.array(context, *element)?,
             Type::Bytea => return Ok(Datum::Bytes(bytes.into())),
             Type::Letter if bytes == [0] => return Ok(Datum::text("")),
@@ -242,6 +257,7 @@ impl Datum {
                 );
             }
             Datum::Uuid(value) => out.extend(value),
+            Datum::Custom(value) => value.send(context, out)?,
             Datum::Text(text) if ty == Type::Letter => out.push(text.bytes().next().unwrap_or(0)),
             Datum::Text(text) if ty.is_vector() => {
                 let numbers = text
@@ -302,6 +318,7 @@ impl Datum {
             Datum::TimestampTz(_) => Type::TimestampTz,
             Datum::Interval(_) => Type::Interval,
             Datum::Uuid(_) => Type::Uuid,
+            Datum::Custom(value) => value.ty(),
             Datum::Json(_) => Type::Json,
             Datum::Jsonb(_) => Type::Jsonb,
             Datum::Record(_) => Type::Record,

@@ -4,6 +4,7 @@ pub(crate) mod array;
 mod array_text;
 pub(crate) mod binary;
 pub(crate) mod bytes;
+pub(crate) mod custom;
 mod order;
 pub(crate) mod text;
 pub(crate) mod to_json;
@@ -17,6 +18,7 @@ use crate::numeric::Numeric;
 use crate::time::interval::Interval;
 use crate::types::enums::Label;
 use array::Array;
+use custom::Custom;
 
 /// A SQL value. It is cheap to clone.
 ///
@@ -62,6 +64,8 @@ pub enum Datum {
     Jsonb(Jsonb),
     /// A value of an enum, or of a type like `regclass`.
     Label(Arc<Label>),
+    /// A value of a type that has a table of operations.
+    Custom(Custom),
     /// An array.
     Array(Arc<Array>),
     /// A row.
@@ -106,6 +110,7 @@ impl Datum {
             Datum::Text(text) | Datum::Char(text) | Datum::Json(text) => 16 + text.len(),
             Datum::Bytes(bytes) => 16 + bytes.len(),
             Datum::Jsonb(value) => value.heap_bytes(),
+            Datum::Custom(value) => 16 + size_of_val(&**value) + value.heap_bytes(),
             Datum::Array(array) => list(array.items()),
             Datum::Record(record) => list(&record.values),
             _ => 0,
@@ -132,6 +137,7 @@ impl Datum {
             Datum::Bytes(bytes) => bytes.len(),
             Datum::Numeric(number) => number.work(),
             Datum::Jsonb(value) => value.heap_bytes(),
+            Datum::Custom(value) => value.heap_bytes(),
             Datum::Array(array) => list_work(array.items()),
             Datum::Record(record) => list_work(&record.values),
             _ => 0,

@@ -29,7 +29,8 @@ impl Datum {
             Datum::Array(_) => 16,
             Datum::Record(_) => 17,
             Datum::Label(_) => 18,
-            Datum::Null => 19,
+            Datum::Custom(_) => 19,
+            Datum::Null => 20,
         }
     }
 
@@ -52,6 +53,7 @@ impl Datum {
             (Datum::Json(a), Datum::Json(b)) => a.cmp(b),
             (Datum::Jsonb(a), Datum::Jsonb(b)) => a.cmp(b),
             (Datum::Label(a), Datum::Label(b)) => a.number.cmp(&b.number),
+            (Datum::Custom(a), Datum::Custom(b)) => a.compare(b),
             (Datum::Array(a), Datum::Array(b)) => a.cmp(b),
             (Datum::Record(a), Datum::Record(b)) => a.values.cmp(&b.values),
             _ => self.rank().cmp(&other.rank()),
@@ -117,6 +119,7 @@ impl Hash for Datum {
             Datum::Uuid(bytes) => bytes.hash(state),
             Datum::Jsonb(value) => value.hash(state),
             Datum::Label(label) => label.number.hash(state),
+            Datum::Custom(value) => value.hash_to(state),
             Datum::Array(array) => array.items().hash(state),
             Datum::Record(record) => record.values.hash(state),
         }

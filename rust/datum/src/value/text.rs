@@ -56,6 +56,7 @@ impl Datum {
             Type::Uuid => Datum::Uuid(bytes::parse_uuid(text).ok_or_else(invalid)?),
             Type::Json => reader::validate(text).map(|()| Datum::Json(text.into()))?,
             Type::Jsonb => Datum::Jsonb(reader::parse(text)?),
+            Type::Custom(of) => (of.parse)(context, text, ty)?,
             Type::Record => return Err(Error::unsupported("input of anonymous composite types")),
             Type::Array(element) => array_text::parse_array(context, text, *element)?,
         })
@@ -87,7 +88,11 @@ impl Datum {
             Datum::Interval(value) => value.styled(styles.interval),
             Datum::Uuid(value) => bytes::format_uuid(value),
             Datum::Label(label) => label.text.clone(),
-            Datum::Bytes(_) | Datum::Jsonb(_) | Datum::Array(_) | Datum::Record(_) => {
+            Datum::Bytes(_)
+            | Datum::Jsonb(_)
+            | Datum::Custom(_)
+            | Datum::Array(_)
+            | Datum::Record(_) => {
                 return unwatched(|| self.try_text(context));
             }
         })
@@ -101,6 +106,7 @@ impl Datum {
             }
             Datum::Bytes(value) => bytes::with_hex("\\x", value)?,
             Datum::Jsonb(value) => value.text()?,
+            Datum::Custom(value) => spend(32).and_then(|()| value.text(context))?,
             Datum::Array(array) => array_text::format_array(context, array)?,
             Datum::Record(record) => array_text::format_record(context, record)?,
             _ => return spend(32 + self.work()).map(|()| self.to_text(context)),
@@ -112,6 +118,7 @@ impl Datum {
         Ok(match self {
             Datum::Bool(value) => value.to_string(),
             Datum::Char(text) => text.trim_end_matches(' ').into(),
+            Datum::Custom(value) => value.cast_to_text(context)?,
             _ => self.try_text(context)?.unwrap_or_default(),
         })
     }

@@ -1,5 +1,6 @@
 //! Python objects as the parameters of a statement.
 
+use aurora_datum::custom::{CIDR, INET};
 use aurora_datum::{Array, Context, Datum, Error, Interval, SqlState, Type, cast, common_type};
 use aurora_sql::Parameter;
 use pyo3::intern;
@@ -166,6 +167,10 @@ fn of_library(object: &Bound<'_, PyAny>, depth: usize) -> PyResult<Parameter> {
     } else if is(&types.uuid)? {
         let number: u128 = object.getattr(intern!(py, "int"))?.extract()?;
         typed(Datum::Uuid(number.to_be_bytes()), Type::Uuid)
+    } else if numpy_kind(object).is_none()
+        && let Some(ty) = network_type(object)?
+    {
+        parsed(object, ty)?
     } else {
         let plain = match numpy_kind(object) {
             Some('b' | 'i' | 'u' | 'f' | 'U' | 'O') => object.call_method0("tolist").ok(),
@@ -183,6 +188,23 @@ fn of_library(object: &Bound<'_, PyAny>, depth: usize) -> PyResult<Parameter> {
             }
         }
     })
+}
+
+/// The type for an object of the module `ipaddress`.
+fn network_type(object: &Bound<'_, PyAny>) -> PyResult<Option<Type>> {
+    let module = object.py().import("ipaddress")?;
+    let classes = [
+        ("IPv4Address", &INET),
+        ("IPv6Address", &INET),
+        ("IPv4Network", &CIDR),
+        ("IPv6Network", &CIDR),
+    ];
+    for (class, of) in classes {
+        if object.is_instance(&module.getattr(class)?)? {
+            return Ok(Some(of.ty()));
+        }
+    }
+    Ok(None)
 }
 
 fn array(list: &Bound<'_, PyAny>, depth: usize) -> PyResult<Parameter> {

@@ -110,7 +110,7 @@ impl SqlResult {
         let describe = |column: &OutputColumn| {
             let (length, precision, scale) = match column.modifier {
                 Modifier::None => (None, None, None),
-                Modifier::Length(length) => (Some(length), None, None),
+                Modifier::Length(length) | Modifier::Bits(length) => (Some(length), None, None),
                 Modifier::Numeric { precision, scale } => (None, Some(precision), Some(scale)),
                 Modifier::Precision(digits) => (None, Some(digits.into()), None),
             };

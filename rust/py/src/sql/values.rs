@@ -1,6 +1,6 @@
 //! SQL values as Python objects. The types are those that psycopg returns.
 
-use aurora_datum::{Context, Datum, Error, Interval, SqlState};
+use aurora_datum::{Context, Datum, Error, Interval, SqlState, Type};
 use aurora_page::{DataType, ValueRef};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
@@ -68,8 +68,20 @@ pub fn datum_to_py<'py>(py: Python<'py>, datum: &Datum) -> PyResult<Bound<'py, P
         }
         Datum::Uuid(bytes) => to_py(py, ValueRef::Uuid(*bytes), DataType::Uuid),
         Datum::Json(_) | Datum::Jsonb(_) => json_to_py(&PyString::new(py, &text())),
+        Datum::Custom(value) => custom_to_py(py, value.ty(), &text()),
         Datum::Array(array) => nested_lists(py, array.items(), &array.lengths()),
         Datum::Record(record) => Ok(row_to_py(py, &record.values)?.into_any()),
+    }
+}
+
+/// A type for which the standard library has no class gives its text.
+fn custom_to_py<'py>(py: Python<'py>, ty: Type, text: &str) -> PyResult<Bound<'py, PyAny>> {
+    let address = |function: &str| py.import("ipaddress")?.call_method1(function, (text,));
+    match ty.name() {
+        "inet" if text.contains('/') => address("ip_interface"),
+        "inet" => address("ip_address"),
+        "cidr" => address("ip_network"),
+        _ => text.into_bound_py_any(py),
     }
 }
 

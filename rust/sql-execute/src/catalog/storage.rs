@@ -95,7 +95,7 @@ pub fn declared_type(text: &str) -> Option<(Type, Modifier)> {
         }
         None => (element.to_owned(), Vec::new()),
     };
-    let ty = Type::named(&name)?;
+    let ty = Type::named_anywhere(&name).or_else(|| Type::named(name.trim_matches('"')))?;
     let ty = if element == text { ty } else { ty.array()? };
     Some((ty, Modifier::new(ty, &arguments).ok()?))
 }

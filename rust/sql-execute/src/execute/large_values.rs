@@ -12,6 +12,7 @@ fn may_be_large(values: &[Datum]) -> bool {
     let size = |value: &Datum| match value {
         Datum::Text(text) | Datum::Char(text) | Datum::Json(text) => text.len(),
         Datum::Bytes(bytes) => bytes.len(),
+        Datum::Custom(value) => value.heap_bytes(),
         Datum::Jsonb(_) | Datum::Array(_) | Datum::Record(_) => LARGE_BYTES,
         _ => 0,
     };

@@ -131,9 +131,14 @@ pub(super) fn is_identical(a: &Datum, b: &Datum) -> bool {
         (Datum::Float4(a), Datum::Float4(b)) => a.to_bits() == b.to_bits(),
         (Datum::Float8(a), Datum::Float8(b)) => a.to_bits() == b.to_bits(),
         (Datum::Char(a), Datum::Char(b)) => a == b,
-        (Datum::Interval(_) | Datum::Jsonb(_) | Datum::Array(_) | Datum::Record(_), _) => {
-            a == b && format!("{a:?}") == format!("{b:?}")
-        }
+        (
+            Datum::Interval(_)
+            | Datum::Jsonb(_)
+            | Datum::Custom(_)
+            | Datum::Array(_)
+            | Datum::Record(_),
+            _,
+        ) => a == b && format!("{a:?}") == format!("{b:?}"),
         _ => a == b,
     }
 }

@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use aurora_datum::{Datum, Type};
+use aurora_datum::{CustomType, Datum, Type};
 use rustc_hash::FxHashMap;
 
 /// The OID and the name of a type, which may be one that no value has here.
@@ -88,6 +88,9 @@ pub(super) static HANDLERS: LazyLock<Vec<Handler>> = LazyLock::new(|| {
         let takes_modifier = ty == Type::Record || MODIFIERS.iter().any(|of| of.0 == ty);
         add_conversions((ty.oid(), &ty.to_string()), stem, oids, volatility, if takes_modifier { &[OID, INTEGER] } else { &[] });
     }
+    for of in CustomType::all() {
+        add_conversions((of.ty().oid(), &of.ty().to_string()), of.handlers.0, of.handlers.1, if of.has_immutable_text { "iiii" } else { "siii" }, &[]);
+    }
     add_conversions((2277, "anyarray"), "array_", [750, 751, 2400, 2401], "ssss", &[OID, INTEGER]);
     add_conversions((3500, "anyenum"), "enum_", [3506, 3507, 3532, 3533], "ssss", &[OID]);
     for (ty, oid) in MODIFIERS {
@@ -128,6 +131,7 @@ pub(super) fn conversions(ty: Type) -> [Datum; 4] {
     let stem = match ty {
         Type::Array(_) => "array_",
         Type::Enum(_) => "enum_",
+        Type::Custom(of) => of.handlers.0,
         _ => CONVERSIONS
             .iter()
             .find(|of| of.0 == ty)

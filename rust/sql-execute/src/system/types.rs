@@ -25,6 +25,9 @@ pub(super) fn is_by_value(ty: Type) -> bool {
 
 pub(super) fn alignment(ty: Type) -> &'static str {
     match (ty, ty.element().unwrap_or(ty).length()) {
+        (Type::Custom(of), _) => of.alignment,
+        (Type::Array(Type::Custom(of)), _) if of.alignment == "d" => "d",
+        (Type::Array(Type::Custom(_)), _) => "i",
         (_, 8)
         | (Type::Interval | Type::Record | Type::Array(Type::Interval | Type::Record), _) => "d",
         (Type::Bool | Type::Letter | Type::Name | Type::Uuid | Type::Unknown, _) => "c",
@@ -36,6 +39,7 @@ pub(super) fn alignment(ty: Type) -> &'static str {
 pub(super) fn storage(ty: Type) -> &'static str {
     match ty {
         Type::Numeric => "m",
+        Type::Custom(of) => of.storage,
         _ if ty.length() == -1 && !ty.is_vector() => "x",
         _ => "p",
     }
@@ -45,6 +49,7 @@ pub(super) fn collation(ty: Type) -> u32 {
     match ty.element().unwrap_or(ty) {
         Type::Text | Type::Varchar | Type::Char => COLLATIONS[0].0,
         Type::Name => COLLATIONS[1].0,
+        ty @ Type::Custom(_) if ty.category_letter() == "S" => COLLATIONS[0].0,
         _ => 0,
     }
 }

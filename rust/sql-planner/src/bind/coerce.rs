@@ -38,6 +38,7 @@ pub(super) fn modified(value: Expr, modifier: Modifier, context: Coercion) -> Ex
 pub(super) fn depends_on_session(text: &str, ty: Type) -> bool {
     match ty.element().unwrap_or(ty) {
         Type::TimestampTz => true,
+        Type::Custom(of) => !of.has_immutable_text,
         Type::Date | Type::Time | Type::Timestamp => {
             let text = text.to_ascii_lowercase();
             ["now", "today", "tomorrow", "yesterday"]

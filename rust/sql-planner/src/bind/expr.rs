@@ -99,10 +99,11 @@ impl Binder<'_> {
             }) => {
                 let value = self.literal(&value.value)?;
                 match data_type {
-                    // Before a literal, `char` has no default length.
+                    // Before a literal, `char` and `bit` have no default length.
                     ast::DataType::Char(None) | ast::DataType::Character(None) => {
                         self.cast(value, Type::Char)
                     }
+                    ast::DataType::Bit(None) => self.cast(value, aurora_datum::custom::BIT.ty()),
                     _ => self.cast_to_written(value, data_type),
                 }
             }

@@ -1,6 +1,9 @@
 //! Literals, parameters, written casts and array constructors.
 
-use aurora_datum::{Coercion, Context, Datum, Error, Interval, Result, SqlState, Type, coercion};
+use aurora_datum::custom::BIT;
+use aurora_datum::{
+    Coercion, Context, Datum, Error, Interval, Modifier, Result, SqlState, Type, coercion,
+};
 use sqlparser::ast;
 
 use crate::bind::coerce::{folded, modified};
@@ -32,6 +35,11 @@ pub(super) fn number(text: &str) -> Result<Expr> {
             Type::Numeric,
         )),
     }
+}
+
+fn bit_string(base: char, digits: &str) -> Result<Expr> {
+    let bits = Datum::parse(&Context::default(), &format!("{base}{digits}"), BIT.ty())?;
+    Ok(Expr::constant(bits, BIT.ty()))
 }
 
 /// `INTERVAL '3' DAY`: a bare number counts the unit, and what is smaller than the unit is dropped.
@@ -85,6 +93,8 @@ impl Binder<'_> {
                     false => Ok(Expr::constant(Datum::text(text.as_str()), Type::Unknown)),
                 }
             }
+            Value::SingleQuotedByteStringLiteral(digits) => bit_string('b', digits),
+            Value::HexStringLiteral(digits) => bit_string('x', digits),
             Value::Boolean(value) => Ok(Expr::boolean(*value)),
             Value::Null => Ok(Expr::null(Type::Unknown)),
             Value::Placeholder(name) => self.parameter(name),
@@ -159,6 +169,12 @@ impl Binder<'_> {
         data_type: &ast::DataType,
     ) -> Result<Expr> {
         let (ty, modifier) = self.type_of(data_type)?;
+        // The length decides how many of an integer's last bits are taken.
+        if let (Type::Int4 | Type::Int8, Modifier::Bits(length)) = (value.ty, modifier)
+            && ty == BIT.ty()
+        {
+            return self.call("bit", vec![value, integer_constant(length.into())]);
+        }
         Ok(modified(
             self.explicit_cast(value, ty)?,
             modifier,

@@ -1,5 +1,6 @@
 //! Names of types.
 
+use aurora_datum::custom::{BIT, VARBIT};
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use sqlparser::ast::{
     self, ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, TimezoneInfo,
@@ -8,9 +9,7 @@ use sqlparser::ast::{
 use super::names::name_parts;
 
 /// PostgreSQL's types that are not supported, as opposed to names that are no type at all.
-const REFUSED: &str = "bit box cid cidr circle daterange inet int4range int8range jsonpath line lseg macaddr \
-    macaddr8 money numrange path pg_lsn point polygon regrole \
-    tid timetz tsquery tsrange tstzrange tsvector varbit void xid xid8 xml";
+const REFUSED: &str = "box circle line lseg path point polygon tsquery tsvector xml";
 
 /// Finds a type that is not built in, by the parts of its name.
 type Defined<'a> = &'a dyn Fn(&[String]) -> Result<Option<Type>>;
@@ -102,7 +101,8 @@ fn type_with_arguments(data_type: &DataType, defined: Defined<'_>) -> Result<(Ty
                 arguments.iter().map(argument).collect::<Result<_>>()?,
             )
         }
-        D::Bit(_) | D::BitVarying(_) | D::VarBit(_) => return Err(undefined("bit")),
+        D::Bit(bits) => (BIT.ty(), vec![bits.as_ref().map_or(1, number)]),
+        D::BitVarying(bits) | D::VarBit(bits) => (VARBIT.ty(), optional(bits)),
         D::Collate(..) => return Err(Error::unsupported("COLLATE on a type")),
         D::Int(_)
         | D::Integer(_)

@@ -31,14 +31,14 @@ pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
     }),
     aggregate(
         "min(T) T for int2 int4 int8 float4 float8 numeric text bpchar date time timestamp timestamptz interval oid anyarray anyenum",
-        || fold(keep_least),
+        least,
     ),
     aggregate(
         "max(T) T for int2 int4 int8 float4 float8 numeric text bpchar date time timestamp timestamptz interval oid anyarray anyenum",
-        || fold(keep_greatest),
+        greatest,
     ),
-    aggregate("bool_and every(bool) bool", || fold(keep_least)),
-    aggregate("bool_or(bool) bool", || fold(keep_greatest)),
+    aggregate("bool_and every(bool) bool", least),
+    aggregate("bool_or(bool) bool", greatest),
     aggregate("bit_and(T) T for int2 int4 int8", || {
         fold(|bits, value| set_bits(bits, bits.int() & value.int()))
     }),
@@ -107,7 +107,15 @@ struct Fold {
 
 type Step = fn(&mut Datum, &Datum) -> Result<()>;
 
-fn fold(step: Step) -> Box<dyn Accumulator> {
+pub(crate) fn least() -> Box<dyn Accumulator> {
+    fold(keep_least)
+}
+
+pub(crate) fn greatest() -> Box<dyn Accumulator> {
+    fold(keep_greatest)
+}
+
+pub(crate) fn fold(step: Step) -> Box<dyn Accumulator> {
     Box::new(Fold {
         value: Datum::Null,
         count: 0,

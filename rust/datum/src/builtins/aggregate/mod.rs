@@ -1,6 +1,6 @@
 //! Aggregates.
 
-pub(super) mod basic;
+pub(crate) mod basic;
 pub(super) mod collect;
 pub(super) mod ordered;
 pub(super) mod statistics;

@@ -29,6 +29,7 @@ const JSONB: u8 = 17;
 const ARRAY: u8 = 18;
 const RECORD: u8 = 19;
 const LABEL: u8 = 20;
+const CUSTOM: u8 = 21;
 
 pub(super) fn encode(value: &Datum, out: &mut Vec<u8>) {
     let text = || value.to_text(&Context::default()).unwrap_or_default();
@@ -60,6 +61,10 @@ pub(super) fn encode(value: &Datum, out: &mut Vec<u8>) {
         Datum::Uuid(bytes) => put(out, UUID, *bytes),
         Datum::Json(text) => put_bytes(out, JSON, text.as_bytes()),
         Datum::Jsonb(_) => put_bytes(out, JSONB, text().as_bytes()),
+        Datum::Custom(custom) => {
+            put_bytes(out, CUSTOM, text().as_bytes());
+            out.extend(custom.ty().oid().to_le_bytes());
+        }
         Datum::Label(label) => {
             put_bytes(out, LABEL, label.text.as_bytes());
             out.extend(label.number.to_le_bytes());
@@ -128,6 +133,10 @@ pub(super) fn decode(from: &mut &[u8]) -> Option<Datum> {
         UUID => Datum::Uuid(take(from)?),
         JSON => Datum::Json(take_text(from)?.into()),
         JSONB => parse(take_text(from)?, Type::Jsonb)?,
+        CUSTOM => parse(
+            take_text(from)?,
+            Type::with_oid(u32::from_le_bytes(take(from)?))?,
+        )?,
         LABEL => {
             let text = take_text(from)?.to_owned();
             Datum::label(i64::from_le_bytes(take(from)?), text)

@@ -1,0 +1,92 @@
+//! `citext`: text that compares without regard to case.
+
+use std::cmp::Ordering;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use crate::builtins::strings::lower;
+use crate::cast::rules::Coercion::Implicit;
+use crate::error::Result;
+use crate::time::Context;
+use crate::types::custom::{Cast, CustomType};
+use crate::types::{Category, Type};
+use crate::value::Datum;
+use crate::value::custom::CustomValue;
+
+pub(crate) static CITEXT: CustomType = CustomType {
+    category: Category::String,
+    extension: Some("citext"),
+    casts: &[
+        Cast::new(CITEXT.ty(), Type::Text, Implicit, to_text),
+        Cast::new(CITEXT.ty(), Type::Varchar, Implicit, to_text),
+    ],
+    ..CustomType::new(
+        ["_citext", "citext"],
+        [15_000, 15_001],
+        ("citext", [15_002, 15_003, 15_004, 15_005]),
+        parse,
+    )
+};
+
+#[derive(Debug)]
+pub(crate) struct Citext {
+    pub text: Arc<str>,
+    /// The text in lower case, by which it compares.
+    folded: String,
+}
+
+fn parse(_: &Context, text: &str, _: Type) -> Result<Datum> {
+    Ok(Datum::custom(Citext {
+        text: text.into(),
+        folded: lower(text)?,
+    }))
+}
+
+fn to_text(_: &Context, value: &Datum) -> Result<Datum> {
+    Ok(Datum::Text(value.get::<Citext>().text.clone()))
+}
+
+impl CustomValue for Citext {
+    fn ty(&self) -> Type {
+        CITEXT.ty()
+    }
+
+    fn text(&self, _: &Context) -> Result<String> {
+        Ok(self.text.to_string())
+    }
+
+    fn sort_key(&self, out: &mut Vec<u8>) -> Result<()> {
+        out.extend_from_slice(self.folded.as_bytes());
+        Ok(())
+    }
+
+    fn heap_bytes(&self) -> usize {
+        self.text.len() + self.folded.len()
+    }
+}
+
+impl Ord for Citext {
+    fn cmp(&self, other: &Citext) -> Ordering {
+        self.folded.cmp(&other.folded)
+    }
+}
+
+impl PartialOrd for Citext {
+    fn partial_cmp(&self, other: &Citext) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Citext {
+    fn eq(&self, other: &Citext) -> bool {
+        self.folded == other.folded
+    }
+}
+
+impl Eq for Citext {}
+
+impl Hash for Citext {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.folded.hash(state);
+    }
+}

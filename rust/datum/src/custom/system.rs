@@ -1,0 +1,138 @@
+//! `tid` and `xid`, the types of the system columns.
+
+use crate::builtins::aggregate::basic::{greatest, least};
+use crate::cast::rules::Coercion;
+use crate::error::{Error, Result};
+use crate::function::aggregate;
+use crate::scanner::trim;
+use crate::time::Context;
+use crate::types::Type;
+use crate::types::custom::{Cast, CustomType};
+use crate::value::Datum;
+use crate::value::custom::CustomValue;
+
+/// `tid`, which identifies a row.
+pub static TID: CustomType = CustomType {
+    length: 6,
+    alignment: "s",
+    storage: "p",
+    receive: |_, input, _| {
+        Ok(Datum::custom(Tid {
+            block: u32::from_be_bytes(input.take()?),
+            offset: u16::from_be_bytes(input.take()?),
+        }))
+    },
+    functions: &[
+        aggregate("min(tid) tid", least),
+        aggregate("max(tid) tid", greatest),
+    ],
+    ..CustomType::new(
+        ["_tid", "tid"],
+        [27, 1010],
+        ("tid", [48, 49, 2438, 2439]),
+        parse_tid,
+    )
+};
+
+/// `xid`, which identifies a transaction.
+pub static XID: CustomType = CustomType {
+    length: 4,
+    storage: "p",
+    receive: |_, input, _| Ok(Datum::custom(Xid(u32::from_be_bytes(input.take()?)))),
+    compared_with: &[Type::Int2, Type::Int4],
+    casts: &[
+        Cast::new(Type::Int2, XID.ty(), Coercion::Explicit, xid_of_integer),
+        Cast::new(Type::Int4, XID.ty(), Coercion::Explicit, xid_of_integer),
+    ],
+    ..CustomType::new(
+        ["_xid", "xid"],
+        [28, 1011],
+        ("xid", [50, 51, 2440, 2441]),
+        parse_xid,
+    )
+};
+
+/// A value of `tid`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Tid {
+    /// The first number.
+    pub block: u32,
+    /// The second number.
+    pub offset: u16,
+}
+
+/// A value of `xid`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Xid(pub u32);
+
+/// A negative number stands for the unsigned one with the same bits.
+fn unsigned(text: &str) -> Option<u32> {
+    let text = trim(text);
+    text.parse()
+        .or_else(|_| text.parse().map(i32::cast_unsigned))
+        .ok()
+}
+
+fn parse_tid(_: &Context, text: &str, ty: Type) -> Result<Datum> {
+    let read = || {
+        let (block, offset) = trim(text)
+            .strip_prefix('(')?
+            .strip_suffix(')')?
+            .split_once(',')?;
+        Some(Tid {
+            block: unsigned(block)?,
+            offset: trim(offset).parse().ok()?,
+        })
+    };
+    read()
+        .map(Datum::custom)
+        .ok_or_else(|| Error::invalid_input(ty, text))
+}
+
+fn parse_xid(_: &Context, text: &str, ty: Type) -> Result<Datum> {
+    let number = unsigned(text).ok_or_else(|| Error::invalid_input(ty, text))?;
+    Ok(Datum::custom(Xid(number)))
+}
+
+fn xid_of_integer(_: &Context, value: &Datum) -> Result<Datum> {
+    Ok(Datum::custom(Xid(value.int() as u32)))
+}
+
+impl CustomValue for Tid {
+    fn ty(&self) -> Type {
+        TID.ty()
+    }
+
+    fn text(&self, _: &Context) -> Result<String> {
+        Ok(format!("({},{})", self.block, self.offset))
+    }
+
+    fn send(&self, _: &Context, out: &mut Vec<u8>) -> Result<()> {
+        self.sort_key(out)
+    }
+
+    fn sort_key(&self, out: &mut Vec<u8>) -> Result<()> {
+        out.extend(self.block.to_be_bytes());
+        out.extend(self.offset.to_be_bytes());
+        Ok(())
+    }
+}
+
+impl CustomValue for Xid {
+    fn ty(&self) -> Type {
+        XID.ty()
+    }
+
+    fn text(&self, _: &Context) -> Result<String> {
+        Ok(self.0.to_string())
+    }
+
+    fn send(&self, _: &Context, out: &mut Vec<u8>) -> Result<()> {
+        self.sort_key(out)
+    }
+
+    fn sort_key(&self, out: &mut Vec<u8>) -> Result<()> {
+        out.extend(self.0.to_be_bytes());
+        Ok(())
+    }
+}
