@@ -14,6 +14,9 @@ ADD_ID = "alter table t add id int auto_increment unique"
 ONE_ROW = "create table t (k int primary key); insert into t values (1)"
 
 FOLLOWED = {
+    "columns that keep their types": """
+        create table t (b bit(3), w bit(64), at datetime(3)); insert into t values (5, 6, '2024-01-01 10:00:00.9');
+        alter table t add n int first""",
     "numbers in the order of a unique key": """
         create table t (k int not null, v int, unique (k)); insert into t values (30, 1), (10, 2);
         alter table t add id int auto_increment primary key; delete from t where k = 10""",
@@ -39,6 +42,15 @@ FOLLOWED = {
 }
 
 STOPPED = {
+    "storage engine MyISAM": "create table t (k int) engine = MyISAM",
+    "without transactions": f"""
+        {ONE_ROW}; set default_storage_engine = MyISAM;
+        create table c (k int, foreign key (k) references t (k) on delete cascade);
+        insert into c values (1); delete from t""",
+    "parent by the foreign key": """
+        create table p (k varchar(5) primary key) collate utf8mb4_general_ci; insert into p values ('s');
+        create table c (k varchar(5), foreign key (k) references p (k) on delete cascade) collate utf8mb4_general_ci;
+        insert into c values ('ß')""",
     "differs from the source in column v": """
         create table t (k int primary key, v text); insert into t values (1, repeat('a', 20000));
         set sql_log_bin = 0; update t set v = concat(v, 'b'); set sql_log_bin = 1; delete from t""",
@@ -122,30 +134,46 @@ def test_definitions_follow_the_settings_of_their_session(mysql, monkeypatch):
         assert run(ours, columns) == run(mysql, columns)
 
 
-def test_the_rows_of_a_dump_match_their_before_images(mysql, monkeypatch, tmp_path):
+def test_the_rows_of_a_dump_match_their_before_images(mysql, monkeypatch, tmp_path, caplog):
     spelled_differently = """insert into types (id, single, doc) values
         (9, 1.2345678, json_array(1e15, 1e-7, 1.50, cast('2024-01-01' as date), 1.234567890123457e16))"""
     run(mysql, "create database shop", "use shop", TYPES, *TYPE_ROWS, spelled_differently)
     with follower(mysql, monkeypatch, dump=dumped(mysql, tmp_path / "dump")) as ours:
+        assert "six digits of the FLOAT column 'shop.types.single'" in caplog.text
         run(mysql, "update shop.types set tiny = 5", "delete from shop.types where id = 9")
         catch_up(ours)
         assert contents(ours) == contents(mysql)
 
 
-def test_a_dump_whose_cascade_would_miss_a_row_is_refused(mysql, monkeypatch, tmp_path):
+@pytest.mark.parametrize(
+    ("collation", "spelled"),
+    [("0900_ai_ci", "upper(k)"), ("general_ci", "concat(upper(k), '   ')"), ("bin", "concat(k, ' ')")],
+)
+def test_a_cascade_finds_a_row_with_another_spelling(mysql, monkeypatch, tmp_path, caplog, collation, spelled):
+    text, cascades = f"varchar(9) collate utf8mb4_{collation}", "on delete cascade on update cascade"
     play(
         mysql,
-        """create table p (k varchar(5) primary key); insert into p values ('a');
-        create table c (k varchar(5), foreign key (k) references p (k) on delete cascade);
-        insert into c values ('a')""",
+        f"""create table top (n int primary key); insert into top values (1), (2);
+        create table p (k {text} primary key, n int, unique (k, n), foreign key (n) references top (n) {cascades});
+        insert into p values ('a', 1), ('a b', 2), ('b', 2), ('c', 2), ('d', 2), ('é ', 2);
+        create table c (k {text} primary key, foreign key (k) references p (k) {cascades});
+        create table g (k {text}, foreign key (k) references c (k) on delete set null on update cascade);
+        create table pair (k {text}, n int, foreign key (k, n) references p (k, n) {cascades});
+        create table tree (k {text} primary key, up {text}, foreign key (up) references tree (k) on delete cascade);
+        insert into c select {spelled} from p""",
     )
-    with follower(mysql, monkeypatch, dump=dumped(mysql, tmp_path / "exact")):
-        run(mysql, "insert into shop.c values ('A')")
-    with (
-        pytest.raises(ex.InvalidOption, match="c_ibfk_1 differently"),
-        follower(mysql, monkeypatch, dump=dumped(mysql, tmp_path / "loose")),
-    ):
-        pass
+    with follower(mysql, monkeypatch, dump=dumped(mysql, tmp_path / "dump")) as ours:
+        assert "'c_ibfk_1' differently" in caplog.text
+        for script in (
+            f"insert into g select k from p; set foreign_key_checks = 0; insert into pair select {spelled}, n from p",
+            f"insert into tree select k, {spelled} from p; insert into tree select concat('x', k), {spelled} from p",
+            "delete from top where n = 1; delete from tree where k = 'a'",
+            "update p set k = 'z' where k = 'b'; update p set k = 'C' where k = 'c'; update top set n = 3",
+            "delete from p where k = 'é '; set foreign_key_checks = 0; delete from p where k = 'd'",
+        ):
+            run(mysql, "use shop", *script.split(";"))
+            catch_up(ours)
+            assert contents(ours) == contents(mysql), script
 
 
 @needs_mysql

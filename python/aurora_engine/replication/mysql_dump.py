@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import logging
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -29,6 +30,11 @@ _KEYS_WITH_ACTIONS = """
         AND (r.delete_rule IN ('CASCADE', 'SET NULL') OR r.update_rule IN ('CASCADE', 'SET NULL'))
     ORDER BY 1, 2, 3
 """
+_FLOATS = """
+    SELECT table_schema, table_name, column_name FROM information_schema.columns
+    WHERE data_type = 'float' AND numeric_scale IS NULL
+"""
+_log = logging.getLogger("aurora_engine")
 
 
 def _statements(path: Path) -> Iterator[bytes]:
@@ -113,15 +119,28 @@ def restore(cluster: _engine.Cluster, dump: Dump) -> None:
                     error.add_note(f"in the dump's statement: {text[:_SHOWN_CHARS]}")
                     error.add_note("the statements before it were restored; start again in a new cluster")
                     raise
-        _check_references(session, dump.databases)
+        _warn_of_floats(session, dump.databases)
+        _warn_of_references(session, dump.databases)
 
 
 def _name(*parts: str) -> str:
     return ".".join("`" + part.replace("`", "``") + "`" for part in parts)
 
 
-def _check_references(session: _engine.SqlSession, databases: frozenset[str]) -> None:
-    """Foreign keys compare text exactly here, so their actions would miss a row with another spelling."""
+def _warn_of_floats(session: _engine.SqlSession, databases: frozenset[str]) -> None:
+    """Nothing in a dump or in the log tells which values have lost digits."""
+    for database, table, column in session.sql(_FLOATS).to_list():
+        any_value = f"SELECT 1 FROM {_name(database, table)} WHERE {_name(column)} <> 0 LIMIT 1"
+        if database in databases and session.sql(any_value).to_list():
+            _log.warning(
+                "the dump has only six digits of the FLOAT column %r, so its values may differ from the source's; "
+                "for exact ones, make it DOUBLE there and dump again",
+                f"{database}.{table}.{column}",
+            )
+
+
+def _warn_of_references(session: _engine.SqlSession, databases: frozenset[str]) -> None:
+    """The replica compares foreign keys as its source does, but the writes after a promotion compare text exactly."""
     keys = itertools.groupby(session.sql(_KEYS_WITH_ACTIONS).to_list(), lambda row: row[:5])
     for (database, table, key, *parent), rows in keys:
         joined, differing = [], []
@@ -134,8 +153,9 @@ def _check_references(session: _engine.SqlSession, databases: frozenset[str]) ->
             continue
         tables = f"{_name(database, table)} c JOIN {_name(*parent)} p ON {' AND '.join(joined)}"
         if session.sql(f"SELECT 1 FROM {tables} WHERE {' OR '.join(differing)} LIMIT 1").to_list():
-            message = (
-                f"a row of {database}.{table} spells the value of its foreign key {key} differently from its parent; "
-                "make them equal at the source, and restore a new dump into a new cluster"
+            _log.warning(
+                "a row of %r spells its foreign key %r differently from its parent, so a cascade would miss it after "
+                "a promotion; make them equal at the source before that",
+                f"{database}.{table}",
+                key,
             )
-            raise _refusal(message, "foreign keys with the exact text of their parents", key)

@@ -28,7 +28,7 @@ use aurora_sql_syntax::{error, password, recurse, syntax};
 pub use catalog::mysql::{
     Charset, Collation, IntSize, KeyKind, KeySource, LobSize, MySqlCheck, MySqlColumn,
     MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,
-    StoredColumn, member_name, mysql_name, mysql_string, namespace_in,
+    StoredColumn, collated_column, member_name, mysql_name, mysql_string, namespace_in,
 };
 pub use catalog::{DEFAULT_DATABASE, FullName, kind_of_object};
 pub use client::{Activity, Client, Notice, Signal, is_standby};

@@ -11,7 +11,7 @@ use aurora_sql::{OrSql, SqlDatabase};
 
 use super::link::{END, Link, MySqlSource, OK};
 use super::rows::RowApplier;
-use super::settings::Source;
+use super::settings::{Source, refused};
 use super::statements::{self, Effect};
 use crate::binlog::dump::{Request, Start};
 use crate::binlog::event::{self, Event, Query, kind};
@@ -57,6 +57,13 @@ fn unsupported(kind: u8) -> Error {
     };
     let message = format!("an event of type {kind} cannot be applied; {remedy}");
     Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+}
+
+/// Such a table ignores its foreign keys, and numbers its rows in another order. The log does not name a default engine.
+fn other_engine(table: &str) -> Error {
+    refused(format!(
+        "table {table} has a storage engine without transactions at the source, such as MyISAM; convert it to InnoDB, and follow from a new dump"
+    ))
 }
 
 /// Where the stream is.
@@ -324,7 +331,10 @@ impl MySqlApplier {
         waiter: Interruptible<'_>,
     ) -> Result<bool> {
         match event.kind {
-            kind::XID => return Ok(true),
+            kind::XID => {
+                self.rows.last_table = None;
+                return Ok(true);
+            }
             kind::TABLE_MAP => self.rows.map_table(event, &batch.txn, waiter)?,
             kind::WRITE_ROWS_V1
             | kind::UPDATE_ROWS_V1
@@ -341,7 +351,13 @@ impl MySqlApplier {
                     waiter,
                 )? {
                     Effect::Begin => self.within = Within::Block,
-                    Effect::Commit => return Ok(true),
+                    // Rows of a transactional engine end with an XID instead.
+                    Effect::Commit => {
+                        return match self.rows.last_table.take() {
+                            Some(table) => Err(other_engine(&table.name)),
+                            None => Ok(true),
+                        };
+                    }
                     Effect::Schema => {
                         batch.changes_schema = true;
                         self.rows.forget_tables();

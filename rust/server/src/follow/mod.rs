@@ -3,6 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `link` | the connection to the source |
+//! | `references` | foreign keys that compare text as the source does |
 //! | `rows` | applies row events |
 //! | `settings` | the settings in a query event |
 //! | `statements` | applies query events |
@@ -10,6 +11,7 @@
 
 mod applier;
 mod link;
+mod references;
 mod rows;
 mod settings;
 mod statements;

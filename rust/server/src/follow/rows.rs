@@ -5,13 +5,14 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
-use aurora_engine::{Attempt, LockWaiting, Table};
+use aurora_engine::{Attempt, Table};
 use aurora_page::{KeyBuf, Value};
-use aurora_session::{Interruptible, LongValues, Transaction};
+use aurora_session::{Interruptible, Transaction};
 use aurora_sql::{Collation, FullName, LobSize, MySqlType, OrSql, StoredColumn};
 use mysql_common::constants::ColumnType;
 use rustc_hash::FxHashMap;
 
+use super::references::{Tables, diverged};
 use crate::binlog::event::{Event, kind};
 use crate::binlog::input::Input;
 use crate::binlog::layout::{ENDS_STATEMENT, Layout, TableMap, WITHOUT_FOREIGN_KEYS};
@@ -20,10 +21,6 @@ use crate::binlog::values;
 /// The databases of the source's own accounts and statistics.
 pub(super) fn is_system(database: &str) -> bool {
     matches!(database, "mysql" | "sys" | "performance_schema")
-}
-
-fn diverged(table: &str, fault: &str) -> Error {
-    Error::new(SqlState::DATA_EXCEPTION, format!("table {table} {fault}"))
 }
 
 /// A table of this cluster.
@@ -37,10 +34,12 @@ struct Target {
     json_texts: Vec<usize>,
     /// The position of its hidden row id, if it has one.
     row_id: Option<usize>,
+    /// See [`Tables::reaches_inexact_key`].
+    reaches_inexact_key: bool,
 }
 
 impl Target {
-    fn of(table: &Arc<Table>, source: &TableMap<'_>) -> Result<Target> {
+    fn of(table: &Arc<Table>, source: &TableMap<'_>, tables: Tables<'_>) -> Result<Target> {
         let mut layout = Layout::of(table)?;
         // MariaDB's `json` is another name for `longtext`.
         let mut json_texts = Vec::new();
@@ -67,6 +66,7 @@ impl Target {
             json_texts,
             stored: stored.collect::<Result<_>>()?,
             row_id: (0..table.schema.columns().len()).find(is_hidden),
+            reaches_inexact_key: tables.reaches_inexact_key(table)?,
             layout,
         })
     }
@@ -137,15 +137,10 @@ impl Target {
         txn: &Transaction,
         waiter: Interruptible<'_>,
     ) -> Result<KeyBuf> {
-        let (table, mut long) = (&self.layout.table, LongValues::default());
+        let table = &self.layout.table;
         let key =
             key.ok_or_else(|| diverged(&table.name, "lacks a row that the source has changed"))?;
-        let row = txn.later_step(waiter, |engine, txn| {
-            let row = engine.get_for_update(txn, table, &key, LockWaiting::Wait)?;
-            row.map(|row| long.row(engine, txn.snapshot(), table, &row))
-                .transpose()
-        });
-        let Some(row) = row.or_sql()? else {
+        let Some(row) = (Tables { txn, waiter }).row(table, &key)? else {
             let fault = format!(
                 "lacks a row with key {} that the source has changed",
                 table.show_key(&key)
@@ -175,6 +170,8 @@ pub(super) struct RowApplier {
     mapped: FxHashMap<u64, Option<Arc<Target>>>,
     /// The next auto-increment number of each table that has got rows.
     numbers: FxHashMap<String, i64>,
+    /// The table of the last row event, until the end of the source's transaction takes it.
+    pub last_table: Option<Arc<Table>>,
 }
 
 impl RowApplier {
@@ -206,8 +203,10 @@ impl RowApplier {
                     "does not exist; the dump must have all the source's databases",
                 )
             })?;
-            self.targets
-                .insert(name.clone(), Arc::new(Target::of(&table, &map)?));
+            self.targets.insert(
+                name.clone(),
+                Arc::new(Target::of(&table, &map, Tables { txn, waiter })?),
+            );
         }
         let target = &self.targets[&name];
         if (&target.types.0[..], &target.types.1[..]) != map.types
@@ -246,33 +245,39 @@ impl RowApplier {
             return Ok(());
         };
         let (before, after) = read_images(&target, event.kind, input)?;
+        self.last_table = Some(target.layout.table.clone());
+        let (tables, has_checked) = (Tables { txn, waiter }, flags & WITHOUT_FOREIGN_KEYS == 0);
+        let checks_here = has_checked && target.reaches_inexact_key;
         txn.step(waiter, |engine, txn| {
             engine.begin_statement(txn);
-            txn.set_checks_foreign_keys(flags & WITHOUT_FOREIGN_KEYS == 0);
+            txn.set_checks_foreign_keys(has_checked && !checks_here);
             Attempt::Ok(())
         })
         .or_sql()?;
         let (table, mut after) = (&target.layout.table, after.into_iter());
         for (key, image) in target.keys(&before, txn, waiter)?.into_iter().zip(&before) {
             let key = target.confirmed(key, image, txn, waiter)?;
-            let changes = after.next().map(|mut row| {
-                self.number(&target, &mut row, false, txn, waiter)?;
+            let mut new = after.next();
+            let changes = new.as_mut().map(|row| {
+                self.number(&target, row, false, txn, waiter)?;
                 let shown = target.layout.columns.iter();
                 Ok::<_, Error>(Vec::from_iter(
                     shown.map(|(at, _)| (*at as u16, row[*at].clone())),
                 ))
             });
-            let changes = changes.transpose()?;
-            let changed = txn.later_step(waiter, |engine, txn| match &changes {
-                None => engine.delete(txn, table, &key),
-                Some(changes) => engine.update_row(txn, table, &key, changes.clone()),
-            });
-            changed.or_sql()?;
+            tables.change(table, &key, changes.transpose()?.as_deref())?;
+            if checks_here {
+                tables.cascade(table, image, new.as_deref(), 0)?;
+                new.map_or(Ok(()), |row| tables.check_parents(table, Some(image), &row))?;
+            }
         }
         for mut row in after {
             self.number(&target, &mut row, true, txn, waiter)?;
             txn.later_step(waiter, |engine, txn| engine.insert(txn, table, row.clone()))
                 .or_sql()?;
+            if checks_here {
+                tables.check_parents(table, None, &row)?;
+            }
         }
         Ok(())
     }

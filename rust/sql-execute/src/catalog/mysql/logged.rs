@@ -4,6 +4,7 @@ use aurora_datum::{Datum, Result};
 use aurora_engine::Table;
 use aurora_page::Value;
 
+use super::collation::Collation;
 use super::column::MySqlColumn;
 use super::default::MySqlDefault;
 use super::types::MySqlType;
@@ -16,6 +17,11 @@ impl StoredColumn {
     /// The column at a position of a table.
     pub fn of(table: &Table, position: usize) -> Result<StoredColumn> {
         SqlColumn::of(table, position).map(StoredColumn)
+    }
+
+    /// How MySQL compares its values.
+    pub fn collation(&self) -> Collation {
+        self.0.collation()
     }
 
     /// The stored form of a value of the column's type.

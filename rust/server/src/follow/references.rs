@@ -1,0 +1,304 @@
+//! Foreign keys that compare text as the source does.
+//!
+//! At the source `'a'` can refer to `'A'`, and in most collations to `'a '` too. The engine's foreign keys compare exactly,
+//! so their actions would miss such a row. Where a change can reach one, the checks and actions run here instead.
+
+use std::ops::Bound;
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::{Index, IndexSource, LockWaiting, RangeSpec, ReferenceAction, Table};
+use aurora_page::{KeyBuf, Value};
+use aurora_session::{Interruptible, LongValues, Transaction};
+use aurora_sql::{Collation, OrSql, StoredColumn, collated_column};
+
+/// InnoDB refuses a cascade long before this depth.
+const DEPTH_MAX: usize = 64;
+/// A text with this after it sorts above the text with any number of spaces.
+const ABOVE_PADDING: &str = "  \u{ffff}";
+
+pub(super) fn diverged(table: &str, fault: &str) -> Error {
+    Error::new(SqlState::DATA_EXCEPTION, format!("table {table} {fault}"))
+}
+
+/// A column of a foreign key, or of the key that it refers to.
+struct Part {
+    position: u16,
+    collation: Collation,
+}
+
+impl Part {
+    fn all(table: &Table, positions: &[u16]) -> Result<Vec<Part>> {
+        let part = |&position: &u16| {
+            let collation = StoredColumn::of(table, position.into())?.collation();
+            Ok(Part {
+                position,
+                collation,
+            })
+        };
+        positions.iter().map(part).collect()
+    }
+
+    /// What is equal for the values that the source finds equal. A text gets `suffix` in place of its padding.
+    fn key(&self, value: &Value, suffix: &str) -> Value {
+        let Value::Text(text) = value else {
+            return value.clone();
+        };
+        let text = if self.collation.pads() {
+            text.trim_end_matches(' ')
+        } else {
+            text
+        };
+        self.collation.indexed(format!("{text}{suffix}"))
+    }
+
+    fn is_served_by(&self, source: &IndexSource) -> bool {
+        match self.collation.ignores_case() {
+            true => collated_column(source) == Some(self.position),
+            false => *source == IndexSource::Column(self.position),
+        }
+    }
+}
+
+fn values_at(row: &[Value], positions: &[u16]) -> Vec<Value> {
+    Vec::from_iter(positions.iter().map(|at| row[usize::from(*at)].clone()))
+}
+
+/// The ranges of an index that have all rows with these values, and few others.
+fn ranges(index: &Index, parts: &[Part], values: &[Value]) -> Option<Vec<RangeSpec>> {
+    let mut own = index.parts();
+    let (mut ranges, mut prefix) = (Vec::new(), Vec::new());
+    for (part, value) in parts.iter().zip(values) {
+        own.next()
+            .filter(|(source, descending)| !descending && part.is_served_by(source))?;
+        if part.collation.pads() && matches!(value, Value::Text(_)) {
+            let bound = |suffix| {
+                index
+                    .tree
+                    .key(&[&prefix[..], &[part.key(value, suffix)]].concat())
+                    .ok()
+            };
+            ranges.push(RangeSpec {
+                low: Bound::Included(bound(" ")?),
+                high: Bound::Excluded(bound(ABOVE_PADDING)?),
+                ..RangeSpec::default()
+            });
+        }
+        prefix.push(part.key(value, ""));
+    }
+    ranges.push(RangeSpec::prefix(index.tree.key(&prefix).ok()?));
+    index.filter().is_none().then_some(ranges)
+}
+
+/// The rows of the applier's transaction.
+#[derive(Clone, Copy)]
+pub(super) struct Tables<'t> {
+    pub txn: &'t Transaction,
+    pub waiter: Interruptible<'t>,
+}
+
+impl Tables<'_> {
+    fn table(self, name: &str) -> Result<Arc<Table>> {
+        let table = self
+            .txn
+            .later_step(self.waiter, |engine, txn| engine.table_in(txn, name));
+        table
+            .or_sql()?
+            .ok_or_else(|| diverged(name, "does not exist"))
+    }
+
+    /// Locks and reads a row.
+    pub fn row(self, table: &Arc<Table>, key: &KeyBuf) -> Result<Option<Vec<Value>>> {
+        let mut long = LongValues::default();
+        let row = self.txn.later_step(self.waiter, |engine, txn| {
+            let row = engine.get_for_update(txn, table, key, LockWaiting::Wait)?;
+            row.map(|row| long.row(engine, txn.snapshot(), table, &row))
+                .transpose()
+        });
+        row.or_sql()
+    }
+
+    /// Updates a row, or without changes deletes it.
+    pub fn change(
+        self,
+        table: &Arc<Table>,
+        key: &KeyBuf,
+        changes: Option<&[(u16, Value)]>,
+    ) -> Result<()> {
+        let changed = self
+            .txn
+            .later_step(self.waiter, |engine, txn| match changes {
+                None => engine.delete(txn, table, key),
+                Some(changes) => engine.update_row(txn, table, key, changes.to_vec()),
+            });
+        changed.or_sql().map(drop)
+    }
+
+    /// Whether a change of the table can meet a foreign key that the source does not compare exactly.
+    pub fn reaches_inexact_key(self, table: &Arc<Table>) -> Result<bool> {
+        let (mut seen, mut open) = (vec![table.name.clone()], vec![table.clone()]);
+        while let Some(table) = open.pop() {
+            for reference in &table.references {
+                let is_inexact =
+                    |part: &Part| part.collation.pads() || part.collation.ignores_case();
+                if Part::all(&table, &reference.columns)?
+                    .iter()
+                    .any(is_inexact)
+                {
+                    return Ok(true);
+                }
+            }
+            for child in &table.definition.referenced {
+                if !seen.contains(child) {
+                    seen.push(child.clone());
+                    open.push(self.table(child)?);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// The keys of the rows whose columns have these values.
+    fn find(self, table: &Arc<Table>, columns: &[u16], values: &[Value]) -> Result<Vec<KeyBuf>> {
+        let (parts, mut keys) = (Part::all(table, columns)?, Vec::new());
+        let mut visit = |row: Vec<Value>| -> aurora_session::Result<()> {
+            let is_equal = |(part, value): (&Part, &Value)| {
+                part.key(&row[usize::from(part.position)], "") == part.key(value, "")
+            };
+            if parts.iter().zip(values).all(is_equal) {
+                keys.push(table.key_of(&row)?);
+            }
+            Ok(())
+        };
+        let Tables { txn, waiter } = self;
+        let mut indexes = table.indexes.iter();
+        let Some((index, ranges)) =
+            indexes.find_map(|index| Some((index, ranges(index, &parts, values)?)))
+        else {
+            txn.schema(waiter).visit_rows(table, &mut visit).or_sql()?;
+            return Ok(keys);
+        };
+        for range in ranges {
+            let cursor = txn.later_step(waiter, |engine, txn| {
+                engine.index_range(txn, table, index, range.clone())
+            });
+            let mut cursor = cursor.or_sql()?;
+            while let Some(rows) = txn
+                .later_step(waiter, |engine, txn| cursor.next_rows(engine, txn))
+                .or_sql()?
+            {
+                for row in rows {
+                    let mut long = LongValues::default();
+                    let row = txn.later_step(waiter, |engine, txn| {
+                        long.row(engine, txn.snapshot(), table, &row)
+                    });
+                    row.and_then(&mut visit).or_sql()?;
+                }
+            }
+        }
+        Ok(keys)
+    }
+
+    /// The source has found the parents of a row that it has written. If they are not found here, neither would the row be.
+    pub fn check_parents(
+        self,
+        table: &Table,
+        before: Option<&[Value]>,
+        after: &[Value],
+    ) -> Result<()> {
+        for reference in &table.references {
+            let (def, values) = (&reference.def, values_at(after, &reference.columns));
+            if values.contains(&Value::Null)
+                || before.is_some_and(|row| values_at(row, &reference.columns) == values)
+            {
+                continue;
+            }
+            let parent = self.table(&def.parent)?;
+            if let (None, Ok(key)) = (&def.parent_index, parent.key(&values))
+                && self.row(&parent, &key)?.is_some()
+            {
+                continue;
+            }
+            let columns = parent
+                .referred_columns(def.parent_index.as_deref())
+                .unwrap_or_default();
+            if self.find(&parent, &columns, &values)?.is_empty() {
+                let fault = format!(
+                    "has a row whose parent by the foreign key {} is not found; give it its parent's exact key at the source, \
+                     and follow from a new dump",
+                    def.name
+                );
+                return Err(diverged(&table.name, &fault));
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the actions for a row that has been changed, or without `after` deleted.
+    pub fn cascade(
+        self,
+        parent: &Table,
+        before: &[Value],
+        after: Option<&[Value]>,
+        depth: usize,
+    ) -> Result<()> {
+        if depth > DEPTH_MAX {
+            return Err(diverged(
+                &parent.name,
+                "has a deeper cascade than its source can run; follow from a new dump",
+            ));
+        }
+        for name in &parent.definition.referenced {
+            let child = self.table(name)?;
+            for reference in child
+                .references
+                .iter()
+                .filter(|of| of.def.parent == parent.name)
+            {
+                let (def, own) = (&reference.def, reference.columns.iter().copied());
+                let columns = parent
+                    .referred_columns(def.parent_index.as_deref())
+                    .unwrap_or_default();
+                let (old, new) = (
+                    values_at(before, &columns),
+                    after.map(|row| values_at(row, &columns)),
+                );
+                // For InnoDB another spelling is a change too.
+                if old.contains(&Value::Null) || new.as_ref() == Some(&old) {
+                    continue;
+                }
+                let changes: Option<Vec<_>> = match after.map_or(def.on_delete, |_| def.on_update) {
+                    ReferenceAction::Cascade => new.map(|new| own.zip(new).collect()),
+                    ReferenceAction::SetNull => Some(own.map(|at| (at, Value::Null)).collect()),
+                    _ => continue,
+                };
+                for key in self.find(&child, &reference.columns, &old)? {
+                    self.act(&child, &key, changes.as_deref(), depth + 1)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn act(
+        self,
+        table: &Arc<Table>,
+        key: &KeyBuf,
+        changes: Option<&[(u16, Value)]>,
+        depth: usize,
+    ) -> Result<()> {
+        // The action for an earlier row may have deleted it.
+        let Some(before) = self.row(table, key)? else {
+            return Ok(());
+        };
+        self.change(table, key, changes)?;
+        let after = changes.map(|changes| {
+            let mut row = before.clone();
+            for (at, value) in changes {
+                row[usize::from(*at)].clone_from(value);
+            }
+            row
+        });
+        self.cascade(table, &before, after.as_deref(), depth)
+    }
+}
