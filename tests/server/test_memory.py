@@ -201,9 +201,18 @@ def test_a_commit_is_charged_for_its_pages(tmp_path: Path) -> None:
             assert connection.execute("SELECT sum(n) FROM pages").fetchone() == (100,)
 
 
-def test_a_message_that_does_not_fit_ends_only_its_connection(server: Watched) -> None:
-    with server.within_budget(), server.guest() as connection, pytest.raises(psycopg.OperationalError):
-        connection.execute("SELECT length(%b)", [bytes(150 * MIB)])
+def test_a_message_that_does_not_fit_fails_alone(server: Watched) -> None:
+    with server.within_budget(), server.guest() as connection:
+        for message in [("SELECT length(%b)", [bytes(150 * MIB)]), (b"SELECT 1" + b" " * (100 * MIB),)]:
+            with pytest.raises(psycopg.errors.OutOfMemory):
+                connection.execute(*message)
+            assert connection.execute("SELECT 1").fetchone() == (1,)
+
+
+def test_mysql_tells_why_a_message_is_refused(server: Watched) -> None:
+    with server.within_budget(), server.mysql() as connection, pytest.raises(pymysql.MySQLError) as raised:
+        connection.query(b"SELECT 1" + b" " * (60 * MIB))
+    assert raised.value.args[0] == MYSQL_OUT_OF_MEMORY
 
 
 def test_only_a_superuser_goes_beyond_the_budget(server: Watched) -> None:

@@ -1,10 +1,12 @@
 //! The bytes that a client has sent. Memory grows only with those that have arrived, and not with a length that they claim.
 
 use aurora_datum::{Error, Result, SqlState};
-use bytes::BytesMut;
+use bytes::{Buf, BytesMut};
 
 const READ_BYTES_MIN: usize = 2 << 10;
 const READ_BYTES_MAX: usize = 128 << 10;
+/// So few bytes are read however short memory is.
+const SKIP_BYTES: usize = aurora_memory::LARGE_BYTES / 4;
 /// The largest message before the end of a login.
 pub(crate) const LOGIN_BYTES_MAX: usize = 10_000;
 
@@ -13,6 +15,11 @@ pub(crate) const MESSAGE_COPIES: usize = 2;
 
 pub(crate) fn violation(message: impl Into<String>) -> Error {
     Error::new(SqlState::PROTOCOL_VIOLATION, message)
+}
+
+/// Whether a message did not fit in the memory budget. It has then been skipped.
+pub(crate) fn is_shortage(error: &Error) -> bool {
+    error.state() == SqlState::OUT_OF_MEMORY
 }
 
 /// Reads at least one byte, and returns their number.
@@ -47,6 +54,16 @@ impl Incoming {
                 .truncate(known + read.as_ref().map_or(0, |count| *count));
             read?;
         }
+        Ok(())
+    }
+
+    /// Discards so many bytes. A client reads no error before it has sent its message.
+    pub fn skip(&mut self, source: &mut Source<'_>, mut count: usize) -> Result<()> {
+        while count > self.bytes.len() {
+            count -= std::mem::take(&mut self.bytes).len();
+            self.fill(source, count.min(SKIP_BYTES))?;
+        }
+        self.bytes.advance(count);
         Ok(())
     }
 

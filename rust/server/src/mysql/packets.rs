@@ -9,7 +9,7 @@
 use aurora_datum::Result;
 use bytes::{Buf, BytesMut};
 
-use crate::incoming::{Incoming, Source, violation};
+use crate::incoming::{Incoming, Source, is_shortage, violation};
 
 const HEADER_BYTES: usize = 4;
 const PACKET_BYTES_MAX: usize = (1 << 24) - 1;
@@ -24,25 +24,33 @@ impl Incoming {
         sequence: &mut u8,
         bytes_max: usize,
     ) -> Result<BytesMut> {
-        let mut message = BytesMut::new();
+        let (mut message, mut total, mut room) = (BytesMut::new(), 0, Ok(()));
         loop {
             self.fill(source, HEADER_BYTES)?;
             let (length, number) = (self.bytes.get_uint_le(3) as usize, self.bytes.get_u8());
             if number != std::mem::replace(sequence, number.wrapping_add(1)) {
                 return Err(violation("Got packets out of order").mysql(1156));
             }
-            if message.len() + length > bytes_max {
+            total += length;
+            if total > bytes_max {
                 let message =
                     format!("Got a packet bigger than 'max_allowed_packet' ({bytes_max}) bytes");
                 return Err(violation(message).mysql(1153));
             }
-            self.fill(source, length)?;
+            room = room.and_then(|()| self.fill(source, length));
             if !message.is_empty() {
-                aurora_memory::reserve(2 * (message.len() + length))?;
+                room = room.and_then(|()| Ok(aurora_memory::reserve(2 * total)?));
             }
-            message.unsplit(self.bytes.split_to(length));
+            match &room {
+                Ok(()) => message.unsplit(self.bytes.split_to(length)),
+                Err(error) if is_shortage(error) => {
+                    message = BytesMut::new();
+                    self.skip(source, length)?;
+                }
+                Err(_) => return room.map(|()| message),
+            }
             if length < PACKET_BYTES_MAX {
-                return Ok(message);
+                return room.map(|()| message);
             }
         }
     }

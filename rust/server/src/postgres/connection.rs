@@ -17,7 +17,7 @@ use super::login::log_in;
 use super::outgoing::Bare;
 use super::peer::Peer;
 use crate::conversation;
-use crate::incoming::{MESSAGE_COPIES, violation};
+use crate::incoming::{MESSAGE_COPIES, is_shortage, violation};
 use crate::shared::Place;
 
 /// Serves a client until it leaves.
@@ -52,8 +52,7 @@ impl Connection<'_> {
         self.ready()?;
         loop {
             let _statement = aurora_memory::Statement::begin();
-            let frame = self.next_frame()?;
-            let kind = frame[0];
+            let (kind, frame) = self.next_frame()?;
             match kind {
                 b'X' => return Ok(()),
                 // The rest of a COPY that has failed.
@@ -71,7 +70,7 @@ impl Connection<'_> {
                 }
             }
             let is_last = matches!(kind, b'Q' | b'S' | b'F');
-            if let Err(error) = self.handle(frame) {
+            if let Err(error) = frame.and_then(|frame| self.handle(frame)) {
                 self.fail(error)?;
                 self.skips_to_sync = !is_last;
             }
@@ -81,10 +80,13 @@ impl Connection<'_> {
         }
     }
 
-    fn next_frame(&mut self) -> Result<BytesMut> {
-        let frame = self
-            .peer
-            .await_request(self.session.idle_timeout(), || self.peer.frame())?;
+    /// The type of the next message, and the message unless it does not fit in memory.
+    fn next_frame(&mut self) -> Result<(u8, Result<BytesMut>)> {
+        let read = || match (self.peer.peek()?, self.peer.frame()) {
+            (_, Err(error)) if !is_shortage(&error) => Err(error),
+            read => Ok(read),
+        };
+        let frame = self.peer.await_request(self.session.idle_timeout(), read)?;
         let message = "terminating connection due to idle-in-transaction timeout";
         frame.ok_or_else(|| Error::new(SqlState("25P03"), message))
     }

@@ -4,7 +4,7 @@ use aurora_datum::{Result, decode_text};
 use bytes::BytesMut;
 use pgwire::messages::{DecodeContext, PgWireFrontendMessage, ProtocolVersion};
 
-use crate::incoming::{Incoming, LOGIN_BYTES_MAX, violation};
+use crate::incoming::{Incoming, LOGIN_BYTES_MAX, is_shortage, violation};
 use crate::socket::Socket;
 
 impl Incoming {
@@ -14,7 +14,7 @@ impl Incoming {
             .map(|()| self.bytes[0])
     }
 
-    /// The next message with its type and its length. After an error, the start of the one after it is unknown.
+    /// The next message with its type and its length. After an error other than a shortage, the start of the one after it is unknown.
     pub fn frame(&mut self, socket: &mut Socket, bytes_max: usize) -> Result<BytesMut> {
         self.take(socket, 1, bytes_max)
     }
@@ -32,7 +32,11 @@ impl Incoming {
                 "invalid message length {length}; a message has 4 to {bytes_max} bytes"
             )));
         }
-        self.fill(&mut |into| socket.read(into), offset + length)?;
+        let filled = self.fill(&mut |into| socket.read(into), offset + length);
+        if filled.as_ref().is_err_and(is_shortage) {
+            self.skip(&mut |into| socket.read(into), offset + length)?;
+        }
+        filled?;
         Ok(self.bytes.split_to(offset + length))
     }
 }

@@ -5,7 +5,7 @@ use aurora_sql::{Client, OutputColumn};
 use bytes::BytesMut;
 
 use super::outgoing::{Bare, Outgoing};
-use crate::incoming::violation;
+use crate::incoming::{is_shortage, violation};
 use crate::peer::CHECK_INTERVAL;
 
 pub(super) type Peer = crate::peer::Peer<Outgoing>;
@@ -20,7 +20,7 @@ impl Peer {
             .incoming
             .borrow_mut()
             .frame(&mut self.socket.borrow_mut(), bytes_max);
-        frame.inspect_err(|_| self.is_out_of_step.set(true))
+        frame.inspect_err(|error| self.is_out_of_step.set(!is_shortage(error)))
     }
 
     /// The type of the next message.
