@@ -1951,6 +1951,8 @@ class Listener:
         """Serves a duplicate of an accepted socket."""
     def next_event(self) -> tuple[str, int, str] | None:
         """Waits for ``("log", level, message)`` or ``("cancel", process id, secret)``. ``None`` after the stop."""
+    def set_refusal(self, refusal: str | None) -> None:
+        """With a reason, ends all connections and refuses logins. Without one, takes them again."""
     def cancel(self, process_id: int, secret: str) -> None:
         """Carries out a request to cancel that another instance has received."""
     def statistics(self) -> dict[str, int]:

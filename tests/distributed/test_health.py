@@ -11,7 +11,7 @@ import psycopg
 import pytest
 
 from aurora_engine.cli import main
-from tests.cli.serving import ask, get
+from tests.cli.serving import ask, connect, get
 from tests.distributed.deployment import COMMAND, NAMES, Deployment, announced, free_ports, kill
 from tests.support import eventually
 
@@ -53,6 +53,30 @@ def test_cut_off_instances_are_unhealthy_and_fail_the_check(cluster, capsys):
     assert "no write quorum" in capsys.readouterr().err
     cluster.signal(signal.SIGCONT, *NAMES[:3])
     assert eventually(lambda: is_told(writer, 200), every_s=0.1)
+
+
+def test_a_replica_that_is_cut_off_stops_serving_until_it_has_caught_up(cluster):
+    process, _ = serve(cluster, "writer", "--lease", "600")
+    _, strict = serve(cluster, "strict", "--lease", "600", "--replica-timeout", "2")
+    _, lenient = serve(cluster, "lenient", "--lease", "600", "--replica-timeout", "0")
+
+    def refusal() -> str:
+        try:
+            ask(strict["url"], "SELECT 1")
+        except psycopg.OperationalError as error:
+            return str(error)
+        return ""
+
+    assert ask(lenient["url"], "SELECT 1") == 1
+    assert eventually(lambda: not refusal(), every_s=0.1)
+    with connect(strict["url"]) as connection:
+        process.send_signal(signal.SIGSTOP)
+        assert eventually(lambda: "has not reached the writer" in refusal(), every_s=0.1)
+        with pytest.raises(psycopg.OperationalError):
+            connection.execute("SELECT 1")
+    assert ask(lenient["url"], "SELECT 1") == 1
+    process.send_signal(signal.SIGCONT)
+    assert eventually(lambda: not refusal(), every_s=0.1)
 
 
 @pytest.mark.parametrize("flags", [(), ("--replicas", "0")])

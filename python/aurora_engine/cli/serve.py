@@ -32,7 +32,15 @@ from aurora_engine.cluster.shared import WRITERS_MAX
 from aurora_engine.exceptions import AlreadyOpen, InvalidOption
 from aurora_engine.server import Server
 from aurora_engine.server.binding import PORT_MAX, Binding
-from aurora_engine.server.options import HOST, LOGIN_TIMEOUT_S, MAX_CONNECTIONS, MAX_MESSAGE_BYTES, PORT, ServerOptions
+from aurora_engine.server.options import (
+    HOST,
+    LOGIN_TIMEOUT_S,
+    MAX_CONNECTIONS,
+    MAX_MESSAGE_BYTES,
+    PORT,
+    REPLICA_TIMEOUT_S,
+    ServerOptions,
+)
 from aurora_engine.server.password import VARIABLE, announcement, provide_password
 from aurora_engine.status.server import live_status, owner_pid
 
@@ -69,6 +77,8 @@ def add_commands(commands: Commands) -> None:
     add("--writers", type=int, metavar="N", help=f"admit N writers, up to {WRITERS_MAX}, and be one of them")
     add("--tier", type=int, metavar="N", help="the promotion priority, from 0 (first) to 15 (default: 1)")
     add("--takeover", action="store_true", help="replace a writer that has not answered for a lease, by killing it")
+    text = "a replica that is cut off stops serving after this; 0 is never (default: %(default)s)"
+    add("--replica-timeout", type=float, default=REPLICA_TIMEOUT_S, metavar="SECONDS", help=text)
     add_memory(instances)
     add("--cache-bytes", type=int, metavar="N", help="the size of each instance's buffer pool")
     add("--recovery-wait", type=float, metavar="SECONDS", help="after a crash, the wait for absent nodes (default: 30)")

@@ -12,7 +12,15 @@ from aurora_engine._util.arguments import seconds_of
 from aurora_engine._util.paths import file_path
 from aurora_engine.server import Server
 from aurora_engine.server.binding import Binding
-from aurora_engine.server.options import HOST, LOGIN_TIMEOUT_S, MAX_CONNECTIONS, MAX_MESSAGE_BYTES, PORT, ServerOptions
+from aurora_engine.server.options import (
+    HOST,
+    LOGIN_TIMEOUT_S,
+    MAX_CONNECTIONS,
+    MAX_MESSAGE_BYTES,
+    PORT,
+    REPLICA_TIMEOUT_S,
+    ServerOptions,
+)
 from aurora_engine.server.password import announcement, provide_password
 
 _ADDING = threading.Lock()
@@ -37,6 +45,7 @@ class Serving(_engine.Cluster):
         max_message_bytes: int = MAX_MESSAGE_BYTES,
         login_timeout: dt.timedelta | float = LOGIN_TIMEOUT_S,
         slow_query: dt.timedelta | float | None = None,
+        replica_timeout: dt.timedelta | float = REPLICA_TIMEOUT_S,
         http_port: int | None = None,
         http_host: str = HOST,
     ) -> Server:
@@ -57,6 +66,8 @@ class Serving(_engine.Cluster):
             max_message_bytes: A client that sends a larger message is disconnected.
             login_timeout: How long a client may take to log in, in seconds or as a ``timedelta``.
             slow_query: Log the statements that take at least this long.
+            replica_timeout: A replica that cannot reach the writer for this long ends its connections, and takes none
+                until it has caught up. With 0 it keeps serving the rows that it has.
             http_port: Serve ``/health`` and Prometheus ``/metrics`` on this port, without authentication.
             http_host: The address for ``http_port``.
 
@@ -71,6 +82,7 @@ class Serving(_engine.Cluster):
             max_message_bytes=max_message_bytes,
             login_timeout=seconds_of("login_timeout", login_timeout),
             slow_query=None if slow_query is None else seconds_of("slow_query", slow_query),
+            replica_timeout=seconds_of("replica_timeout", replica_timeout),
         )
         with ExitStack() as undo:
             postgres = undo.enter_context(Binding(host, port, options.check_exposed))

@@ -14,6 +14,7 @@ PORT = 5432
 MAX_CONNECTIONS = 5000
 MAX_MESSAGE_BYTES = 256 * MIB
 LOGIN_TIMEOUT_S = 60.0
+REPLICA_TIMEOUT_S = 60.0
 _SECONDS_MAX = 365 * 86_400
 _INT32_MAX = 2**31 - 1
 
@@ -29,6 +30,7 @@ class ServerOptions:
     max_message_bytes: int
     login_timeout: float
     slow_query: float | None
+    replica_timeout: float = REPLICA_TIMEOUT_S
 
     def __post_init__(self) -> None:
         check_flag("trust", self.trust)
@@ -38,6 +40,8 @@ class ServerOptions:
             raise invalid_option("login_timeout", "more than 0 seconds, and at most a year", self.login_timeout)
         if self.slow_query is not None and not 0 <= self.slow_query <= _SECONDS_MAX:
             raise invalid_option("slow_query", "0 seconds to a year", self.slow_query)
+        if not 0 <= self.replica_timeout <= _SECONDS_MAX:
+            raise invalid_option("replica_timeout", "0 seconds to a year", self.replica_timeout)
         if (self.tls_cert is None) != (self.tls_key is None):
             message = "TLS needs a certificate and its key; pass both files"
             raise InvalidOption(message, option="tls_key", expected="tls_cert and tls_key", got="one of them")

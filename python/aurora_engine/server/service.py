@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import threading
+import time
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol, cast
 
@@ -20,6 +21,8 @@ HEALTH_S = 0.7
 """An instance that cannot find out its health within this time is unhealthy. Load balancers wait about a second."""
 METRICS_S = 4.0
 _ROLE_POLL_S = 0.05
+_PROBES_PER_TIMEOUT = 12
+_PROBE_PAUSE_S = 0.2
 _log = logging.getLogger("aurora_engine.server")
 
 
@@ -62,6 +65,8 @@ class Service:
         self._start_listener()
         if cluster._is_member:  # noqa: SLF001 - only a member changes its role
             threading.Thread(target=self._follow_role, name="aurora-role", daemon=True).start()
+            if options.replica_timeout:
+                threading.Thread(target=self._watch_writer, name="aurora-contact", daemon=True).start()
 
     @property
     def role(self) -> str:
@@ -119,12 +124,37 @@ class Service:
             except ClusterClosed:
                 return
 
+    def _watch_writer(self) -> None:
+        """Keeps clients away from a replica whose rows may be of any age."""
+        limit_s = self._options.replica_timeout
+        catch_up = Probe(self._cluster._quorum_fault, limit_s)  # noqa: SLF001 - it also catches up with the writer
+        failing_since, refusal = None, None
+        while not self._stopped.wait(_PROBE_PAUSE_S if failing_since else limit_s / _PROBES_PER_TIMEOUT):
+            asked = time.monotonic()
+            try:
+                if not self.is_writer:
+                    catch_up()
+                failing_since, refusal = None, None
+            except ClusterClosed:
+                return
+            except (AuroraError, TimeoutError):
+                failing_since = failing_since or asked
+                if refusal is None and time.monotonic() - failing_since >= limit_s:
+                    refusal = (
+                        f"the replica {self.name} has not reached the writer for {limit_s:g} s, so its rows may be "
+                        "old; connect to another instance, or try again later"
+                    )
+                    _log.warning("%s", refusal)
+            with self._lock:
+                self._listener.set_refusal(None if self.is_writer else refusal)
+
     def _check_role(self) -> None:
         _, is_writer = self._role()
         if is_writer == self.is_writer or self._stopped.is_set():
             return
         self.is_writer = is_writer
         _log.info("%s is now %s", self.name, "the writer" if is_writer else "a replica, and ends its connections")
+        self._listener.set_refusal(None)
         if self._peers is not None:
             self._peers.role_changed(is_writer=is_writer)
         if not is_writer:

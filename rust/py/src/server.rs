@@ -94,6 +94,11 @@ impl Listener {
         })
     }
 
+    /// With a reason, ends all connections and refuses logins. Without one, takes them again.
+    fn set_refusal(&self, refusal: Option<String>) {
+        self.0.set_refusal(refusal);
+    }
+
     /// Carries out a request to cancel that another instance has received.
     fn cancel(&self, process_id: i32, secret: &str) {
         if let Ok(secret) = u32::from_str_radix(secret, 16) {

@@ -77,6 +77,11 @@ impl Server {
         self.shared.cancel(id, secret);
     }
 
+    /// With a reason, ends all connections and refuses logins. Without one, takes them again.
+    pub fn set_refusal(&self, refusal: Option<String>) {
+        self.shared.set_refusal(refusal);
+    }
+
     /// The number of clients, and counts since the start.
     pub fn statistics(&self) -> Vec<(&'static str, u64)> {
         let counters = &self.shared.counters;

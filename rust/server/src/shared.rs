@@ -82,6 +82,8 @@ struct State {
     logged_in: usize,
     next_number: u64,
     is_stopping: bool,
+    /// Why nobody may log in for now.
+    refusal: Option<String>,
 }
 
 impl State {
@@ -195,6 +197,15 @@ impl Shared {
         found.is_some()
     }
 
+    /// See [`crate::Server::set_refusal`].
+    pub fn set_refusal(&self, refusal: Option<String>) {
+        let mut state = self.state.lock();
+        if refusal.is_some() && state.refusal.is_none() {
+            state.terminate(false);
+        }
+        state.refusal = refusal;
+    }
+
     /// Ends all connections, and waits until they have released their transactions.
     pub fn stop(&self) {
         let mut state = self.state.lock();
@@ -232,6 +243,9 @@ impl Place {
     /// Counts the connection against `max_connections`.
     pub fn log_in(&mut self) -> Result<()> {
         let (mut state, most) = (self.server.state.lock(), self.server.config.max_connections);
+        if let Some(refusal) = &state.refusal {
+            return Err(Error::new(SqlState("57P03"), refusal.clone()));
+        }
         if state.logged_in >= most {
             let message = format!(
                 "too many clients: the connection limit of {most} is reached; close a connection, or raise max_connections"
