@@ -30,6 +30,9 @@ owner_calls! {
     Read Activity { period: Duration } -> runtime::Activity = |at| at.cluster.activity(period);
     /// The counters of parallel query.
     Read PqStatus {} -> runtime::PqStatus = |at| at.cluster.pq_status();
+    /// The holders of the locks of these tables, and all transactions that wait for a lock.
+    Read LockEntries { tables: Vec<String> } -> Vec<aurora_engine::LockEntry> =
+        |at| at.cluster.run(at.interrupt, |engine| Ok(engine.lock_entries(&tables)))?;
     /// The stored replicas.
     Read KeptReplicas {} -> Vec<runtime::InstanceSpec> = |at| at.cluster.kept_replicas();
     /// Starts a hand-over of a shared cluster.

@@ -26,8 +26,8 @@ use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
 
 use table::GATE;
-pub use table::LockMode;
 pub(crate) use table::{Asked, LockTable, Place, Want};
+pub use table::{LockEntry, LockMode};
 
 /// What to do about a row that another transaction has locked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]

@@ -60,6 +60,19 @@ impl Want {
     }
 }
 
+/// A lock that a transaction holds or waits for, as monitoring shows it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct LockEntry {
+    /// The transaction.
+    pub txn: TxnId,
+    /// The table or the row.
+    pub name: LockName,
+    /// The mode that it holds or asks for.
+    pub mode: LockMode,
+    /// The conflicting holders, then those ahead in the queue. It is empty if the lock is granted.
+    pub blockers: Vec<TxnId>,
+}
+
 /// What asking for a lock came to.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Asked {
@@ -382,6 +395,42 @@ impl LockTable {
     pub fn released_at(&self, Want { place, mode }: Want) -> Lsn {
         let (any, others) = self.releases.slots[place as usize % RELEASE_SLOTS];
         if mode == LockMode::Write { others } else { any }
+    }
+
+    /// The holders of the locks of these tables, and all waiters. Only a wait stores the name of its lock.
+    pub fn entries(&self, tables: &[(Place, &str)]) -> Vec<LockEntry> {
+        /// Without a limit, the entries of one queue would grow with the square of its length.
+        const BLOCKERS_MAX: usize = 256;
+        let mut entries = Vec::new();
+        for (place, table) in tables {
+            let Some(lock) = self.locks.get(place) else {
+                continue;
+            };
+            entries.extend(lock.holders.iter().map(|holder| LockEntry {
+                txn: *holder,
+                name: LockName {
+                    table: (*table).to_owned(),
+                    key: String::new(),
+                },
+                mode: lock.mode,
+                blockers: Vec::new(),
+            }));
+        }
+        for (&txn, wait) in &self.waits {
+            let lock = self.locks.get(&wait.place);
+            let queued = lock.and_then(|lock| lock.queue.iter().find(|of| of.0 == txn));
+            let (mode, blockers) = match queued {
+                Some((_, mode)) => (*mode, self.blockers_of(txn).take(BLOCKERS_MAX).collect()),
+                None => (LockMode::Write, Vec::from_iter(self.gatekeeper())),
+            };
+            entries.push(LockEntry {
+                txn,
+                name: wait.name.clone(),
+                mode,
+                blockers,
+            });
+        }
+        entries
     }
 
     /// Locks that are held.

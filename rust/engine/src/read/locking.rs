@@ -8,7 +8,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::lock_wait::{LockName, LockWait};
-use crate::locks::{LockMode, LockWaiting, LockWaker, Taken, Want, table_lock};
+use crate::locks::{LockEntry, LockMode, LockWaiting, LockWaker, Taken, Want, table_lock};
 use crate::read::merged;
 use crate::schema::table::Table;
 use crate::storage::btree::descend;
@@ -347,6 +347,14 @@ impl<V: Volume> Engine<V> {
             holder,
             waited_ms,
         })
+    }
+
+    /// The holders of the locks of these tables, and all transactions that wait for any lock.
+    pub fn lock_entries(&self, tables: &[String]) -> Vec<LockEntry> {
+        let places: Vec<_> = (tables.iter())
+            .map(|name| (table_lock(name, LockMode::Share).place, name.as_str()))
+            .collect();
+        self.locks.table.lock().entries(&places)
     }
 
     /// Locks of rows and tables that are held now.
