@@ -132,6 +132,10 @@ test-scans: debug-engine ## CASES=n new random tables and queries against DuckDB
 	AURORA_TEST_TIER=full SCAN_CASES=$(CASES) $(PY) -m pytest tests/query/test_scan_differential.py --numprocesses=2 \
 		--timeout=0 -o faulthandler_timeout=0 $(if $(SEED),--hypothesis-seed=$(SEED)) $(PYTEST_ARGS)
 
+.PHONY: test-apps
+test-apps: setup postgres $(VENV)/.lock ## Real applications on PostgreSQL and on ours; a full run rewrites the compatibility page; ONLY="rails django:schema"
+	$(PY) -m tests.apps $(or $(ONLY),--timed --publish)
+
 SIM_PROFILE ?= debug
 SIM = target/$(SIM_PROFILE)/aurora-sim $(if $(KIND),--kind $(KIND))
 
@@ -288,7 +292,7 @@ lock: $(VENV)/.lock ## Resolve requirements/*.in into exact versions
 
 .PHONY: clean
 clean: ## Remove everything that was built or installed here
-	rm -rf target .venv .mysql dist site demo-data .baseline .go-tpc .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
+	rm -rf target .venv .apps .mysql dist site demo-data .baseline .go-tpc .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
 	rm -f bench-report.json python/aurora_engine/*.so
 	find $(PYTHON_PATHS) -name __pycache__ -type d -prune -exec rm -rf {} +
 

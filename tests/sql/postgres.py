@@ -120,8 +120,8 @@ class Server:
 
 
 @contextlib.contextmanager
-def running_server() -> Iterator[Server]:
-    """Starts a server in a temporary directory, and removes both afterwards."""
+def running_server(**overrides: str) -> Iterator[Server]:
+    """Starts a server in a temporary directory, and removes both afterwards. The arguments are settings."""
     programs = find_programs()
     if programs is None:
         raise FileNotFoundError(NOT_INSTALLED)
@@ -137,7 +137,7 @@ def running_server() -> Iterator[Server]:
             if subprocess.call([*initdb, "--encoding=UTF8", "--locale=C", "--no-sync"], **options) != 0:
                 raise RuntimeError(f"initdb failed:\n{log.read_text()}")
             port = free_port()
-            settings = [f"--{setting}={value}" for setting, value in _SETTINGS.items()]
+            settings = [f"--{setting}={value}" for setting, value in (_SETTINGS | overrides).items()]
             process = subprocess.Popen([programs / "postgres", "-D", "data", f"--port={port}", *settings], **options)
         try:
             server = Server(port, password)

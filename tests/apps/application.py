@@ -1,0 +1,54 @@
+"""An application, as its folder in ``scripts/`` describes it in ``app.toml``."""
+
+import hashlib
+import tomllib
+from dataclasses import dataclass, field
+from pathlib import Path
+
+SCRIPTS = Path(__file__).parent / "scripts"
+
+
+@dataclass(frozen=True)
+class Application:
+    name: str
+    title: str
+    version: str
+    # What the scripts do, for the compatibility page.
+    summary: str
+    # Shell scripts, which run in a copy of the folder. `migrate` is timed. `use` must print the same on both servers.
+    use: str
+    migrate: str = ""
+    # Packages with their versions, for each registry. A source package of PyPI is unpacked in `$APP_HOME/source`.
+    pypi: list[str] = field(default_factory=list)
+    pypi_source: str = ""
+    npm: list[str] = field(default_factory=list)
+    maven: list[str] = field(default_factory=list)
+    debian: list[str] = field(default_factory=list)
+    # A variable that must name a file which no registry has.
+    file_variable: str = ""
+    environment: dict[str, str] = field(default_factory=dict)
+    # The parts of a test suite. `use` runs once for each `$PART`, and prints a line for each test that passes.
+    parts: list[str] = field(default_factory=list)
+    # The missing features that make it fail. Such a failure does not fail the run.
+    lacks: str = ""
+
+    @property
+    def folder(self) -> Path:
+        return SCRIPTS / self.name
+
+    @property
+    def packages(self) -> list[str]:
+        return [*self.pypi, self.pypi_source, *self.npm, *self.maven, *self.debian]
+
+    def fingerprint(self) -> str:
+        """Changes with everything that can change a result on PostgreSQL."""
+        files = sorted(path for path in self.folder.rglob("*") if path.is_file() and path.name != "app.toml")
+        inputs = [self.packages, self.migrate, self.use, self.environment, *(path.read_bytes() for path in files)]
+        return hashlib.sha256(repr(inputs).encode()).hexdigest()[:16]
+
+
+def applications() -> dict[str, Application]:
+    return {
+        path.parent.name: Application(path.parent.name, **tomllib.loads(path.read_text()))
+        for path in sorted(SCRIPTS.glob("*/app.toml"))
+    }

@@ -1,0 +1,76 @@
+"""Keeps each application's last result, and writes the compatibility page from them."""
+
+import json
+import os
+import platform
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from tests.apps.application import Application
+from tests.apps.install import CACHE
+
+PAGE = Path(__file__).parents[2] / "docs/reference/compatibility.md"
+
+_INTRODUCTION = """\
+# Application compatibility
+
+Each application runs unmodified, first on PostgreSQL 15 and then on `aurora-engine serve`. It works if its migrations
+succeed and a small real use prints the same on both. A test suite counts the tests that pass on PostgreSQL.
+
+`make test-apps` generates this page, and `make test-apps ONLY=rails` runs one application. The scripts are in
+`tests/apps/scripts`. [SQL](sql.md#not-supported) lists what is not supported.
+
+| Application | Version | What runs | Result |
+|---|---|---|---|"""
+
+_TIMES = """
+## Migration time
+
+One run on {cores} cores ({machine}), with durable commits on both servers. The times include the application's startup.
+
+| Application | PostgreSQL | aurora-engine | Ratio |
+|---|---|---|---|"""
+
+
+@dataclass
+class Result:
+    # The numbers of tests. An application without a test suite counts as one.
+    passed: int
+    total: int
+    postgres_s: float
+    aurora_s: float
+
+    def save(self, app: Application, part: str) -> None:
+        path = _path(app, part)
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(json.dumps(asdict(self)))
+
+
+def _path(app: Application, part: str) -> Path:
+    return CACHE / "results" / f"{app.name}-{part}-{app.fingerprint()}.json"
+
+
+def _saved(app: Application) -> list[Result]:
+    """The results of all its parts, or none if one has not run."""
+    paths = [_path(app, part) for part in app.parts or [""]]
+    return [Result(**json.loads(path.read_text())) for path in paths] if all(map(Path.exists, paths)) else []
+
+
+def verdict(app: Application, results: list[Result]) -> str:
+    if not results:
+        return "Not run"
+    passed, total = sum(result.passed for result in results), sum(result.total for result in results)
+    text = f"{passed:,} of {total:,} tests pass" if app.parts else "Works" if passed else "Fails"
+    return f"{text}. Missing: {app.lacks}" if passed < total and app.lacks else text
+
+
+def write_page(apps: Iterable[Application], *, with_times: bool) -> None:
+    lines, times = [_INTRODUCTION], [_TIMES.format(cores=os.cpu_count(), machine=platform.machine())]
+    for app in apps:
+        results = _saved(app)
+        lines.append(f"| {app.title} | {app.version} | {app.summary} | {verdict(app, results)} |")
+        if app.migrate and results and results[0].passed:
+            theirs, ours = results[0].postgres_s, results[0].aurora_s
+            times.append(f"| {app.title} | {theirs:.1f} s | {ours:.1f} s | {ours / theirs:.1f} |")
+    PAGE.write_text("\n".join(lines + times if with_times else lines) + "\n")

@@ -1,0 +1,128 @@
+"""Runs an application's scripts on a new PostgreSQL server, or on a new ``aurora-engine serve``."""
+
+import contextlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import psycopg
+
+from tests.apps.application import Application
+from tests.apps.install import CACHE
+from tests.sql import postgres
+from tests.support import PATIENCE_S, eventually
+
+SCRIPT_TIMEOUT_S = 1800
+# Both servers get these names, so that an application prints the same on both.
+USER, DATABASE = "admin", "app"
+
+
+@dataclass
+class Outcome:
+    succeeded: bool
+    migration_s: float
+    # What `use` printed.
+    lines: list[str]
+    # All other output.
+    log: str
+
+
+def on_postgres(app: Application, part: str, installed: dict[str, str], *, use_cache: bool) -> Outcome:
+    saved = CACHE / "reference" / f"{app.name}-{part}-{app.fingerprint()}.json"
+    if use_cache and saved.exists():
+        return Outcome(**json.loads(saved.read_text()))
+    # Commits are durable on both servers, so that the times compare.
+    with postgres.running_server(fsync="on", max_connections="100", shared_buffers="128MB") as server:
+        server.create_superuser(USER)
+        outcome = _run_scripts(app, server.url("postgres", USER), installed | {"PART": part})
+    if outcome.succeeded:
+        saved.parent.mkdir(exist_ok=True)
+        saved.write_text(json.dumps(asdict(outcome)))
+    return outcome
+
+
+def on_aurora(app: Application, part: str, installed: dict[str, str]) -> Outcome:
+    with _serving() as url:
+        return _run_scripts(app, url, installed | {"PART": part})
+
+
+@contextlib.contextmanager
+def _serving() -> Iterator[str]:
+    port = postgres.free_port()
+    url = f"postgresql://{USER}:unused@127.0.0.1:{port}/aurora"
+    with tempfile.TemporaryDirectory(prefix="aurora-apps-") as directory, Path(directory, "log").open("w") as log:
+        command = [sys.executable, "-m", "aurora_engine", "serve", f"{directory}/data", f"--pg-port={port}", "--trust"]
+        process = subprocess.Popen(command, stdout=log, stderr=log)
+        try:
+            if not eventually(lambda: process.poll() is not None or _is_ready(url)) or process.poll() is not None:
+                raise RuntimeError(f"the server did not start:\n{Path(log.name).read_text()}")
+            yield url
+        finally:
+            process.terminate()
+            process.wait(PATIENCE_S)
+
+
+def _is_ready(url: str) -> bool:
+    try:
+        psycopg.connect(url).close()
+    except psycopg.OperationalError:
+        return False
+    return True
+
+
+def _create_database(url: str) -> dict[str, str]:
+    """Returns the environment variables that lead to it."""
+    with psycopg.connect(url, autocommit=True) as connection:
+        connection.execute(f"CREATE DATABASE {DATABASE}")
+    address = urlsplit(url)._replace(path=DATABASE)
+    return {
+        "DATABASE_URL": address.geturl(),
+        "JDBC_URL": f"jdbc:postgresql://{address.hostname}:{address.port}/{DATABASE}",
+        "PGHOST": address.hostname,
+        "PGPORT": str(address.port),
+        "PGUSER": USER,
+        "PGPASSWORD": address.password,
+        "PGDATABASE": DATABASE,
+    }
+
+
+def _run_scripts(app: Application, url: str, variables: dict[str, str]) -> Outcome:
+    with tempfile.TemporaryDirectory(prefix="aurora-apps-") as directory:
+        home = shutil.copytree(app.folder, Path(directory, "work"))
+        # Nothing else is inherited, so that an application finds none of the user's settings or keys.
+        environment = {"HOME": str(home), "LANG": "C.UTF-8", "TZ": "UTC", "DO_NOT_TRACK": "1"}
+        environment |= variables | app.environment | _create_database(url)
+        if app.file_variable:
+            environment[app.file_variable] = os.environ[app.file_variable]
+        start = time.perf_counter()
+        migration = _shell(app.migrate, environment)
+        migration_s = time.perf_counter() - start
+        log = migration.stdout + migration.stderr
+        if migration.returncode != 0:
+            return Outcome(False, migration_s, [], log)
+        use = _shell(app.use, environment)
+        return Outcome(use.returncode == 0, migration_s, use.stdout.splitlines(), log + use.stderr)
+
+
+def _shell(script: str, environment: dict[str, str]) -> subprocess.CompletedProcess:
+    command = ["bash", "-euo", "pipefail", "-c", script]
+    pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
+    with subprocess.Popen(command, cwd=environment["HOME"], env=environment, process_group=0, **pipes) as process:
+        try:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.communicate(timeout=SCRIPT_TIMEOUT_S)
+        finally:
+            # This also ends whatever the script has left running.
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+        output = process.communicate()
+    return subprocess.CompletedProcess(command, process.returncode, *output)
