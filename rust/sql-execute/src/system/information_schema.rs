@@ -1,4 +1,4 @@
-//! The views of `information_schema`, with the columns that can have values here.
+//! The views of `information_schema` about tables, their columns and their constraints.
 
 use aurora_datum::{Modifier, Type};
 use aurora_engine::Timing;
@@ -14,24 +14,42 @@ const FIRST: u32 = FIRST_VIEW + 1001;
 
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
-    relation(FIRST, "schemata", "catalog_name:name schema_name:name schema_owner:name",
-        |d| d.schemas().map(|(oid, name)| row![d.database(), name, d.role_name(d.owner(oid))]).collect()),
-    relation(FIRST + 1, "tables", "table_catalog:name table_schema:name table_name:name table_type:varchar is_insertable_into:varchar is_typed:varchar",
+    relation(FIRST, "schemata",
+        "catalog_name:name schema_name:name schema_owner:name default_character_set_catalog:name \
+         default_character_set_schema:name default_character_set_name:name sql_path:varchar",
+        |d| d.schemas().map(|(oid, name)| row![d.database(), name, d.role_name(d.owner(oid))]).collect())
+        .filling("catalog_name schema_name schema_owner"),
+    relation(FIRST + 1, "tables",
+        "table_catalog:name table_schema:name table_name:name table_type:varchar self_referencing_column_name:name \
+         reference_generation:varchar user_defined_type_catalog:name user_defined_type_schema:name \
+         user_defined_type_name:name is_insertable_into:varchar is_typed:varchar commit_action:varchar",
         |d| d.relations().filter(|of| has_rows(of)).map(|of| of_relation(d, of, row![
             if of.letter() == "r" { "BASE TABLE" } else { "VIEW" }, yes(is_stored(of)), yes(false),
-        ])).collect()),
+        ])).collect())
+        .filling("table_catalog table_schema table_name table_type is_insertable_into is_typed"),
     relation(FIRST + 2, "columns",
-        "table_catalog:name table_schema:name table_name:name column_name:name ordinal_position:int4 column_default:varchar \
-         is_nullable:varchar data_type:varchar character_maximum_length:int4 numeric_precision:int4 \
-         numeric_precision_radix:int4 numeric_scale:int4 datetime_precision:int4 collation_name:name domain_name:name \
-         udt_catalog:name udt_schema:name udt_name:name is_identity:varchar identity_generation:varchar \
-         identity_start:varchar identity_increment:varchar is_generated:varchar generation_expression:varchar is_updatable:varchar",
-        |d| d.all_attributes().filter(|(of, ..)| has_rows(of)).map(|(of, number, attribute)| column(d, of, number, attribute)).collect()),
+        "table_catalog:name table_schema:name table_name:name column_name:name ordinal_position:int4 \
+         column_default:varchar is_nullable:varchar data_type:varchar character_maximum_length:int4 \
+         character_octet_length:int4 numeric_precision:int4 numeric_precision_radix:int4 numeric_scale:int4 \
+         datetime_precision:int4 interval_type:varchar interval_precision:int4 character_set_catalog:name \
+         character_set_schema:name character_set_name:name collation_catalog:name collation_schema:name \
+         collation_name:name domain_catalog:name domain_schema:name domain_name:name udt_catalog:name udt_schema:name \
+         udt_name:name scope_catalog:name scope_schema:name scope_name:name maximum_cardinality:int4 \
+         dtd_identifier:name is_self_referencing:varchar is_identity:varchar identity_generation:varchar \
+         identity_start:varchar identity_increment:varchar identity_maximum:varchar identity_minimum:varchar \
+         identity_cycle:varchar is_generated:varchar generation_expression:varchar is_updatable:varchar",
+        |d| d.all_attributes().filter(|(of, ..)| has_rows(of)).map(|(of, number, attribute)| column(d, of, number, attribute)).collect())
+        .filling("table_catalog table_schema table_name column_name ordinal_position column_default is_nullable data_type \
+             character_maximum_length numeric_precision numeric_precision_radix numeric_scale datetime_precision \
+             collation_name domain_name udt_catalog udt_schema udt_name is_identity identity_generation identity_start \
+             identity_increment is_generated generation_expression is_updatable character_octet_length dtd_identifier \
+             is_self_referencing identity_maximum identity_minimum identity_cycle"),
     relation(FIRST + 3, "views",
         "table_catalog:name table_schema:name table_name:name view_definition:varchar check_option:varchar \
-         is_updatable:varchar is_insertable_into:varchar",
+         is_updatable:varchar is_insertable_into:varchar is_trigger_updatable:varchar is_trigger_deletable:varchar \
+         is_trigger_insertable_into:varchar",
         |d| d.relations().filter(|of| of.letter() == "v")
-            .map(|of| of_relation(d, of, row![d.view_definition(of), "NONE", yes(false), yes(false)])).collect()),
+            .map(|of| of_relation(d, of, row![d.view_definition(of), "NONE", "NO", "NO", "NO", "NO", "NO"])).collect()),
     relation(FIRST + 4, "sequences",
         "sequence_catalog:name sequence_schema:name sequence_name:name data_type:varchar numeric_precision:int4 \
          numeric_precision_radix:int4 numeric_scale:int4 start_value:varchar minimum_value:varchar maximum_value:varchar \
@@ -42,9 +60,11 @@ pub(super) const RELATIONS: &[Declaration] = &[
         ])).collect()),
     relation(FIRST + 5, "table_constraints",
         "constraint_catalog:name constraint_schema:name constraint_name:name table_catalog:name table_schema:name \
-         table_name:name constraint_type:varchar is_deferrable:varchar initially_deferred:varchar enforced:varchar",
+         table_name:name constraint_type:varchar is_deferrable:varchar initially_deferred:varchar enforced:varchar \
+         nulls_distinct:varchar",
         |d| constraints(d).map(|(name, table, of)| named(&name, named(&table.name, row![
             kind_words(&of.kind), yes(of.timing != Timing::Immediate), yes(of.timing == Timing::Deferred), yes(true),
+            matches!(of.kind, ConstraintKind::Unique).then_some("YES"),
         ]))).collect()),
     relation(FIRST + 6, "key_column_usage",
         "constraint_catalog:name constraint_schema:name constraint_name:name table_catalog:name table_schema:name \
@@ -171,6 +191,14 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
             "NEVER",
             (),
             yes(is_stored(of)),
+            // A character of UTF-8 has up to four bytes.
+            matches!(ty, Type::Text | Type::Varchar | Type::Char)
+                .then(|| length.map_or(1 << 30, |length| 4 * length)),
+            number.to_string(),
+            yes(false),
+            sequence.map(|of| of.max.to_string()),
+            sequence.map(|of| of.min.to_string()),
+            yes(sequence.is_some_and(|of| of.cycles)),
         ],
     )
 }

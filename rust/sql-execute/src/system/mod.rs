@@ -114,6 +114,7 @@ pub fn rows_of(
     };
     let mut rows = (of.rows)(directory);
     complete(of.name, &mut rows)?;
+    of.widen(&mut rows);
     rows.iter_mut()
         .for_each(|row| row.push(Datum::Int(of.oid.into())));
     Ok(rows)

@@ -15,6 +15,8 @@ pub(super) struct Declaration {
     pub rows: fn(&Directory) -> Rows,
     /// Whether its rows depend on more than the schema and the search path.
     pub is_live: bool,
+    /// The names of the columns that `rows` gives, in its order, if the others are always null.
+    filled: Option<&'static str>,
 }
 
 impl Declaration {
@@ -22,6 +24,33 @@ impl Declaration {
         Declaration {
             is_live: true,
             ..self
+        }
+    }
+
+    pub const fn filling(self, columns: &'static str) -> Declaration {
+        Declaration {
+            filled: Some(columns),
+            ..self
+        }
+    }
+
+    pub fn position(&self, column: &str) -> usize {
+        let mut names = self.columns.split(' ').map(|of| of.split(':').next());
+        (names.position(|name| name == Some(column)))
+            .unwrap_or_else(|| panic!("{} has no column {column}", self.name))
+    }
+
+    /// Adds the columns that are always null.
+    pub fn widen(&self, rows: &mut Rows) {
+        let Some(filled) = self.filled else { return };
+        let positions: Vec<usize> = filled.split(' ').map(|of| self.position(of)).collect();
+        let nulls = vec![Datum::Null; self.columns.split(' ').count()];
+        for row in rows {
+            debug_assert_eq!(row.len(), positions.len(), "{}", self.name);
+            let values = std::mem::replace(row, nulls.clone());
+            for (position, value) in positions.iter().zip(values) {
+                row[*position] = value;
+            }
         }
     }
 }
@@ -38,6 +67,7 @@ pub(super) const fn relation(
         columns,
         rows,
         is_live: false,
+        filled: None,
     }
 }
 
