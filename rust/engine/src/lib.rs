@@ -76,11 +76,13 @@ mod write;
 
 pub use analyze::{Analysis, TableSize};
 pub use catalog::naming::{
-    INTERNAL_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX, check_new_name,
+    INTERNAL_PREFIX, INTERNAL_TEMPORARY_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX,
+    TEMPORARY_PREFIX, check_new_name, temporary_owner,
 };
 pub use catalog::reclaim::Swept;
 pub use catalog::sequence::SHORT_RANGE_ROWS_MAX;
 pub use catalog::spec::TableSpec;
+pub use catalog::temporary::TemporaryLease;
 pub use changes::format::{
     EntryHeader, LogEntry, LogEvent, Malformed, RowImages, decode_definitions, decode_row_changes,
 };
@@ -120,6 +122,7 @@ pub use schema::definition::{
     Annotations, CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState,
     ReferenceAction, ReferenceDef, Subject, Timing,
 };
+pub use schema::enforcement::{DELETE_SETS, FOREIGN_KEYS_DISABLED, MATCH_FULL, NOT_VALID};
 pub use schema::evolve::{Alter, NewRule};
 pub use schema::generated::{Generated, Generation};
 pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};

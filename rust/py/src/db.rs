@@ -3,6 +3,7 @@
 use std::ops::Deref;
 use std::sync::{Arc, Weak};
 
+use aurora_engine::{Table, temporary_owner};
 use aurora_page::Lsn;
 use aurora_runtime::{Cluster, Error};
 pub use aurora_session::Engine;
@@ -37,7 +38,7 @@ impl Db {
     pub fn table_names(&self, py: Python<'_>) -> PyResult<Vec<String>> {
         self.current(py)?;
         let tables = self.run(py, |engine| engine.tables(engine.readable()))?;
-        Ok(tables.iter().map(|table| table.name.clone()).collect())
+        Ok(permanent_names(&tables))
     }
 
     /// Shares an open cluster.
@@ -112,4 +113,13 @@ pub fn interruptible<T: Send>(
     call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, Error> + Send,
 ) -> PyResult<T> {
     Gil(py).block(call).or_raise(py)
+}
+
+/// The names of those tables that are not temporary.
+pub fn permanent_names(tables: &[Arc<Table>]) -> Vec<String> {
+    let names = tables.iter().map(|table| &table.name);
+    names
+        .filter(|name| temporary_owner(name).is_none())
+        .cloned()
+        .collect()
 }

@@ -8,6 +8,7 @@ pub(crate) mod naming;
 pub(crate) mod reclaim;
 pub(crate) mod sequence;
 pub(crate) mod spec;
+pub(crate) mod temporary;
 
 use std::sync::Arc;
 

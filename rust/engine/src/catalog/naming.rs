@@ -6,6 +6,8 @@
 //! | `aurora.sql.` | in another schema or database | yes |
 //! | `aurora.internal.` | holds SQL's own objects | no |
 //! | `aurora.internal.log.` | holds the change log, or the state of replication | no |
+//! | `aurora.temporary.OWNER.` | belongs to one session | yes |
+//! | `aurora.internal.temporary.OWNER.` | holds that session's own objects | no |
 //! | `aurora.scratch.` | being built by an open transaction | no |
 //! | `aurora.dropped.` | waits for its extents to be freed | no |
 
@@ -26,6 +28,10 @@ pub const INTERNAL_PREFIX: &str = "aurora.internal.";
 pub(crate) const LOG_PREFIX: &str = "aurora.internal.log.";
 /// Has the settings of replication, and an applier's position.
 pub const LOG_STATE: &str = "aurora.internal.log.state";
+/// Begins the name of a temporary table. The name of its owner and a dot follow.
+pub const TEMPORARY_PREFIX: &str = "aurora.temporary.";
+/// Begins the name of a temporary table that is not listed, in the same way.
+pub const INTERNAL_TEMPORARY_PREFIX: &str = "aurora.internal.temporary.";
 pub(crate) const SCRATCH_PREFIX: &str = "aurora.scratch.";
 pub(crate) const HIDDEN_PREFIX: &str = "aurora.dropped.";
 
@@ -35,13 +41,25 @@ pub(crate) fn hidden_name(id: ObjectId) -> String {
 }
 
 pub(crate) fn is_listed(name: &str) -> bool {
-    !name.starts_with(RESERVED_PREFIX) || name.starts_with(QUALIFIED_PREFIX)
+    !name.starts_with(RESERVED_PREFIX)
+        || name.starts_with(QUALIFIED_PREFIX)
+        || name.starts_with(TEMPORARY_PREFIX)
+}
+
+/// The owner of the table with this name, if that is a temporary table.
+#[inline]
+pub fn temporary_owner(name: &str) -> Option<&str> {
+    let rest = name
+        .strip_prefix(TEMPORARY_PREFIX)
+        .or_else(|| name.strip_prefix(INTERNAL_TEMPORARY_PREFIX))?;
+    rest.split('.').next()
 }
 
 /// Whether the change log has the changes of a table with this name.
 #[inline]
 pub(crate) fn is_replicated(name: &str) -> bool {
-    is_listed(name) || name.starts_with(INTERNAL_PREFIX) && !name.starts_with(LOG_PREFIX)
+    (is_listed(name) || name.starts_with(INTERNAL_PREFIX) && !name.starts_with(LOG_PREFIX))
+        && temporary_owner(name).is_none()
 }
 
 /// Refuses a name that only a transaction, or nobody, can give to a table.
@@ -56,12 +74,21 @@ pub(crate) fn check_name(name: &str) -> Result<(), EngineError> {
 
 /// Refuses a name that a transaction cannot give to a table.
 pub(crate) fn check_draft_name(name: &str) -> Result<(), EngineError> {
-    check_among(name, &[QUALIFIED_PREFIX, INTERNAL_PREFIX])
+    check_among(name, &[QUALIFIED_PREFIX, INTERNAL_PREFIX, TEMPORARY_PREFIX])
 }
 
 /// Whether a table with this name can be looked up.
 pub(crate) fn can_exist(name: &str) -> bool {
-    check_among(name, &[QUALIFIED_PREFIX, INTERNAL_PREFIX, SCRATCH_PREFIX]).is_ok()
+    check_among(
+        name,
+        &[
+            QUALIFIED_PREFIX,
+            INTERNAL_PREFIX,
+            TEMPORARY_PREFIX,
+            SCRATCH_PREFIX,
+        ],
+    )
+    .is_ok()
 }
 
 pub(crate) fn check_among(name: &str, prefixes: &[&str]) -> Result<(), EngineError> {

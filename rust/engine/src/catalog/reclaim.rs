@@ -142,7 +142,7 @@ impl<V: Volume> Engine<V> {
 }
 
 /// The first entry of the catalog from a name on, if its name has this prefix.
-fn first_named(
+pub(super) fn first_named(
     pages: &impl Pages,
     tables: &Table,
     prefix: &str,

@@ -8,10 +8,12 @@ use crate::catalog::alter_table::check_unreferenced;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::schema::constraints::Reference;
-use crate::schema::definition::{Definition, Subject};
+use crate::schema::definition::{Definition, Subject, Timing};
+use crate::schema::enforcement::FOREIGN_KEYS_DISABLED;
 use crate::schema::evolve::{Alter, NewRule};
 use crate::schema::table::Table;
 use crate::txn::Txn;
+use crate::txn::deferred::Pending;
 
 /// A change of one table within a transaction.
 #[derive(Clone, PartialEq, Debug)]
@@ -28,6 +30,8 @@ pub enum SchemaChange {
     RenameMember(String, String),
     /// Sets or removes the annotation with this subject and label.
     Annotate(Subject, String, Option<String>),
+    /// Changes when a foreign key or a unique index is checked.
+    SetTiming(String, Timing),
     /// Drops the table.
     Drop,
 }
@@ -35,6 +39,18 @@ pub enum SchemaChange {
 impl<V: Volume> Engine<V> {
     /// Changes a table, and the tables that foreign keys link to it.
     pub fn change_schema(&self, txn: &mut Txn, name: &str, change: &SchemaChange) -> Attempt<()> {
+        let SchemaChange::DropConstraint(constraint) = change else {
+            return self.apply_change(txn, name, change);
+        };
+        // The deferred violations of a constraint must not prevent its drop. They stay, because a rollback may undo that.
+        let is_own = |of: &mut Pending| of.table.name == name && of.constraint == *constraint;
+        let own: Vec<_> = txn.deferred.pending.lock().extract_if(.., is_own).collect();
+        let changed = self.apply_change(txn, name, change);
+        txn.deferred.pending.lock().extend(own);
+        changed
+    }
+
+    fn apply_change(&self, txn: &mut Txn, name: &str, change: &SchemaChange) -> Attempt<()> {
         // Whatever can stop comes before the first change.
         let table = self.draft_existing(txn, name)?;
         let after = match change {
@@ -101,12 +117,26 @@ impl<V: Volume> Engine<V> {
                     None => of.annotations.remove(&about),
                 };
             })?,
+            SchemaChange::SetTiming(member, timing) => table.redefined(|of| {
+                let keys = of
+                    .references
+                    .iter_mut()
+                    .map(|def| (&def.name, &mut def.timing));
+                let unique = of.indexes.iter_mut().filter(|def| def.unique);
+                for (_, own) in keys
+                    .chain(unique.map(|def| (&def.name, &mut def.timing)))
+                    .filter(|(name, _)| *name == member)
+                {
+                    *own = *timing;
+                }
+            })?,
             SchemaChange::Drop => {
                 check_unreferenced(&table)?;
                 self.change_linked(txn, &table, parents(&table), |of| of.forget_child(name))?;
                 return self.redraft(txn, Some(&table), None).map(drop);
             }
         };
+        txn.deferred.has_ignored_foreign_keys |= exempts_earlier_writes(txn, &after, change);
         self.redraft(txn, Some(&table), Some(after)).map(drop)
     }
 
@@ -131,6 +161,22 @@ impl<V: Volume> Engine<V> {
             }
         }
         Ok(())
+    }
+}
+
+/// Whether a change starts to enforce a foreign key that the transaction's buffered writes were free to violate. The
+/// commit goes by the final definitions, and would take those writes for conflicts.
+fn exempts_earlier_writes(txn: &Txn, table: &Table, change: &SchemaChange) -> bool {
+    let is_written = |name: &str| txn.writes.tables().any(|written| written.name == name);
+    match change {
+        SchemaChange::Annotate(_, label, None) => {
+            label == FOREIGN_KEYS_DISABLED && is_written(&table.name)
+        }
+        SchemaChange::AddRule(NewRule::Reference(key)) => {
+            !table.definition.is_validated(&key.name)
+                && (is_written(&table.name) || is_written(&key.parent))
+        }
+        _ => false,
     }
 }
 

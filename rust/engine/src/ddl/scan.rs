@@ -144,7 +144,7 @@ impl RowScan {
             }
             let mut values = row.values()?;
             values.truncate(reference.columns.len());
-            if !values.contains(&Value::Null) {
+            if reference.needs_parent(&values) {
                 *holds &= engine.has_parent(txn, reference, &parent, &values)?;
                 found = values;
             }

@@ -72,13 +72,14 @@ impl<'t> Derived<'t> {
                 let entry = seen.entries.get(reference.index)?.as_ref()?;
                 reference.parent_values(entry)
             };
-            if let Some(values) = of(&after)
+            if table.enforces_foreign_keys
+                && let Some(values) = of(&after)
                 && of(&before).as_ref() != Some(&values)
             {
                 self.parents.push((reference, values));
             }
         }
-        let is_referenced = !table.definition.referenced.is_empty();
+        let is_referenced = !table.definition.referenced.is_empty() && table.enforces_foreign_keys;
         if before.exists && !after.exists && is_referenced {
             self.gone.push((table, None, table.key_values(key)?));
         }

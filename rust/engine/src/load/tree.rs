@@ -182,10 +182,15 @@ impl Load {
         let columns = self.table().references[reference].columns.iter();
         let mut values = columns.map(|column| row[usize::from(*column)].to_owned());
         let values: Vec<_> = values.by_ref().collect();
-        if values.contains(&aurora_page::Value::Null) {
+        let (table, parent) = (self.table(), &self.parents[reference]);
+        let key = &table.references[reference];
+        if !table.enforces_foreign_keys || !key.needs_parent(&values) {
             return Ok(None);
         }
-        self.parents[reference].key(&values).map(Some)
+        if values.contains(&aurora_page::Value::Null) {
+            return Err(table.parent_missing(&key.def.name, parent, key.show(parent, &values)));
+        }
+        parent.key(&values).map(Some)
     }
 
     /// The error of two rows that have the same values in a unique index.

@@ -14,7 +14,8 @@ use aurora_scan::expr::{BoundExpr, EvalError, Expr};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Attempt, EngineError};
-use crate::schema::definition::{CheckDef, ReferenceAction, ReferenceDef, Timing};
+use crate::schema::definition::{CheckDef, Definition, ReferenceAction, ReferenceDef, Timing};
+use crate::schema::enforcement::{DELETE_SETS, MATCH_FULL};
 use crate::schema::index::{Index, IndexOn, IndexSource, IndexSpec};
 use crate::schema::table::{Table, column_of, show_value, show_values};
 
@@ -74,6 +75,10 @@ pub struct Reference {
     pub(crate) index: usize,
     /// See [`ReferenceSpec::keys`]. Its index stores them.
     pub(crate) keys: Vec<(usize, Expr)>,
+    /// Whether a row must have nulls in all of its columns or in none.
+    pub is_full: bool,
+    /// Positions of the columns that its action sets after a delete. If it is empty, all are set.
+    pub delete_sets: Vec<u16>,
 }
 
 pub(crate) fn constraint_error(
@@ -290,6 +295,7 @@ impl Reference {
 
     pub(crate) fn resolve(
         table: &Table,
+        definition: &Definition,
         indexes: &[Arc<Index>],
         def: &ReferenceDef,
     ) -> Result<Reference, EngineError> {
@@ -308,11 +314,19 @@ impl Reference {
             IndexSource::Expr(key) => Some((place, key.expr().clone())),
             IndexSource::Column(_) => None,
         });
+        let delete_sets = definition
+            .delete_sets(&def.name)
+            .into_iter()
+            .map(|id| column_of(table, id, "a column of a foreign key's action"));
         Ok(Reference {
             keys: keys.collect(),
             def: def.clone(),
             columns,
             index,
+            is_full: definition
+                .member_annotation(&def.name, MATCH_FULL)
+                .is_some(),
+            delete_sets: delete_sets.collect::<Result<_, _>>()?,
         })
     }
 
@@ -376,7 +390,13 @@ impl Reference {
                 );
                 return wrong(expected, column.data_type.to_string());
             }
-            if spec.on_delete == ReferenceAction::SetNull && !column.nullable {
+            if spec.on_delete == ReferenceAction::SetNull
+                && !column.nullable
+                && table
+                    .definition
+                    .member_annotation(&spec.name, DELETE_SETS)
+                    .is_none()
+            {
                 let (name, got) = (&column.name, "a column that is not nullable");
                 let expected = format!("column {name:?} to be nullable for on delete set null");
                 let fault = format!("on delete set null needs column {name:?} to be nullable");
@@ -392,10 +412,18 @@ impl Reference {
         Ok(())
     }
 
-    /// The values that the parent's key must have; `None` if one of them is null.
+    /// Whether a row with these values needs a parent. No parent has a null, so MATCH FULL rejects a partly null key.
+    pub(crate) fn needs_parent(&self, values: &[Value]) -> bool {
+        match self.is_full {
+            true => !values.iter().all(Value::is_null),
+            false => !values.contains(&Value::Null),
+        }
+    }
+
+    /// The values that the parent's key must have; `None` if the row needs no parent.
     pub(crate) fn parent_values(&self, entry: &crate::schema::index::Entry) -> Option<Vec<Value>> {
         let values = &entry.values[..self.columns.len()];
-        (!values.contains(&Value::Null)).then(|| values.to_vec())
+        self.needs_parent(values).then(|| values.to_vec())
     }
 }
 

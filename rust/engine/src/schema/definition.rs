@@ -120,7 +120,7 @@ pub enum Subject {
     Member(String),
 }
 
-/// Texts that the engine stores and never reads, such as comments, by subject and label.
+/// Texts such as comments, by subject and label. The engine reads only the few whose labels it defines.
 pub type Annotations = BTreeMap<(Subject, String), String>;
 
 /// What a column is where a row does not say.

@@ -6,6 +6,7 @@ pub(crate) mod declarations;
 pub(crate) mod defaults;
 pub(crate) mod definition;
 pub(crate) mod encoding;
+pub(crate) mod enforcement;
 pub(crate) mod evolve;
 pub(crate) mod generated;
 pub(crate) mod index;

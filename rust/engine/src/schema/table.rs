@@ -12,6 +12,7 @@ use aurora_scan::expr::{EvalError, format_date, format_time, format_timestamp, f
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::{Check, Reference};
 use crate::schema::definition::{Definition, Subject};
+use crate::schema::enforcement::FOREIGN_KEYS_DISABLED;
 use crate::schema::generated::Generated;
 use crate::schema::index::Index;
 use crate::sync::atomic::{AtomicU64, Ordering};
@@ -46,6 +47,8 @@ pub struct Table {
     pub references: Vec<Reference>,
     /// Its generated columns.
     pub generated: Vec<Generated>,
+    /// Whether its writes check foreign keys and run their actions.
+    pub enforces_foreign_keys: bool,
     /// The column that is numbered where a row does not say.
     pub auto: Option<u16>,
     /// Of a draft: the trees that it has replaced and whose numbers it continues. Their counters follow its own, so that a
@@ -133,6 +136,7 @@ impl Table {
             checks: Vec::new(),
             references: Vec::new(),
             generated: Vec::new(),
+            enforces_foreign_keys: true,
             auto: None,
             index_of: None,
             dropped: DropMark::default(),
@@ -166,7 +170,7 @@ impl Table {
         checks.extend(definition.implied_checks(&table)?);
         let references = definition.references.iter();
         let references = references
-            .map(|def| Reference::resolve(&table, &indexes, def))
+            .map(|def| Reference::resolve(&table, &definition, &indexes, def))
             .collect::<Result<_, _>>()?;
         let auto = definition
             .auto
@@ -174,6 +178,9 @@ impl Table {
         Ok(Table {
             auto: auto.transpose()?,
             generated: definition.generated_columns(&table)?,
+            enforces_foreign_keys: definition
+                .annotation(Subject::Table, FOREIGN_KEYS_DISABLED)
+                .is_none(),
             definition,
             indexes,
             checks,

@@ -152,6 +152,7 @@ impl Txn {
     pub fn locks_parents_of(&self, table: &Table) -> bool {
         self.deferred.waits_for_foreign_keys
             && !table.references.is_empty()
+            && table.enforces_foreign_keys
             && self.checks_foreign_keys()
     }
 

@@ -255,7 +255,10 @@ impl<V: Volume> Engine<V> {
         {
             return Ok(());
         }
-        let columns = reference.columns.iter().copied();
+        let columns = match loss.new.is_none() && !reference.delete_sets.is_empty() {
+            true => reference.delete_sets.iter().copied(),
+            false => reference.columns.iter().copied(),
+        };
         let changes: Vec<(u16, Value)> = match (loss.action().0, &loss.new) {
             (ReferenceAction::Cascade, None) => {
                 return self.delete_parent(txn, child, key).map(drop);
@@ -312,7 +315,7 @@ impl<V: Volume> Engine<V> {
         parent: &Arc<Table>,
         (before, after): (&RowView, Option<&RowView>),
     ) -> Attempt<()> {
-        if !txn.checks_foreign_keys() {
+        if !txn.checks_foreign_keys() || !parent.enforces_foreign_keys {
             return Ok(());
         }
         for link in self.links_to(txn, parent)? {

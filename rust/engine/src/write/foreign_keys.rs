@@ -57,7 +57,7 @@ impl<V: Volume> Engine<V> {
         before: Option<&RowView>,
         after: &RowView,
     ) -> Attempt<()> {
-        if !txn.checks_foreign_keys() {
+        if !txn.checks_foreign_keys() || !table.enforces_foreign_keys {
             return Ok(());
         }
         for (position, reference) in table.references.iter().enumerate() {
@@ -135,6 +135,9 @@ impl<V: Volume> Engine<V> {
         parent: &Arc<Table>,
         values: &[Value],
     ) -> Attempt<Option<KeyBuf>> {
+        if values.contains(&Value::Null) {
+            return Ok(None);
+        }
         // A value that the parent's column cannot hold has no key.
         let key = reference.target(parent)?.key(values).ok();
         let index = reference.def.parent_index.as_ref();
@@ -163,7 +166,7 @@ impl<V: Volume> Engine<V> {
         })
     }
 
-    /// The values that a row refers to, unless one of them is null.
+    /// The values that a row refers to, if it needs a parent.
     pub(crate) fn referred_by(
         &self,
         txn: &Txn,
@@ -191,7 +194,8 @@ impl<V: Volume> Engine<V> {
         {
             Some(index) => Ok(self
                 .entry_of(txn, parent, index, row)?
-                .and_then(|entry| reference.parent_values(&entry))),
+                .and_then(|entry| reference.parent_values(&entry))
+                .filter(|values| !values.contains(&Value::Null))),
             None => {
                 let value = |column: u16| Ok(row.value(usize::from(column))?.to_owned());
                 parent

@@ -9,6 +9,7 @@ use pyo3::prelude::*;
 use pyo3::types::{PyString, PyType};
 
 use crate::convert::schema::PySchema;
+use crate::db::permanent_names;
 use crate::ddl::scope::Scope;
 use crate::exceptions::Raise;
 use crate::session::{Gil, OrRaise, raise_sql};
@@ -161,12 +162,7 @@ fn find(py: Python<'_>, scope: &Scope, name: &str) -> PyResult<Arc<Table>> {
 #[pyfunction]
 pub fn table_names(py: Python<'_>, scope: Scope) -> PyResult<Vec<String>> {
     match scope.editor(py) {
-        Some(editor) => Ok(editor
-            .tables()
-            .or_raise(py)?
-            .iter()
-            .map(|table| table.name.clone())
-            .collect()),
+        Some(editor) => Ok(permanent_names(&editor.tables().or_raise(py)?)),
         None => scope.db.table_names(py),
     }
 }

@@ -369,7 +369,11 @@ impl Maintenance {
         let purged = self.instances.run(&|| self.must_not_commit(), |engine| {
             engine.purge_tokens(before_us, wall_us())
         });
-        let swept = self.sweep_until(Instant::now() + SWEEP_MAX, &|| false);
+        let swept = self
+            .sweep_until(Instant::now() + SWEEP_MAX, &|| false)
+            .and_then(|has_more| {
+                Ok(self.sweep_temporary_until(Instant::now() + SWEEP_MAX)? || has_more)
+            });
         let trimmed = self.purge_changes_until(Instant::now() + SWEEP_MAX);
         let has_more = matches!(swept, Ok(true)) || matches!(trimmed, Ok(true));
         for error in [purged.err(), swept.err(), trimmed.err()]

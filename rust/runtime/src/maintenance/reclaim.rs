@@ -72,6 +72,22 @@ impl Maintenance {
         Ok(false)
     }
 
+    /// Drops temporary tables whose sessions are gone. Returns whether more may be left.
+    ///
+    /// A new owner first runs this after its members have had the time to claim their locks again.
+    pub(super) fn sweep_temporary_until(&self, deadline: Instant) -> Result<bool, Error> {
+        let ends = || self.must_not_commit();
+        while self
+            .instances
+            .run(&ends, |engine| engine.sweep_temporary(wall_us()))?
+        {
+            if Instant::now() >= deadline {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Deletes entries of the change log that are older than its retention. Returns whether more may be left.
     pub(super) fn purge_changes_until(&self, deadline: Instant) -> Result<bool, Error> {
         let before = aurora_engine::PurgeBefore::RetentionAt(aged_us());

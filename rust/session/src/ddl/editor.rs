@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use aurora_engine::{
-    Attempt, EngineError, Index, IndexSpec, NewRule, RowScan, SchemaChange, Table, TableSpec, Txn,
+    Annotations, Attempt, EngineError, Index, IndexSpec, NewRule, RowScan, SchemaChange, Subject,
+    Table, TableSpec, Txn,
 };
 use aurora_page::Value;
 
@@ -104,6 +105,33 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         })
     }
 
+    /// Adds a constraint without checking the rows. It gets those of `notes` that are about it.
+    pub fn add_unchecked(self, name: &str, rule: &NewRule, notes: &Annotations) -> Result<()> {
+        let apply = |change| self.step(|engine, txn| engine.change_schema(txn, name, &change));
+        let add = || apply(SchemaChange::AddRule(rule.clone()));
+        let annotate = |member: &str| {
+            let subject = Subject::Member(member.to_owned());
+            let mut own = notes.iter().filter(|((about, _), _)| *about == subject);
+            own.try_for_each(|((about, label), text)| {
+                apply(SchemaChange::Annotate(
+                    about.clone(),
+                    label.clone(),
+                    Some(text.clone()),
+                ))
+            })
+        };
+        self.atomically(|| match rule {
+            // The index has the key's name, so it can carry the notes by which the key is validated.
+            NewRule::Reference(spec) => {
+                self.existing(&spec.parent)?;
+                self.ensure_index(name, &spec.index())?;
+                annotate(&spec.name).and_then(|()| add())
+            }
+            NewRule::Check(spec) => add().and_then(|()| annotate(&spec.name)),
+            NewRule::NotNull { .. } => self.change(name, &SchemaChange::AddRule(rule.clone())),
+        })
+    }
+
     /// Builds an index, unless the table has an equal one with its name. Returns the index.
     pub fn ensure_index(self, name: &str, spec: &IndexSpec) -> Result<Arc<Index>> {
         loop {
@@ -178,11 +206,19 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     pub fn rewrite(
         self,
         name: &str,
-        (spec, first): (TableSpec, Option<i64>),
+        (mut spec, first): (TableSpec, Option<i64>),
         is_repeatable: bool,
         mut convert: impl FnMut(Vec<Value>) -> Result<Vec<Value>>,
     ) -> Result<Arc<Table>> {
         let table = self.existing(name)?;
+        // The rows may violate these constraints, so they are added afterwards.
+        let may_fail = |constraint: &str| !table.definition.is_validated(constraint);
+        let checks = spec.checks.extract_if(.., |of| may_fail(&of.name));
+        let keys = spec.references.extract_if(.., |of| may_fail(&of.name));
+        let unchecked: Vec<_> = checks
+            .map(NewRule::Check)
+            .chain(keys.map(NewRule::Reference))
+            .collect();
         let mut build = |sort: Option<bool>| {
             let mut builder = TableBuilder::new(self, name, spec.clone())?;
             builder.set_sort(sort);
@@ -193,7 +229,11 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         match build((!is_repeatable).then_some(true)) {
             Err(error) if is_out_of_order(&error) => build(Some(true)),
             built => built,
-        }
+        }?;
+        unchecked
+            .iter()
+            .try_for_each(|rule| self.add_unchecked(name, rule, &spec.annotations))?;
+        self.existing(name)
     }
 
     pub(super) fn copy_rows(
@@ -232,7 +272,8 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         self.step(|engine, _| engine.peek_number(table))
     }
 
-    pub(super) fn check_rows(self, name: &str, rule: &NewRule) -> Result<()> {
+    /// Checks all rows against a check or NOT NULL, or against a foreign key that the table has.
+    pub fn check_rows(self, name: &str, rule: &NewRule) -> Result<()> {
         let table = self.existing(name)?;
         if let NewRule::Reference(spec) = rule
             && self.has_parents(&table, &spec.name)?

@@ -140,8 +140,13 @@ impl SchemaEditor<'_, Interruptible<'_>> {
         own: &Arc<Table>,
         more: &mut dyn FnMut() -> Result<Option<Vec<RowImages>>>,
     ) -> Result<()> {
+        // The source has checked the rows, and may have some that are older than a check.
+        let spec = TableSpec {
+            checks: Vec::new(),
+            ..TableSpec::of(own)
+        };
         let mut merge = Merge {
-            fill: Fill::new(self, &own.name, &TableSpec::of(own))?,
+            fill: Fill::new(self, &own.name, &spec)?,
             table: own,
             more,
             changes: VecDeque::new(),

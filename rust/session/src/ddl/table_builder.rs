@@ -230,16 +230,21 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
                 .definition
                 .referenced
                 .iter()
-                .filter(|name| **name != table.name)
+                .filter(|name| **name != table.name && table.enforces_foreign_keys)
             {
                 let child = editor.existing(name)?;
                 let mut keys = child
                     .references
                     .iter()
-                    .filter(|key| key.def.parent == table.name);
+                    .filter(|key| key.def.parent == table.name)
+                    .filter(|key| child.definition.is_validated(&key.def.name));
                 keys.try_for_each(|key| editor.check_rows(name, &NewRule::Reference(key.spec())))?;
             }
-            for key in table.references.iter().filter(|_| is_loaded) {
+            for key in table
+                .references
+                .iter()
+                .filter(|_| is_loaded && table.enforces_foreign_keys)
+            {
                 editor.check_rows(&table.name, &NewRule::Reference(key.spec()))?;
             }
             Ok(table)

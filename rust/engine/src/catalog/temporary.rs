@@ -1,0 +1,110 @@
+//! The lifetime of temporary tables.
+//!
+//! The name of a temporary table includes that of its owner, and a session holds a lock on the owner's name. No lock
+//! survives its process, so the sweep can drop every table whose owner is not locked. That covers a crash, a failover,
+//! a clone and a restore alike.
+
+use aurora_page::{Lsn, ObjectId};
+use aurora_proto::Volume;
+
+use crate::catalog::naming::{INTERNAL_TEMPORARY_PREFIX, TEMPORARY_PREFIX, temporary_owner};
+use crate::catalog::reclaim::first_named;
+use crate::engine::Engine;
+use crate::error::{Attempt, EngineError, Stop};
+use crate::locks::{Held, LockMode, LockWaiting, table_lock};
+use crate::storage::edit::Edit;
+use crate::storage::overflow::Chains;
+use crate::txn::Txn;
+
+const PREFIXES: [&str; 2] = [TEMPORARY_PREFIX, INTERNAL_TEMPORARY_PREFIX];
+
+/// Keeps the temporary tables of one owner alive. Unlike a transaction, it holds no snapshot.
+pub struct TemporaryLease {
+    _locks: Held,
+    branch: u64,
+}
+
+fn lock_name(owner: &str) -> String {
+    format!("{TEMPORARY_PREFIX}{owner}")
+}
+
+impl<V: Volume> Engine<V> {
+    /// Claims an owner's name, unless it is in use or still has tables.
+    ///
+    /// The lease takes over the locks of `txn`, which must be a new transaction at READ COMMITTED.
+    pub fn lease_temporary(&self, txn: &mut Txn, owner: &str) -> Attempt<Option<TemporaryLease>> {
+        match self.lock_table(
+            txn,
+            &lock_name(owner),
+            LockMode::Exclusive,
+            LockWaiting::NoWait,
+        ) {
+            Err(Stop::Failed(EngineError::LockNotAvailable { .. })) => return Ok(None),
+            locked => locked?,
+        }
+        let view = self.view(txn.snapshot());
+        for prefix in PREFIXES.map(|prefix| format!("{prefix}{owner}.")) {
+            if first_named(&view, &self.system.tables, &prefix, &prefix)?.is_some() {
+                return Ok(None);
+            }
+        }
+        Ok(Some(TemporaryLease {
+            _locks: std::mem::replace(&mut txn.locks, Held::new(&self.locks)),
+            branch: txn.branch,
+        }))
+    }
+
+    /// Whether a lease still protects its tables. A backtrack ends it, and so does the loss of a follower's locks.
+    pub fn honors(&self, lease: &TemporaryLease) -> bool {
+        lease.branch == self.branch()
+    }
+
+    /// Drops a temporary table whose lease has ended. Returns whether there was one.
+    pub fn sweep_temporary(&self, now_us: i64) -> Attempt<bool> {
+        let view = self.view(self.published());
+        for prefix in PREFIXES {
+            let mut from = prefix.to_owned();
+            while let Some((name, id)) = first_named(&view, &self.system.tables, prefix, &from)? {
+                let owner = temporary_owner(&name).unwrap_or_default();
+                let lock = table_lock(&lock_name(owner), LockMode::Exclusive);
+                if !self.locks.table.lock().is_held(lock.place) {
+                    return self.drop_linked(&name, id, now_us).map(|()| true);
+                }
+                // A slash sorts directly after a dot, so this skips the owner's other tables.
+                from = format!("{prefix}{owner}/");
+            }
+        }
+        Ok(false)
+    }
+
+    /// Drops a temporary table together with those that foreign keys link to it, because they may form a cycle.
+    fn drop_linked(&self, first: &str, id: ObjectId, now_us: i64) -> Attempt<()> {
+        let mut chains = Chains::default();
+        let remove = |edit: &mut Edit<'_>, _: &_| {
+            // A new lease may have reused the name since the caller looked.
+            let is_same = edit.entry(first)?.is_some_and(|entry| entry.id == id);
+            let mut names = Vec::from_iter(is_same.then(|| first.to_owned()));
+            let mut dropped = Vec::new();
+            while let Some(name) = names.pop() {
+                if temporary_owner(&name) != temporary_owner(first) || edit.entry(&name)?.is_none()
+                {
+                    continue;
+                }
+                let table = edit.read_table(&name)?;
+                names.extend(table.references.iter().map(|key| key.def.parent.clone()));
+                names.extend(table.definition.referenced.iter().cloned());
+                edit.delete_entry(&name, &mut chains)?;
+                table
+                    .objects()
+                    .try_for_each(|object| edit.free_object(object))?;
+                edit.forget_sequence(table.id)?;
+                dropped.push(table.id);
+            }
+            Ok(dropped)
+        };
+        let forget = |_: &mut _, lsn: Lsn, dropped: &Vec<ObjectId>| {
+            dropped.iter().for_each(|id| self.note_dropped(*id, lsn));
+        };
+        self.mutate_system(now_us, remove, forget).map(drop)
+    }
+}
