@@ -4,8 +4,11 @@
 //!
 //! - Several names before the parenthesis are aliases. An operator's name is its symbol.
 //! - A parameter with `?` may be left out, and one with `...` repeats.
+//! - A parameter may have a name, as in `year:int4`. One like `silent:bool=false` may be left out too. The body gets that
+//!   default only if a later argument is given by name, and must otherwise assume it.
 //! - The result is a type, or columns such as `key:text value:json`.
 //! - `stable` or `volatile` may follow, and `nulls` for a function that is not strict.
+//! - `in=pgcrypto` makes it a part of an extension, as does a type of that extension.
 //! - `for int4 int8` at the end declares one function for each type, which replaces `T`.
 
 use std::fmt;
@@ -106,6 +109,10 @@ pub struct Function {
     pub volatility: Volatility,
     /// The named columns of a set-returning function, if it has any.
     pub columns: &'static [(&'static str, Type)],
+    /// The extension that it belongs to.
+    pub extension: Option<&'static str>,
+    /// The parameters as the signature has them.
+    parameter_text: &'static str,
     pub(crate) parameters: Vec<Declared>,
     pub(crate) required: usize,
     pub(crate) is_variadic: bool,
@@ -126,6 +133,14 @@ impl Function {
                 .map(|of| of.described())
                 .collect()
         })
+    }
+
+    /// The name of each parameter, which may be empty, and the text of its default.
+    pub fn named_parameters(&self) -> impl Iterator<Item = (&'static str, Option<&'static str>)> {
+        self.parameter_text
+            .split_terminator(", ")
+            .map(parameter_parts)
+            .map(|(name, _, default)| (name, default))
     }
 
     /// The OID and the name of the result's type.
@@ -235,12 +250,19 @@ impl Declaration {
         }
     }
 
-    fn function(&self, name: &'static str, parameters: &str, tail: &'static str) -> Function {
+    fn function(
+        &self,
+        name: &'static str,
+        parameters: &'static str,
+        tail: &'static str,
+    ) -> Function {
         let words = || parameters.split_terminator(", ");
         let (mut strict, mut volatility, mut result, mut columns) =
             (true, Volatility::Immutable, Declared::Any, Vec::new());
+        let mut extension = None;
         for word in tail.split(' ') {
             match (word, word.split_once(':')) {
+                _ if word.starts_with("in=") => extension = word.strip_prefix("in="),
                 ("nulls", _) => strict = false,
                 ("stable", _) => volatility = Volatility::Stable,
                 ("volatile", _) => volatility = Volatility::Volatile,
@@ -255,19 +277,35 @@ impl Declaration {
                 _ => result = declared(word),
             }
         }
+        let types: Vec<Declared> = words()
+            .map(|word| declared(parameter_parts(word).1))
+            .collect();
+        let by_type = types
+            .iter()
+            .chain([&result])
+            .find_map(|of| of.exact()?.extension());
         Function {
             name,
             body: self.body,
             strict,
             volatility,
             columns: columns.leak(),
-            parameters: words()
-                .map(|word| declared(word.trim_end_matches(['?', '.'])))
-                .collect(),
-            required: words().filter(|word| !word.contains('?')).count(),
+            extension: extension.or(by_type),
+            parameter_text: parameters,
+            parameters: types,
+            required: words().filter(|word| !word.contains(['?', '='])).count(),
             is_variadic: parameters.contains("..."),
             result,
         }
+    }
+}
+
+/// The name, the type and the default of a parameter.
+fn parameter_parts(word: &str) -> (&str, &str, Option<&str>) {
+    let (name, rest) = word.split_once(':').unwrap_or(("", word));
+    match rest.split_once('=') {
+        Some((ty, default)) => (name, ty, Some(default)),
+        None => (name, rest.trim_end_matches(['?', '.']), None),
     }
 }
 

@@ -37,21 +37,25 @@
 //! | `cast` | casts, modifiers and common types |
 //! | `pattern` | `LIKE`, `SIMILAR TO` and regular expressions |
 //! | `template` | the templates of `to_char` and `to_timestamp` |
+//! | `jsonpath` | the SQL/JSON path language |
 //! | `mysql` | MySQL's text, conversions, calendar and JSON paths |
 //! | `function` | how functions are declared |
 //! | `builtins` | the functions, operators and aggregates, by topic |
 //! | `custom` | the types that are one file each, such as `inet` |
+//! | `extension` | the modules that `CREATE EXTENSION` switches on |
 //! | `resolve` | overload resolution |
 
 mod builtins;
 mod cast;
 pub mod custom;
 mod error;
+mod extension;
 mod float;
 mod function;
 mod identifier;
 pub mod interrupt;
 mod json;
+mod jsonpath;
 mod mysql;
 mod numeric;
 mod pattern;
@@ -63,12 +67,13 @@ mod time;
 mod types;
 mod value;
 
-pub use builtins::built_in_functions;
 pub use builtins::mysql::{mysql_function, mysql_functions};
+pub use builtins::{built_in_functions, overloads};
 pub use cast::convert::cast;
 pub use cast::modifier::apply_modifier;
 pub use cast::rules::{Coercion, cast_is_immutable, coercion, common_type, comparison_type};
 pub use error::{Error, Field, Result, SqlState};
+pub use extension::Extension;
 pub use function::{Accumulator, Body, Function, RowIter, Volatility};
 pub use identifier::{quoted, truncated};
 pub use json::jsonb::{Jsonb, Node as JsonbNode};

@@ -74,10 +74,16 @@ fn fault_of(state: SqlState) -> &'static str {
     }
 }
 
+/// An extension's overload of a standard name needs an argument of its type. So it changes no call in a database that
+/// lacks the extension.
 fn candidates(overloads: &'static [Function], arguments: &[Type]) -> Vec<&'static Function> {
+    let is_standard = overloads.iter().any(|of| of.extension.is_none());
+    let applies =
+        |extension| !is_standard || arguments.iter().any(|ty| ty.extension() == Some(extension));
     overloads
         .iter()
         .filter(|function| function.takes(arguments.len()))
+        .filter(|function| function.extension.is_none_or(applies))
         .collect()
 }
 

@@ -22,6 +22,13 @@ pub(crate) fn all_digits(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
+/// The code point that two UTF-16 surrogates stand for, if the second is a low one.
+pub(crate) fn surrogate_pair(high: u32, low: u32) -> Option<u32> {
+    (0xdc00..0xe000)
+        .contains(&low)
+        .then(|| 0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00))
+}
+
 #[derive(Clone, Copy)]
 pub(crate) struct Scanner<'a> {
     pub rest: &'a str,

@@ -54,6 +54,15 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         let (bytes, at) = (a[0].bytes(), index(a, 1)?);
         concat(&[&bytes[..at], &[a[2].int() as u8], &bytes[at + 1..]])
     }),
+    scalar("set_bit(bytea, int8, int4) bytea", |_, a| {
+        let (bytes, at, mask) = (a[0].bytes(), index(a, 8)?, 1 << (a[1].int() % 8));
+        let byte = match a[2].int() {
+            0 => bytes[at] & !mask,
+            1 => bytes[at] | mask,
+            _ => return Err(Error::invalid_parameter("new bit must be 0 or 1")),
+        };
+        concat(&[&bytes[..at], &[byte], &bytes[at + 1..]])
+    }),
     scalar("bit_count(bytea) int8", |_, a| {
         Ok(Datum::Int(
             a[0].bytes()
@@ -63,6 +72,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         ))
     }),
     scalar("md5(T) text for text bytea", |_, a| md5(a[0].bytes())),
+    scalar("sha224(bytea) bytea", |_, a| {
+        concat(&[&hashed::<sha2::Sha224>(&[a[0].bytes()])?])
+    }),
     scalar("sha256(bytea) bytea", |_, a| sha(a, &digest::SHA256)),
     scalar("sha384(bytea) bytea", |_, a| sha(a, &digest::SHA384)),
     scalar("sha512(bytea) bytea", |_, a| sha(a, &digest::SHA512)),
@@ -141,11 +153,16 @@ pub(super) fn digest_of(
 
 /// The digest in hexadecimal.
 pub(super) fn md5(bytes: &[u8]) -> Result<Datum> {
-    let mut state = Md5::new();
-    for piece in byte_pieces(bytes) {
+    Ok(Datum::text(to_hex(&hashed::<Md5>(&[bytes])?)))
+}
+
+/// The digest of the parts, one after another.
+pub(super) fn hashed<D: Digest>(parts: &[&[u8]]) -> Result<Vec<u8>> {
+    let mut state = D::new();
+    for piece in parts.iter().flat_map(|part| byte_pieces(part)) {
         state.update(piece?);
     }
-    Ok(Datum::text(to_hex(&state.finalize())))
+    Ok(state.finalize().to_vec())
 }
 
 fn unknown_encoding(name: &str) -> Error {

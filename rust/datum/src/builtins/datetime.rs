@@ -6,6 +6,7 @@ use crate::error::{Error, Result, SqlState};
 use crate::float;
 use crate::function::{Declaration, scalar};
 use crate::numeric::Numeric;
+use crate::template::time_output;
 use crate::time::arithmetic::{
     self, add_days, age, bin, date_of, difference, midnight, truncate, truncate_interval,
 };
@@ -97,12 +98,12 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(TimestampTz(c.statement_us))
     }),
     scalar("clock_timestamp() timestamptz volatile", |_, _| {
-        Ok(TimestampTz(
-            SystemTime::now()
-                .duration_since(UNIX_EPOCH)
-                .unwrap_or_default()
-                .as_micros() as i64,
-        ))
+        Ok(TimestampTz(clock_us()))
+    }),
+    scalar("timeofday() text volatile", |c, _| {
+        let text =
+            time_output::timestamp(clock_us(), Some(&c.zone), "Dy Mon DD HH24:MI:SS.US YYYY TZ")?;
+        Ok(text.map_or(Datum::Null, Datum::text))
     }),
     scalar("current_date() date stable", |c, _| Ok(Date(today(c)))),
     scalar("localtime() time stable", |c, _| {
@@ -187,18 +188,18 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("justify_interval(interval) interval", |_, a| {
         span(a[0].interval().justify())
     }),
-    scalar("make_date(int4, int4, int4) date", |_, a| {
+    scalar("make_date(year:int4, month:int4, day:int4) date", |_, a| {
         checked_date(make_days(a)?).map(Date)
     }),
-    scalar("make_time(int4, int4, float8) time", |_, a| {
+    scalar("make_time(hour:int4, min:int4, sec:float8) time", |_, a| {
         make_time(a).map(Time)
     }),
     scalar(
-        "make_timestamp(int4, int4, int4, int4, int4, float8) timestamp",
+        "make_timestamp(year:int4, month:int4, mday:int4, hour:int4, min:int4, sec:float8) timestamp",
         |_, a| UTC.join(make_days(a)?, make_time(&a[3..])?).map(Timestamp),
     ),
     scalar(
-        "make_timestamptz(int4, int4, int4, int4, int4, float8, text?) timestamptz stable",
+        "make_timestamptz(year:int4, month:int4, mday:int4, hour:int4, min:int4, sec:float8, timezone:text?) timestamptz stable",
         |c, a| {
             let zone = a
                 .get(6)
@@ -208,7 +209,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         },
     ),
     scalar(
-        "make_interval(int4?, int4?, int4?, int4?, int4?, int4?, float8?) interval",
+        "make_interval(years:int4=0, months:int4=0, weeks:int4=0, days:int4=0, hours:int4=0, mins:int4=0, secs:float8=0) interval",
         make_interval,
     ),
     scalar("to_timestamp(float8) timestamptz", |_, a| {
@@ -339,6 +340,13 @@ fn make_time(a: &[Datum]) -> Result<i64> {
     };
     time.filter(|&time| time <= DAY_US)
         .ok_or_else(|| out_of_range(&format!("time field value {hour}:{minute:02}:{second:02}")))
+}
+
+fn clock_us() -> i64 {
+    SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default()
+        .as_micros() as i64
 }
 
 fn make_interval(_: &Context, a: &[Datum]) -> Result<Datum> {

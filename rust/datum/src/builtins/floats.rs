@@ -10,7 +10,7 @@ use crate::numeric::powers::{check_logarithm, check_power, check_root};
 use crate::types::Type;
 use crate::value::Datum::{self, Float4, Float8};
 
-const RADIANS_PER_DEGREE: f64 = PI / 180.0;
+pub(super) const RADIANS_PER_DEGREE: f64 = PI / 180.0;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("+(float4, float4) float4", |_, a| single(a, add)),
@@ -112,7 +112,7 @@ fn total(a: &[Datum], function: fn(f64) -> f64) -> Result<Datum> {
 }
 
 /// Applies a function that gives NaN outside its domain.
-fn partial(a: &[Datum], function: fn(f64) -> f64) -> Result<Datum> {
+pub(super) fn partial(a: &[Datum], function: fn(f64) -> f64) -> Result<Datum> {
     match function(a[0].float()) {
         result if result.is_nan() && !a[0].float().is_nan() => Err(Error::out_of_range("input is")),
         result => Ok(Float8(result)),

@@ -8,7 +8,7 @@ use crate::interrupt::spend;
 use crate::numeric::Numeric;
 use crate::scanner::Scanner;
 use crate::template::number::Template;
-use crate::template::{time_input, time_output};
+use crate::template::{number_input, time_input, time_output};
 use crate::time::Context;
 use crate::value::Datum;
 
@@ -43,6 +43,14 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         "to_char(T, text) text for int4 int8 numeric float4 float8",
         number_to_char,
     ),
+    scalar("to_number(text, text) numeric stable", |_, a| {
+        match a[1].str() {
+            "" => Ok(Datum::Null),
+            template => {
+                number_input::read(a[0].str(), &Template::parse(template)?).map(Datum::Numeric)
+            }
+        }
+    }),
     scalar("to_date(text, text) date", |_, a| {
         time_input::date(a[0].str(), a[1].str()).map(Datum::Date)
     }),

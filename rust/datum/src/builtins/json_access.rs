@@ -11,18 +11,20 @@ use crate::json::reader::{self, Kind};
 use crate::value::Datum::{self, Bool};
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
-    scalar("->(T, text) T for json jsonb", |_, a| {
+    scalar("-> T_object_field(T, text) T for json jsonb", |_, a| {
         field(&a[0], a[1].str())
     }),
-    scalar("->>(T, text) text for json jsonb", |_, a| {
-        as_text(field(&a[0], a[1].str())?)
-    }),
-    scalar("->(T, int4) T for json jsonb", |_, a| {
+    scalar(
+        "->> T_object_field_text(T, text) text for json jsonb",
+        |_, a| as_text(field(&a[0], a[1].str())?),
+    ),
+    scalar("-> T_array_element(T, int4) T for json jsonb", |_, a| {
         element(&a[0], a[1].int())
     }),
-    scalar("->>(T, int4) text for json jsonb", |_, a| {
-        as_text(element(&a[0], a[1].int())?)
-    }),
+    scalar(
+        "->> T_array_element_text(T, int4) text for json jsonb",
+        |_, a| as_text(element(&a[0], a[1].int())?),
+    ),
     scalar("#>(T, text[]) T for json jsonb", |_, a| {
         follow(&a[0], a[1].array().items())
     }),
@@ -42,18 +44,20 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("T_array_length(T) int4 for json jsonb", |_, a| {
         Ok(Datum::count(children(&a[0], Kind::Array)?.len()))
     }),
-    set("T_array_elements(T) value:T for json jsonb", |_, a| {
-        elements(&a[0], Ok)
-    }),
     set(
-        "T_array_elements_text(T) value:text for json jsonb",
+        "T_array_elements(from_json:T) value:T for json jsonb",
+        |_, a| elements(&a[0], Ok),
+    ),
+    set(
+        "T_array_elements_text(from_json:T) value:text for json jsonb",
         |_, a| elements(&a[0], as_text),
     ),
-    set("T_each(T) key:text value:T for json jsonb", |_, a| {
-        members(&a[0], Ok)
-    }),
     set(
-        "T_each_text(T) key:text value:text for json jsonb",
+        "T_each(from_json:T) key:text value:T for json jsonb",
+        |_, a| members(&a[0], Ok),
+    ),
+    set(
+        "T_each_text(from_json:T) key:text value:text for json jsonb",
         |_, a| members(&a[0], as_text),
     ),
     set("T_object_keys(T) text for json jsonb", |_, a| {
@@ -64,10 +68,10 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
                 .collect(),
         )
     }),
-    scalar("@>(jsonb, jsonb) bool", |_, a| {
+    scalar("@> jsonb_contains(jsonb, jsonb) bool", |_, a| {
         a[0].jsonb().contains(a[1].jsonb()).map(Bool)
     }),
-    scalar("<@(jsonb, jsonb) bool", |_, a| {
+    scalar("<@ jsonb_contained(jsonb, jsonb) bool", |_, a| {
         a[1].jsonb().contains(a[0].jsonb()).map(Bool)
     }),
     scalar("? jsonb_exists(jsonb, text) bool", |_, a| {
@@ -82,7 +86,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
 ];
 
 /// The strings of an array, without its nulls.
-pub(super) fn keys(array: &Datum) -> impl Iterator<Item = &str> {
+pub(crate) fn keys(array: &Datum) -> impl Iterator<Item = &str> {
     array
         .array()
         .items()
@@ -91,7 +95,7 @@ pub(super) fn keys(array: &Datum) -> impl Iterator<Item = &str> {
         .map(Datum::str)
 }
 
-fn kind(value: &Datum) -> Kind {
+pub(super) fn kind(value: &Datum) -> Kind {
     match value {
         Datum::Jsonb(value) => value.kind(),
         _ => Kind::of(value.str()),
@@ -99,7 +103,7 @@ fn kind(value: &Datum) -> Kind {
 }
 
 /// The keys and the values in an object, or null keys and the elements of an array.
-fn children(value: &Datum, wanted: Kind) -> Result<Vec<(Datum, Datum)>> {
+pub(super) fn children(value: &Datum, wanted: Kind) -> Result<Vec<(Datum, Datum)>> {
     if kind(value) != wanted {
         return Err(Error::invalid_parameter(format!(
             "expected a JSON {}, but got a JSON {}",
@@ -148,7 +152,7 @@ fn members(value: &Datum, convert: fn(Datum) -> Result<Datum>) -> Result<RowIter
     ))
 }
 
-fn field(value: &Datum, key: &str) -> Result<Datum> {
+pub(super) fn field(value: &Datum, key: &str) -> Result<Datum> {
     let found = match value {
         Datum::Jsonb(value) => value.field(key).cloned().map(Datum::Jsonb),
         _ if kind(value) != Kind::Object => None,
@@ -190,7 +194,7 @@ fn follow(value: &Datum, path: &[Datum]) -> Result<Datum> {
 }
 
 /// A string without its quotes, SQL's null for JSON's, and the text of anything else.
-fn as_text(value: Datum) -> Result<Datum> {
+pub(super) fn as_text(value: Datum) -> Result<Datum> {
     Ok(match &value {
         Datum::Jsonb(value) => match value.node() {
             Node::Null => Datum::Null,

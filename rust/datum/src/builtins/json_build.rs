@@ -4,7 +4,7 @@ use super::json_access::keys;
 use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::json::edit::Edit;
-use crate::json::jsonb::{Jsonb, Member};
+use crate::json::jsonb::{Jsonb, Member, Node};
 use crate::json::{reader, write_string};
 use crate::time::Context;
 use crate::value::Datum;
@@ -54,7 +54,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("jsonb_pretty(jsonb) text", |_, a| {
         a[0].jsonb().pretty().map(Datum::text)
     }),
-    scalar("||(jsonb, jsonb) jsonb", |_, a| {
+    scalar("|| jsonb_concat(jsonb, jsonb) jsonb", |_, a| {
         a[0].jsonb().concat(a[1].jsonb()).map(Datum::Jsonb)
     }),
     scalar("-(jsonb, text) jsonb", |_, a| {
@@ -67,28 +67,37 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             .without_keys(&keys(&a[1]).collect())
             .map(Datum::Jsonb)
     }),
-    scalar("-(jsonb, int4) jsonb", |_, a| {
+    scalar("- jsonb_delete(jsonb, int4) jsonb", |_, a| {
         a[0].jsonb().without_element(a[1].int()).map(Datum::Jsonb)
     }),
-    scalar("#-(jsonb, text[]) jsonb", |_, a| edit(a, Edit::Delete)),
-    scalar("jsonb_set(jsonb, text[], jsonb, bool?) jsonb", |_, a| {
-        edit(
-            a,
-            Edit::Set {
-                value: a[2].jsonb(),
-                create: a.get(3).is_none_or(Datum::bool),
-            },
-        )
+    scalar("#- jsonb_delete_path(jsonb, text[]) jsonb", |_, a| {
+        edit(a, Edit::Delete)
     }),
-    scalar("jsonb_insert(jsonb, text[], jsonb, bool?) jsonb", |_, a| {
-        edit(
-            a,
-            Edit::Insert {
-                value: a[2].jsonb(),
-                after: a.get(3).is_some_and(Datum::bool),
-            },
-        )
+    scalar("jsonb_delete(jsonb, text...) jsonb", |_, a| {
+        let keys = a[1..].iter().filter_map(Datum::non_null).map(Datum::str);
+        a[0].jsonb().without_keys(&keys.collect()).map(Datum::Jsonb)
     }),
+    scalar(
+        "jsonb_set(jsonb_in:jsonb, path:text[], replacement:jsonb, create_if_missing:bool=true) jsonb",
+        |_, a| set(a, a[2].jsonb()),
+    ),
+    scalar(
+        "jsonb_set_lax(jsonb_in:jsonb, path:text[], replacement:jsonb, create_if_missing:bool=true, \
+         null_value_treatment:text=use_json_null) jsonb nulls",
+        set_lax,
+    ),
+    scalar(
+        "jsonb_insert(jsonb_in:jsonb, path:text[], replacement:jsonb, insert_after:bool=false) jsonb",
+        |_, a| {
+            edit(
+                a,
+                Edit::Insert {
+                    value: a[2].jsonb(),
+                    after: a.get(3).is_some_and(Datum::bool),
+                },
+            )
+        },
+    ),
 ];
 
 fn json(text: String) -> Result<Datum> {
@@ -152,7 +161,7 @@ fn jsonb_object(context: &Context, a: &[Datum]) -> Result<Datum> {
 }
 
 /// Keys and values in turn, from one array that has both or from one array of each.
-fn alternating(a: &[Datum]) -> Result<Vec<Datum>> {
+pub(crate) fn alternating(a: &[Datum]) -> Result<Vec<Datum>> {
     let (first, lengths) = (a[0].array().items(), a[0].array().lengths());
     let items = match (a.get(1).map(Datum::array), &lengths[..]) {
         (None, [] | [_] | [_, 2]) if first.len() % 2 == 0 => first.to_vec(),
@@ -171,6 +180,31 @@ fn alternating(a: &[Datum]) -> Result<Vec<Datum>> {
         return Err(SqlState::NULL_VALUE_NOT_ALLOWED.error("null value not allowed for object key"));
     }
     Ok(items)
+}
+
+fn set(a: &[Datum], value: &Jsonb) -> Result<Datum> {
+    let create = a.get(3).is_none_or(Datum::bool);
+    edit(a, Edit::Set { value, create })
+}
+
+fn set_lax(_: &Context, a: &[Datum]) -> Result<Datum> {
+    if a[..2].iter().chain(a.get(3)).any(Datum::is_null) {
+        return Ok(Datum::Null);
+    }
+    match a.get(4).map_or(Some("use_json_null"), |treatment| {
+        treatment.non_null().map(Datum::str)
+    }) {
+        Some(_) if !a[2].is_null() => set(a, a[2].jsonb()),
+        Some("use_json_null") => set(a, &Jsonb::scalar(Node::Null)),
+        Some("delete_key") => edit(a, Edit::Delete),
+        Some("return_target") => Ok(a[0].clone()),
+        Some("raise_exception") => {
+            Err(SqlState::NULL_VALUE_NOT_ALLOWED.error("JSON value must not be null"))
+        }
+        _ => Err(Error::invalid_parameter(
+            "null_value_treatment must be delete_key, return_target, use_json_null or raise_exception",
+        )),
+    }
 }
 
 fn edit(a: &[Datum], edit: Edit) -> Result<Datum> {

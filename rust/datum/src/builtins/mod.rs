@@ -6,11 +6,14 @@ pub(crate) mod aggregate;
 mod arrays;
 mod binary;
 mod datetime;
+mod degrees;
+mod extensions;
 mod floats;
 mod formatting;
 mod integers;
-mod json_access;
-mod json_build;
+pub(crate) mod json_access;
+pub(crate) mod json_build;
+mod json_records;
 pub(crate) mod mysql;
 mod numerics;
 mod patterns;
@@ -19,6 +22,8 @@ mod series;
 pub(crate) mod strings;
 #[cfg(test)]
 mod tests;
+mod unicode;
+mod variadic;
 
 use std::sync::LazyLock;
 
@@ -36,16 +41,24 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         binary::FUNCTIONS,
         datetime::OPERATORS,
         datetime::FUNCTIONS,
+        degrees::FUNCTIONS,
+        extensions::citext::FUNCTIONS,
+        extensions::pgcrypto::FUNCTIONS,
+        extensions::unaccent::FUNCTIONS,
+        extensions::uuid_ossp::FUNCTIONS,
         floats::FUNCTIONS,
         formatting::FUNCTIONS,
         integers::FUNCTIONS,
         json_access::FUNCTIONS,
         json_build::FUNCTIONS,
+        json_records::FUNCTIONS,
         numerics::FUNCTIONS,
         patterns::FUNCTIONS,
         random::FUNCTIONS,
         series::FUNCTIONS,
         strings::FUNCTIONS,
+        unicode::FUNCTIONS,
+        variadic::FUNCTIONS,
     ];
     let mut functions = Vec::new();
     let of_types = CustomType::all().map(|of| of.functions);
@@ -61,18 +74,16 @@ pub fn built_in_functions() -> &'static [Function] {
     &FUNCTIONS
 }
 
-pub(crate) fn overloads(name: &str) -> &'static [Function] {
+/// The built-in functions with a name.
+pub fn overloads(name: &str) -> &'static [Function] {
     let rest = &FUNCTIONS[FUNCTIONS.partition_point(|function| function.name < name)..];
     &rest[..rest.partition_point(|function| function.name == name)]
 }
 
 /// Whether PostgreSQL has a function or an operator of this name, which is missing here.
 pub(crate) fn is_unsupported(name: &str) -> bool {
-    const NAMES: &str = "@? @@ acosd asind atan2d atand convert cosd cotd is_normalized \
-        jsonb_set_lax normalize parse_ident set_bit set_config setseed sha224 sind tand timeofday to_ascii \
-        to_number unistr";
-    const PREFIXES: &str =
-        "jsonb_path_ json_populate_ jsonb_populate_ json_to_ jsonb_to_ to_ts ts_";
+    const NAMES: &str = "@@ armor dearmor decrypt decrypt_iv encrypt encrypt_iv setseed to_ascii";
+    const PREFIXES: &str = "json_populate_ jsonb_populate_ json_to_ jsonb_to_ pgp_ to_ts ts_";
     NAMES.split(' ').any(|known| known == name)
         || PREFIXES.split(' ').any(|prefix| name.starts_with(prefix))
 }

@@ -32,6 +32,17 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("like_escape(text, text) text", |_, a| {
         like::with_backslash(a[0].str(), a[1].str()).map(Datum::text)
     }),
+    scalar("like_escape(bytea, bytea) bytea", |_, a| {
+        // Each byte stands for the character with its number.
+        let [pattern, escape] =
+            [0, 1].map(|at| String::from_iter(a[at].bytes().iter().map(|byte| char::from(*byte))));
+        Ok(Datum::Bytes(
+            like::with_backslash(&pattern, &escape)?
+                .chars()
+                .map(|c| c as u8)
+                .collect(),
+        ))
+    }),
     scalar("similar_to_escape(text, text?) text", |_, a| {
         like::similar_to_regex(a[0].str(), a.get(1).map_or("\\", Datum::str)).map(Datum::text)
     }),
@@ -56,13 +67,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("regexp_like(text, text, text?) bool", |_, a| {
         is_match(a, flags(a, 2)).map(Bool)
     }),
-    scalar("regexp_match(text, text, text?) text[]", |_, a| {
-        let found = compile(a[1].str(), flags(a, 2))?
-            .matches(a[0].str(), 0)
-            .next()
-            .transpose()?;
-        Ok(found.map_or(Datum::Null, |found| groups(a[0].str(), &found)))
-    }),
+    scalar("regexp_match(text, text, text?) text[]", first_match),
     set("regexp_matches(text, text, text?) text[]", all_matches),
     scalar("regexp_replace(text, text, text, text?) text", |_, a| {
         replace(a, flags(a, 3), 0, None)
@@ -118,7 +123,7 @@ fn is_like(a: &[Datum], is_utf8: bool) -> Result<bool> {
     like::matches(a[0].bytes(), a[1].bytes(), is_utf8)
 }
 
-fn is_ilike(a: &[Datum]) -> Result<bool> {
+pub(super) fn is_ilike(a: &[Datum]) -> Result<bool> {
     like::matches(
         lower(a[0].str())?.as_bytes(),
         lower(a[1].str())?.as_bytes(),
@@ -158,7 +163,7 @@ fn compile(pattern: &str, flags: &str) -> Result<Rc<Regex>> {
     Regex::get(pattern, options)
 }
 
-fn is_match(a: &[Datum], flags: &str) -> Result<bool> {
+pub(super) fn is_match(a: &[Datum], flags: &str) -> Result<bool> {
     compile(a[1].str(), flags)?.is_match(a[0].str())
 }
 
@@ -184,7 +189,15 @@ fn groups(text: &str, found: &Match) -> Datum {
     )
 }
 
-fn all_matches(_: &Context, a: &[Datum]) -> Result<RowIter> {
+pub(super) fn first_match(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let found = compile(a[1].str(), flags(a, 2))?
+        .matches(a[0].str(), 0)
+        .next()
+        .transpose()?;
+    Ok(found.map_or(Datum::Null, |found| groups(a[0].str(), &found)))
+}
+
+pub(super) fn all_matches(_: &Context, a: &[Datum]) -> Result<RowIter> {
     let (text, flags) = (a[0].str(), flags(a, 2));
     let regex = compile(a[1].str(), &flags.replace('g', ""))?;
     let (mut arrays, mut bytes) = (Vec::new(), 0);
@@ -226,7 +239,12 @@ fn occurrence(a: &[Datum], flags_at: usize) -> Result<Option<Range<usize>>> {
 }
 
 /// Replaces one occurrence, or all if it is 0.
-fn replace(a: &[Datum], flags: &str, start: usize, occurrence: Option<usize>) -> Result<Datum> {
+pub(super) fn replace(
+    a: &[Datum],
+    flags: &str,
+    start: usize,
+    occurrence: Option<usize>,
+) -> Result<Datum> {
     let (text, regex) = (a[0].str(), compile(a[1].str(), &flags.replace('g', ""))?);
     if start > text.len() {
         return Ok(a[0].clone());
@@ -267,7 +285,7 @@ fn expand(out: &mut String, mut replacement: &str, text: &str, found: &Match) ->
     check_size(out.len())
 }
 
-fn split(a: &[Datum]) -> Result<Vec<Datum>> {
+pub(super) fn split(a: &[Datum]) -> Result<Vec<Datum>> {
     let (text, regex) = (a[0].str(), compile(a[1].str(), flags(a, 2))?);
     let (mut parts, mut from) = (Vec::new(), 0);
     for found in regex.matches(text, 0) {

@@ -8,14 +8,19 @@ use crate::value::Datum;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("random() float8 volatile", |_, _| fraction()),
-    scalar("gen_random_uuid() uuid volatile", |_, _| {
-        let mut uuid = random_bytes()?;
-        // Version 4, in the variant of RFC 9562.
-        uuid[6] = uuid[6] & 0x0f | 0x40;
-        uuid[8] = uuid[8] & 0x3f | 0x80;
-        Ok(Datum::Uuid(uuid))
-    }),
+    scalar("gen_random_uuid() uuid volatile", |_, _| random_uuid()),
 ];
+
+pub(super) fn random_uuid() -> Result<Datum> {
+    Ok(uuid_of_version(random_bytes()?, 4))
+}
+
+/// Sets the bits that give the version, and the variant of RFC 9562.
+pub(super) fn uuid_of_version(mut uuid: [u8; 16], version: u8) -> Datum {
+    uuid[6] = uuid[6] & 0x0f | version << 4;
+    uuid[8] = uuid[8] & 0x3f | 0x80;
+    Datum::Uuid(uuid)
+}
 
 /// A float from 0 up to 1.
 pub(super) fn fraction() -> Result<Datum> {
@@ -25,8 +30,11 @@ pub(super) fn fraction() -> Result<Datum> {
 
 pub(super) fn random_bytes() -> Result<[u8; 16]> {
     let mut bytes = [0; 16];
+    fill_random(&mut bytes).map(|()| bytes)
+}
+
+pub(super) fn fill_random(bytes: &mut [u8]) -> Result<()> {
     SystemRandom::new()
-        .fill(&mut bytes)
-        .map_err(|_| SqlState::INTERNAL_ERROR.error("could not generate random values"))?;
-    Ok(bytes)
+        .fill(bytes)
+        .map_err(|_| SqlState::INTERNAL_ERROR.error("could not generate random values"))
 }

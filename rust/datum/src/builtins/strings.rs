@@ -11,7 +11,7 @@ use crate::time::Context;
 use crate::value::Datum;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
-    scalar("||(text, text) text", |_, a| {
+    scalar("|| textcat(text, text) text", |_, a| {
         concat(&[a[0].str(), a[1].str()])
     }),
     scalar("||(text, anynonarray) text stable", |c, a| {
@@ -72,14 +72,22 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         concat(&[slice(a[0].str(), head), a[1].str(), slice(a[0].str(), tail)])
     }),
     scalar("strpos position(text, text) int4", |_, a| {
-        let text = a[0].str();
-        Ok(Datum::count(
-            text.find(a[1].str())
-                .map_or(0, |at| text[..at].chars().count() + 1),
-        ))
+        Ok(position(a[0].str(), a[1].str()))
     }),
     scalar("^@ starts_with(text, text) bool", |_, a| {
         Ok(Datum::Bool(a[0].str().starts_with(a[1].str())))
+    }),
+    scalar("~<~(T, T) bool for text bpchar", |_, a| {
+        Ok(Datum::Bool(a[0] < a[1]))
+    }),
+    scalar("~<=~(T, T) bool for text bpchar", |_, a| {
+        Ok(Datum::Bool(a[0] <= a[1]))
+    }),
+    scalar("~>=~(T, T) bool for text bpchar", |_, a| {
+        Ok(Datum::Bool(a[0] >= a[1]))
+    }),
+    scalar("~>~(T, T) bool for text bpchar", |_, a| {
+        Ok(Datum::Bool(a[0] > a[1]))
     }),
     scalar("btrim(text, text?) text", |_, a| trim(a, true, true)),
     scalar("ltrim(text, text?) text", |_, a| trim(a, true, false)),
@@ -117,6 +125,13 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
 /// A count from SQL, where a negative one means zero.
 pub(super) fn count(value: i64) -> usize {
     value.try_into().unwrap_or(0)
+}
+
+pub(super) fn position(text: &str, wanted: &str) -> Datum {
+    Datum::count(
+        text.find(wanted)
+            .map_or(0, |at| text[..at].chars().count() + 1),
+    )
 }
 
 fn concat(parts: &[&str]) -> Result<Datum> {
@@ -188,7 +203,7 @@ pub(crate) fn lower(text: &str) -> Result<String> {
     })
 }
 
-fn upper(text: &str) -> Result<String> {
+pub(super) fn upper(text: &str) -> Result<String> {
     if text.is_ascii() {
         return Ok(text.to_ascii_uppercase());
     }
@@ -328,7 +343,7 @@ pub(super) fn occurrences(text: &str, wanted: &str) -> Result<usize> {
     paced(text.matches(wanted)).try_fold(0, |count, found| found.map(|_| count + 1))
 }
 
-pub(super) fn replaced(text: &str, from: &str, to: &str) -> Result<String> {
+pub(crate) fn replaced(text: &str, from: &str, to: &str) -> Result<String> {
     let (mut out, mut copied) = (String::new(), 0);
     for found in paced(text.match_indices(from)) {
         let (at, _) = found?;
@@ -346,7 +361,7 @@ fn nth<T>(parts: impl Iterator<Item = T>, index: usize) -> Result<Option<T>> {
     found.map(|(_, part)| part).transpose()
 }
 
-fn translate(_: &Context, a: &[Datum]) -> Result<Datum> {
+pub(super) fn translate(_: &Context, a: &[Datum]) -> Result<Datum> {
     let (mut map, mut targets) = (FxHashMap::default(), a[2].str().chars());
     for c in paced(a[1].str().chars()) {
         map.entry(c?).or_insert(targets.next());

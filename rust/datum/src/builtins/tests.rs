@@ -34,6 +34,8 @@ fn inputs(ty: Type) -> &'static str {
             "bit" | "varbit" => "|1|010110011|xffffffffffffffff0",
             "cidr" | "inet" => "0.0.0.0/0|10.1/16|255.255.255.255|::/0|::ffff:1.2.3.0/120|ffff::1",
             "macaddr" | "macaddr8" => "000000000000|ff:ff:ff:ff:ff:ff",
+            "hstore" => "|a=>1|é=>NULL,1=>t",
+            "jsonpath" => "$|strict $.**.keyvalue()|-$[last to 2147483647]|$.datetime() < $x",
             "money" => "0|-0.01|92233720368547758.07|-92233720368547758.08",
             "tid" => "(0,0)|(4294967295,65535)",
             "timetz" => "00:00+15:59|24:00-15:59|12:34:56.789",
@@ -174,7 +176,11 @@ fn no_cast_panics_and_text_round_trips() {
 
 #[test]
 fn every_overload_is_reachable() {
-    for function in FUNCTIONS.iter() {
+    // The standard function hides pgcrypto's, which has the same body.
+    for function in FUNCTIONS
+        .iter()
+        .filter(|of| (of.name, of.extension) != ("gen_random_uuid", Some("pgcrypto")))
+    {
         let exact = |declared: &Declared| {
             if let Declared::Exact(ty) = declared {
                 Some(*ty)

@@ -5,6 +5,8 @@
 
 mod bits;
 pub(crate) mod citext;
+mod hstore;
+mod jsonpath;
 mod mac;
 mod money;
 mod network;
@@ -20,7 +22,9 @@ pub(crate) static TYPES: &[Type] = &[
     BIT.ty(),
     CIDR.ty(),
     citext::CITEXT.ty(),
+    hstore::HSTORE.ty(),
     INET.ty(),
+    jsonpath::JSONPATH.ty(),
     mac::MACADDR.ty(),
     mac::MACADDR8.ty(),
     money::MONEY.ty(),

@@ -46,7 +46,7 @@ pub enum Node {
 
 const NODE_BYTES: usize = size_of::<Tree>() + 24;
 
-fn key_order(a: &str, b: &str) -> Ordering {
+pub(crate) fn key_order(a: &str, b: &str) -> Ordering {
     a.len().cmp(&b.len()).then_with(|| a.cmp(b))
 }
 

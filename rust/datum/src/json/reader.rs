@@ -7,7 +7,7 @@ use super::{check_depth, descend, write_string};
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::interrupt::spend;
 use crate::numeric::Numeric;
-use crate::scanner::Scanner;
+use crate::scanner::{Scanner, surrogate_pair};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
@@ -105,10 +105,10 @@ fn unicode_escape(scanner: &mut Scanner) -> Result<char> {
                 SqlState::UNTRANSLATABLE_CHARACTER.error("\\u0000 cannot be converted to text")
             );
         }
-        high @ 0xd800..0xdc00 if scanner.eat("\\u") => match scanner.hex(4) {
-            Some(low @ 0xdc00..0xe000) => 0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00),
-            _ => high,
-        },
+        high @ 0xd800..0xdc00 if scanner.eat("\\u") => scanner
+            .hex(4)
+            .and_then(|low| surrogate_pair(high, low))
+            .unwrap_or(high),
         code => code,
     };
     char::from_u32(code).ok_or_else(invalid)

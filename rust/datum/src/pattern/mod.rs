@@ -1,5 +1,6 @@
 //! `LIKE`, `SIMILAR TO` and regular expressions.
 
+mod backtrack;
 mod complexity;
 pub(crate) mod like;
 pub(crate) mod regex;

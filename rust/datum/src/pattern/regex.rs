@@ -1,19 +1,20 @@
 //! Compiled regular expressions, and their cache.
 
 use std::cell::{OnceCell, RefCell};
-use std::ops::Range;
+
 use std::rc::Rc;
 
 use regex_automata::util::syntax;
 use regex_automata::{Anchored, Input, MatchKind};
 
-use super::search::{Groups, Searcher};
+use super::backtrack::{Goal, Program};
+pub(crate) use super::search::Match;
+use super::search::Searcher;
 pub(crate) use super::translate::Options;
-use super::translate::{Translated, invalid, translate};
+use super::translate::{COMPILED_BYTES_MAX, invalid, translate};
 use crate::error::{Result, SqlState};
 
 const CACHED_MAX: usize = 32;
-const COMPILED_BYTES_MAX: usize = 10 << 20;
 /// A search takes at worst the product of the lengths of text and pattern. This bounds it.
 const STEPS_MAX: usize = 1 << 34;
 
@@ -25,28 +26,23 @@ thread_local! {
 pub(crate) struct Regex {
     source: String,
     options: Options,
-    translated: Translated,
+    /// Whether it prefers the shortest match to the longest.
+    is_lazy: bool,
+    matcher: Matcher,
+}
+
+enum Matcher {
+    Automata(Box<Automata>),
+    Backtracking(Program),
+}
+
+struct Automata {
+    pattern: String,
     /// Finds where the first match starts.
     leftmost: Searcher,
     /// Finds where it ends. PostgreSQL takes the longest or the shortest match, not the first
     /// alternative that matches.
     exhaustive: OnceCell<Searcher>,
-}
-
-/// The byte ranges of a match and of its groups.
-pub(crate) struct Match {
-    pub whole: Range<usize>,
-    pub groups: Groups,
-}
-
-impl Match {
-    /// The range of a group, counted from 1, or the whole match for 0.
-    pub fn group(&self, number: usize) -> Option<Range<usize>> {
-        match number {
-            0 => Some(self.whole.clone()),
-            _ => self.groups.get(number - 1)?.clone(),
-        }
-    }
 }
 
 fn build(pattern: &str, kind: MatchKind) -> Result<Searcher> {
@@ -72,9 +68,15 @@ impl Regex {
         let regex = Rc::new(Regex {
             source: source.into(),
             options,
-            leftmost: build(&translated.pattern, MatchKind::LeftmostFirst)?,
-            translated,
-            exhaustive: OnceCell::new(),
+            is_lazy: translated.is_lazy,
+            matcher: match translated.program {
+                Some(program) => Matcher::Backtracking(program),
+                None => Matcher::Automata(Box::new(Automata {
+                    leftmost: build(&translated.pattern, MatchKind::LeftmostFirst)?,
+                    pattern: translated.pattern,
+                    exhaustive: OnceCell::new(),
+                })),
+            },
         });
         CACHE.with_borrow_mut(|cache| {
             cache.truncate(CACHED_MAX - 1);
@@ -93,35 +95,25 @@ impl Regex {
 
     pub fn is_match(&self, text: &str) -> Result<bool> {
         self.check_cost(text)?;
-        self.leftmost.is_match(text)
+        match &self.matcher {
+            Matcher::Automata(automata) => automata.leftmost.is_match(text),
+            Matcher::Backtracking(program) => {
+                Ok(program.find(text, 0..=text.len(), Goal::Any)?.is_some())
+            }
+        }
     }
 
     /// The first match that starts at or after the byte `start`.
     fn find(&self, text: &str, start: usize) -> Result<Option<Match>> {
-        let Some(first) = self.leftmost.find(&Input::new(text).range(start..))? else {
-            return Ok(None);
+        let goal = if self.is_lazy {
+            Goal::Shortest
+        } else {
+            Goal::Longest
         };
-        let exhaustive = match self.exhaustive.get() {
-            Some(regex) => regex,
-            None => build(&self.translated.pattern, MatchKind::All)
-                .map(|regex| self.exhaustive.get_or_init(|| regex))?,
-        };
-        let input = Input::new(text)
-            .range(first.start..)
-            .anchored(Anchored::Yes)
-            .earliest(self.translated.is_lazy);
-        let whole = first.start..exhaustive.end(&input)?.unwrap_or(first.end);
-        let mut groups = Vec::new();
-        if self.leftmost.group_count() > 1 {
-            let regex = if whole == first {
-                &self.leftmost
-            } else {
-                exhaustive
-            };
-            groups = regex.groups(text, whole.clone())?;
-            groups.remove(0);
+        match &self.matcher {
+            Matcher::Automata(automata) => automata.find(text, start, self.is_lazy),
+            Matcher::Backtracking(program) => program.find(text, start..=text.len(), goal),
         }
-        Ok(Some(Match { whole, groups }))
     }
 
     /// The matches from the byte `start` on. After an empty one, the search moves by a character.
@@ -147,5 +139,34 @@ impl Regex {
             }
             Some(found)
         })
+    }
+}
+
+impl Automata {
+    fn find(&self, text: &str, start: usize, is_lazy: bool) -> Result<Option<Match>> {
+        let Some(first) = self.leftmost.find(&Input::new(text).range(start..))? else {
+            return Ok(None);
+        };
+        let exhaustive = match self.exhaustive.get() {
+            Some(regex) => regex,
+            None => build(&self.pattern, MatchKind::All)
+                .map(|regex| self.exhaustive.get_or_init(|| regex))?,
+        };
+        let input = Input::new(text)
+            .range(first.start..)
+            .anchored(Anchored::Yes)
+            .earliest(is_lazy);
+        let whole = first.start..exhaustive.end(&input)?.unwrap_or(first.end);
+        let mut groups = Vec::new();
+        if self.leftmost.group_count() > 1 {
+            let regex = if whole == first {
+                &self.leftmost
+            } else {
+                exhaustive
+            };
+            groups = regex.groups(text, whole.clone())?;
+            groups.remove(0);
+        }
+        Ok(Some(Match { whole, groups }))
     }
 }

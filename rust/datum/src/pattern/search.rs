@@ -26,6 +26,22 @@ const STATE_BYTES_MIN: usize = 16;
 /// The byte ranges of a match and of its groups.
 pub(crate) type Groups = Vec<Option<Range<usize>>>;
 
+/// The byte ranges of a match and of its groups.
+pub(crate) struct Match {
+    pub whole: Range<usize>,
+    pub groups: Groups,
+}
+
+impl Match {
+    /// The range of a group, counted from 1, or the whole match for 0.
+    pub fn group(&self, number: usize) -> Option<Range<usize>> {
+        match number {
+            0 => Some(self.whole.clone()),
+            _ => self.groups.get(number - 1)?.clone(),
+        }
+    }
+}
+
 /// The start and the end of each group.
 type Slots = Rc<Vec<Option<usize>>>;
 
@@ -41,11 +57,11 @@ pub(crate) struct Searcher {
 }
 
 /// The compiler recurses over nested groups.
-fn with_stack<T>(compile: impl FnOnce() -> T) -> T {
+pub(super) fn with_stack<T>(compile: impl FnOnce() -> T) -> T {
     stacker::maybe_grow(1 << 20, 4 << 20, compile)
 }
 
-fn too_complex<E>(_: E) -> Error {
+pub(super) fn too_complex<E>(_: E) -> Error {
     SqlState::INVALID_REGULAR_EXPRESSION
         .error("invalid regular expression: regular expression is too complex")
 }

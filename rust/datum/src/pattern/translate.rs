@@ -2,8 +2,12 @@
 
 use std::fmt::Write;
 
+use super::backtrack::{Look, PLACEHOLDER, Program, Role};
 use crate::error::{Error, Result, SqlState};
 use crate::scanner::Scanner;
+
+pub(super) const COMPILED_BYTES_MAX: usize = 10 << 20;
+const NESTING_MAX: usize = 250;
 
 /// The options that flags or a leading `(?flags)` set.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -47,6 +51,8 @@ pub(super) struct Translated {
     pub pattern: String,
     /// Whether the whole expression prefers the shortest match to the longest.
     pub is_lazy: bool,
+    /// Present if the pattern has back-references or look-around.
+    pub program: Option<Program>,
 }
 
 pub(super) fn translate(pattern: &str, mut options: Options) -> Result<Translated> {
@@ -80,8 +86,12 @@ pub(super) fn translate(pattern: &str, mut options: Options) -> Result<Translate
     let mut translator = Translator {
         scanner,
         options,
+        flags: out.clone(),
         out,
         groups: Vec::new(),
+        roles: Vec::new(),
+        group_count: 0,
+        bytes_left: COMPILED_BYTES_MAX,
         preference: None,
         can_repeat: false,
     };
@@ -91,7 +101,17 @@ pub(super) fn translate(pattern: &str, mut options: Options) -> Result<Translate
     if !translator.groups.is_empty() {
         return Err(invalid("parentheses () not balanced"));
     }
+    let is_regular = translator.roles.len() == translator.group_count;
+    let compile = || {
+        Program::new(
+            &translator.out,
+            translator.roles,
+            options.ignore_case,
+            &mut translator.bytes_left,
+        )
+    };
     Ok(Translated {
+        program: (!is_regular).then(compile).transpose()?,
         pattern: translator.out,
         is_lazy: translator.preference == Some(Preference::Shortest),
     })
@@ -107,11 +127,26 @@ struct Translator<'a> {
     scanner: Scanner<'a>,
     options: Options,
     out: String,
-    /// For each open group, the preference of what came before it.
-    groups: Vec<Option<Preference>>,
+    /// The start of `out`, which sets the options.
+    flags: String,
+    /// The open groups, each with the preference of what came before it.
+    groups: Vec<(Open, Option<Preference>)>,
+    /// One for each capturing group in `out`.
+    roles: Vec<Role>,
+    /// The user's capturing groups so far.
+    group_count: usize,
+    /// The memory that further automata may take.
+    bytes_left: usize,
     /// The first quantifier of a group decides its preference, unless the group has alternatives.
     preference: Option<Preference>,
     can_repeat: bool,
+}
+
+enum Open {
+    Plain,
+    Capturing(usize),
+    /// With the lengths that `out` and `roles` had before it.
+    Look(Look, usize, usize),
 }
 
 /// What a backslash introduces.
@@ -119,6 +154,7 @@ enum Escape {
     Char(char),
     Class(&'static str),
     Constraint(&'static str),
+    Reference(usize),
 }
 
 impl Translator<'_> {
@@ -139,31 +175,8 @@ impl Translator<'_> {
                 self.scanner.take();
                 return Ok(());
             }
-            '(' => {
-                if ["?=", "?!", "?<=", "?<!"]
-                    .iter()
-                    .any(|prefix| self.scanner.eat(prefix))
-                {
-                    return Err(Error::unsupported(
-                        "look-ahead or look-behind in a regular expression",
-                    ));
-                }
-                self.out
-                    .push_str(if self.scanner.eat("?:") { "(?:" } else { "(" });
-                self.groups.push(self.preference.take());
-                can_repeat = false;
-            }
-            ')' => {
-                let before = self
-                    .groups
-                    .pop()
-                    .ok_or_else(|| invalid("parentheses () not balanced"))?;
-                self.out.push(')');
-                let inside = std::mem::replace(&mut self.preference, before);
-                self.quantifier_after_atom()?;
-                self.preference = self.preference.or(inside);
-                return Ok(());
-            }
+            '(' => return self.open(),
+            ')' => return self.close(),
             '|' | '^' | '$' => {
                 if c == '|' {
                     self.preference = Some(Preference::Longest);
@@ -180,6 +193,7 @@ impl Translator<'_> {
             '\\' => match self.escape()? {
                 Escape::Char(c) => self.literal(c),
                 Escape::Class(class) => self.out.push_str(class),
+                Escape::Reference(group) => self.construct(Role::Reference(group)),
                 Escape::Constraint(constraint) => {
                     self.out.push_str(constraint);
                     can_repeat = false;
@@ -189,6 +203,91 @@ impl Translator<'_> {
         }
         self.can_repeat = can_repeat;
         Ok(())
+    }
+
+    fn construct(&mut self, role: Role) {
+        self.out.push_str(PLACEHOLDER);
+        self.roles.push(role);
+    }
+
+    fn is_in_look(&self) -> bool {
+        self.groups
+            .iter()
+            .any(|(open, _)| matches!(open, Open::Look(..)))
+    }
+
+    fn open(&mut self) -> Result<()> {
+        if self.groups.len() == NESTING_MAX {
+            return Err(invalid("regular expression is too complex"));
+        }
+        let look = ["?=", "?!", "?<=", "?<!"]
+            .into_iter()
+            .find(|prefix| self.scanner.eat(prefix));
+        let open = if let Some(prefix) = look {
+            let look = Look {
+                is_behind: prefix.contains('<'),
+                is_negated: prefix.contains('!'),
+            };
+            Open::Look(look, self.out.len(), self.roles.len())
+        } else if self.scanner.eat("?:") || self.is_in_look() {
+            self.out.push_str("(?:");
+            Open::Plain
+        } else {
+            self.out.push('(');
+            self.roles.push(Role::Group(self.group_count));
+            self.group_count += 1;
+            Open::Capturing(self.group_count)
+        };
+        self.groups.push((open, self.preference.take()));
+        self.can_repeat = false;
+        Ok(())
+    }
+
+    fn close(&mut self) -> Result<()> {
+        let (open, before) = self
+            .groups
+            .pop()
+            .ok_or_else(|| invalid("parentheses () not balanced"))?;
+        let inside = std::mem::replace(&mut self.preference, before);
+        if let Open::Look(look, out_length, role_count) = open {
+            let pattern = self.flags.clone() + &self.out.split_off(out_length);
+            let roles = self.roles.split_off(role_count);
+            let program = Program::new(
+                &pattern,
+                roles,
+                self.options.ignore_case,
+                &mut self.bytes_left,
+            )?;
+            self.construct(Role::Look(look, program));
+            self.can_repeat = false;
+            return Ok(());
+        }
+        self.out.push(')');
+        self.quantifier_after_atom()?;
+        self.preference = self.preference.or(inside);
+        Ok(())
+    }
+
+    /// Digits after a backslash: a back-reference if there is one digit or such a group, and otherwise an octal code.
+    fn numbered_escape(&mut self) -> Result<Escape> {
+        let digits = { self.scanner }.digits();
+        let number = digits.parse().unwrap_or(usize::MAX);
+        if !digits.starts_with('0') && (digits.len() == 1 || number <= self.group_count) {
+            let is_open =
+                |(open, _): &(Open, _)| matches!(open, Open::Capturing(own) if *own == number);
+            if number > self.group_count || self.is_in_look() || self.groups.iter().any(is_open) {
+                return Err(invalid("invalid backreference number"));
+            }
+            self.scanner.advance(digits.len());
+            return Ok(Escape::Reference(number - 1));
+        }
+        let octal = |length| Some((length, u8::from_str_radix(digits.get(..length)?, 8).ok()?));
+        let (length, code) = (1..=3)
+            .rev()
+            .find_map(octal)
+            .ok_or_else(|| invalid("invalid escape \\ sequence"))?;
+        self.scanner.advance(length);
+        Ok(Escape::Char(code.into()))
     }
 
     /// Reads the quantifier of a group now, since its preference overrides that of the contents.
@@ -236,6 +335,9 @@ impl Translator<'_> {
     }
 
     fn escape(&mut self) -> Result<Escape> {
+        if self.scanner.sees(|c| c.is_ascii_digit()) {
+            return self.numbered_escape();
+        }
         let bad = || invalid("invalid escape \\ sequence");
         let code = |code: Option<u32>| {
             code.and_then(char::from_u32)
@@ -259,25 +361,6 @@ impl Translator<'_> {
             'x' => code(
                 u32::from_str_radix(self.scanner.take_while(|c| c.is_ascii_hexdigit()), 16).ok(),
             )?,
-            '0' => {
-                let length = self
-                    .scanner
-                    .rest
-                    .bytes()
-                    .take(2)
-                    .take_while(|byte| matches!(byte, b'0'..=b'7'))
-                    .count();
-                code(
-                    u32::from_str_radix(self.scanner.advance(length), 8)
-                        .ok()
-                        .or(Some(0)),
-                )?
-            }
-            '1'..='9' => {
-                return Err(Error::unsupported(
-                    "a back-reference in a regular expression",
-                ));
-            }
             'd' => Escape::Class("[0-9]"),
             'D' => Escape::Class("[^0-9]"),
             's' => Escape::Class(r"\s"),
@@ -331,9 +414,14 @@ impl Translator<'_> {
             .ok_or_else(|| invalid("brackets [] not balanced"))?
         {
             '\\' => self.escape(),
-            '[' if self.scanner.sees(|c| matches!(c, '.' | '=')) => Err(Error::unsupported(
-                "a collating element in a regular expression",
-            )),
+            '[' if self.scanner.sees(|c| matches!(c, '.' | '=')) => {
+                match [(); 4].map(|()| self.scanner.take()) {
+                    [open, Some(c), close, Some(']')] if open == close => Ok(Escape::Char(c)),
+                    _ => Err(Error::unsupported(
+                        "a named collating element in a regular expression",
+                    )),
+                }
+            }
             '[' if self.scanner.eat(":") => {
                 let class = named_class(self.scanner.letters()).filter(|_| self.scanner.eat(":]"));
                 class

@@ -1,6 +1,7 @@
-//! The templates of `to_char`, `to_date` and `to_timestamp`.
+//! The templates of `to_char`, `to_number`, `to_date` and `to_timestamp`.
 
 pub(crate) mod number;
+pub(crate) mod number_input;
 mod time_fields;
 pub(crate) mod time_input;
 pub(crate) mod time_output;

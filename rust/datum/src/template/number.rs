@@ -5,11 +5,16 @@ use crate::error::{Error, Result, SqlState};
 use crate::numeric::Numeric;
 use crate::scanner::Scanner;
 
-enum Item {
+pub(super) enum Item {
     /// `9` or `0`.
     Digit,
     Point,
     Group,
+    /// `L`, which is a space in the locale "C".
+    Currency,
+    Roman {
+        is_upper: bool,
+    },
     /// `MI`, `PL` or `SG`, with its text for a negative number and for any other.
     Sign(&'static str, &'static str),
     Ordinal {
@@ -20,7 +25,7 @@ enum Item {
 
 /// How the sign next to the digits is shown.
 #[derive(Clone, Copy, PartialEq, Default)]
-enum Sign {
+pub(super) enum Sign {
     #[default]
     Minus,
     Before,
@@ -32,17 +37,21 @@ enum Sign {
 
 #[derive(Default)]
 pub(crate) struct Template {
-    items: Vec<Item>,
+    pub(super) items: Vec<Item>,
     /// The numbers of digits before and after the point.
-    whole: usize,
-    scale: usize,
-    has_point: bool,
+    pub(super) whole: usize,
+    pub(super) scale: usize,
+    pub(super) has_point: bool,
     /// Leading zeros are shown from this digit on.
     first_zero: Option<usize>,
     /// `FM` keeps this many digits after the point.
     scale_min: usize,
-    is_unpadded: bool,
-    sign: Sign,
+    pub(super) is_unpadded: bool,
+    pub(super) sign: Sign,
+    /// The number of digits after `V`, by which the point moves to the right.
+    pub(super) shift: Option<u16>,
+    pub(super) is_scientific: bool,
+    pub(super) is_roman: bool,
 }
 
 fn syntax(message: &str) -> Error {
@@ -58,8 +67,8 @@ impl Template {
         }
         let (mut scanner, mut template) = (Scanner::new(text), Template::default());
         let names = [
-            "9", "0", ".", "D", ",", "G", "FM", "MI", "PL", "PR", "SG", "S", "TH", "EEEE", "RN",
-            "V", "L", "B", "C",
+            "9", "0", ".", "D", ",", "G", "FM", "MI", "PL", "PR", "SG", "SP", "S", "TH", "EEEE",
+            "RN", "V", "L", "B", "C",
         ];
         while !scanner.is_done() {
             let is_upper = scanner.sees(char::is_uppercase);
@@ -67,9 +76,28 @@ impl Template {
                 .iter()
                 .find(|name| scanner.eat(name) || scanner.eat(&name.to_ascii_lowercase()))
             {
+                Some(_) if template.is_scientific => {
+                    return Err(syntax("\"EEEE\" must be the last pattern used"));
+                }
+                Some(&"EEEE") => template.is_scientific = true,
+                Some(&"FM") => template.is_unpadded = true,
+                Some(&"V") => template.shift = template.shift.or(Some(0)),
                 Some(name) => template.add(name, is_upper)?,
                 None => template.items.push(Item::Literal(literal(&mut scanner))),
             }
+        }
+        let has_sign = template.sign != Sign::Minus
+            || template
+                .items
+                .iter()
+                .any(|item| matches!(item, Item::Sign(..)));
+        if template.is_scientific
+            && (has_sign || template.is_unpadded || template.is_roman || template.shift.is_some())
+        {
+            return Err(syntax("\"EEEE\" is incompatible with other formats"));
+        }
+        if template.has_point && template.shift.is_some() {
+            return Err(syntax("cannot use \"V\" and decimal point together"));
         }
         Ok(template)
     }
@@ -95,6 +123,7 @@ impl Template {
                     self.sign = Sign::Before;
                 }
                 self.whole += 1;
+                self.shift = self.shift.map(|digits| digits + 1);
                 Item::Digit
             }
             "." | "D" if self.has_point => return Err(syntax("multiple decimal points")),
@@ -116,9 +145,10 @@ impl Template {
                 self.sign = Sign::Elsewhere;
                 Item::Sign("-", if name == "SG" { "+" } else { " " })
             }
-            "FM" => {
-                self.is_unpadded = true;
-                return Ok(());
+            "L" => Item::Currency,
+            "RN" => {
+                self.is_roman = true;
+                Item::Roman { is_upper }
             }
             "PR" | "S" => {
                 self.sign = if name == "PR" {
@@ -130,7 +160,8 @@ impl Template {
                 };
                 return Ok(());
             }
-            _ => return Err(Error::unsupported(format!("the template field \"{name}\""))),
+            // PostgreSQL reads `B`, `C` and `SP`, and gives them no effect.
+            _ => return Ok(()),
         };
         self.items.push(item);
         Ok(())
@@ -138,6 +169,16 @@ impl Template {
 
     /// Formats a float, of which only `significant` digits are shown after rounding.
     pub fn format_float(&self, value: f64, significant: usize) -> Result<String> {
+        if self.is_roman {
+            return Ok(self.roman(value.round_ties_even() as i64));
+        } else if self.is_scientific {
+            let text = format!("{value:.*e}", self.scale);
+            let parts = text.split_once('e');
+            return Ok(self.scientific(
+                parts.map(|(digits, exponent)| (digits, exponent.parse().unwrap_or(0))),
+            ));
+        }
+        let value = value * 10f64.powi(self.shift.unwrap_or(0).into());
         let whole_digits = format!("{:.0}", value.abs())
             .replace("inf", "Infinity")
             .len();
@@ -149,7 +190,54 @@ impl Template {
     }
 
     pub fn format(&self, value: &Numeric) -> Result<String> {
-        self.layout(&value.round(self.scale as i64)?.to_string(), self.scale)
+        if self.is_roman {
+            return Ok(self.roman(value.round(0)?.to_i64().unwrap_or(0)));
+        } else if self.is_scientific {
+            let exponent = value.is_finite().then(|| value.exponent().unwrap_or(0));
+            let kept = value.round(self.scale as i64 - exponent.unwrap_or(0))?;
+            let digits = self.digits(&kept, -exponent.unwrap_or(0))?;
+            return Ok(self.scientific(exponent.map(|exponent| (digits.as_str(), exponent))));
+        }
+        self.layout(
+            &self.digits(value, self.shift.unwrap_or(0).into())?,
+            self.scale,
+        )
+    }
+
+    /// The rounded text of a number times a power of ten.
+    fn digits(&self, value: &Numeric, exponent: i64) -> Result<String> {
+        let power = || Numeric::parse(&format!("1e{}", exponent.abs()));
+        let scale = self.scale as i64;
+        let shifted = match exponent {
+            0 => value.clone(),
+            1.. => value.multiply(&power()?)?,
+            _ => value.round(scale)?.divide(&power()?)?,
+        };
+        Ok(shifted.round(scale)?.to_string())
+    }
+
+    /// `number` has the mantissa and the exponent, unless it is NaN or infinite.
+    fn scientific(&self, number: Option<(&str, i64)>) -> String {
+        match number {
+            Some((digits, exponent)) if digits.starts_with('-') => {
+                format!("{digits}e{exponent:+03}")
+            }
+            Some((digits, exponent)) => format!(" {digits}e{exponent:+03}"),
+            None => format!(" {}.{}", "#".repeat(self.whole), "#".repeat(self.scale + 4)),
+        }
+    }
+
+    fn roman(&self, value: i64) -> String {
+        const WIDTH: usize = 15;
+        let numeral = roman_numeral(value).unwrap_or_else(|| "#".repeat(WIDTH));
+        let numeral = format!("{numeral:>0$}", if self.is_unpadded { 0 } else { WIDTH });
+        let text = |item: &Item| match item {
+            Item::Roman { is_upper: true } => numeral.clone(),
+            Item::Roman { is_upper: false } => numeral.to_lowercase(),
+            Item::Literal(text) => text.clone(),
+            _ => String::new(),
+        };
+        self.items.iter().map(text).collect()
     }
 
     /// The text of each digit and of the point. Positions before the number have none.
@@ -233,8 +321,27 @@ impl Template {
                 }
                 Item::Ordinal { is_upper } => out.push_str(&ordinal(magnitude, *is_upper)),
                 Item::Literal(text) => out.push_str(text),
+                Item::Currency => out.push(' '),
+                Item::Roman { .. } => {}
             }
         }
         Ok(out)
     }
+}
+
+fn roman_numeral(value: i64) -> Option<String> {
+    #[rustfmt::skip]
+    const NUMERALS: [(usize, &str); 13] = [
+        (1000, "M"), (900, "CM"), (500, "D"), (400, "CD"), (100, "C"), (90, "XC"), (50, "L"), (40, "XL"),
+        (10, "X"), (9, "IX"), (5, "V"), (4, "IV"), (1, "I"),
+    ];
+    let (mut rest, mut out) = (
+        (1..4000).contains(&value).then_some(value as usize)?,
+        String::new(),
+    );
+    for (worth, numeral) in NUMERALS {
+        out.push_str(&numeral.repeat(rest / worth));
+        rest %= worth;
+    }
+    Some(out)
 }

@@ -9,13 +9,13 @@ use crate::time::calendar::{
 use crate::time::zone::Zone;
 
 pub(crate) fn date(text: &str, template: &str) -> Result<i32> {
-    let reader = Reader::read(text, template)?;
+    let reader = Reader::read(text, template, false)?;
     reader.time()?;
     checked_date(reader.days()?)
 }
 
 pub(crate) fn timestamp(text: &str, template: &str, zone: &Zone) -> Result<i64> {
-    let reader = Reader::read(text, template)?;
+    let reader = Reader::read(text, template, false)?;
     reader
         .zone()?
         .as_ref()
@@ -23,10 +23,51 @@ pub(crate) fn timestamp(text: &str, template: &str, zone: &Zone) -> Result<i64> 
         .join(reader.days()?, reader.time()?)
 }
 
-/// What the fields of a template set.
+/// The parts of a moment that a template has fields for.
+#[derive(Clone, Copy)]
+pub(crate) struct Parts {
+    pub date: Option<i32>,
+    pub time: Option<i64>,
+    /// Seconds east of UTC.
+    pub offset: Option<i64>,
+}
+
+/// Reads by the SQL standard's rules: the text must match the whole template, with its separators.
+pub(crate) fn parts(text: &str, template: &str) -> Result<Parts> {
+    let reader = Reader::read(text, template, true)?;
+    let has = |first: Slot, last: Slot| {
+        reader.slots[first as usize..=last as usize]
+            .iter()
+            .any(Option::is_some)
+    };
+    let (date, time, zone) = (
+        checked_date(reader.days()?)?,
+        reader.time()?,
+        reader.zone()?,
+    );
+    let parts = Parts {
+        date: has(Slot::Year, Slot::Julian).then_some(date),
+        time: has(Slot::Hour, Slot::IsPm).then_some(time),
+        offset: zone.as_ref().map(|zone| zone.offset_at(0)),
+    };
+    match (parts.date, parts.time, zone) {
+        (_, None, Some(_)) => Err(invalid("datetime format is zoned but not timed")),
+        (None, None, _) => Err(invalid("datetime format is not dated and not timed")),
+        (Some(_), Some(_), zone) => zone
+            .unwrap_or_default()
+            .join(date.into(), time)
+            .map(|_| parts),
+        _ => Ok(parts),
+    }
+}
+
+/// What the fields of a template set. Those of the date come first, then those of the time.
 #[derive(Clone, Copy)]
 enum Slot {
     Year,
+    Century,
+    WeekOfYear,
+    WeekOfMonth,
     Month,
     Day,
     DayOfYear,
@@ -54,6 +95,8 @@ struct Reader<'a> {
     is_iso: Option<bool>,
     has_12_hours: bool,
     is_west: bool,
+    /// Whether the year has at most two digits, so that `CC` completes it.
+    has_short_year: bool,
     /// The digits of a second that `FF1` to `FF6` keep.
     precision: u32,
 }
@@ -76,7 +119,7 @@ fn starts_with_digit(item: &Item) -> bool {
 }
 
 impl<'a> Reader<'a> {
-    fn read(text: &'a str, template: &str) -> Result<Reader<'a>> {
+    fn read(text: &'a str, template: &str, is_standard: bool) -> Result<Reader<'a>> {
         let mut reader = Reader {
             text,
             scanner: Scanner::new(text),
@@ -84,21 +127,31 @@ impl<'a> Reader<'a> {
             is_iso: None,
             has_12_hours: false,
             is_west: false,
+            has_short_year: false,
             precision: 6,
         };
         let items = parse(template)?;
         // How many more characters than the template's were skipped since the last field.
-        let (mut is_exact, mut surplus) = (false, 0);
+        let (mut is_exact, mut surplus) = (is_standard, 0);
         for (index, item) in items.iter().enumerate() {
             is_exact |= matches!(item, Item::Field(Field { name: "FX", .. }));
             let scanner = &mut reader.scanner;
             if !is_exact && (index == 0 || matches!(item, Item::Field(_))) {
                 surplus += scanner.skip_space() as i64;
             }
-            if scanner.is_done() {
+            if scanner.is_done() && is_standard {
+                return Err(invalid("input string is too short for datetime format"));
+            } else if scanner.is_done() {
                 break;
             }
             match item {
+                Item::Separator(c) if is_standard && !"-./,':; ".contains(*c) => {
+                    return Err(invalid(format!(
+                        "invalid datetime format separator: \"{c}\""
+                    )));
+                }
+                Item::Separator(c) if is_standard => reader.expect(&c.to_string())?,
+                Item::Literal(literal) if is_standard => reader.expect(literal)?,
                 Item::Separator(_) if is_exact || scanner.sees(is_separator) => _ = scanner.take(),
                 Item::Separator(_) => surplus -= 1,
                 Item::Literal(literal) => {
@@ -123,7 +176,19 @@ impl<'a> Reader<'a> {
                 }
             }
         }
+        if is_standard && !reader.scanner.rest.trim_ascii().is_empty() {
+            return Err(invalid(
+                "trailing characters remain in input string after datetime format",
+            ));
+        }
         Ok(reader)
+    }
+
+    fn expect(&mut self, literal: &str) -> Result<()> {
+        match self.scanner.eat(literal) {
+            true => Ok(()),
+            false => Err(invalid(format!("unmatched format character \"{literal}\""))),
+        }
     }
 
     fn field(&mut self, field: &Field, is_fixed: bool, has_surplus: bool) -> Result<()> {
@@ -145,6 +210,13 @@ impl<'a> Reader<'a> {
                 Slot::IsoWeekday,
                 (self.word(name, &WEEKDAYS, 3)? + 6) % 7 + 1,
             ),
+            "Y,YYY" => {
+                let thousands = self.number(name, 1, false)?.0;
+                self.expect(",")?;
+                let is_full = { self.scanner }.digits().len() >= 3;
+                let year = i32::try_from(thousands * 1000 + self.number(name, 3, is_full)?.0);
+                (Slot::Year, year.map_err(|_| self.out_of_range())?.into())
+            }
             "TZH" => {
                 // A minus that was skipped as a separator is the sign after all.
                 let follows_minus =
@@ -159,7 +231,16 @@ impl<'a> Reader<'a> {
         }
         self.has_12_hours |= matches!(name, "HH" | "HH12") || matches!(slot, Slot::IsPm);
         let is_iso = name.starts_with('I');
-        if (is_iso || matches!(slot, Slot::Year | Slot::Month | Slot::Day | Slot::DayOfYear))
+        if (is_iso
+            || matches!(
+                slot,
+                Slot::Year
+                    | Slot::Month
+                    | Slot::Day
+                    | Slot::DayOfYear
+                    | Slot::WeekOfYear
+                    | Slot::WeekOfMonth
+            ))
             && *self.is_iso.get_or_insert(is_iso) != is_iso
         {
             return Err(invalid(
@@ -182,6 +263,9 @@ impl<'a> Reader<'a> {
         let (slot, width) = match name {
             "YYYY" | "YYY" | "YY" | "Y" | "IYYY" | "IYY" | "IY" | "I" => (Slot::Year, name.len()),
             "MM" => (Slot::Month, 2),
+            "CC" => (Slot::Century, 2),
+            "WW" => (Slot::WeekOfYear, 2),
+            "W" => (Slot::WeekOfMonth, 1),
             "DD" => (Slot::Day, 2),
             "DDD" | "IDDD" => (Slot::DayOfYear, 3),
             "IW" => (Slot::IsoWeek, 2),
@@ -206,6 +290,7 @@ impl<'a> Reader<'a> {
             }
         };
         let (value, length) = self.number(name, width, is_fixed)?;
+        self.has_short_year |= matches!(slot, Slot::Year) && width <= 2;
         let value = match (slot, value) {
             // A short year is the one nearest to 2020.
             (Slot::Year, _) if width == 4 || length >= 4 => value,
@@ -271,17 +356,32 @@ impl<'a> Reader<'a> {
         self.slots[slot as usize].filter(|&value| value != 0)
     }
 
+    /// The year, where 0 is 1 BC.
+    fn year(&self) -> i64 {
+        let era = if self.get(Slot::IsBc).is_some() {
+            -1
+        } else {
+            1
+        };
+        let year = era
+            * match (self.get(Slot::Century), self.get(Slot::Year)) {
+                (Some(century), Some(year)) if self.has_short_year => {
+                    century.signum() * ((century.abs() - 1) * 100 + (year + 99) % 100 + 1)
+                }
+                // A century alone stands for its earliest year.
+                (Some(century), None) if century * era < 0 => century * 100,
+                (Some(century), None) => century * 100 - 99 * century.signum(),
+                (_, year) => year.unwrap_or(0),
+            };
+        year + i64::from(year < 0)
+    }
+
     fn days(&self) -> Result<i64> {
         if let Some(julian) = self.get(Slot::Julian) {
             return Ok(julian - EPOCH_JULIAN_DAY);
         }
-        let year = self.get(Slot::Year).unwrap_or(0)
-            * if self.get(Slot::IsBc).is_some() {
-                -1
-            } else {
-                1
-            };
-        let year = year + i64::from(year < 0);
+        let year = self.year();
+        let first_day = |week: Slot| self.get(week).map(|week| (week - 1) * 7 + 1);
         let fourth = Civil::new(year, 1, 4).days();
         let before_first_week = fourth - iso_weekday(fourth);
         if let Some(week) = self.get(Slot::IsoWeek) {
@@ -292,10 +392,14 @@ impl<'a> Reader<'a> {
         let mut date = Civil::new(
             year,
             self.get(Slot::Month).unwrap_or(1),
-            self.get(Slot::Day).unwrap_or(1),
+            first_day(Slot::WeekOfMonth)
+                .or(self.get(Slot::Day))
+                .unwrap_or(1),
         );
-        if let Some(day) = self.get(Slot::DayOfYear) {
-            if self.get(Slot::Year).is_none() {
+        if let Some(day) = first_day(Slot::WeekOfYear).or(self.get(Slot::DayOfYear))
+            && (date.month <= 1 || date.day <= 1)
+        {
+            if year == 0 && self.get(Slot::IsBc).is_none() {
                 return Err(invalid(
                     "cannot calculate day of year without year information",
                 ));
@@ -303,7 +407,13 @@ impl<'a> Reader<'a> {
             if self.is_iso == Some(true) {
                 return Ok(before_first_week + day);
             }
-            date = Civil::from_days(Civil::new(year, 1, day).days());
+            let implied = Civil::from_days(Civil::new(year, 1, day).days());
+            let pick = |given: i64, implied: i64| if given > 1 { given } else { implied };
+            date = Civil::new(
+                implied.year,
+                pick(date.month, implied.month),
+                pick(date.day, implied.day),
+            );
         }
         if date.is_valid() && date.year == year {
             Ok(date.days())

@@ -189,6 +189,11 @@ impl Type {
         Type::named(name).or_else(|| Type::of_extensions().find(|ty| ty.name() == name))
     }
 
+    /// The extension that the type, or its element type, belongs to.
+    pub fn extension(self) -> Option<&'static str> {
+        self.scalar().as_custom()?.extension
+    }
+
     /// The element type of an array type. Any other type gives itself.
     pub fn scalar(self) -> Type {
         self.element().unwrap_or(self)

@@ -35,6 +35,11 @@ pub trait CustomValue: Any + Debug + Send + Sync {
     /// must never change.
     fn sort_key(&self, out: &mut Vec<u8>) -> Result<()>;
 
+    /// What `to_json` gives, unless that is its text as a string.
+    fn to_json(&self) -> Option<Result<Datum>> {
+        None
+    }
+
     /// The memory that it points to.
     fn heap_bytes(&self) -> usize {
         0

@@ -39,6 +39,11 @@ pub(crate) fn write(
     value: &Datum,
     separator: &str,
 ) -> Result<()> {
+    if let Datum::Custom(custom) = value
+        && let Some(json) = custom.to_json()
+    {
+        return write(out, context, &json?, separator);
+    }
     match value {
         Datum::Array(array) if array.items().is_empty() => out.push_str("[]"),
         Datum::Array(array) => {

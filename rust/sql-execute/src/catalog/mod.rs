@@ -2,6 +2,7 @@
 
 mod authority;
 mod column;
+mod extensions;
 mod guarded;
 mod identity;
 mod members;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use aurora_datum::{EnumType, Error, Result, SqlState, Type};
+use aurora_datum::{EnumType, Error, Extension, Result, SqlState, Type};
 use aurora_engine::INTERNAL_PREFIX;
 use aurora_page::Value;
 use serde::{Deserialize, Serialize};
@@ -42,6 +42,7 @@ pub struct Object {
 pub enum ObjectBody {
     Database,
     Schema,
+    Extension,
     View(View),
     /// With the stable id of the table and the id of the column that own it.
     Sequence(Sequence, Option<(u64, u16)>),
@@ -106,6 +107,7 @@ impl Object {
         match self.body {
             ObjectBody::Database => ObjectKind::Database,
             ObjectBody::Schema => ObjectKind::Schema,
+            ObjectBody::Extension => ObjectKind::Extension,
             ObjectBody::View(_) => ObjectKind::View,
             ObjectBody::Sequence(..) => ObjectKind::Sequence,
             ObjectBody::Enum(_) => ObjectKind::Type,
@@ -120,7 +122,7 @@ impl Object {
             ObjectBody::Schema => Securable::Schema,
             ObjectBody::View(_) => Securable::Table,
             ObjectBody::Sequence(..) => Securable::Sequence,
-            ObjectBody::Enum(_) | ObjectBody::Role(_) => Securable::Type,
+            ObjectBody::Enum(_) | ObjectBody::Role(_) | ObjectBody::Extension => Securable::Type,
         }
     }
 
@@ -155,6 +157,9 @@ impl Object {
     }
 
     pub fn as_type(&self) -> Option<Type> {
+        if let ObjectBody::Extension = self.body {
+            return Extension::type_of(&self.name.name);
+        }
         let ObjectBody::Enum(labels) = &self.body else {
             return None;
         };
@@ -316,7 +321,13 @@ impl Objects {
     /// Types have their own names.
     fn find(&self, name: [&str; 3], is_type: bool) -> Option<&Arc<Object>> {
         let mut found = self.by_name.get(hash_of(name));
-        found.find(|of| of.name_parts() == name && (of.kind() == ObjectKind::Type) == is_type)
+        found.find(|of| {
+            of.name_parts() == name
+                && match of.kind() {
+                    ObjectKind::Extension => is_type && of.as_type().is_some(),
+                    kind => (kind == ObjectKind::Type) == is_type,
+                }
+        })
     }
 
     /// Refuses a path whose database does not exist. Each dialect has some that are not stored.
@@ -434,7 +445,9 @@ pub fn missing(kind: ObjectKind, name: &str) -> Error {
     let state = match kind {
         ObjectKind::Database => SqlState::INVALID_CATALOG_NAME,
         ObjectKind::Schema => SqlState::INVALID_SCHEMA_NAME,
-        ObjectKind::Type | ObjectKind::Index | ObjectKind::Role => SqlState::UNDEFINED_OBJECT,
+        ObjectKind::Type | ObjectKind::Index | ObjectKind::Role | ObjectKind::Extension => {
+            SqlState::UNDEFINED_OBJECT
+        }
         ObjectKind::Table | ObjectKind::View | ObjectKind::Sequence => SqlState::UNDEFINED_TABLE,
     };
     Error::new(state, format!("{kind} \"{name}\" does not exist"))

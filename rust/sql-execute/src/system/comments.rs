@@ -1,6 +1,9 @@
 //! The comments on all objects.
 
+use aurora_datum::Extension;
+
 use super::directory::Directory;
+use super::extensions::{PG_EXTENSION, PLPGSQL_EXTENSION};
 use super::oids::{PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_TYPE};
 use crate::catalog::ObjectBody;
 
@@ -20,6 +23,7 @@ pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
         ObjectBody::Database => Some((of.oid, PG_DATABASE, 0, &of.comment)),
         ObjectBody::Role(_) => Some((of.oid, PG_AUTHID, 0, &of.comment)),
         _ if of.name.database != d.database() => None,
+        ObjectBody::Extension => Some((of.oid, PG_EXTENSION, 0, &of.comment)),
         ObjectBody::Schema => Some((of.oid, PG_NAMESPACE, 0, &of.comment)),
         ObjectBody::Enum(_) => Some((of.oid, PG_TYPE, 0, &of.comment)),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => None,
@@ -40,4 +44,10 @@ pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
             text: text.as_deref()?,
         })
     })
+    .chain([Described {
+        oid: PLPGSQL_EXTENSION,
+        class: PG_EXTENSION,
+        column: 0,
+        text: Extension::PLPGSQL.comment,
+    }])
 }

@@ -38,7 +38,7 @@ impl Directory {
 
     /// The same for a type.
     pub fn type_text(&self, ty: Type, modifier: Modifier) -> String {
-        match ty.as_enum().is_some() && !self.is_type_visible(ty) {
+        match (ty.as_enum().is_some() || ty.extension().is_some()) && !self.is_type_visible(ty) {
             true => format!("{}.{ty}", quoted(&self.type_name(ty).schema)),
             false => format_type(ty, modifier),
         }
@@ -46,6 +46,7 @@ impl Directory {
 
     /// A stored text, with names in place of OIDs.
     pub fn readable(&self, stored: &str) -> String {
+        let stored = &self.with_extension_names(stored);
         if !stored.contains("::regclass") {
             return stored.to_owned();
         }
@@ -77,6 +78,7 @@ impl Directory {
 
     /// An expression of a table's check or index, with the present names of enums.
     pub(super) fn member_text(&self, table: u32, text: &str) -> String {
+        let text = &self.with_extension_names(text);
         let Some(table) = self.relation(table).filter(|table| table.has_enums()) else {
             return text.to_owned();
         };

@@ -3,6 +3,7 @@
 use aurora_datum::Type;
 
 use super::directory::{ConstraintKind, Directory, Relation, RelationKind};
+use super::extensions::{PG_EXTENSION, PG_LANGUAGE, PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE};
 use super::oids::{PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TYPE};
 use super::rows::{Rows, row};
 use super::view_text::present_name;
@@ -18,6 +19,8 @@ const NORMAL: &str = "n";
 const AUTOMATIC: &str = "a";
 /// It is a part of the other.
 const INTERNAL: &str = "i";
+/// It belongs to the other, which is an extension.
+const MEMBER: &str = "e";
 
 struct Dependencies<'d> {
     directory: &'d Directory,
@@ -44,6 +47,7 @@ pub(super) fn dependencies(directory: &Directory) -> Rows {
         .relations()
         .for_each(|relation| all.add_relation(relation));
     all.add_constraints();
+    all.add_extensions();
     all.found.sort_unstable();
     all.found.dedup();
     let rows = all.found.into_iter();
@@ -66,6 +70,26 @@ impl Dependencies<'_> {
     fn add_named(&mut self, own: Address, text: &str) {
         for oid in relation_oids(text) {
             self.add(own, (PG_CLASS, oid, 0), NORMAL);
+        }
+    }
+
+    fn add_extensions(&mut self) {
+        let directory = self.directory;
+        self.add(
+            (PG_LANGUAGE, PLPGSQL_LANGUAGE, 0),
+            (PG_EXTENSION, PLPGSQL_EXTENSION, 0),
+            MEMBER,
+        );
+        for of in directory.objects.extensions(directory.database()) {
+            let own = (PG_EXTENSION, of.oid, 0);
+            self.add(
+                own,
+                (PG_NAMESPACE, directory.schema_oid(&of.name), 0),
+                NORMAL,
+            );
+            if let Some(ty) = of.as_type() {
+                self.add((PG_TYPE, ty.oid(), 0), own, MEMBER);
+            }
         }
     }
 
@@ -106,7 +130,7 @@ impl Dependencies<'_> {
         );
         for (number, attribute) in (1..).zip(relation.attributes.iter()) {
             let column = (PG_CLASS, relation.oid, number);
-            if attribute.ty.as_enum().is_some() {
+            if attribute.ty.as_enum().is_some() || attribute.ty.extension().is_some() {
                 self.add(column, (PG_TYPE, attribute.ty.oid(), 0), NORMAL);
             }
             if let Some(text) = &attribute.default {
@@ -126,6 +150,11 @@ impl Dependencies<'_> {
         self.add_named(own, &view.query);
         for used in &view.uses {
             if let Used::Type(oid) = used.target {
+                let oid = directory
+                    .objects
+                    .get(oid)
+                    .and_then(|of| of.as_type())
+                    .map_or(oid, Type::oid);
                 self.add(own, (PG_TYPE, oid, 0), NORMAL);
             }
             let Some(relation) = directory

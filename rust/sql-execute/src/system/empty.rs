@@ -33,9 +33,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(826, "pg_default_acl", "oid:oid defaclrole:oid defaclnamespace:oid defaclobjtype:\"char\" defaclacl:text[]"),
     empty(3466, "pg_event_trigger",
         "oid:oid evtname:name evtevent:name evtowner:oid evtfoid:oid evtenabled:\"char\" evttags:text[]"),
-    empty(3079, "pg_extension",
-        "oid:oid extname:name extowner:oid extnamespace:oid extrelocatable:bool extversion:text extconfig:oid[] \
-         extcondition:text[]"),
     empty(2328, "pg_foreign_data_wrapper",
         "oid:oid fdwname:name fdwowner:oid fdwhandler:oid fdwvalidator:oid fdwacl:text[] fdwoptions:text[]"),
     empty(1417, "pg_foreign_server",

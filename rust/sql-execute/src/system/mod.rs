@@ -7,6 +7,7 @@
 //! | `definitions`, `view_text` | objects as SQL text |
 //! | `rows` | how a relation is declared |
 //! | `lookup`, `kept` | the rows with a key, and all rows between statements |
+//! | `extensions` | extensions, and their names in stored text |
 //! | `roles` | roles, owners and privileges |
 //! | `comments`, `dependencies`, `procedures`, `settings`, `types` | the rows of some relations |
 //! | `pg_catalog`, `activity`, `empty`, `information_schema` | the relations |
@@ -18,6 +19,7 @@ mod definitions;
 mod dependencies;
 mod directory;
 mod empty;
+mod extensions;
 mod handlers;
 mod information_schema;
 mod kept;
@@ -54,6 +56,7 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
         .iter()
         .chain(activity::RELATIONS)
         .chain(roles::RELATIONS)
+        .chain(extensions::RELATIONS)
         .chain(empty::RELATIONS)
         .map(|of| (PG_CATALOG, of));
     catalog.chain(

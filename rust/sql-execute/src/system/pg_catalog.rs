@@ -11,6 +11,7 @@ use super::dependencies::dependencies;
 use super::directory::{
     ConstraintKind, Directory, FIRST_VIEW, IndexPart, Referred, Relation, RelationKind,
 };
+use super::extensions::PLPGSQL_LANGUAGE;
 use super::handlers::{handler, handler_oid};
 use super::oids::{
     BTREE, CATALOG_SCHEMA, DEFAULT_TABLESPACE, GLOBAL_TABLESPACE, HEAP, INTERNAL_LANGUAGE, OWNER,
@@ -78,7 +79,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |_| Vec::new()),
     relation(2612, "pg_language",
         "oid:oid lanname:name lanowner:oid lanispl:bool lanpltrusted:bool lanplcallfoid:oid laninline:oid lanvalidator:oid lanacl:text[]",
-        |_| vec![row![INTERNAL_LANGUAGE, "internal", OWNER, false, false, 0, 0, handler_oid("fmgr_internal_validator"), ()]]),
+        |_| vec![row![INTERNAL_LANGUAGE, "internal", OWNER, false, false, 0, 0, handler_oid("fmgr_internal_validator"), ()],
+            row![PLPGSQL_LANGUAGE, "plpgsql", OWNER, true, true, 0, 0, 0, ()]]),
     relation(2610, "pg_index",
         "indexrelid:oid indrelid:oid indnatts:int2 indnkeyatts:int2 indisunique:bool indnullsnotdistinct:bool \
          indisprimary:bool indisexclusion:bool indimmediate:bool indisclustered:bool indisvalid:bool indcheckxmin:bool \

@@ -1,10 +1,13 @@
 //! The built-in functions as `pg_proc` lists them.
 
-use aurora_datum::{Array, Body, Datum, Function, Volatility};
+use aurora_datum::{Array, Body, Datum, Function, Type, Volatility};
 
+use super::directory::Directory;
+use super::extensions::{PG_EXTENSION, PG_PROC};
 use super::handlers::{Described, HANDLERS, handler, handler_oid};
 use super::oids::{CATALOG_SCHEMA, INTERNAL_LANGUAGE, OWNER};
 use super::rows::{Cell, row};
+use crate::catalog::PG_CATALOG;
 
 /// Their OIDs are numbered from here, above those of the handlers, and change between releases.
 const FIRST_OID: u32 = 7000;
@@ -15,6 +18,7 @@ pub struct Procedure {
     pub name: &'static str,
     /// `None` for a handler.
     function: Option<&'static Function>,
+    extension: Option<&'static str>,
     parameters: Vec<Described>,
     result: Described,
     is_variadic: bool,
@@ -28,6 +32,11 @@ pub fn procedures(functions: impl Iterator<Item = &'static Function>) -> Vec<Pro
         oid: of.oid,
         name: &of.name,
         function: None,
+        extension: of
+            .parameters
+            .iter()
+            .chain([&of.result])
+            .find_map(|ty| Type::with_oid(ty.0)?.extension()),
         parameters: of.parameters.clone(),
         result: of.result.clone(),
         is_variadic: false,
@@ -50,6 +59,7 @@ pub fn procedures(functions: impl Iterator<Item = &'static Function>) -> Vec<Pro
             oid,
             name: function.name,
             function: Some(function),
+            extension: function.extension,
             parameters,
             result: function.result_type(),
             is_variadic: function.is_variadic() && is_longest,
@@ -68,6 +78,35 @@ fn list<T: Cell>(is_listed: bool, items: impl Iterator<Item = T>) -> Option<Datu
 }
 
 impl Procedure {
+    /// Its schema, unless it belongs to an extension that is not installed.
+    pub fn schema<'d>(&self, d: &'d Directory) -> Option<&'d str> {
+        match self.extension {
+            Some(name) => Some(&d.extension(name)?.name.schema),
+            None => Some(PG_CATALOG),
+        }
+    }
+
+    /// Whether its schema is searched.
+    pub fn is_visible(&self, d: &Directory) -> bool {
+        self.extension.is_none_or(|name| {
+            d.extension(name)
+                .is_some_and(|of| d.is_visible(&of.name, |_| false))
+        })
+    }
+
+    /// The row in `pg_depend` that makes it a member of its extension, so that `pg_dump` leaves it out.
+    pub fn membership(&self, d: &Directory) -> Option<Vec<Datum>> {
+        Some(row![
+            PG_PROC,
+            self.oid,
+            0,
+            PG_EXTENSION,
+            d.extension(self.extension?)?.oid,
+            0,
+            "e"
+        ])
+    }
+
     fn returns_set(&self) -> bool {
         (self.function).is_some_and(|of| matches!(of.body, Body::Set(_) | Body::ExternalSet(_)))
     }
@@ -123,8 +162,9 @@ impl Procedure {
 
     /// Its row in `pg_proc`.
     #[rustfmt::skip]
-    pub fn row(&self) -> Vec<Datum> {
-        let Procedure { oid, name, function, parameters, result, is_variadic, volatility } = self;
+    pub fn row(&self, d: &Directory) -> Vec<Datum> {
+        let Procedure { oid, name, function, extension, parameters, result, is_variadic, volatility } = self;
+        let schema = extension.and_then(|name| d.extension(name)).map_or(CATALOG_SCHEMA, |of| d.schema_oid(&of.name));
         let repeated = parameters.last().filter(|_| *is_variadic).map_or(0, |last| last.0);
         let is_aggregate = function.is_some_and(|of| matches!(of.body, Body::Aggregate(_)));
         let is_strict = function.is_none_or(|of| of.strict) && !is_aggregate;
@@ -132,7 +172,7 @@ impl Procedure {
         let types: Vec<String> = parameters.iter().map(|(oid, _)| oid.to_string()).collect();
         let [all_types, modes, names] = self.all_parameters();
         row![
-            oid, name, CATALOG_SCHEMA, OWNER, INTERNAL_LANGUAGE, 1_f32, if self.returns_set() { 1000_f32 } else { 0_f32 },
+            oid, name, schema, OWNER, INTERNAL_LANGUAGE, 1_f32, if self.returns_set() { 1000_f32 } else { 0_f32 },
             repeated, handler(""), if is_aggregate { "a" } else { "f" }, false, false, is_strict, self.returns_set(), volatility, parallel,
             types.len(), 0, result.0, types.join(" "), all_types, modes, names, (), (), name, (), (), (), (),
         ]

@@ -3,8 +3,7 @@
 use aurora_datum::Type;
 use sqlparser::ast;
 
-use crate::bind::function::function_name;
-use crate::syntax::{name_of, type_of};
+use crate::syntax::{name_of, name_parts, type_of};
 
 /// The name that PostgreSQL gives a column without an alias, and whether a cast around it keeps that name.
 pub(super) fn name_for(tree: &ast::Expr) -> Option<(String, bool)> {
@@ -52,7 +51,8 @@ pub(super) fn name_for(tree: &ast::Expr) -> Option<(String, bool)> {
                 .filter(|(_, is_strong)| *is_strong)
                 .or(Some(("case".into(), false)));
         }
-        Tree::Function(function) => function_name(&function.name).ok()?,
+        Tree::Function(function) => name_parts(&function.name).ok()?.pop()?,
+        Tree::IsNormalized { negated: false, .. } => "is_normalized".into(),
         Tree::Trim {
             trim_where: Some(ast::TrimWhereField::Leading),
             ..

@@ -30,9 +30,7 @@ pub(super) fn without_parentheses(mut tree: &ast::Expr) -> &ast::Expr {
 
 pub(super) fn symbol_of(operator: &Binary) -> String {
     match operator {
-        Binary::PGCustomBinaryOperator(path) if path.len() == 1 || path[0] == "pg_catalog" => {
-            path.last().cloned().unwrap_or_default()
-        }
+        Binary::PGCustomBinaryOperator(path) => path.last().cloned().unwrap_or_default(),
         _ => operator.to_string(),
     }
 }
@@ -132,7 +130,10 @@ impl Binder<'_> {
                 }
                 _ => syntax_error("write (start, end) OVERLAPS (start, end)"),
             },
-            Tree::BinaryOp { left, op, right } => self.binary(left, &symbol_of(op), right),
+            Tree::BinaryOp { left, op, right } => {
+                self.check_operator_schema(op)?;
+                self.binary(left, &symbol_of(op), right)
+            }
             Tree::Case {
                 operand,
                 conditions,
@@ -481,6 +482,13 @@ impl Binder<'_> {
             let place = self.operator("+", vec![index, number("1")?])?;
             let letter = self.call("substr", vec![value, place, number("1")?])?;
             return self.cast(letter, Type::Letter);
+        }
+        if let (Type::Custom(_), "hstore", [ast::Subscript::Index { index }]) =
+            (ty, ty.name(), subscripts)
+        {
+            let key = self.expr(index)?;
+            let key = self.expect(key, Type::Text, "an hstore subscript")?;
+            return self.operator("->", vec![value, key]);
         }
         if ty == Type::Jsonb {
             return subscripts

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_datum::{Body, Error, Modifier, Result, SqlState};
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 
-use crate::bind::function::{function_name, resolve};
+use crate::bind::function::resolve;
 use crate::bind::names::Named;
 use crate::bind::scope::{Clause, Column, Relation, Scope, find_column, row_of};
 use crate::bind::with::rename;
@@ -290,15 +290,16 @@ impl Binder<'_> {
                 with_ordinality,
                 lateral: _,
             } => {
+                let mut name = self.function_name(name)?;
                 let arguments = self.in_clause(Clause::Plain("functions in FROM"), |binder| {
-                    binder.written_arguments(args)
+                    binder.call_arguments(&mut name, args)
                 })?;
-                self.functions(
-                    function_name(name)?,
-                    arguments,
-                    *with_ordinality,
-                    alias.as_ref(),
-                )
+                if let Some(source) =
+                    self.json_records(&name, &arguments, *with_ordinality, alias.as_ref())?
+                {
+                    return Ok(source);
+                }
+                self.functions(name, arguments, *with_ordinality, alias.as_ref())
             }
             TableFactor::UNNEST {
                 alias,

@@ -11,7 +11,7 @@ use sqlparser::ast::{
 
 use crate::bind::coerce::{folded, modified};
 use crate::bind::compare::check_comparable;
-use crate::bind::expr::record;
+use crate::bind::expr::{negated_if, record};
 use crate::bind::literal::{array_of, integer_constant, text_constant};
 use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, syntax_error, unsupported};
@@ -47,20 +47,6 @@ impl Call<'_> {
     }
 }
 
-pub(super) fn function_name(name: &ast::ObjectName) -> Result<String> {
-    match &name_parts(name)?[..] {
-        [name] => Ok(name.clone()),
-        [schema, name] if schema == "pg_catalog" => Ok(name.clone()),
-        [schema, name] if schema == "information_schema" && name == "_pg_expandarray" => {
-            Ok(name.clone())
-        }
-        _ => fail(
-            SqlState::UNDEFINED_FUNCTION,
-            format!("function {name} does not exist"),
-        ),
-    }
-}
-
 pub(super) fn resolve(name: &str, arguments: &[Expr]) -> Result<Resolved> {
     let types: Vec<Type> = arguments.iter().map(|argument| argument.ty).collect();
     resolve_external(name, &types).unwrap_or_else(|| resolve_function(name, &types))
@@ -85,7 +71,7 @@ impl Binder<'_> {
             ),
             (null_treatment.is_some(), "IGNORE NULLS or RESPECT NULLS"),
         ])?;
-        let name = function_name(name)?;
+        let name = self.function_name(name)?;
         let mut call = Call {
             name,
             arguments: &[],
@@ -120,11 +106,11 @@ impl Binder<'_> {
         }
         match over {
             Some(window) => self.window_call(&call, window),
-            None => self.plain_call(&call),
+            None => self.plain_call(&mut call),
         }
     }
 
-    fn plain_call(&mut self, call: &Call<'_>) -> Result<Expr> {
+    fn plain_call(&mut self, call: &mut Call<'_>) -> Result<Expr> {
         let name = call.name.as_str();
         if crate::bind::window::window_function(name).is_some() && call.within_group.is_empty() {
             return fail(
@@ -133,10 +119,10 @@ impl Binder<'_> {
             );
         }
         let arguments = match name {
-            "make_interval" => self.interval_arguments(call.arguments)?,
             "row" => self.row_arguments(call.arguments)?,
-            _ => self.written_arguments(call.arguments)?,
+            _ => self.call_arguments(&mut call.name, call.arguments)?,
         };
+        let name = call.name.as_str();
         if !call.within_group.is_empty() {
             return self.aggregate(call, arguments);
         }
@@ -197,55 +183,6 @@ impl Binder<'_> {
             }
         }
         Ok(fields)
-    }
-
-    /// The arguments of `make_interval`, the one function that is commonly called with names.
-    fn interval_arguments(&mut self, arguments: &[FunctionArg]) -> Result<Vec<Expr>> {
-        const NAMES: [&str; 7] = ["years", "months", "weeks", "days", "hours", "mins", "secs"];
-        let (unnamed, named) = arguments.split_at(
-            arguments
-                .iter()
-                .take_while(|of| matches!(of, FunctionArg::Unnamed(_)))
-                .count(),
-        );
-        let mut values: Vec<_> = self
-            .written_arguments(unnamed)?
-            .into_iter()
-            .map(Some)
-            .collect();
-        values.resize(values.len().max(NAMES.len()), None);
-        for argument in named {
-            let (FunctionArg::Named {
-                name,
-                arg: FunctionArgExpr::Expr(tree),
-                ..
-            }
-            | FunctionArg::ExprNamed {
-                name: ast::Expr::Identifier(name),
-                arg: FunctionArgExpr::Expr(tree),
-                ..
-            }) = argument
-            else {
-                return syntax_error("a positional argument cannot follow a named one");
-            };
-            match NAMES
-                .iter()
-                .position(|known| *known == name_of(name))
-                .filter(|at| values[*at].is_none())
-            {
-                Some(at) => values[at] = Some(self.expr(tree)?),
-                None => {
-                    return fail(
-                        SqlState::UNDEFINED_FUNCTION,
-                        format!("make_interval has no argument {name}, or it is given twice"),
-                    );
-                }
-            }
-        }
-        Ok(values
-            .into_iter()
-            .map(|value| value.unwrap_or_else(|| integer_constant(0)))
-            .collect())
     }
 
     /// Casts arguments to the types that the function takes.
@@ -314,6 +251,17 @@ impl Binder<'_> {
                     ty,
                 ))
             })?,
+            ("timestamp" | "timestamptz", [date, time]) if date.ty == Type::Date => {
+                let sum = self.operator("+", vec![date.clone(), time.clone()])?;
+                self.explicit_cast(
+                    sum,
+                    if name == "timestamp" {
+                        Type::Timestamp
+                    } else {
+                        Type::TimestampTz
+                    },
+                )?
+            }
             ("row", _) => record(arguments.to_vec()),
             ("grouping", [_, ..]) => self.grouping(arguments)?,
             ("pg_typeof", [value]) => Expr::constant(
@@ -468,6 +416,22 @@ impl Binder<'_> {
                 };
                 let value = self.expr(expr)?;
                 self.call("extract", vec![text_constant(&field.to_lowercase()), value])
+            }
+            Tree::IsNormalized {
+                expr,
+                form,
+                negated,
+            } => {
+                let mut arguments = vec![self.expr(expr)?];
+                arguments.extend(form.iter().map(|form| text_constant(&form.to_string())));
+                Ok(negated_if(*negated, self.call("is_normalized", arguments)?))
+            }
+            Tree::Prefixed { prefix, .. } if prefix.value == "VARIADIC" => {
+                syntax_error("VARIADIC can stand only before the last argument of a function")
+            }
+            Tree::Prefixed { prefix, value } => {
+                let operand = self.expr(value)?;
+                self.operator(&prefix.value, vec![operand])
             }
             Tree::Ceil { expr, field } if *field == PLAIN => self.call_on("ceil", [&**expr]),
             Tree::Floor { expr, field } if *field == PLAIN => self.call_on("floor", [&**expr]),

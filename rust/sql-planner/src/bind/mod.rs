@@ -5,6 +5,7 @@
 //! handle.
 
 mod aggregate;
+mod arguments;
 mod change;
 mod coerce;
 mod column_name;
@@ -14,6 +15,7 @@ mod from;
 mod function;
 mod group;
 mod insert;
+mod json_record;
 mod literal;
 mod mysql;
 mod names;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Error, Function, Modifier, Result, SqlState, Type};
+use aurora_datum::{Error, Extension, Function, Modifier, Result, SqlState, Type};
 use aurora_engine::Table;
 use sqlparser::ast;
 
@@ -91,6 +91,13 @@ impl<'a> Binder<'a> {
     pub(super) fn type_of(&mut self, data_type: &ast::DataType) -> Result<(Type, Modifier)> {
         let found = std::cell::RefCell::new(None);
         let defined = |parts: &[String]| {
+            // A stored default names the type of an extension wherever that is installed by now.
+            if self.views.is_empty()
+                && self.is_in_stored_text()
+                && let Some(ty) = parts.last().and_then(|name| Extension::type_of(name))
+            {
+                return Ok(Some(ty));
+            }
             let Namespace { objects, path, .. } = self.names()?;
             let object = match self.recorded(parts, true).map(|used| used.target) {
                 Some(Used::Type(oid)) => objects.get(oid),

@@ -102,6 +102,10 @@ impl Dialect for Postgres {
     }
 
     fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
+        if let Some(prefixed) = super::calls::prefixed(parser, BASE.prec_value(Precedence::PgOther))
+        {
+            return Some(prefixed);
+        }
         let next = parser.peek_token_ref();
         let (op, precedence) = match &next.token {
             Token::Minus => (UnaryOperator::Minus, SIGN_PRECEDENCE),

@@ -1,8 +1,10 @@
 //! The parser, its limits, and the statements that control a session.
 
+mod calls;
 mod control;
 mod cursors;
 mod dialect;
+mod extensions;
 mod faults;
 mod from_items;
 mod limits;
@@ -27,6 +29,7 @@ use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use control::{Control, TransactionModes};
 pub use cursors::{Direction, Named};
+pub use extensions::with_function_names;
 pub use faults::{FaultStatement, Simulated};
 pub use from_items::{Mentions, with_from_items};
 pub use limits::with_large_stack;

@@ -13,6 +13,7 @@ pub type Path = Vec<String>;
 pub enum ObjectKind {
     Database,
     Schema,
+    Extension,
     Table,
     View,
     Sequence,
@@ -21,9 +22,10 @@ pub enum ObjectKind {
     Role,
 }
 
-pub(super) const KINDS: [(&str, ObjectKind); 8] = [
+pub(super) const KINDS: [(&str, ObjectKind); 9] = [
     ("database", ObjectKind::Database),
     ("schema", ObjectKind::Schema),
+    ("extension", ObjectKind::Extension),
     ("table", ObjectKind::Table),
     ("view", ObjectKind::View),
     ("sequence", ObjectKind::Sequence),
@@ -79,6 +81,10 @@ pub enum Creation {
     /// These two may name their owner.
     Database(Option<RoleName>),
     Schema(Option<RoleName>),
+    Extension {
+        schema: Option<String>,
+        version: Option<String>,
+    },
     Sequence(SequenceOptions),
     Enum(Vec<String>),
 }
@@ -88,6 +94,8 @@ pub enum ObjectAction {
     Rename(String),
     SetSchema(String),
     SetOwner(RoleName),
+    /// With the version, if one is named.
+    UpdateExtension(Option<String>),
     Sequence(SequenceOptions),
     /// `beside` has a label, and whether the new one follows it.
     AddLabel {
@@ -156,6 +164,7 @@ impl Creation {
         match self {
             Creation::Database(_) => ObjectKind::Database,
             Creation::Schema(_) => ObjectKind::Schema,
+            Creation::Extension { .. } => ObjectKind::Extension,
             Creation::Sequence(_) => ObjectKind::Sequence,
             Creation::Enum(_) => ObjectKind::Type,
         }

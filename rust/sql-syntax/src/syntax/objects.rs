@@ -20,6 +20,8 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Objec
     let mut reader = Reader { text, rest: tokens };
     let statement = if let Some(statement) = reader.role_statement()? {
         Some(ObjectStatement::Role(statement))
+    } else if reader.take("create extension") {
+        Some(reader.create_extension()?)
     } else if reader.take("create") {
         reader.create()?
     } else if reader.take("alter") {
@@ -145,7 +147,9 @@ impl Reader<'_> {
             Err(_) if kind == Table => return Ok(None),
             name => name?,
         };
-        let action = if self.take("rename to") {
+        let action = if kind == ObjectKind::Extension {
+            self.extension_action()?
+        } else if self.take("rename to") {
             ObjectAction::Rename(self.identifier()?)
         } else if self.take("owner to") {
             let owner = self.role_name()?;
@@ -427,9 +431,10 @@ impl Reader<'_> {
 
     fn name_of(&mut self, kind: ObjectKind) -> Result<Path> {
         match kind {
-            ObjectKind::Database | ObjectKind::Schema | ObjectKind::Role => {
-                Ok(vec![self.identifier()?])
-            }
+            ObjectKind::Database
+            | ObjectKind::Schema
+            | ObjectKind::Role
+            | ObjectKind::Extension => Ok(vec![self.identifier()?]),
             _ => self.path(),
         }
     }

@@ -15,7 +15,7 @@ const REFUSED: &str = "call checkpoint cluster do import listen load merge \
     notify reassign refresh reindex security";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
-const REFUSED_OBJECTS: &str = "access aggregate cast collation conversion default domain event extension \
+const REFUSED_OBJECTS: &str = "access aggregate cast collation conversion default domain event \
     foreign function group language large materialized operator owned policy procedure publication routine rule \
     sequence server statistics subscription system tablespace text transform trigger";
 
@@ -249,6 +249,7 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     respell_fetch(&mut tokens);
     respell_copy_options(&mut tokens);
     respell_explain_options(&mut tokens);
+    super::calls::respell(&mut tokens);
     let replacement = |tokens: &[TokenWithSpan], index: usize| -> Option<(usize, Vec<Token>)> {
         let (before, rest) = (
             index.checked_sub(1).map(|before| &tokens[before]),
@@ -322,7 +323,7 @@ fn quantified_operator(tokens: &[TokenWithSpan]) -> Option<&Token> {
         return None;
     };
     let is_it = is_word(word, "operator")
-        && is_word(schema, "pg_catalog")
+        && matches!(schema.token, Token::Word(_))
         && is_among(quantifier, "any all some")
         && [&open.token, &period.token, &close.token]
             == [&Token::LParen, &Token::Period, &Token::RParen]

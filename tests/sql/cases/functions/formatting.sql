@@ -83,3 +83,12 @@ SET TIME ZONE 'America/St_Johns';
 SELECT to_char(timestamptz '2024-07-01 12:00Z', 'HH24:MI TZ tz OF TZH:TZM'), to_timestamp('2024-01-02 03', 'YYYY-MM-DD HH24');
 : to_char text | to_timestamp timestamp with time zone
 | 09:30 NDT ndt -02:30 -02:30 | 2024-01-02 03:00:00-03:30
+
+SELECT t, f, to_number(t, f) FROM (VALUES ('1,234.567', '9G999D99'), ('$ 12.50', 'L999.99'), ('12-', '99S'), ('<7>', '9PR'), ('3.1-', '9.9MI'),
+  ('-42', '999'), ('12345', '99'), ('21st', '99th'), ('1234', '99V99'), ('no 5', '"no"9'), ('1', '')) v (t, f);
+SELECT to_number('abc', '999');
+SELECT n, to_char(n, '9.99EEEE'), to_char(n::float8, '9.9EEEE'), to_char(n, 'RN'), to_char(n, 'FMrn'), to_char(n, '9999V99'), to_char(n, 'L9999')
+  FROM unnest(ARRAY[0, 1994, -0.00456, 9.999]) n;
+SELECT to_char(1, '9V9.9');
+SELECT to_char(1, 'FM9EEEE');
+SELECT to_date('21 07', 'CC YY'), to_date('20', 'CC'), to_date('2 BC', 'CC BC'), to_date('2,024 10', 'Y,YYY WW'), to_date('2024 3 2', 'YYYY MM W');

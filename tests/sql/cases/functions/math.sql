@@ -59,3 +59,7 @@ SELECT bool_and(r >= 0 AND r < 1), count(DISTINCT r), count(DISTINCT u), min(sub
   FROM (SELECT random() AS r, gen_random_uuid() AS u FROM generate_series(1, 20)) s;
 : bool_and boolean | count bigint | count bigint | min text
 | t | 20 | 20 | 4
+
+SELECT sind(30), sind(-210), cosd(60), cosd(270), tand(135), tand(90), cotd(45), asind(-0.5), acosd(-0.5), atand(1), atan2d(-1, 0);
+SELECT sind('infinity');
+SELECT asind(2);

@@ -84,3 +84,15 @@ SELECT * FROM regexp_split_to_table('a1b22c', '\d+');
 | a
 | b
 | c
+
+-- Back-references and look-around.
+SELECT p, regexp_match('xaab abab Hello hello 1234567', p) FROM unnest(ARRAY['(.)\1', '(a|ab)\1+', '(?i)\m(\w+) \1\M', '(z)?\1', '(a*)*b\1 ',
+  '\w+(?= H)', '(?<=\s)\w+?b', '(?<!x|a)a.', '(?<=H.*)h(?!(x))(.)', '(?=a(?<! a))(a|aa|aab)', '\101|\141[[.b.]]']) p;
+SELECT regexp_replace('1234567', '(?<=\d)(?=(\d{3})+$)', ',', 'g'), regexp_split_to_array('oneTwoéThree', '(?=[A-Z])');
+SELECT p ~ '^(?=.*\d)(?=.*[a-z]).{4,}$' FROM unnest(ARRAY['ab1', 'abcd', 'abc1']) p;
+SELECT repeat('a', 60) ~ '^(?!b)(a*)*b';
+SELECT 'a' ~ '(a)\2';
+SELECT 'a' ~ '(a\1)';
+SELECT 'a' ~ '(a)(?=\1)';
+SELECT 'a' ~ '(?=a)*';
+SELECT 'a%'::bytea LIKE 'a#%'::bytea ESCAPE '#'::bytea;

@@ -109,3 +109,8 @@ SELECT convert_from('\xff', 'UTF8');
 SELECT CHAR 'long', CHARACTER(2) 'long', 'long'::char;
 : bpchar character | bpchar character | bpchar character
 | long | lo | l
+
+SELECT unistr('\0061\+01F600\u00e9\\\D83D\DE00'), parse_ident(' A . "b ""c" '), parse_ident('f(int)', false), 'B' ~<~ 'a';
+SELECT sha224('a'), set_bit('\x0000'::bytea, 9, 1);
+SELECT unistr('\D83D');
+SELECT parse_ident('a.');

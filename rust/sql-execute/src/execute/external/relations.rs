@@ -87,7 +87,20 @@ fn kept(env: &mut Env<'_, '_>, number: usize) -> Result<Arc<Kept>> {
 fn computed(env: &mut Env<'_, '_>, number: usize, directory: &Directory) -> Result<Rows> {
     system::rows_of(number, directory, |relation, rows| {
         match relation {
-            "pg_proc" => rows.extend(procedures::ALL.iter().map(system::Procedure::row)),
+            "pg_proc" => rows.extend(procedures::installed(directory).map(|of| of.row(directory))),
+            "pg_depend"
+                if directory
+                    .objects
+                    .extensions(directory.database())
+                    .next()
+                    .is_some() =>
+            {
+                rows.extend(
+                    procedures::ALL
+                        .iter()
+                        .filter_map(|of| of.membership(directory)),
+                )
+            }
             "pg_sequences" => sequences::add_last_values(env, directory, rows)?,
             _ => {}
         }

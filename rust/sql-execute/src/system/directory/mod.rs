@@ -270,13 +270,15 @@ impl Directory {
     }
 
     pub fn type_with(&self, oid: u32) -> Option<Type> {
-        Type::with_oid(oid).or_else(|| self.objects.type_with(oid))
+        Type::with_oid(oid)
+            .filter(|ty| ty.extension().is_none() || self.extension_of(*ty).is_some())
+            .or_else(|| self.objects.type_with(oid))
     }
 
     /// The present name of a type, or of the elements of an array type.
     pub(super) fn type_name(&self, ty: Type) -> FullName {
         let stored = ty.as_enum().and_then(|of| self.objects.get(of.oid));
-        stored.map_or_else(
+        stored.or_else(|| self.extension_of(ty)).map_or_else(
             || {
                 self.settings
                     .path

@@ -21,6 +21,8 @@ use crate::system::{Directory, Relation, RelationKind};
 pub(in crate::schema) enum Item {
     /// The default of a table's column. That of a serial column includes its sequence.
     Default(String, String),
+    /// A check or an index of a table.
+    Member(String, String),
     Column(String, String),
     Table(String),
     Object(u32),
@@ -29,7 +31,10 @@ pub(in crate::schema) enum Item {
 impl Item {
     fn lock_name(&self) -> String {
         match self {
-            Item::Default(table, _) | Item::Column(table, _) | Item::Table(table) => table.clone(),
+            Item::Default(table, _)
+            | Item::Member(table, _)
+            | Item::Column(table, _)
+            | Item::Table(table) => table.clone(),
             Item::Object(oid) => internal_name(*oid),
         }
     }
@@ -43,6 +48,7 @@ impl Item {
             Item::Column(table, column) => {
                 format!("column \"{column}\" of table \"{}\"", short_name(table))
             }
+            Item::Member(table, name) => format!("\"{name}\" of table \"{}\"", short_name(table)),
             Item::Table(table) => format!("table \"{}\"", short_name(table)),
             Item::Object(oid) => directory
                 .objects
@@ -55,9 +61,10 @@ impl Item {
     /// Whether dropping `other` drops it too.
     fn is_part_of(&self, other: &Item) -> bool {
         match (self, other) {
-            (Item::Default(table, _) | Item::Column(table, _), Item::Table(whole)) => {
-                table == whole
-            }
+            (
+                Item::Default(table, _) | Item::Member(table, _) | Item::Column(table, _),
+                Item::Table(whole),
+            ) => table == whole,
             (Item::Default(table, column), Item::Column(whole, own)) => {
                 (table, column) == (whole, own)
             }
@@ -136,6 +143,7 @@ fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
                 .map(|object| of_object(directory, object))
                 .unwrap_or_default();
         }
+        Item::Member(..) => return Default::default(),
         Item::Table(table) => (table, None),
         Item::Default(table, column) | Item::Column(table, column) => (table, Some(column)),
     };
@@ -199,6 +207,7 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
     let others = match object.body {
         ObjectBody::Database => return (contents(), Vec::new()),
         ObjectBody::Schema => contents(),
+        ObjectBody::Extension => super::extensions::dependents(directory, object),
         ObjectBody::Role(_) => Vec::new(),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),
         ObjectBody::Enum(_) => {
@@ -357,6 +366,12 @@ impl Ddl<'_> {
                         .unwrap_or_default();
                     alteration.set_default(position, ColumnDefault::None)?;
                 }
+                Item::Member(table, name) => match alteration(table)? {
+                    Alteration { table, .. } if table.table().index(name).is_some() => {
+                        self.drop_index(&table, name, cascade)?
+                    }
+                    mut alteration => alteration.drop_constraint(name, true, cascade)?,
+                },
                 Item::Column(table, column) => alteration(table)?.drop_column(
                     &sqlparser::ast::Ident::with_quote('"', column),
                     false,

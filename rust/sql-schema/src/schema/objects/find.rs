@@ -115,6 +115,7 @@ impl Ddl<'_> {
             ObjectKind::Database => objects.named(&FullName::new(&name[0], "", "")),
             ObjectKind::Schema if is_system_schema(&name[0]) => return Err(built_in(&name[0])),
             ObjectKind::Schema => objects.named(&path.name(&name[0], "")),
+            ObjectKind::Extension => objects.extension(&path.database, &name[0]),
             ObjectKind::Role => objects.named(&FullName::of_role(&name[0])),
             ObjectKind::Type => objects.find_type(path, name)?,
             _ => {

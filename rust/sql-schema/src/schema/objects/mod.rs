@@ -6,6 +6,7 @@
 mod comment;
 mod dependents;
 mod enums;
+mod extensions;
 mod find;
 mod grants;
 mod identity;
@@ -38,6 +39,7 @@ impl Ddl<'_> {
     pub fn run_object(&self, statement: &ObjectStatement) -> Result<String> {
         self.begin(true)?;
         match statement {
+            _ if extensions::restates_plpgsql(statement)? => Ok(()),
             ObjectStatement::Create {
                 name,
                 is_optional,
@@ -47,6 +49,12 @@ impl Ddl<'_> {
                 Creation::Schema(owner) => {
                     self.create_schema(name.first(), *is_optional, owner.as_ref())
                 }
+                Creation::Extension { schema, version } => self.create_extension(
+                    &name[0],
+                    *is_optional,
+                    schema.as_deref(),
+                    version.as_deref(),
+                ),
                 Creation::Sequence(options) => self.create_sequence(name, *is_optional, options),
                 Creation::Enum(labels) => self.create_enum(name, labels),
             },
@@ -226,6 +234,7 @@ impl Ddl<'_> {
                 options,
             } => self.add_named_identity(&found, (column, *always), sequence, options),
             ObjectAction::SetSchema(schema) => self.set_schema(&found, schema),
+            ObjectAction::UpdateExtension(to) => self.update_extension(&name[0], to.as_deref()),
             ObjectAction::SetOwner(to) => self.set_owner(&found, to),
             ObjectAction::Sequence(options) => self.alter_sequence(&found, options),
             ObjectAction::AddLabel {

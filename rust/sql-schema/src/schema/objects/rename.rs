@@ -49,6 +49,9 @@ impl Ddl<'_> {
         match found {
             Found::Table(table) => moved(&FullName::of_stored(&table.name))?
                 .map_or(Ok(()), |to| self.move_table(table, &to)),
+            Found::Object(object) if matches!(object.body, ObjectBody::Extension) => {
+                self.move_extension(object, schema)
+            }
             Found::Object(object) if !matches!(object.body, ObjectBody::Sequence(_, Some(_))) => {
                 moved(&object.name)?.map_or(Ok(()), |to| self.move_object(object, to))
             }

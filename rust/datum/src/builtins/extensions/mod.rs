@@ -1,0 +1,7 @@
+//! The functions of the extensions. Those of `hstore` are with its type.
+
+pub(super) mod citext;
+mod crypt;
+pub(super) mod pgcrypto;
+pub(super) mod unaccent;
+pub(super) mod uuid_ossp;

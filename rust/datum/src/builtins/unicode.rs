@@ -1,0 +1,125 @@
+//! Unicode's normal forms, and the functions that read escapes and identifiers.
+
+use unicode_normalization::UnicodeNormalization;
+
+use super::strings::push_bounded;
+use crate::error::{Error, Result, SqlState, check_size};
+use crate::function::{Declaration, scalar};
+use crate::interrupt::{paced, spend};
+use crate::scanner::{Scanner, surrogate_pair};
+use crate::time::Context;
+use crate::value::Datum;
+
+pub(super) const FUNCTIONS: &[Declaration] = &[
+    scalar("normalize(text, text?) text", |_, a| {
+        normalized(a).map(Datum::text)
+    }),
+    scalar("is_normalized(text, text?) bool", |_, a| {
+        Ok(Datum::Bool(normalized(a)? == a[0].str()))
+    }),
+    scalar("unistr(text) text", |_, a| {
+        unescaped(a[0].str()).map(Datum::text)
+    }),
+    scalar(
+        "parse_ident(str:text, strict:bool=true) text[]",
+        identifier_parts,
+    ),
+];
+
+fn normalized(a: &[Datum]) -> Result<String> {
+    let (text, form) = (a[0].str(), a.get(1).map_or("NFC", Datum::str));
+    let characters: &mut dyn Iterator<Item = char> = match form.to_ascii_uppercase().as_str() {
+        "NFC" => &mut text.nfc(),
+        "NFD" => &mut text.nfd(),
+        "NFKC" => &mut text.nfkc(),
+        "NFKD" => &mut text.nfkd(),
+        _ => {
+            return Err(Error::invalid_parameter(format!(
+                "invalid normalization form: {form}"
+            )));
+        }
+    };
+    let mut out = String::new();
+    for c in paced(characters) {
+        out.push(c?);
+        check_size(out.len())?;
+    }
+    Ok(out)
+}
+
+fn unescaped(text: &str) -> Result<String> {
+    let unpaired = || SqlState::SYNTAX_ERROR.error("invalid Unicode surrogate pair");
+    let (mut scanner, mut out) = (Scanner::new(text), String::new());
+    loop {
+        spend(16)?;
+        out.push_str(scanner.take_while(|c| c != '\\'));
+        if !scanner.eat("\\") {
+            return Ok(out);
+        }
+        let code = match escaped_code(&mut scanner)? {
+            high @ 0xd800..0xdc00 if scanner.eat("\\") => {
+                surrogate_pair(high, escaped_code(&mut scanner)?)
+            }
+            code => Some(code),
+        };
+        out.push(code.and_then(char::from_u32).ok_or_else(unpaired)?);
+    }
+}
+
+/// Reads what follows a backslash.
+fn escaped_code(scanner: &mut Scanner) -> Result<u32> {
+    if scanner.eat("\\") {
+        return Ok('\\'.into());
+    }
+    let form = [("u", 4), ("+", 6), ("U", 8)]
+        .into_iter()
+        .find(|(prefix, _)| scanner.eat(prefix));
+    match scanner.hex(form.map_or(4, |(_, digits)| digits)) {
+        Some(code @ 1..=0x10_ffff) => Ok(code),
+        Some(code) => Err(Error::invalid_parameter(format!(
+            "invalid Unicode code point: {code:04X}"
+        ))),
+        None => Err(SqlState::SYNTAX_ERROR
+            .error("invalid Unicode escape")
+            .with_hint(r"write \XXXX, \+XXXXXX, \uXXXX or \UXXXXXXXX")),
+    }
+}
+
+fn identifier_parts(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let invalid = || {
+        Error::invalid_parameter(format!(
+            "string is not a valid identifier: \"{}\"",
+            a[0].str()
+        ))
+    };
+    let (mut scanner, mut parts) = (Scanner::new(a[0].str()), Vec::new());
+    while parts.is_empty() || scanner.eat(".") {
+        scanner.skip_space();
+        push_bounded(
+            &mut parts,
+            Datum::text(identifier(&mut scanner).ok_or_else(invalid)?),
+        )?;
+        scanner.skip_space();
+    }
+    match !scanner.is_done() && a.get(1).is_none_or(Datum::bool) {
+        true => Err(invalid()),
+        false => Ok(Datum::list(parts)),
+    }
+}
+
+fn identifier(scanner: &mut Scanner) -> Option<String> {
+    let is_letter = |c: char| c == '_' || c.is_ascii_alphabetic() || !c.is_ascii();
+    if scanner.sees(is_letter) {
+        return Some(
+            scanner
+                .take_while(|c| is_letter(c) || c == '$' || c.is_ascii_digit())
+                .to_ascii_lowercase(),
+        );
+    }
+    let start = *scanner;
+    while scanner.eat("\"") {
+        scanner.rest = scanner.rest.split_once('"')?.1;
+    }
+    let inner = scanner.since(start).strip_prefix('"')?.strip_suffix('"')?;
+    (!inner.is_empty()).then(|| inner.replace("\"\"", "\""))
+}

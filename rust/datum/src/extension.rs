@@ -1,0 +1,61 @@
+//! The modules that `CREATE EXTENSION` switches on for a database.
+//!
+//! Their types and functions are always compiled in, and each says which extension it belongs to. Only the lookup of a
+//! name asks whether that is installed, so stored values and expressions never need the catalog.
+
+use crate::builtins::overloads;
+use crate::types::Type;
+
+/// An extension that can be installed.
+pub struct Extension {
+    /// Its name. If it has a type, that has the same name.
+    pub name: &'static str,
+    /// The version that comes with PostgreSQL 15.
+    pub version: &'static str,
+    /// The comment that PostgreSQL gives it, and that dumps repeat.
+    pub comment: &'static str,
+}
+
+const fn extension(name: &'static str, version: &'static str, comment: &'static str) -> Extension {
+    Extension {
+        name,
+        version,
+        comment,
+    }
+}
+
+impl Extension {
+    /// The extension that every database has.
+    pub const PLPGSQL: Extension = extension("plpgsql", "1.0", "PL/pgSQL procedural language");
+
+    /// All, by name.
+    #[rustfmt::skip]
+    pub const ALL: &[Extension] = &[
+        extension("citext", "1.6", "data type for case-insensitive character strings"),
+        extension("hstore", "1.8", "data type for storing sets of (key, value) pairs"),
+        extension("pgcrypto", "1.3", "cryptographic functions"),
+        Extension::PLPGSQL,
+        extension("unaccent", "1.1", "text search dictionary that removes accents"),
+        extension("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"),
+    ];
+
+    /// The extension with a name.
+    pub fn named(name: &str) -> Option<&'static Extension> {
+        Extension::ALL.iter().find(|of| of.name == name)
+    }
+
+    /// The type of the extension with a name.
+    pub fn type_of(name: &str) -> Option<Type> {
+        Type::of_extensions().find(|ty| ty.extension() == Some(name))
+    }
+
+    /// The name of the extension that has functions of this name.
+    pub fn with_function(name: &str) -> Option<&'static str> {
+        overloads(name).iter().find_map(|of| of.extension)
+    }
+
+    /// The name of the extension without which there is no function of this name.
+    pub fn needed_for(name: &str) -> Option<&'static str> {
+        overloads(name).iter().map(|of| of.extension).min()?
+    }
+}

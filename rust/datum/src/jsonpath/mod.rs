@@ -1,0 +1,16 @@
+//! The SQL/JSON path language.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `tree` | a parsed path and its canonical text |
+//! | `lexer`, `parser` | read a path |
+//! | `moment` | the dates and times that `.datetime()` gives |
+//! | `item` | the values that a path yields, and their methods |
+//! | `evaluate` | applies a path to a document |
+
+pub(crate) mod evaluate;
+mod item;
+mod lexer;
+mod moment;
+pub(crate) mod parser;
+pub(crate) mod tree;

@@ -1,0 +1,174 @@
+//! CREATE EXTENSION and ALTER EXTENSION, and what depends on an extension.
+
+use aurora_datum::{Error, Extension, Result, SqlState};
+
+use super::dependents::Item;
+use crate::catalog::{FullName, Object, ObjectBody, is_system_schema, missing};
+use crate::error::fail;
+use crate::schema::Ddl;
+use crate::syntax::{ObjectAction, ObjectKind, ObjectStatement};
+use crate::system::{Directory, RelationKind};
+
+fn available(name: &str, version: Option<&str>) -> Result<&'static Extension> {
+    let extension = Extension::named(name).ok_or_else(|| {
+        Error::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            format!("extension \"{name}\" is not available"),
+        )
+        .with_hint("pg_available_extensions lists those that are")
+    })?;
+    match version.filter(|version| *version != extension.version) {
+        None => Ok(extension),
+        Some(version) => {
+            let message = format!("extension \"{name}\" has no version \"{version}\"");
+            Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, message)
+                .with_hint(format!("use version {}", extension.version)))
+        }
+    }
+}
+
+/// Whether a statement is about `plpgsql` and leaves it as it is. One that would change it is refused.
+pub(super) fn restates_plpgsql(statement: &ObjectStatement) -> Result<bool> {
+    let own = Extension::PLPGSQL;
+    let is_it =
+        |kind: &ObjectKind, name: &[String]| *kind == ObjectKind::Extension && name == [own.name];
+    let is_same = match statement {
+        ObjectStatement::Comment {
+            kind, name, text, ..
+        } if is_it(kind, name) => text.as_deref() == Some(own.comment),
+        ObjectStatement::Alter {
+            kind, name, action, ..
+        } if is_it(kind, name) => {
+            matches!(action, ObjectAction::UpdateExtension(to) if to.as_ref().is_none_or(|to| to == own.version))
+        }
+        ObjectStatement::Drop { kind, names, .. } if names.iter().any(|name| is_it(kind, name)) => {
+            false
+        }
+        _ => return Ok(false),
+    };
+    if is_same {
+        Ok(true)
+    } else {
+        Err(Error::unsupported(
+            "changing or dropping the extension plpgsql",
+        ))
+    }
+}
+
+/// The columns of an extension's type, and all that names its type or its functions.
+pub(super) fn dependents(directory: &Directory, extension: &Object) -> Vec<Item> {
+    let names_it = |text: &String| directory.names_extension(text, extension.oid);
+    let members = directory.members_naming(extension.oid).into_iter();
+    let mut items: Vec<Item> = members
+        .map(|(table, name)| Item::Member(table, name))
+        .collect();
+    for relation in directory.relations() {
+        if relation
+            .as_view()
+            .is_some_and(|view| !view.is_mysql && names_it(&view.query))
+        {
+            items.push(Item::Object(relation.oid));
+        }
+        let RelationKind::Table(table) = &relation.kind else {
+            continue;
+        };
+        for column in relation.attributes.iter() {
+            if column.ty.extension() == Some(extension.name.name.as_str()) {
+                items.push(Item::Column(table.name.clone(), column.name.clone()));
+            } else if column.default.as_ref().is_some_and(names_it) {
+                items.push(Item::Default(table.name.clone(), column.name.clone()));
+            }
+        }
+    }
+    items
+}
+
+impl Ddl<'_> {
+    /// All extensions are trusted in PostgreSQL's sense: CREATE on the database is enough to install one.
+    pub(super) fn create_extension(
+        &self,
+        name: &str,
+        is_optional: bool,
+        schema: Option<&str>,
+        version: Option<&str>,
+    ) -> Result<()> {
+        let database = self.path().name("", "");
+        let exists = || {
+            Ok::<_, Error>(
+                name == Extension::PLPGSQL.name
+                    || self
+                        .objects()?
+                        .extension(&database.database, name)
+                        .is_some(),
+            )
+        };
+        // Applications repeat the statement at each start, often as a role that could not install anything.
+        if !exists()? {
+            self.require_create(&database)?;
+            self.lock_objects()?;
+        }
+        if exists()? {
+            let message = format!("extension \"{name}\" already exists");
+            if !is_optional {
+                return fail(SqlState::DUPLICATE_OBJECT, message);
+            }
+            self.settings
+                .notify("NOTICE", SqlState::DUPLICATE_OBJECT, message + ", skipping");
+            return Ok(());
+        }
+        let comment = Some(available(name, version)?.comment.to_owned());
+        let full_name = self.claim_extension(name, schema)?;
+        self.container(&database)?;
+        self.allow_format_10()?;
+        self.create_object(full_name, |_| Ok(ObjectBody::Extension))?;
+        let created = self.objects()?.extension(&database.database, name).cloned();
+        created.map_or(Ok(()), |created| {
+            self.store(&Object {
+                comment,
+                ..Object::clone(&created)
+            })
+        })
+    }
+
+    /// The full name of an extension in a schema, or else in the first one of the search path.
+    fn claim_extension(&self, name: &str, schema: Option<&str>) -> Result<FullName> {
+        let objects = self.lock_objects()?;
+        let searched = objects.schemas(self.path(), false);
+        let Some(schema) = schema.or(searched.first().map(String::as_str)) else {
+            return fail(
+                SqlState::INVALID_SCHEMA_NAME,
+                "no schema has been selected to create in",
+            );
+        };
+        if is_system_schema(schema) {
+            self.require_superuser("an extension in a schema of the catalog")?;
+        } else if schema.starts_with("pg_") || !objects.has_schema(self.path(), schema) {
+            return Err(missing(ObjectKind::Schema, schema));
+        }
+        let full_name = self.path().name(schema, name);
+        if Extension::type_of(name).is_some() {
+            self.claim_type(&full_name)?;
+        }
+        Ok(full_name)
+    }
+
+    pub(super) fn move_extension(&self, object: &Object, schema: &str) -> Result<()> {
+        if object.name.schema == schema {
+            return Ok(());
+        }
+        let name = self.claim_extension(&object.name.name, Some(schema))?;
+        self.require_create(&name.sibling(""))?;
+        self.store(&Object {
+            name,
+            ..object.clone()
+        })
+    }
+
+    /// Each extension has one version, so there is never anything to do.
+    pub(super) fn update_extension(&self, name: &str, version: Option<&str>) -> Result<()> {
+        let version = available(name, version)?.version;
+        let message = format!("version \"{version}\" of extension \"{name}\" is already installed");
+        self.settings.notify("NOTICE", SqlState("00000"), message);
+        Ok(())
+    }
+}
