@@ -2,9 +2,13 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, ObjectId, Value, decode_row, inject_bug};
+use aurora_page::{
+    KeyBuf, Lsn, ObjectId, Value, ValueRef, decode_row, encode_key_from, inject_bug, read_row,
+    row_heap_max,
+};
 use aurora_proto::Volume;
 use rustc_hash::FxHashMap;
+use smallvec::SmallVec;
 use thiserror::Error;
 
 use crate::catalog::naming::{SCRATCH_PREFIX, check_draft_name};
@@ -25,8 +29,8 @@ use crate::schema::table::Table;
 use crate::storage::overflow::Spill;
 use crate::sync::Mutex;
 use crate::txn::conflicts::{Watch, key_hash};
-use crate::txn::{Commit, Forwarded, Txn, Write};
-use crate::write::{buffered_row, check_outside_key, check_values_of};
+use crate::txn::{Commit, Forwarded, Row, Txn, Write, check_limits};
+use crate::write::{buffered_row, check_length, check_outside_key, check_values_of};
 
 /// A follower has sent what no correct one does.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
@@ -260,13 +264,19 @@ impl<V: Volume> Engine<V> {
                 None => self.resolve(table)?,
             };
             let needs_locks = !txn.has_drafted(&table);
+            if !rows.is_sorted_by(|a, b| a.key < b.key) {
+                return Ok(Err(Violation("rows that are not in key order")));
+            }
+            let mut writes = Vec::with_capacity(rows.len());
             for row in rows {
                 let Some(write) = self.checked_write(&table, row, &mut numbers) else {
                     return Ok(Err(Violation("a row that does not fit its table")));
                 };
-                txn.writes.put(&table, row.key.clone(), write, limits)?;
+                writes.push((KeyBuf::from_slice(&row.key), write));
                 keys.extend(needs_locks.then(|| key_hash(table.id, &row.key)));
             }
+            txn.writes.put_rows(&table, writes.into_iter())?;
+            check_limits(txn.bytes(), txn.changes() as u64, limits)?;
         }
         let is_own = set.txn.follower() == guest.follower;
         let locks = self.locks.table.lock();
@@ -319,6 +329,12 @@ impl<V: Volume> Engine<V> {
             (key == write.key).then_some(Write::Put { row, new })
         };
         match &write.change {
+            RowChange::PutEncoded { row, new }
+                if row.len() <= row_heap_max(self.geometry.page_bytes) =>
+            {
+                let row = checked_short_row(table, &write.key, row, numbers)?;
+                Some(Write::Put { row, new: *new })
+            }
             RowChange::PutEncoded { row, new } => put(decode_row(&table.schema, row).ok()?, *new),
             RowChange::Put { values, new } => put(values.clone(), *new),
             RowChange::Update { changes, spill } => {
@@ -357,4 +373,24 @@ impl<V: Volume> Engine<V> {
         inject_bug!(EarlierCommitCounts => return Ok(last));
         Ok(last.filter(|commit| commit.time_us > id.after_us))
     }
+}
+
+/// Checks an encoded row that needs no overflow pages. It borrows the values, and keeps the follower's encoding.
+fn checked_short_row(
+    table: &Table,
+    key: &KeyBuf,
+    row: &[u8],
+    numbers: &mut Vec<(ObjectId, i64)>,
+) -> Option<Row> {
+    let mut values = SmallVec::<[ValueRef<'_>; 16]>::new();
+    for value in read_row(&table.schema, row) {
+        let value = value.ok()?;
+        check_length(table, values.len(), value).ok()?;
+        values.push(value);
+    }
+    table.schema.check_values(values.iter().copied()).ok()?;
+    if let Some(ValueRef::Int(number)) = table.auto.and_then(|auto| values.get(usize::from(auto))) {
+        numbers.push((table.id, *number));
+    }
+    (encode_key_from(&table.schema, &values).ok()? == *key).then(|| Row::Inline(row.to_vec()))
 }

@@ -139,7 +139,7 @@ impl WriteSet {
     pub(crate) fn of(txn: &Txn, validated: Lsn) -> WriteSet {
         let rows_of = |table: &Arc<Table>| {
             let row = |(key, write): (&KeyBuf, &Write)| RowWrite {
-                key: key.clone(),
+                key: KeyBuf::from_slice(key),
                 change: RowChange::of(write),
             };
             let rows = txn.writes.of(table.id).map(row).collect();

@@ -25,6 +25,8 @@ const UNNUMBERED: u64 = 1 << 63;
 /// From this many pages on, an MTR offers them to a follower. A small one does not: a pool reuses the memory of a hot page's
 /// older version only while nobody shares it.
 const OFFERED_PAGES_MIN: usize = 64;
+/// The same from this many bytes of redo on. Applying them costs the follower more than a new page costs the pool.
+const OFFERED_BYTES_MIN: usize = 8 << 10;
 
 /// A page that this MTR changes.
 struct Draft {
@@ -352,6 +354,8 @@ impl<'p> Work<'p> {
     }
 
     fn publish(&mut self, numbered: Numbered, vdl: Lsn, time_us: i64) -> Vec<Arc<Page>> {
+        let bytes: usize = self.records.iter().map(|record| record.op.len()).sum();
+        let offers = self.drafts.len() >= OFFERED_PAGES_MIN || bytes >= OFFERED_BYTES_MIN;
         let mut by_page: SmallVec<[(PageId, Vec<Record>); 4]> = SmallVec::new();
         let mut place: FxHashMap<PageId, usize> = FxHashMap::default();
         for (index, record) in std::mem::take(&mut self.records).into_iter().enumerate() {
@@ -377,7 +381,7 @@ impl<'p> Work<'p> {
             });
             by_page[at].1.push(record);
         }
-        let (mut offered, offers) = (Vec::new(), self.drafts.len() >= OFFERED_PAGES_MIN);
+        let mut offered = Vec::new();
         for (id, records) in by_page {
             match self.drafts.remove(&id) {
                 Some(mut draft) => {
