@@ -115,6 +115,9 @@ __all__ = [
     "split_sql",
     "sql_functions",
     "sql_in_database",
+    "sql_statements",
+    "sql_text_of",
+    "sql_value_of",
     "statistics",
     "stored_name",
     "stretch_deadlines",
@@ -178,6 +181,8 @@ class Table(Generic[_R_co]):
         """The defaults stored with the table, by column. Defaults of the handle's row class take precedence."""
     @property
     def _declared(self) -> type[Any]: ...
+    @property
+    def _encoders(self) -> dict[str, Callable[[Any], Any]]: ...
     def _preview(self, rows: int) -> list[list[Any]] | None: ...
     def _repr_html_(self) -> str: ...
     def _with_hidden_key(self) -> Table[Any]: ...
@@ -391,6 +396,11 @@ class TypeGuess:
     @property
     def stored_type(self) -> str | None:
         """The type that holds every field so far, or ``None`` if all were empty."""
+    @property
+    def decimal(self) -> str | None:
+        """The decimal mark of a column of numbers, if only one is possible."""
+    def prefer(self, decimal: str) -> None:
+        """Reads the numbers with this decimal mark, if they can be read so."""
 
 def arrow_columns(schema: Any) -> list[tuple[str, str | None, str]]:
     """Returns each field's name, its stored type if it has one, and its Arrow type or ``"Nested"``."""
@@ -891,11 +901,17 @@ class SqlResult:
         """The rows as PostgreSQL writes them, with ``None`` for null."""
     def to_arrow(self) -> Any:
         """The result as a ``pyarrow.Table``. JSON and other values without a matching Arrow type become text."""
+    def to_polars(self) -> Any:
+        """The result as a ``polars.DataFrame``. Needs pyarrow."""
+    def to_pandas(self, *, nullable_integers: bool = True) -> Any:
+        """The result as a ``pandas.DataFrame``, like ``Scan.to_pandas``. Needs pyarrow."""
     def to_numpy(self) -> dict[str, Any]:
         """The columns as NumPy arrays, like ``Scan.to_numpy``. Needs pyarrow."""
     def __arrow_c_stream__(self, requested_schema: Any = None) -> Any:
         """The rows as an Arrow PyCapsule stream of record batches. Needs pyarrow."""
     def _column(self, index: int, as_text: bool) -> list[Any]: ...
+    def _plain_rows(self) -> SqlRows: ...
+    def _repr_html_(self) -> str | None: ...
 
 @final
 class SqlRows:
@@ -929,6 +945,9 @@ class SqlSession:
     def __exit__(self, *_exc: object) -> None: ...
 
 def split_sql(text: str) -> tuple[list[str], str]: ...
+def sql_statements(text: str) -> list[str]: ...
+def sql_text_of(value: object, declared: str) -> str | None: ...
+def sql_value_of(text: str, declared: str) -> Any: ...
 
 @final
 class Transaction:

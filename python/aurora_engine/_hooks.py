@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from aurora_engine import _engine
 from aurora_engine._query.load_sources import plain_stream
-from aurora_engine._query.notebook import scan_html, table_html
+from aurora_engine._query.notebook import scan_html, sql_html, table_html
 from aurora_engine._query.numpy import to_numpy
-from aurora_engine._query.pandas import to_pandas
+from aurora_engine._query.pandas import named_row, to_pandas
 from aurora_engine._query.partitions import Partitions
+from aurora_engine._query.sql_hints import add_hint
 from aurora_engine._query.sql_results import format_table, to_arrow
 from aurora_engine._schema.constraints import Check, ForeignKey
 from aurora_engine._schema.defaults import makers
+from aurora_engine._schema.native import address_text, decoders, encoder
 from aurora_engine._schema.rows import part_class, row_class
 from aurora_engine._schema.types import stored_type
 from aurora_engine._util.deep_json import load_deep_json
@@ -44,6 +46,12 @@ _engine.register_hooks(
         "table_html": table_html,
         "scan_html": scan_html,
         "sql_table": format_table,
+        "sql_html": sql_html,
+        "sql_named_row": named_row,
+        "add_sql_hint": add_hint,
+        "native_encoder": encoder,
+        "native_decoders": decoders,
+        "address_text": address_text,
         "sql_to_arrow": to_arrow,
         "partitions": Partitions,
         "load_deep_json": load_deep_json,

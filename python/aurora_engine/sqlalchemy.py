@@ -3,6 +3,7 @@
 The path is relative after three slashes and absolute after four. ``aurora://`` is a new cluster in memory, which all
 connections of the engine share. The query has ``dbname`` and the options of ``aurora_engine.open``, as in
 ``aurora:///data/shop?shared=true``. For a cluster that is already open, pass ``connect_args={"database": db}``.
+The same URLs work with ``create_async_engine``.
 """
 
 from __future__ import annotations
@@ -10,19 +11,20 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from functools import cached_property
+from functools import cached_property, partial
 from types import ModuleType
 from typing import Any
 
 from sqlalchemy import types
 from sqlalchemy.dialects import postgresql
-from sqlalchemy.dialects.postgresql.base import PGDialect
+from sqlalchemy.dialects.postgresql.base import PGDialect, PGExecutionContext
 from sqlalchemy.dialects.postgresql.pg_catalog import INT2VECTOR
 from sqlalchemy.engine import URL, Dialect
 from sqlalchemy.engine.interfaces import IsolationLevel
 from sqlalchemy.exc import ArgumentError
 
 from aurora_engine import dbapi
+from aurora_engine._sqlalchemy_async import AsyncConnection
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
 
@@ -110,6 +112,11 @@ class AuroraDialect(PGDialect):
         """Returns the driver."""
         return dbapi
 
+    @classmethod
+    def get_async_dialect_cls(cls, url: URL) -> type[Dialect]:  # noqa: ARG003 - an override
+        """Returns the dialect for ``create_async_engine``."""
+        return AsyncAuroraDialect
+
     @cached_property
     def _in_memory(self) -> Cluster:
         return open_cluster(memory=True)
@@ -162,6 +169,32 @@ class AuroraDialect(PGDialect):
     def get_readonly(self, connection: Any) -> bool:
         """Returns that option."""
         return _ask(connection, "SHOW transaction_read_only") == "on"
+
+
+class _AsyncContext(PGExecutionContext):
+    def create_server_side_cursor(self) -> Any:
+        """``AsyncConnection.stream`` asks for one. In a transaction the engine computes a whole result anyway."""
+        return self.create_default_cursor()
+
+
+class AsyncAuroraDialect(AuroraDialect):
+    """The dialect for ``create_async_engine``."""
+
+    is_async = True
+    has_terminate = True
+    supports_statement_cache = True
+    supports_server_side_cursors = True
+    execution_ctx_cls = _AsyncContext
+
+    def connect(self, *cargs: Any, **cparams: Any) -> Any:
+        """Opens a connection."""
+        # Two connections must not each open a cluster in memory in their own threads.
+        cparams["database"] = cparams["database"] or self._in_memory
+        return AsyncConnection(partial(dbapi.connect, *cargs, **cparams))
+
+    def get_driver_connection(self, connection: Any) -> Any:
+        """Returns the blocking connection."""
+        return connection.driver_connection
 
 
 def _is_closed(connection: Any) -> bool:

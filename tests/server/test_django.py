@@ -9,6 +9,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
+import aurora_engine as au
 from tests.support import PATIENCE_S
 
 
@@ -16,10 +17,10 @@ from tests.support import PATIENCE_S
 def manage(served_module, tmp_path_factory):
     site = shutil.copytree(Path(__file__).with_name("django_site"), tmp_path_factory.mktemp("django") / "site")
 
-    def manage(*arguments):
+    def manage(*arguments, **environment):
         done = subprocess.run(
             [sys.executable, "-m", "django", *arguments, "--settings=settings"], cwd=site,
-            env=os.environ | {"DATABASE_PORT": str(served_module.port)}, capture_output=True, text=True,
+            env=os.environ | {"DATABASE_PORT": str(served_module.port)} | environment, capture_output=True, text=True,
             timeout=PATIENCE_S, check=False,
         )  # fmt: skip
         assert done.returncode == 0, done.stderr[-20_000:]
@@ -75,3 +76,24 @@ def test_the_maintenance_database_stores_nothing_until_it_is_created(served):
         with pytest.raises(psycopg.errors.InvalidCatalogName, match="connect again"):
             runner.execute("TABLE t")
     assert served.db.table("t", database="postgres").name in served.db.tables()
+
+
+FORKED_WORKER = """
+import multiprocessing
+from django.db import connection
+from shop.models import Tag
+Tag.objects.create(name="parent")
+connection.close()
+worker = multiprocessing.get_context("fork").Process(target=Tag.objects.create, kwargs={"name": "worker"})
+worker.start()
+worker.join()
+"""
+
+
+def test_the_embedded_backend_needs_no_server(manage, tmp_path):
+    embedded = {"CLUSTER_DIRECTORY": str(tmp_path / "shop")}
+    manage("migrate", **embedded)
+    manage("shell", "--command", FORKED_WORKER, **embedded)
+    assert "Destroying test database" in manage("test", "--no-input", "--pattern=checks.py", **embedded)
+    with au.open(tmp_path / "shop") as db:
+        assert db.sql("SELECT name FROM shop_tag ORDER BY name").to_list() == [("parent",), ("worker",)]

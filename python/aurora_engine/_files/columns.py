@@ -11,6 +11,7 @@ from pathlib import Path
 from aurora_engine._files.errors import bad_file, place
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.paths import File
+from aurora_engine._schema.native import Convert
 from aurora_engine.exceptions import UnknownColumn
 
 
@@ -26,6 +27,8 @@ class Destination:
     defaulted: Collection[str] = ()
     """The columns that get a default if a row omits them."""
     table: str | None = None
+    encoders: Mapping[str, Convert] = field(default_factory=dict)
+    """The columns that take native values, such as lists."""
 
     @property
     def is_new(self) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from aurora_engine._engine import Schema, TypeGuess
 from aurora_engine._files.columns import Destination
@@ -15,10 +15,23 @@ from aurora_engine._files.options import FileOptions
 from aurora_engine._files.parquet import open_parquet
 from aurora_engine._files.paths import File
 from aurora_engine._files.reader import open_text
-from aurora_engine._schema.types import stored_type
+from aurora_engine._schema.types import declared_type, stored_type
 from aurora_engine.exceptions import SchemaError
 
 _WIDENING = (("int8", "int16", "int32", "int64"), ("float32", "float64"))
+
+
+class Inferred(NamedTuple):
+    """The definition of a new table."""
+
+    schema: Schema
+    sql_types: Mapping[str, str]
+    """The SQL type of each column that stores its values as text."""
+
+
+def durations_in(fields: Iterable[tuple[str, str | None, str]]) -> dict[str, str]:
+    """Returns the SQL types of the duration columns among those that ``arrow_columns`` describes."""
+    return {name: "interval" for name, _, arrow in fields if arrow.startswith("Duration")}
 
 
 class Inference:
@@ -28,18 +41,23 @@ class Inference:
         """``types`` has the annotations of the columns that are not to be inferred."""
         self._table, self._key = table, key
         self._given = {name: stored_type(annotation, name)[0] for name, annotation in types.items()}
+        self._sql_types = {name: found for name, kind in types.items() if (found := declared_type(kind, name))}
         self._stated: dict[str, set[str]] = {}
         """Every column, with the types that Arrow schemas state for it."""
         self._guesses: dict[str, TypeGuess] = {}
         self._json_types: dict[str, set[type]] = {}
         self._has_csv = False
 
-    def add_fields(self, fields: Iterable[tuple[str, str | None, str]]) -> None:
+    def add_fields(self, fields: Sequence[tuple[str, str | None, str]]) -> None:
         """Adds columns as ``arrow_columns`` describes them."""
+        durations = durations_in(fields)
+        self._sql_types |= {name: kind for name, kind in durations.items() if name not in self._given}
         for name, stored, arrow in fields:
             stated = self._stated.setdefault(name, set())
             if stored is not None or arrow == "Nested":
                 stated.add(stored or "json")
+            elif name in durations:
+                stated.add("text")
             elif "Null" not in arrow:
                 raise self._error(name, f"no column type holds the Arrow type {arrow}; convert the column first")
 
@@ -58,8 +76,8 @@ class Inference:
             for count in self._add_text(text):
                 on_rows(rows := rows + count)
 
-    def schema(self) -> Schema:
-        """Returns the schema. Columns outside the key are nullable."""
+    def definition(self) -> Inferred:
+        """Returns the definition. Columns outside the key are nullable."""
         key = [name for name, _ in self._key]
         for name in (*key, *self._given):
             if name not in self._stated:
@@ -68,7 +86,12 @@ class Inference:
                 if self._has_csv:
                     remedy += ", or describe the CSV file with delimiter=, skip_rows= or header="
                 raise self._error(name, f"the source has no such column; it has {found}; {remedy}")
-        return Schema([(name, self._type_of(name), name not in key) for name in self._stated], self._key)
+        # 1.500 is an integer if the other columns have decimal commas.
+        if len(marks := {mark for guess in self._guesses.values() if (mark := guess.decimal)}) == 1:
+            for guess in self._guesses.values():
+                guess.prefer(*marks)
+        schema = Schema([(name, self._type_of(name), name not in key) for name in self._stated], self._key)
+        return Inferred(schema, {name: self._sql_types[name] for name in self._stated if name in self._sql_types})
 
     def _add_text(self, text: TextFile) -> Iterable[int]:
         """Observes each block, and yields its number of rows."""

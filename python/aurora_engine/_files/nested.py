@@ -1,42 +1,49 @@
-"""Replaces the lists, structs and maps of Arrow data with JSON text."""
+"""Replaces the lists, structs, maps and durations of Arrow data with the text that their columns store."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from aurora_engine._files.json_text import Pairs, json_text
 from aurora_engine._files.libraries import library
+from aurora_engine._schema.native import Convert
 from aurora_engine.exceptions import StreamFailed
 
 
-def flat_arrow(data: Any) -> Any:
-    """Returns a pyarrow table whose nested columns are JSON text."""
+def flat_arrow(data: Any, encoders: Mapping[str, Convert]) -> Any:
+    """Returns a pyarrow table in which those columns are text. It is JSON unless the column has an encoder."""
     arrow = library("pyarrow")
     for index, field in enumerate(data.schema):
         values = data.column(index)
         if isinstance(field.type, arrow.BaseExtensionType):
             values = arrow.chunked_array([chunk.storage for chunk in values.chunks], field.type.storage_type)
-        if arrow.types.is_nested(values.type):
+        if arrow.types.is_nested(values.type) or (arrow.types.is_duration(values.type) and field.name in encoders):
             if any(_arrow_loses_digits(arrow, chunk) for chunk in values.chunks):
                 raise _nanoseconds(field.name)
-            plain = _marking_maps(arrow, values.type)
-            texts = [None if value is None else json_text(plain(value)) for value in values.to_pylist()]
+            plain, encode = _marking_maps(arrow, values.type), encoders.get(field.name, json_text)
+            texts = [None if value is None else encode(plain(value)) for value in values.to_pylist()]
             data = data.set_column(index, field.name, arrow.array(texts, arrow.large_string()))
     return data
 
 
-def flat_polars(frame: Any) -> Any:
-    """Returns a Polars frame whose nested columns are JSON text."""
+def flat_polars(frame: Any, encoders: Mapping[str, Convert]) -> Any:
+    """Does the same for a Polars frame."""
     polars = library("polars")
     for values in frame.get_columns():
-        if values.dtype.is_nested() and _polars_loses_digits(polars, values):
-            raise _nanoseconds(values.name)
-    return frame.with_columns(
-        polars.Series(name, [None if it is None else json_text(it) for it in frame[name].to_list()], polars.String)
-        for name, kind in frame.schema.items()
-        if kind.is_nested()
-    )
+        if values.dtype.is_nested() or (values.dtype == polars.Duration and values.name in encoders):
+            if _polars_loses_digits(polars, values):
+                raise _nanoseconds(values.name)
+            encode = encoders.get(values.name, json_text)
+            texts = [None if value is None else encode(value) for value in values.to_list()]
+            frame = frame.with_columns(polars.Series(values.name, texts, polars.String))
+    return typed_nulls(frame)
+
+
+def typed_nulls(frame: Any) -> Any:
+    """Makes text of the Polars columns that have no type. Polars exports them with a buffer, which Arrow refuses."""
+    polars = library("polars")
+    return frame.with_columns(polars.col(polars.Null).cast(polars.String))
 
 
 def _arrow_loses_digits(arrow: Any, values: Any) -> bool:
@@ -70,7 +77,7 @@ def _polars_loses_digits(polars: Any, values: Any) -> bool:
 
 
 def _nanoseconds(column: str) -> StreamFailed:
-    fault = "a nested time has digits beyond microseconds, and a load never rounds; round it or cast it to text first"
+    fault = "a time value has digits beyond microseconds, and a load never rounds; round it or cast it to text first"
     return StreamFailed(f'column "{column}": {fault}; nothing was loaded', column=column)
 
 

@@ -132,7 +132,9 @@ class _WithPyarrow(ParquetFile):
                 for name, index in self._ranges.items():
                     part = part.append_column(name, arrow.array(index[row : row + batch.num_rows], arrow.int64()))
                 row += batch.num_rows
-                part = flat_arrow(part.select(list(self._columns)).rename_columns(list(self._columns.values())))
+                part = flat_arrow(
+                    part.select(list(self._columns)).rename_columns(list(self._columns.values())), self._into.encoders
+                )
                 for name in zoned:  # INT96 has no zone, and its writers store UTC
                     instants = part[name].cast(arrow.timestamp("us", "UTC"))
                     part = part.set_column(part.column_names.index(name), name, instants)
@@ -180,7 +182,9 @@ class _WithPolars(ParquetFile):
             frame = self._scan(schema={**frame.schema, **dict.fromkeys(clamped, polars.Datetime("us"))}).collect()
         for name, index in self._ranges.items():
             frame = frame.with_columns(polars.int_range(index.start, index.stop, index.step).alias(name))
-        frame = flat_polars(frame.select(frame[name].alias(column) for name, column in self._columns.items()))
+        frame = flat_polars(
+            frame.select(frame[name].alias(column) for name, column in self._columns.items()), self._into.encoders
+        )
         folders = polars.DataFrame(constants).get_columns() if self.folders.partitions else []
         yield frame.with_columns(values.new_from_index(0, frame.height) for values in folders)
 

@@ -29,6 +29,7 @@ _FORMATS: dict[str, Format] = {
 DECOMPRESSORS = {".gz": "gzip", ".bz2": "bz2", ".xz": "lzma"}
 """The module of the standard library for each suffix."""
 _OTHER_COMPRESSIONS = (".zst", ".zstd", ".lz4", ".lzo", ".snappy", ".br", ".deflate", ".zip", ".7z")
+_PARQUET_MAGIC = b"PAR1"
 _HIVE_NULL = "__HIVE_DEFAULT_PARTITION__"
 
 
@@ -105,10 +106,24 @@ def _is_data(path: Path, options: FileOptions) -> bool:
         unpacked = path.with_suffix("")
         return _is_data(unpacked, options) and not unpacked.exists()
     suffix = _suffix(path)
+    # Hive and Athena write their parts without a suffix.
+    if not path.suffix and not path.name.startswith(("_", ".")) and _is_parquet(path):
+        suffix = ".parquet"
     if suffix not in _FORMATS or path.name.startswith("._"):
         return False
     # A .json file beside other files is more often their description than more rows.
     return _FORMATS[suffix] == options["format"] if "format" in options else suffix != ".json"
+
+
+def _is_parquet(path: Path) -> bool:
+    """Whether a file begins and ends as Parquet files do."""
+    if not path.is_file() or not os.access(path, os.R_OK):
+        return False
+    with path.open("rb") as file:
+        if file.read(len(_PARQUET_MAGIC)) != _PARQUET_MAGIC:
+            return False
+        file.seek(-len(_PARQUET_MAGIC), os.SEEK_END)
+        return file.read() == _PARQUET_MAGIC
 
 
 def _suffix(path: Path) -> str:
@@ -123,6 +138,8 @@ def _format(path: Path, options: FileOptions) -> Format:
         expected = f"a file that is uncompressed or compressed as {', '.join(DECOMPRESSORS)}"
     elif found := options.get("format") or _FORMATS.get(_suffix(path)):
         return found
+    elif _is_parquet(path):
+        return "parquet"
     else:
         expected = f"a file name that ends in {', '.join(_FORMATS)}, or format="
     raise InvalidOption(f"load: expected {expected}, got {path}", option="source", expected=expected, got=str(path))

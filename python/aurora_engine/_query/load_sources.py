@@ -12,12 +12,13 @@ from aurora_engine._engine import Schema, arrow_columns
 from aurora_engine._files.columns import Destination
 from aurora_engine._files.extensions import extension_faults
 from aurora_engine._files.libraries import library, library_of
-from aurora_engine._files.nested import flat_arrow, flat_polars
+from aurora_engine._files.nested import flat_arrow, flat_polars, typed_nulls
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.paths import File, StrPath, find_files
 from aurora_engine._files.reader import Reader
 from aurora_engine._query.load_arrays import arrow_table, is_arrays
 from aurora_engine._query.load_times import check_times
+from aurora_engine._schema.native import Convert
 from aurora_engine._schema.rows import AnyRow, ArrowRows, RowInput
 from aurora_engine._util.arguments import invalid_option
 from aurora_engine._util.progress import Totals
@@ -52,15 +53,16 @@ def source_of(
     *,
     table: str | None = None,
     defaulted: Iterable[str] = (),
+    encoders: Mapping[str, Convert] | None = None,
 ) -> Source:
     """Prepares the argument of ``load`` for reading into a table with this schema."""
-    options = options or {}
+    options, encoders = options or {}, encoders or {}
     types = {name: (kind, nullable) for name, kind, nullable in schema.columns}
     if files := files_of(data, options):
         for name in dates if isinstance(dates := options.get("date_format"), Mapping) else ():
             if name not in types:
                 raise invalid_option("date_format", f"formats for the columns {', '.join(types)}", repr(name))
-        into = Destination(types, [name for name, _ in schema.key], types, set(defaulted), table)
+        into = Destination(types, [name for name, _ in schema.key], types, set(defaulted), table, encoders)
         reader = Reader(files, into, options)
         rows = reader.count_rows()
         size = None if rows is not None else sum(file.path.stat().st_size for file in files)
@@ -69,7 +71,7 @@ def source_of(
     rows = row_count(data)
     # Readers of these libraries do not know their rows; what others count may be gone once it is read.
     again = data if rows is not None and library_of(data) in _HOLDERS else None
-    return Source(_without_nesting(data), rows=rows, again=again)
+    return Source(_without_nesting(data, encoders), rows=rows, again=again)
 
 
 def files_of(data: Any, options: FileOptions) -> list[File]:
@@ -109,20 +111,20 @@ def arrow_schema_of(data: Any) -> Any:
     return schema if hasattr(schema, "__arrow_c_schema__") else None
 
 
-def _without_nesting(data: Any) -> Iterable[Any]:
-    """The parts of a source, with lists, structs and maps as JSON."""
+def _without_nesting(data: Any, encoders: Mapping[str, Convert]) -> Iterable[Any]:
+    """The parts of a source, with lists, structs, maps and durations as text."""
     if library_of(data) == "polars" and hasattr(data, "height"):
-        return [flat_polars(data)]
+        return [flat_polars(data, encoders)]
     schema = arrow_schema_of(data) if library_of(data) == "pyarrow" else None
-    if schema is None or all(arrow != "Nested" for _, _, arrow in arrow_columns(schema)):
+    if schema is None or not any(arrow.startswith(("Nested", "Duration")) for _, _, arrow in arrow_columns(schema)):
         return [data]
-    return _flat_batches(library("pyarrow"), data)
+    return _flat_batches(library("pyarrow"), data, encoders)
 
 
-def _flat_batches(arrow: Any, data: Any) -> Iterable[Any]:
+def _flat_batches(arrow: Any, data: Any, encoders: Mapping[str, Convert]) -> Iterable[Any]:
     try:
         for batch in arrow.RecordBatchReader.from_stream(data):
-            yield flat_arrow(arrow.Table.from_batches([batch]))
+            yield flat_arrow(arrow.Table.from_batches([batch]), encoders)
     except (arrow.ArrowException, OSError) as error:
         raise StreamFailed(f"the Arrow stream failed: {error}; nothing was loaded") from error
 
@@ -130,9 +132,7 @@ def _flat_batches(arrow: Any, data: Any) -> Iterable[Any]:
 def plain_stream(data: Any, columns: Sequence[str] | None) -> Any:
     """Converts a data frame for Arrow."""
     if library_of(data) == "polars" and hasattr(data, "height"):
-        polars = library("polars")
-        # A column without a type is exported with a buffer, which Arrow refuses.
-        return data.with_columns(polars.col(polars.Null).cast(polars.Boolean))
+        return typed_nulls(data)
     if library_of(data) != "pandas" or not hasattr(data, "columns"):
         return data
     arrow = library("pyarrow")

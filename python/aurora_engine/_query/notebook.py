@@ -1,4 +1,4 @@
-"""The notebook views of tables and scans: their columns, and their first rows if those are cheap to read."""
+"""The notebook views of tables, scans and SQL results: their columns, and the rows that are cheap to read."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import contextlib
 from typing import Any
 
 from aurora_engine._engine import Scan, Schema, Table
+from aurora_engine._query.sql_results import row_count_note
 from aurora_engine._util import html
 from aurora_engine.exceptions import AuroraError
 
@@ -27,6 +28,12 @@ def table_html(table: Table[Any]) -> str:
 def scan_html(scan: Scan[Any], schema: Schema) -> str:
     """Implements ``Scan._repr_html_``."""
     return _view(scan, schema)
+
+
+def sql_html(columns: list[str], types: list[str], rows: list[tuple[Any, ...]], count: int, is_complete: bool) -> str:
+    """Implements ``SqlResult._repr_html_``."""
+    note = row_count_note(len(rows), count, is_complete=is_complete)
+    return f"<div>{html.grid([columns, types], rows)}{html.paragraph(note)}</div>"
 
 
 def _order(columns: tuple[tuple[str, bool], ...]) -> str:

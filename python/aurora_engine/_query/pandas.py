@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from typing import Any
 
 
@@ -14,9 +15,28 @@ def to_pandas(table: Any, nullable_integers: bool) -> Any:
     import pandas as pd  # noqa: PLC0415 - optional dependencies
     import pyarrow as pa  # noqa: PLC0415
 
-    frame = table.to_pandas()
-    for name, column in zip(table.column_names, table.columns, strict=True):
+    # The names of a SQL result may repeat, and pyarrow would choose the types by name.
+    frame = table.rename_columns([str(position) for position in range(table.num_columns)]).to_pandas()
+    for name, column in zip(frame.columns, table.columns, strict=True):
         if nullable_integers and column.null_count and pa.types.is_integer(column.type):
             dtype = pd.api.types.pandas_dtype(f"Int{column.type.bit_width}")
             frame[name] = dtype.__from_arrow__(column)
+    frame.columns = table.column_names
     return frame
+
+
+class _NamedRow(tuple[Any, ...]):
+    # It is a list, so that `insert` does not take the row for a named tuple and match it by name.
+    _fields: list[str]
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return tuple, (tuple(self),)
+
+
+def named_row(row: tuple[Any, ...], result: Any) -> tuple[Any, ...]:
+    """Gives the first row of a SQL result the attribute from which ``pd.DataFrame(result)`` takes the column names."""
+    if "pandas" not in sys.modules:
+        return row
+    named = _NamedRow(row)
+    named._fields = result.columns
+    return named

@@ -6,7 +6,7 @@ import unicodedata
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
-from aurora_engine._util.text import printable
+from aurora_engine._util.text import plural, printable
 
 if TYPE_CHECKING:
     from aurora_engine._engine import SqlResult
@@ -34,9 +34,13 @@ def format_table(
         return f" {' | '.join(padded)}".rstrip()
 
     lines = [line(cells[0]), "+".join("-" * (width + 2) for width in widths), *map(line, cells[1:])]
-    total = f"{'' if is_complete else 'at least '}{count:,} {'row' if count == 1 else 'rows'}"
-    lines.append(f"({total})" if len(rows) == count else f"({total}, {len(rows)} shown)")
-    return "\n".join(lines)
+    return "\n".join([*lines, row_count_note(len(rows), count, is_complete=is_complete)])
+
+
+def row_count_note(shown: int, count: int, *, is_complete: bool) -> str:
+    """Returns the line below a result's rows, such as ``(25 rows, 20 shown)``."""
+    total = f"{'' if is_complete else 'at least '}{plural(count, 'row')}"
+    return f"({total})" if shown == count else f"({total}, {shown} shown)"
 
 
 def _width(text: str) -> int:

@@ -5,24 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 from aurora_engine import _engine
-from aurora_engine._schema.types import stored_type
+from aurora_engine._schema.types import sql_name, stored_type
 from aurora_engine._util.arguments import invalid_option
 from aurora_engine.exceptions import SchemaError
 
 DATABASE, SCHEMA = "aurora", "public"
 """Where an object is unless a call says otherwise."""
-
-_TYPES = {
-    "int16": "smallint",
-    "int32": "integer",
-    "int64": "bigint",
-    "float32": "real",
-    "float64": "double precision",
-    "bytes": "bytea",
-    "timestamp with zone": "timestamptz",
-    "json": "jsonb",
-}
-"""The stored types that SQL calls by another name."""
 
 
 def quoted(*parts: str) -> str:
@@ -50,4 +38,4 @@ def sql_type(kind: Any, column: str) -> str:
     if stored == "int8":
         message = f'column "{column}": a rewrite cannot produce au.Int8; use au.Int16'
         raise SchemaError(message, column=column, expected="au.Int16 or wider", got="au.Int8")
-    return _TYPES.get(stored, stored)
+    return sql_name(kind, column)

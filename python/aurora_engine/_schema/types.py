@@ -10,12 +10,16 @@
 | ``datetime`` | timestamp (no time zone) |
 | ``Annotated[datetime, zoned]`` or ``Instant`` | timestamp with zone (UTC) |
 | ``Json`` | json |
+| ``list[T]``, ``timedelta``, the classes of ``ipaddress`` | text, which SQL reads as an array, interval or address |
+| An ``Enum`` | text or int64, as its values are |
 | ``Optional[X]`` | X, nullable |
 """
 
 from __future__ import annotations
 
 import datetime as dt
+import enum
+import ipaddress
 import re
 import types
 import typing
@@ -95,6 +99,31 @@ _ANNOTATIONS: dict[str, Any] = {
     "json": Json,
 }
 
+ADDRESSES: dict[type, str] = {
+    ipaddress.IPv4Address: "inet",
+    ipaddress.IPv6Address: "inet",
+    ipaddress.IPv4Interface: "inet",
+    ipaddress.IPv6Interface: "inet",
+    ipaddress.IPv4Network: "cidr",
+    ipaddress.IPv6Network: "cidr",
+}
+
+_SQL_NAMES = {
+    "bool": "boolean",
+    "int8": "smallint",
+    "int16": "smallint",
+    "int32": "integer",
+    "int64": "bigint",
+    "float32": "real",
+    "float64": "double precision",
+    "bytes": "bytea",
+    "time": "time without time zone",
+    "timestamp": "timestamp without time zone",
+    "timestamp with zone": "timestamp with time zone",
+    "json": "jsonb",
+}
+"""The stored types that SQL calls by another name."""
+
 _DECIMAL = re.compile(r"decimal\((\d+), (\d+)\)")
 
 
@@ -104,7 +133,7 @@ def stored_type(annotation: Any, column: str) -> tuple[str, bool]:
     Raises:
         SchemaError: The annotation is not supported. The message names the column.
     """
-    inner, markers, nullable = _unwrap(annotation)
+    inner, markers, nullable = unwrap(annotation)
     if nullable and inner is None:
         raise _unknown(column, annotation)
     named = [marker for marker in markers if isinstance(marker, Stored | Precision)]
@@ -117,9 +146,41 @@ def stored_type(annotation: Any, column: str) -> tuple[str, bool]:
         return _decimal(named, column), nullable
     if named:
         return _marked(inner, named[0], column), nullable
+    if isinstance(inner, enum.EnumType):
+        return _enum(inner, column), nullable
+    if declared_type(inner, column):
+        return "text", nullable
     if inner not in _PLAIN:
         raise _unknown(column, annotation)
     return _PLAIN[inner], nullable
+
+
+def declared_type(annotation: Any, column: str) -> str | None:
+    """Returns the SQL type of a list, a ``timedelta`` or an IP address, and ``None`` for any other annotation."""
+    inner, markers, _ = unwrap(annotation)
+    if any(isinstance(marker, Stored) for marker in markers):
+        return None
+    if isinstance(inner, tuple):
+        return "cidr" if {ADDRESSES[kind] for kind in inner} == {"cidr"} else "inet"
+    if typing.get_origin(inner) is list and len(items := typing.get_args(inner)) == 1:
+        item = "numeric" if unwrap(items[0])[:2] == (Decimal, []) else sql_name(items[0], column)
+        return f"{item.removesuffix('[]')}[]"
+    return "interval" if inner is dt.timedelta else ADDRESSES.get(inner)
+
+
+def sql_name(annotation: Any, column: str) -> str:
+    """Returns the type that SQL sees in a column with this annotation."""
+    stored, _ = stored_type(annotation, column)
+    return declared_type(annotation, column) or _SQL_NAMES.get(stored) or _DECIMAL.sub(r"numeric(\1,\2)", stored)
+
+
+def _enum(kind: Any, column: str) -> str:
+    kinds = {type(member.value) for member in kind}
+    if kinds not in ({str}, {int}):
+        expected = "an enum whose values are all str or all int"
+        message = f'column "{column}": expected {expected}, got {kind.__name__}'
+        raise SchemaError(message, column=column, expected=expected, got=kind.__name__)
+    return _PLAIN[kinds.pop()]
 
 
 def annotation_of(stored: str, *, nullable: bool) -> Any:
@@ -129,18 +190,20 @@ def annotation_of(stored: str, *, nullable: bool) -> Any:
     return typing.Optional[kind] if nullable else kind  # noqa: UP045 - built at run time
 
 
-def _unwrap(annotation: Any) -> tuple[Any, list[Any], bool]:
-    """Takes ``Annotated`` and ``| None`` off, in whatever order they were put on."""
+def unwrap(annotation: Any) -> tuple[Any, list[Any], bool]:
+    """Takes ``Annotated`` and ``| None`` off, in any order. A union of IP address classes becomes a tuple."""
     origin = typing.get_origin(annotation)
     if origin is Annotated:
         inner, *markers = typing.get_args(annotation)
-        kind, more, nullable = _unwrap(inner)
+        kind, more, nullable = unwrap(inner)
         return kind, [*more, *markers], nullable
     if origin in (typing.Union, types.UnionType):
         rest = [arg for arg in typing.get_args(annotation) if arg is not types.NoneType]
         if len(rest) == 1:
-            kind, markers, _ = _unwrap(rest[0])
+            kind, markers, _ = unwrap(rest[0])
             return kind, markers, True
+        if all(arg in ADDRESSES for arg in rest):
+            return tuple(rest), [], types.NoneType in typing.get_args(annotation)
         return None, [], True
     return annotation, [], False
 
@@ -167,6 +230,9 @@ def _marked(inner: Any, marker: Any, column: str) -> str:
 
 
 def _unknown(column: str, annotation: Any) -> SchemaError:
-    expected = "bool, int, float, str, bytes, Decimal, date, time, datetime, UUID, au.Json, or one of them | None"
+    expected = (
+        "bool, int, float, str, bytes, Decimal, date, time, datetime, timedelta, UUID, an enum, an IP address, "
+        "list[T], au.Json, or one of them | None"
+    )
     got = annotation.__name__ if isinstance(annotation, type) else repr(annotation)
     return SchemaError(f'column "{column}": expected {expected}, got {got}', column=column, expected=expected, got=got)

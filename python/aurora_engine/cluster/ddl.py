@@ -11,10 +11,11 @@ from typing import Any, TypeVar, overload
 
 from aurora_engine import _engine
 from aurora_engine._schema.constraints import OnDelete, Timing, check, foreign_key, index, index_arguments
+from aurora_engine._schema.native import encode
 from aurora_engine._schema.rows import AnyRow
 from aurora_engine._schema.sql_text import DATABASE, SCHEMA, located, quoted, sql_type
 from aurora_engine._schema.statistics import TableStatistics, statistics_of
-from aurora_engine._schema.types import stored_type
+from aurora_engine._schema.types import declared_type, stored_type
 from aurora_engine._util.progress import row_progress
 from aurora_engine.cluster.tables import Scoped, reopen, table_name
 from aurora_engine.exceptions import SchemaError
@@ -50,6 +51,10 @@ class TableChanges(Scoped):
             UnknownTable: The table does not exist.
         """
         stored, nullable = stored_type(kind, column)
+        if declared := declared_type(kind, column):
+            text = None if default is None else encode(column, kind, declared, default).replace("'", "''")
+            options = ("" if nullable else " NOT NULL") + ("" if text is None else f" DEFAULT '{text}'")
+            return self._alter(table, f"ADD COLUMN {quoted(column)} {declared}{options}")
         name = table_name(self._scope, table)
         _engine.add_column(self._scope, name, column, stored, nullable, default)
         return reopen(self._scope, table)
@@ -65,6 +70,8 @@ class TableChanges(Scoped):
             SchemaError: The column is an auto-increment column.
             UnknownTable, UnknownColumn: The table or column does not exist.
         """
+        if default is not None and (convert := reopen(self._scope, table)._encoders.get(column)):  # noqa: SLF001
+            default = convert(default)
         _engine.set_default(self._scope, table_name(self._scope, table), column, default)
         return reopen(self._scope, table)
 
@@ -142,6 +149,9 @@ class TableChanges(Scoped):
         if rewrite or using is not None:
             to, values = sql_type(kind, column), using or quoted(column)
             return self._alter(table, f"ALTER COLUMN {quoted(column)} TYPE {to} USING CAST({values} AS {to})")
+        if declared := declared_type(kind, column):
+            fault = f"the change to {declared} converts every value; pass rewrite=True"
+            raise SchemaError(f'table "{name}", column "{column}": {fault}', column=column)
         _engine.widen_column(self._scope, name, column, stored)
         return reopen(self._scope, table)
 

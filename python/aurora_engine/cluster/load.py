@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Any, Literal, Unpack
 
 from aurora_engine import _engine
-from aurora_engine._files.inference import Inference
+from aurora_engine._files.inference import Inference, Inferred
 from aurora_engine._files.libraries import library
 from aurora_engine._files.options import FileOptions, check_options
 from aurora_engine._query.load_sources import LoadSource, arrow_schema_of, files_of, in_arrow, source_of
@@ -95,7 +95,8 @@ class Loading(Tables):
 
         def fill(handle: _engine.Table[Any], source: Any, sort: bool | None) -> int:
             defaulted = {*handle.defaults, *defaults.makers(handle._declared)}  # noqa: SLF001
-            found = source_of(source, handle.schema, options, table=handle.name, defaulted=defaulted)
+            encoders = handle._encoders  # noqa: SLF001
+            found = source_of(source, handle.schema, options, table=handle.name, defaulted=defaulted, encoders=encoders)
             with progress(f"load {handle.name}", found, shown=show_progress) as report:
 
                 def tell(phase: str, rows: int, size: int) -> None:
@@ -140,7 +141,7 @@ def _infer(  # noqa: PLR0917
     poll: Callable[[], None],
     *,
     shown: bool | None,
-) -> tuple[_engine.Schema, Any]:
+) -> tuple[Inferred, Any]:
     """Returns the schema of a new table, and a source that still has all the rows."""
     if key is None:
         raise UnknownTable(f'table "{name}" does not exist; pass key= to create it from the source', table=name)
@@ -153,7 +154,7 @@ def _infer(  # noqa: PLR0917
                 report(rows)
 
             inference.add_files(files, options, on_rows)
-        return inference.schema(), files
+        return inference.definition(), files
     source = in_arrow(source)
     if not hasattr(source, "__arrow_c_stream__"):
         expected, got = "files, a data frame, arrays or an Arrow stream", type(source).__name__
@@ -162,7 +163,7 @@ def _infer(  # noqa: PLR0917
     if arrow_schema_of(source) is None:
         source = library("pyarrow").RecordBatchReader.from_stream(source)
     inference.add_fields(_engine.arrow_columns(arrow_schema_of(source)))
-    return inference.schema(), source
+    return inference.definition(), source
 
 
 def _check_definition(table: _engine.Table[Any], key: Key | None, types: Mapping[str, Any]) -> None:

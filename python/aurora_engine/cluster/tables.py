@@ -7,13 +7,15 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Literal, Protocol, TypeAlias, TypeVar, cast, overload
 
 from aurora_engine import _engine
+from aurora_engine._files.inference import Inferred, durations_in
 from aurora_engine._query.load_sources import arrow_schema_of
 from aurora_engine._query.sql_results import SqlParameters
-from aurora_engine._schema import defaults
+from aurora_engine._schema import defaults, native
 from aurora_engine._schema.constraints import Constraint, IndexOn, extras
 from aurora_engine._schema.keys import Key, desc, key_parts
 from aurora_engine._schema.rows import ArrowRows, Model, Row, RowType, is_model, model_schema, row_class
 from aurora_engine._schema.sql_text import DATABASE, SCHEMA, stored_name
+from aurora_engine._schema.types import declared_type
 from aurora_engine._util.arguments import invalid_option
 from aurora_engine.exceptions import InvalidValue, SchemaError, SchemaMismatch, TableExists, UnknownTable
 
@@ -273,7 +275,8 @@ def _create(  # noqa: PLR0917
     """``place`` is the table's own name, with its database and schema unless they are the default ones."""
     (own_name, in_schema), (indexes, constraints) = place, members
     name = own_name if in_schema is None else _engine.stored_name(*in_schema, own_name)
-    schema, cls = _schema_and_class(name, row, key)
+    schema, cls, sql_types = _describe(name, row, key)
+    _check_key(name, schema, sql_types)
     made = _row_kind(rows) or cls or row_class(name, schema)
     try:
         rules = extras(
@@ -281,8 +284,9 @@ def _create(  # noqa: PLR0917
             (*getattr(row, "__indexes__", ()), *_engine.bounded("indexes", indexes)),
             (*getattr(row, "__constraints__", ()), *_engine.bounded("constraints", constraints)),
             getattr(row, "__auto__", None),
-            defaults.values(cls),
+            {column: _stored_default(cls, column, value) for column, value in defaults.values(cls).items()},
         )
+        rules["sql_types"] = list(sql_types.items())
         if exist_ok and cls is not None and made is not tuple:
             with contextlib.suppress(UnknownTable):
                 stored = _engine.table_schema(scope, name)
@@ -361,15 +365,36 @@ def _difference(wanted: _engine.Schema, there: _engine.Schema) -> str:
     return f"expected the key ({expected}), got ({got})"
 
 
-def _schema_and_class(name: str, row: Any, key: Key | None) -> tuple[_engine.Schema, type[Any] | None]:
+def _stored_default(cls: type[Any] | None, column: str, value: Any) -> Any:
+    encode = native.encoder(cls, column)
+    return value if encode is None else encode(value)
+
+
+def _check_key(name: str, schema: _engine.Schema, sql_types: Mapping[str, str]) -> None:
+    """The rows of a table are in the order of their stored keys, and text has another order than these types."""
+    for column, _ in schema.key:
+        if column in sql_types:
+            fault = f"a key of the Python API cannot have the type {sql_types[column]}"
+            remedy = "choose another key and give this column a unique index"
+            raise SchemaError(f'table "{name}", column "{column}": {fault}; {remedy}', column=column)
+
+
+def _sql_types(cls: type[Any]) -> dict[str, str]:
+    return {name: found for name, kind in native.annotations_of(cls).items() if (found := declared_type(kind, name))}
+
+
+def _describe(name: str, row: Any, key: Key | None) -> tuple[_engine.Schema, type[Any] | None, Mapping[str, str]]:
+    """Returns the schema, the class if there is one, and the SQL types of the columns that are stored as text."""
+    if isinstance(row, Inferred):
+        return row.schema, None, row.sql_types
     if isinstance(row, RowType):
         if key is not None:
             raise SchemaError(f'table "{name}": the class {row.__name__} already defines the key; remove key=')
-        return _class_schema(row), row
+        return _class_schema(row), row, _sql_types(row)
     if is_model(row):
         if key is None:
             raise SchemaError(f'table "{name}": {row.__name__} has no primary key; pass key=')
-        return model_schema(row, key), row
+        return model_schema(row, key), row, _sql_types(row)
     parts = [] if key is None else key_parts(key, f'table "{name}"')
     arrow = arrow_schema_of(row)
     if arrow is None:
@@ -378,7 +403,7 @@ def _schema_and_class(name: str, row: Any, key: Key | None) -> tuple[_engine.Sch
         raise SchemaError(f'table "{name}": expected {expected}, got {got}', expected=expected, got=got)
     if key is None:
         raise SchemaError(f'table "{name}": an Arrow schema has no primary key; pass key=')
-    return _engine.Schema.from_arrow(arrow, parts), None
+    return _engine.Schema.from_arrow(arrow, parts), None, durations_in(_engine.arrow_columns(arrow))
 
 
 def _row_kind(rows: Any) -> type[Any] | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import threading
 import weakref
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, Self
@@ -109,6 +109,16 @@ class Connection:
     def execute(self, operation: str, parameters: Parameters | None = None) -> Cursor:
         """Runs a statement on a new cursor, and returns the cursor."""
         return Cursor(self, self._session).execute(operation, parameters)
+
+    def executemany(self, operation: str, seq_of_parameters: Iterable[Parameters]) -> Cursor:
+        """Runs a statement once for each set of parameters on a new cursor, and returns the cursor."""
+        cursor = self.cursor()
+        cursor.executemany(operation, seq_of_parameters)
+        return cursor
+
+    def executescript(self, script: str) -> Cursor:
+        """Runs several statements on a new cursor, and returns the cursor. Unlike sqlite3, it adds no commit."""
+        return self.cursor().executescript(script)
 
     def commit(self) -> None:
         """Commits the open transaction, if any. As in PostgreSQL, a failed transaction is rolled back instead."""

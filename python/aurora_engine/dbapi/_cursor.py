@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import Any, NamedTuple, Self
 
-from aurora_engine._engine import SqlResult, SqlSession
+from aurora_engine._engine import SqlResult, SqlSession, sql_statements
 from aurora_engine.dbapi._errors import Error, InterfaceError, ProgrammingError, translated
 from aurora_engine.dbapi._placeholders import Parameters, numbered, ordered
 from aurora_engine.exceptions import AuroraError
@@ -44,7 +44,10 @@ class Cursor:
         self._rowcount = -1
 
     def execute(self, operation: str, parameters: Parameters | None = None) -> Self:
-        """Runs one statement and returns the cursor. With ``parameters``, write ``%%`` for a percent sign."""
+        """Runs a statement and returns the cursor. With ``parameters``, write ``%%`` for a percent sign.
+
+        Without ``parameters``, it takes several statements too, like ``executescript``.
+        """
         session = self._session
         if session is None:
             raise _closed()
@@ -54,13 +57,15 @@ class Cursor:
                 operation, names = numbered(operation)
                 if names or (type(values) is not tuple and type(values) is not list):
                     values = ordered(values, names)
+            elif isinstance(operation, str) and ";" in operation and len(sql_statements(operation)) > 1:
+                return self.executescript(operation)
             self._result = result = session.sql(operation, values)
         except BaseException as error:
             self._forget()
             if isinstance(error, AuroraError) and not isinstance(error, Error):
                 raise translated(error) from error
             raise
-        self._rows = iter(result)
+        self._rows = result._plain_rows()  # noqa: SLF001 - made for this
         return self
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Parameters]) -> None:
@@ -70,6 +75,22 @@ class Cursor:
         total = sum(max(self.execute(operation, parameters).rowcount, 0) for parameters in seq_of_parameters)
         self._forget()
         self._rowcount = total
+
+    def executescript(self, script: str) -> Self:
+        """Runs statements in turn until one fails, as separate calls of ``execute`` would. It keeps the last result."""
+        if self._session is None:
+            raise _closed()
+        if not isinstance(script, str):
+            raise ProgrammingError(f"the script must be a str, got {type(script).__name__}")
+        self._forget()
+        try:
+            statements = sql_statements(script.removeprefix("\ufeff"))
+        except AuroraError as error:
+            raise translated(error) from error
+        for statement in statements:
+            # Counting the rows runs a streamed query to its end.
+            _ = self.execute(statement).rowcount
+        return self
 
     def fetchone(self) -> Row | None:
         """Returns the next row, or ``None`` at the end."""

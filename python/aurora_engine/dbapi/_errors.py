@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from aurora_engine._query.sql_hints import NUMBERED_PARAMETERS
 from aurora_engine.exceptions import AuroraError, UsageError
 
 
@@ -63,4 +64,5 @@ def translated(error: AuroraError) -> Error:
         kind = ProgrammingError if isinstance(error, UsageError) else OperationalError
         return kind(error.message)
     kind_of_state = InterfaceError if error.sqlstate == "08003" else _BY_CLASS.get(error.sqlstate[:2], OperationalError)
-    return kind_of_state(error.message, sqlstate=error.sqlstate, position=error.details.get("position"))
+    message = error.message.replace(NUMBERED_PARAMETERS, "write parameters as %s or %(name)s")
+    return kind_of_state(message, sqlstate=error.sqlstate, position=error.details.get("position"))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import socket
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -11,7 +12,6 @@ from typing import Any, Protocol, cast
 from aurora_engine import _engine
 from aurora_engine._util.text import printable
 from aurora_engine.exceptions import AuroraError, ClusterClosed
-from aurora_engine.server.binding import Binding
 from aurora_engine.server.options import ServerOptions
 from aurora_engine.server.probe import Probe
 from aurora_engine.status import Monitored, problem_of
@@ -24,6 +24,18 @@ _ROLE_POLL_S = 0.05
 _PROBES_PER_TIMEOUT = 12
 _PROBE_PAUSE_S = 0.2
 _log = logging.getLogger("aurora_engine.server")
+
+
+class Listening(Protocol):
+    """The listening sockets for the clients of one protocol."""
+
+    @property
+    def sockets(self) -> Sequence[socket.socket]:
+        """The sockets."""
+
+    @property
+    def is_mysql(self) -> bool:
+        """Whether the clients speak MySQL's protocol."""
 
 
 class Peers(Protocol):
@@ -49,7 +61,7 @@ class Service:
         self,
         cluster: _engine.Cluster,
         options: ServerOptions,
-        bindings: Sequence[Binding] = (),
+        bindings: Sequence[Listening] = (),
         *,
         peers: Peers | None = None,
         must_own: bool = False,

@@ -121,6 +121,25 @@ impl Guess {
         Some(found.unwrap_or(DataType::Text))
     }
 
+    /// The decimal mark of a column of numbers, if only one is possible.
+    pub fn mark(&self) -> Option<Mark> {
+        match &self.numbers[..] {
+            [only] => only.data_type().map(|_| only.mark),
+            _ => None,
+        }
+    }
+
+    /// Reads the numbers with this decimal mark, if they can be read so.
+    pub fn prefer(&mut self, mark: Mark) {
+        if self
+            .numbers
+            .iter()
+            .any(|it| it.mark == mark && it.data_type().is_some())
+        {
+            self.numbers.retain(|it| it.mark == mark);
+        }
+    }
+
     /// `1,234` may still turn out to have a decimal comma, so a type that holds both readings comes first.
     fn number_type(&self) -> Option<DataType> {
         let readings = self.numbers.iter();

@@ -218,6 +218,17 @@ impl TypeGuess {
     fn stored_type(&self) -> Option<String> {
         self.0.data_type().map(|data_type| data_type.to_string())
     }
+
+    #[getter]
+    fn decimal(&self) -> Option<&'static str> {
+        [".", ","]
+            .into_iter()
+            .find(|name| self.0.mark() == Some(mark(name)))
+    }
+
+    fn prefer(&mut self, decimal: &str) {
+        self.0.prefer(mark(decimal));
+    }
 }
 
 /// The name of each field of an Arrow schema, its stored type if it has one, and its Arrow type.

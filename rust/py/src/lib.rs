@@ -130,7 +130,9 @@ mod _engine {
     #[pymodule_export]
     use super::sql::result::{SqlResult, SqlRows};
     #[pymodule_export]
-    use super::sql::session::{SqlSession, split_sql};
+    use super::sql::session::{SqlSession, split_sql, sql_statements};
+    #[pymodule_export]
+    use super::sql::stored_text::{sql_text_of, sql_value_of};
     #[pymodule_export]
     use super::statement::commit::PyCommit;
     #[pymodule_export]

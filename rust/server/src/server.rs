@@ -11,6 +11,7 @@ use std::time::Duration;
 use aurora_sql::SqlDatabase;
 use parking_lot::Mutex;
 use rustix::event::{EventfdFlags, PollFd, PollFlags, eventfd, poll};
+use rustix::net::{SocketFlags, accept_with};
 
 use crate::config::Config;
 use crate::shared::{Event, Level, Shared, count};
@@ -51,7 +52,7 @@ impl Server {
         })
     }
 
-    /// Serves the connections to a listening socket.
+    /// Serves the connections to a listening socket, which may also be a Unix socket.
     pub fn listen(&self, listener: TcpListener, protocol: Protocol) -> io::Result<()> {
         listener.set_nonblocking(true)?;
         let (shared, stopped) = (self.shared.clone(), self.stopped.clone());
@@ -127,12 +128,13 @@ fn accept(shared: &Arc<Shared>, listener: &TcpListener, protocol: Protocol, stop
         if poll(&mut waits, None).is_ok() && !waits[0].revents().is_empty() {
             return;
         }
-        match listener.accept() {
-            Ok((stream, _)) => adopt(shared, stream, protocol),
+        // The standard library's `accept` refuses the address of a Unix socket.
+        match accept_with(listener, SocketFlags::CLOEXEC).map_err(io::Error::from) {
+            Ok(stream) => adopt(shared, stream.into(), protocol),
             Err(error)
                 if matches!(
                     error.kind(),
-                    ErrorKind::WouldBlock | ErrorKind::ConnectionAborted
+                    ErrorKind::WouldBlock | ErrorKind::ConnectionAborted | ErrorKind::Interrupted
                 ) => {}
             Err(error) => {
                 shared.tell(Event::Log(
@@ -148,7 +150,7 @@ fn accept(shared: &Arc<Shared>, listener: &TcpListener, protocol: Protocol, stop
 fn adopt(shared: &Arc<Shared>, stream: TcpStream, protocol: Protocol) {
     count(&shared.counters.accepted);
     // These fail only if the client is gone already.
-    let Ok(peer) = socket::configure(&stream).and_then(|()| stream.peer_addr()) else {
+    let Ok(peer) = socket::configure(&stream) else {
         return;
     };
     let stream = Arc::new(stream);

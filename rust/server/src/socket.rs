@@ -1,7 +1,7 @@
 //! A socket, with or without TLS, whose waits end at a deadline or when the connection is terminated.
 
 use std::io::{self, ErrorKind, Read, Write};
-use std::net::{Shutdown, TcpStream};
+use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -92,17 +92,19 @@ pub(crate) struct Socket {
 }
 
 /// Makes an accepted socket ready for use.
-pub(crate) fn configure(stream: &TcpStream) -> io::Result<()> {
+/// Returns the client's address. The client of a Unix socket counts as one on the loopback address.
+pub(crate) fn configure(stream: &TcpStream) -> io::Result<SocketAddr> {
     stream.set_nonblocking(false)?;
-    stream.set_nodelay(true)?;
     stream.set_write_timeout(Some(WRITE_CHECK))?;
+    if rustix::net::sockopt::socket_domain(stream)? == rustix::net::AddressFamily::UNIX {
+        return Ok((Ipv4Addr::LOCALHOST, 0).into());
+    }
+    stream.set_nodelay(true)?;
     // A client whose machine is gone would otherwise keep its locks for hours.
     rustix::net::sockopt::set_socket_keepalive(stream, true)?;
     rustix::net::sockopt::set_tcp_keepidle(stream, Duration::from_secs(60))?;
-    Ok(rustix::net::sockopt::set_tcp_keepintvl(
-        stream,
-        Duration::from_secs(10),
-    )?)
+    rustix::net::sockopt::set_tcp_keepintvl(stream, Duration::from_secs(10))?;
+    stream.peer_addr()
 }
 
 pub(crate) fn terminated() -> Error {

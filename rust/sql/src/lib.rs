@@ -30,7 +30,7 @@ pub use catalog::mysql::{
     MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,
     StoredColumn, collated_column, member_name, mysql_name, mysql_string, namespace_in,
 };
-pub use catalog::{DEFAULT_DATABASE, FullName, kind_of_object};
+pub use catalog::{DEFAULT_DATABASE, FullName, declared_type, kind_of_object};
 pub use client::{Activity, Client, Notice, Signal, is_standby};
 pub use error::{OrSql, mysql_code};
 pub use execute::Host;

@@ -10,6 +10,8 @@ DATABASES = {
         "TEST": {"CHARSET": "UTF8", "TEMPLATE": "template0"},
     }
 }
+if "CLUSTER_DIRECTORY" in os.environ:
+    DATABASES = {"default": {"ENGINE": "aurora_engine.django", "HOST": os.environ["CLUSTER_DIRECTORY"]}}
 SECRET_KEY = "for tests"
 ROOT_URLCONF = "shop.urls"
 STATIC_URL = "static/"

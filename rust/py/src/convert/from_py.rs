@@ -18,6 +18,7 @@ use crate::convert::scalars::{
 };
 use crate::convert::to_py::EPOCH_ORDINAL;
 use crate::exceptions::{Raise, describe};
+use crate::interpreter::hooks::hooks;
 use crate::interpreter::size::{bytes_of, length_of};
 
 const _: () = assert!(VALUE_BYTES_MAX as u64 == aurora_engine::VALUE_BYTES_MAX);
@@ -27,12 +28,31 @@ pub fn to_value(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<Value> {
     if !object.is_none() {
         match of_type(column, object) {
             Err(_) if is_null(object) => {}
+            Err(error) => {
+                return stored_form(object)?.map_or(Err(error), |plain| of_type(column, &plain));
+            }
             value => return value,
         }
     }
     match column.nullable {
         true => Ok(Value::Null),
         false => Err(null(column, object)),
+    }
+}
+
+/// The value of an enum's member, or the text of an IP address. Keys and expressions use it to find such rows.
+pub fn stored_form<'py>(object: &Bound<'py, PyAny>) -> PyResult<Option<Bound<'py, PyAny>>> {
+    let py = object.py();
+    if object.is_instance(types(py)?.enumeration.bind(py))? {
+        return object.getattr(intern!(py, "value")).map(Some);
+    }
+    match object
+        .get_type()
+        .module()
+        .is_ok_and(|module| module == "ipaddress")
+    {
+        true => hooks(py)?.address_text.bind(py).call1((object,)).map(Some),
+        false => Ok(None),
     }
 }
 

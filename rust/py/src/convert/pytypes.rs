@@ -18,6 +18,7 @@ pub struct PyTypes {
     pub epoch: Py<PyAny>,
     pub epoch_utc: Py<PyAny>,
     pub uuid: Py<PyAny>,
+    pub enumeration: Py<PyAny>,
     pub json_dumps: Py<PyAny>,
     pub json_loads: Py<PyAny>,
 }
@@ -58,6 +59,7 @@ impl PyTypes {
                 .into_any()
                 .unbind(),
             uuid: get("uuid", "UUID")?,
+            enumeration: get("enum", "Enum")?,
             json_dumps: json_encoder(py)?,
             json_loads: get("json", "loads")?,
         })

@@ -14,12 +14,16 @@ use pyo3::types::{PyDict, PyString, PyTuple, PyType};
 /// How rows are made of some columns of a table, in this order.
 pub struct RowShape {
     class: Py<PyType>,
+    /// The class whose annotations say which values are native.
+    declared: Py<PyType>,
     /// Places of the columns in the table's schema.
     columns: Vec<u16>,
     /// Whether these are all columns, in the order of the schema.
     whole: bool,
     names: Vec<Py<PyString>>,
     kind: Kind,
+    /// For each column, the function that makes its native value, such as a list. Empty if no column has one.
+    decoders: Vec<Option<Py<PyAny>>>,
 }
 
 enum Kind {
@@ -41,7 +45,7 @@ impl RowShape {
     /// All columns as a row class, `dict`, `tuple`, or a pydantic model has them. A class that is older than the
     /// schema has only its first columns. None has the `hidden` one.
     pub fn new(
-        class: &Bound<'_, PyType>,
+        (class, declared): (&Bound<'_, PyType>, &Bound<'_, PyType>),
         schema: &Schema,
         hidden: Option<usize>,
     ) -> PyResult<RowShape> {
@@ -50,11 +54,11 @@ impl RowShape {
         let shown = (0..all as u16).filter(|column| Some(usize::from(*column)) != hidden);
         let columns: Vec<u16> = shown.take(known).collect();
         let whole = columns.len() == all;
-        RowShape::of(class, schema, columns, whole)
+        RowShape::of((class, declared), schema, columns, whole)
     }
 
     fn of(
-        class: &Bound<'_, PyType>,
+        (class, declared): (&Bound<'_, PyType>, &Bound<'_, PyType>),
         schema: &Schema,
         columns: Vec<u16>,
         whole: bool,
@@ -76,6 +80,12 @@ impl RowShape {
         };
         Ok(RowShape {
             class: class.clone().unbind(),
+            declared: declared.clone().unbind(),
+            decoders: hooks(py)?
+                .native_decoders
+                .bind(py)
+                .call1((declared, &names))?
+                .extract()?,
             columns,
             whole,
             names,
@@ -101,7 +111,7 @@ impl RowShape {
                     .cast_into()?
             }
         };
-        RowShape::of(&class, schema, columns, false)
+        RowShape::of((&class, self.declared.bind(py)), schema, columns, false)
     }
 
     /// The class of the rows.
@@ -154,6 +164,10 @@ impl RowShape {
         index: usize,
         value: Bound<'_, PyAny>,
     ) -> PyResult<()> {
+        let value = match self.decoders.get(index) {
+            Some(Some(decode)) if !value.is_none() => decode.bind(value.py()).call1((value,))?,
+            _ => value,
+        };
         match &self.kind {
             Kind::Slots(slots) => slots.set(row, index, &value),
             Kind::Tuple => {

@@ -1,8 +1,10 @@
 //! The schema of a table as Python sees it: columns by name and type, from a row class or from Arrow.
 
+use std::collections::HashMap;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use arrow_schema::{DataType as ArrowType, Field};
 use aurora_engine::Table;
 use aurora_page::{Column, DataType, KeyPart, Schema, SchemaError};
 use pyo3::prelude::*;
@@ -60,6 +62,9 @@ impl PySchema {
         key: Vec<(String, bool)>,
     ) -> PyResult<PySchema> {
         let schema = schema.into_inner();
+        let schema = arrow_schema::Schema::new(Vec::from_iter(
+            schema.fields().iter().map(|field| as_loaded(field)),
+        ));
         let placeholder = schema.fields().first().filter(|_| key.is_empty());
         let names: Vec<(&str, bool)> = key
             .iter()
@@ -96,6 +101,19 @@ impl PySchema {
 
     fn __repr__(&self) -> String {
         self.describe()
+    }
+}
+
+/// The field as a load delivers it: nested values as JSON, and durations and columns without a type as text.
+fn as_loaded(field: &Field) -> Field {
+    let text = Field::new(field.name(), ArrowType::Utf8, field.is_nullable());
+    match field.data_type() {
+        ArrowType::Null | ArrowType::Duration(_) => text,
+        nested if nested.is_nested() => text.with_metadata(HashMap::from([(
+            "ARROW:extension:name".to_owned(),
+            "arrow.json".to_owned(),
+        )])),
+        _ => field.clone(),
     }
 }
 

@@ -18,7 +18,7 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyFloat, PyInt, PyString};
 
-use crate::convert::from_py::datetime_us;
+use crate::convert::from_py::{datetime_us, stored_form};
 use crate::convert::iterable::bounded;
 use crate::convert::pytypes::types;
 use crate::convert::scalars::{
@@ -815,7 +815,7 @@ pub fn literal(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
         let number: u128 = object.getattr(intern!(py, "int"))?.extract()?;
         return Ok(Literal::Uuid(number.to_be_bytes()));
     }
-    numpy_literal(object)
+    stored_form(object)?.map_or_else(|| numpy_literal(object), |plain| literal(&plain))
 }
 
 /// A scalar of NumPy, or any integer with `__index__`.

@@ -4,4 +4,5 @@ pub(crate) mod host;
 mod parameters;
 pub(crate) mod result;
 pub(crate) mod session;
+pub(crate) mod stored_text;
 mod values;

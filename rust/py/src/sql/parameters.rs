@@ -53,7 +53,7 @@ fn typed(value: Datum, ty: Type) -> Parameter {
 }
 
 /// `depth` counts the lists around the object.
-fn parameter(object: &Bound<'_, PyAny>, depth: usize) -> PyResult<Parameter> {
+pub fn parameter(object: &Bound<'_, PyAny>, depth: usize) -> PyResult<Parameter> {
     let py = object.py();
     Ok(if let Ok(value) = object.cast::<PyBool>() {
         typed(Datum::Bool(value.is_true()), Type::Bool)
@@ -164,6 +164,8 @@ fn of_library(object: &Bound<'_, PyAny>, depth: usize) -> PyResult<Parameter> {
             micros,
         };
         typed(Datum::Interval(interval), Type::Interval)
+    } else if is(&types.enumeration)? {
+        parameter(&object.getattr(intern!(py, "value"))?, depth)?
     } else if is(&types.uuid)? {
         let number: u128 = object.getattr(intern!(py, "int"))?.extract()?;
         typed(Datum::Uuid(number.to_be_bytes()), Type::Uuid)

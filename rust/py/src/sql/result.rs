@@ -64,6 +64,27 @@ impl SqlResult {
         Ok(rows)
     }
 
+    /// Shows rows that are already fetched, so it never waits or fails. A command has none.
+    fn preview(&self, py: Python<'_>, format: &Py<PyAny>) -> PyResult<Option<String>> {
+        let (columns, types) = (self.columns(py), self.types(py));
+        let outcome = lock(py, &self.0);
+        if outcome.columns().is_none() {
+            return Ok(None);
+        }
+        let shown = (0..PREVIEW_ROWS).map_while(|index| outcome.row(index).ok().flatten());
+        let rows = shown
+            .map(|row| text_row(py, row, outcome.context()))
+            .collect::<PyResult<Vec<_>>>()?;
+        let arguments = (
+            columns,
+            types,
+            rows,
+            outcome.fetched(),
+            outcome.is_complete(),
+        );
+        format.bind(py).call1(arguments)?.extract()
+    }
+
     /// A mapping by name would lose all but one of the columns that share a name.
     fn check_unique_names(&self, py: Python<'_>) -> PyResult<()> {
         let mut names = self.map_columns(py, |column| column.name.clone());
@@ -143,7 +164,16 @@ impl SqlResult {
 
     fn __iter__(slf: Py<Self>) -> SqlRows {
         SqlRows {
+            names_first_row: true,
+            ..SqlResult::_plain_rows(slf)
+        }
+    }
+
+    /// An iterator whose rows are all plain tuples.
+    fn _plain_rows(slf: Py<Self>) -> SqlRows {
+        SqlRows {
             result: slf,
+            names_first_row: false,
             next: 0,
         }
     }
@@ -191,6 +221,24 @@ impl SqlResult {
         hooks(slf.py())?.sql_to_arrow.bind(slf.py()).call1((slf,))
     }
 
+    /// The result as a Polars data frame.
+    fn to_polars<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
+        slf.borrow().check_unique_names(slf.py())?;
+        slf.py()
+            .import("polars")?
+            .call_method1("DataFrame", (SqlResult::to_arrow(slf)?,))
+    }
+
+    /// The result as a pandas data frame.
+    #[pyo3(signature = (*, nullable_integers = true))]
+    fn to_pandas<'py>(
+        slf: &Bound<'py, Self>,
+        nullable_integers: bool,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let convert = hooks(slf.py())?.to_pandas.bind(slf.py());
+        convert.call1((SqlResult::to_arrow(slf)?, nullable_integers))
+    }
+
     /// The result as one NumPy array per column.
     fn to_numpy<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
         slf.borrow().check_unique_names(slf.py())?;
@@ -208,25 +256,13 @@ impl SqlResult {
         SqlResult::to_arrow(slf)?.call_method1("__arrow_c_stream__", (requested_schema,))
     }
 
-    /// Shows rows that are already fetched, so it never waits or fails.
     fn __repr__(&self, py: Python<'_>) -> PyResult<String> {
-        let (columns, types) = (self.columns(py), self.types(py));
-        let outcome = lock(py, &self.0);
-        if outcome.columns().is_none() {
-            return Ok(format!("<SqlResult {}>", outcome.tag()));
-        }
-        let shown = (0..PREVIEW_ROWS).map_while(|index| outcome.row(index).ok().flatten());
-        let rows = shown
-            .map(|row| text_row(py, row, outcome.context()))
-            .collect::<PyResult<Vec<_>>>()?;
-        let arguments = (
-            columns,
-            types,
-            rows,
-            outcome.fetched(),
-            outcome.is_complete(),
-        );
-        hooks(py)?.sql_table.bind(py).call1(arguments)?.extract()
+        let table = self.preview(py, &hooks(py)?.sql_table)?;
+        Ok(table.unwrap_or_else(|| format!("<SqlResult {}>", lock(py, &self.0).tag())))
+    }
+
+    fn _repr_html_(&self, py: Python<'_>) -> PyResult<Option<String>> {
+        self.preview(py, &hooks(py)?.sql_html)
     }
 }
 
@@ -234,6 +270,8 @@ impl SqlResult {
 #[pyclass(module = "aurora_engine._engine")]
 pub struct SqlRows {
     result: Py<SqlResult>,
+    /// See `named_row` in the package.
+    names_first_row: bool,
     next: usize,
 }
 
@@ -244,7 +282,8 @@ impl SqlRows {
     }
 
     fn __next__<'py>(&mut self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyTuple>>> {
-        let outcome = &mut *lock(py, &self.result.get().0);
+        let mut guard = lock(py, &self.result.get().0);
+        let outcome = &mut *guard;
         if self.next == outcome.fetched() && !outcome.is_complete() {
             // `list(result)` does not return to the interpreter between rows.
             check_interrupted(py)?;
@@ -257,6 +296,15 @@ impl SqlRows {
             return Ok(None);
         };
         self.next += 1;
-        row_to_py(py, row).map(Some)
+        let row = row_to_py(py, row)?;
+        drop(guard);
+        if self.next > 1 || !self.names_first_row {
+            return Ok(Some(row));
+        }
+        let named = hooks(py)?
+            .sql_named_row
+            .bind(py)
+            .call1((row, &self.result))?;
+        Ok(Some(named.cast_into()?))
     }
 }

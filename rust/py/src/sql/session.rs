@@ -8,6 +8,7 @@ use pyo3::types::{PyString, PyTuple};
 
 use crate::db::Db;
 use crate::exceptions::{describe, invalid_option};
+use crate::interpreter::hooks::hooks;
 use crate::interpreter::lock::lock;
 use crate::session::raise_sql;
 use crate::sql::host::with_host;
@@ -22,7 +23,7 @@ impl SqlArgs<'_, '_> {
     /// Runs the statement and commits it.
     pub fn run(self, db: &Db, dialect: Option<&Bound<'_, PyAny>>) -> PyResult<SqlResult> {
         let dialect = dialect_of(dialect)?;
-        self.with_request(|request| db.sql.run(request.in_dialect(dialect)))
+        self.with_request(dialect, |request| db.sql.run(request.in_dialect(dialect)))
     }
 
     /// Runs the statement in a transaction or view.
@@ -38,7 +39,7 @@ impl SqlArgs<'_, '_> {
     fn run_at(self, core: &Core, database: Option<&str>, dialect: Dialect) -> PyResult<SqlResult> {
         let cluster = core.db.cluster(self.0.py())?;
         let transaction_us = *core.first_sql_us.get_or_init(|| cluster.now_us());
-        self.with_request(|request| {
+        self.with_request(dialect, |request| {
             core.db.sql.run_in(
                 &core.txn,
                 transaction_us,
@@ -50,6 +51,7 @@ impl SqlArgs<'_, '_> {
 
     fn with_request(
         self,
+        dialect: Dialect,
         run: impl FnOnce(Request<'_>) -> aurora_datum::Result<Outcome> + Send,
     ) -> PyResult<SqlResult> {
         let SqlArgs(text, params) = self;
@@ -57,7 +59,13 @@ impl SqlArgs<'_, '_> {
         let not_text = |_| invalid_option(py, "text", "a SQL statement as a str", &describe(text));
         let text = valid_text(text.cast::<PyString>().map_err(not_text)?)?;
         let parameters = &parameters(params)?;
-        with_host(py, |host| run(Request::new(text, parameters, host))).map(SqlResult::new)
+        let outcome = with_host(py, |host| run(Request::new(text, parameters, host)));
+        if let (Err(error), Dialect::Postgres) = (&outcome, dialect) {
+            hooks(py)?
+                .add_sql_hint
+                .call1(py, (error.value(py), self.0))?;
+        }
+        outcome.map(SqlResult::new)
     }
 }
 
@@ -80,7 +88,7 @@ fn dialect_of(name: Option<&Bound<'_, PyAny>>) -> PyResult<Dialect> {
 
 /// A SQL session, which behaves like a connection to PostgreSQL.
 #[pyclass(module = "aurora_engine._engine", frozen)]
-pub struct SqlSession(Mutex<Option<Session>>);
+pub struct SqlSession(Mutex<Option<Session>>, Dialect);
 
 impl SqlSession {
     pub fn new(
@@ -91,8 +99,9 @@ impl SqlSession {
         user: Option<&str>,
         dialect: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<SqlSession> {
+        let dialect = dialect_of(dialect)?;
         let mut session = match (database, user) {
-            (name, user) if dialect_of(dialect)? == Dialect::MySql => with_host(py, |host| {
+            (name, user) if dialect == Dialect::MySql => with_host(py, |host| {
                 let (sql, name) = (db.sql.clone(), name.unwrap_or(aurora_sql::DEFAULT_DATABASE));
                 match user {
                     Some(user) => Session::login_mysql(sql, name, user, host),
@@ -113,7 +122,7 @@ impl SqlSession {
             (None, None) => Session::new(db.sql.clone()),
         };
         session.autocommit = autocommit;
-        Ok(SqlSession(Mutex::new(Some(session))))
+        Ok(SqlSession(Mutex::new(Some(session)), dialect))
     }
 
     fn status(&self, py: Python<'_>) -> TransactionStatus {
@@ -144,7 +153,7 @@ impl SqlSession {
     ) -> PyResult<SqlResult> {
         let mut session = lock(text.py(), &self.0);
         let session = open(text.py(), &mut session)?;
-        SqlArgs(text, params).with_request(|request| session.run(request))
+        SqlArgs(text, params).with_request(self.1, |request| session.run(request))
     }
 
     /// Commits the open transaction, if any. A failed one is rolled back.
@@ -222,4 +231,10 @@ impl SqlSession {
 #[pyfunction]
 pub fn split_sql(text: &str) -> (Vec<&str>, &str) {
     aurora_sql::split(text)
+}
+
+/// The statements of a script, without the empty ones.
+#[pyfunction]
+pub fn sql_statements<'a>(text: &'a Bound<'_, PyString>) -> PyResult<Vec<&'a str>> {
+    Ok(aurora_sql::statements(valid_text(text)?).collect())
 }

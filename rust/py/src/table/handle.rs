@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple, PyType};
 
-use crate::convert::from_py::{push_key_part, to_value};
+use crate::convert::from_py::push_key_part;
 use crate::convert::iterable::bounded;
 use crate::convert::row_shape::{RowShape, declared_columns};
 use crate::convert::scalars::is_null;
@@ -23,6 +23,7 @@ use crate::session::{Gil, OrRaise, from_python, raise_sql};
 use crate::table::arguments::wrong_type;
 use crate::table::defaults::{self, Maker};
 use crate::table::definition::row_class;
+use crate::table::encoders::Encoders;
 use crate::table::index::{PyIndex, head};
 use crate::table::preview::{self, Preview};
 
@@ -41,6 +42,7 @@ pub struct PyTable {
     /// The class whose defaults it has: that of its rows, or the one that was given for dicts or tuples.
     pub declared: Py<PyType>,
     defaults: Defaults<Maker>,
+    pub encoders: Encoders,
     /// Handles like this one for definitions that came later.
     pub successors: Mutex<Vec<Py<PyTable>>>,
     /// Shapes of some of the columns, as they were asked for lately.
@@ -144,6 +146,11 @@ impl PyTable {
         preview::of_table(py, self, rows)
     }
 
+    #[getter]
+    fn _encoders<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        self.encoders.by_name(py, self.columns())
+    }
+
     fn _repr_html_<'py>(slf: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyAny>> {
         hooks(slf.py())?.table_html.bind(slf.py()).call1((slf,))
     }
@@ -187,10 +194,11 @@ impl PyTable {
         Ok(PyTable {
             hidden,
             names: handle.table.schema.columns().iter().map(name).collect(),
-            shape: RowShape::new(class, &handle.table.schema, hidden)?,
+            shape: RowShape::new((class, declared), &handle.table.schema, hidden)?,
             described: Arc::new(PySchema::without(&handle.table.schema, hidden)),
             declared: declared.clone().unbind(),
             defaults: defaults::of_columns(declared, &handle.table)?,
+            encoders: Encoders::new(declared, &handle.table)?,
             db,
             handle,
             successors: Mutex::default(),
@@ -355,7 +363,7 @@ impl PyTable {
         if self.is_filled(index) && is_null(object) {
             Ok(Value::Null)
         } else {
-            to_value(column, object)
+            self.encoders.value(index, column, object)
         }
     }
 
@@ -368,9 +376,8 @@ impl PyTable {
     pub fn default(&self, py: Python<'_>, index: usize) -> PyResult<Value> {
         let call = |maker: &Maker| {
             let made = match maker {
-                Maker::Python(make) => {
-                    (make.bind(py).call0()).and_then(|made| to_value(&self.columns()[index], &made))
-                }
+                Maker::Python(make) => (make.bind(py).call0())
+                    .and_then(|made| self.encoders.value(index, &self.columns()[index], &made)),
                 Maker::Sql(default) => {
                     let drafting = self.opener().filter(|_| self.table.is_draft());
                     (default.value(&self.db.session, drafting, &self.table, &Gil(py)))
@@ -488,9 +495,11 @@ impl PyTable {
                     let bound = expr.get().bind_for(py, self.schema_ref(), column)?;
                     changes.expressions.push((index as u16, bound));
                 }
-                Err(_) => changes
-                    .values
-                    .push((index as u16, to_value(&self.columns()[index], &object)?)),
+                Err(_) => changes.values.push((
+                    index as u16,
+                    self.encoders
+                        .value(index, &self.columns()[index], &object)?,
+                )),
             }
         }
         Ok(changes)

@@ -67,7 +67,7 @@ pub fn push_row(
     row: &Bound<'_, PyAny>,
     rows: &mut NewRows,
 ) -> PyResult<Result<(), EngineError>> {
-    if table.hidden.is_some() {
+    if table.hidden.is_some() || !table.encoders.is_empty() {
         return Ok(rows.push(row_values(table, row)?));
     }
     let columns = table.columns();

@@ -5,6 +5,7 @@ pub(crate) mod arrow_rows;
 pub(crate) mod batches;
 pub(crate) mod defaults;
 pub(crate) mod definition;
+pub(crate) mod encoders;
 pub(crate) mod handle;
 pub(crate) mod index;
 pub(crate) mod input;

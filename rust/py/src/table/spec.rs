@@ -1,6 +1,8 @@
 //! Converts the definitions of indexes and constraints between Python and the engine.
 
-use aurora_engine::{CheckSpec, IndexSpec, ReferenceAction, ReferenceSpec, TableSpec, Timing};
+use aurora_engine::{
+    CheckSpec, Declaration, IndexSpec, ReferenceAction, ReferenceSpec, TableSpec, Timing,
+};
 use aurora_page::Schema;
 use aurora_scan::expr::Expr as Tree;
 use aurora_session::column_position;
@@ -172,6 +174,9 @@ pub struct Extras {
     /// Names of columns with their defaults.
     #[pyo3(item)]
     defaults: Vec<(String, Py<PyAny>)>,
+    /// Names of columns with the SQL types that they store as text.
+    #[pyo3(item)]
+    sql_types: Vec<(String, String)>,
 }
 
 impl Extras {
@@ -180,7 +185,18 @@ impl Extras {
     }
 
     /// The complete table definition. `bare` has the columns and the key.
-    pub fn spec(self, py: Python<'_>, table: &str, bare: TableSpec) -> PyResult<TableSpec> {
+    pub fn spec(self, py: Python<'_>, table: &str, mut bare: TableSpec) -> PyResult<TableSpec> {
+        let declare = |(name, sql_type)| {
+            (
+                name,
+                Declaration {
+                    sql_type,
+                    ..Declaration::default()
+                },
+            )
+        };
+        bare.declarations
+            .splice(..0, self.sql_types.into_iter().map(declare));
         let schema = &bare.schema.clone();
         let place = |column: &String| column_position(table, schema, column).or_raise(py);
         let index = |index: &IndexArgs| index.spec(py, table, schema);

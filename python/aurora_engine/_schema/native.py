@@ -1,0 +1,140 @@
+"""Native values: lists, ``timedelta``, enums and IP addresses.
+
+Pages have no such types. A column stores an enum's value, and SQL's text for the others, so ``[1, 2]`` is ``{1,2}``.
+Every handle can write native values to such a column. Only a handle whose class asks for them reads them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import datetime as dt
+import enum
+import functools
+import json
+import numbers
+import typing
+from collections.abc import Callable, Sequence
+from decimal import Decimal
+from typing import Any
+from weakref import WeakKeyDictionary
+
+from aurora_engine._engine import sql_text_of, sql_value_of
+from aurora_engine._schema.types import ADDRESSES, Stored, declared_type, unwrap, zoned
+from aurora_engine._util.arguments import describe
+from aurora_engine.exceptions import AuroraError, InvalidValue, TypeMismatch, ValueOutOfRange
+
+Convert = Callable[[Any], Any]
+
+_JSON = Stored("json")
+_ACCEPTED: dict[Any, Any] = {int: numbers.Integral, float: numbers.Real, Decimal: (Decimal, int)}
+_NOT_ACCEPTED: dict[Any, Any] = {int: bool, float: bool, Decimal: bool, dt.date: dt.datetime}
+_ANNOTATIONS: WeakKeyDictionary[type, dict[str, Any]] = WeakKeyDictionary()
+
+
+def annotations_of(cls: type | None) -> dict[str, Any]:
+    """Returns the annotations of the native columns of a row class or a pydantic model."""
+    names = getattr(cls, "__pydantic_fields__", None) or getattr(cls, "__columns__", None)
+    if cls is None or not names or "__generated__" in vars(cls):
+        return {}
+    if cls not in _ANNOTATIONS:
+        hints = typing.get_type_hints(cls, include_extras=True)
+        _ANNOTATIONS[cls] = {name: hints[name] for name in names if _is_native(hints[name], name)}
+    return _ANNOTATIONS[cls]
+
+
+def encoder(cls: type | None, column: str, sql_type: str = "") -> Convert | None:
+    """Returns the function that gives what a column stores for a native value, if the column takes such values."""
+    annotation = annotations_of(cls).get(column)
+    if annotation is not None:
+        return functools.partial(encode, column, annotation, sql_type or declared_type(annotation, column))
+    if sql_type.endswith("[]") or sql_type.startswith(("interval", "inet", "cidr")):
+        return lambda value: value if isinstance(value, str) else encode(column, Any, sql_type, value)
+    return None
+
+
+def decoders(cls: type, columns: Sequence[str]) -> list[Convert | None]:
+    """Returns for each column the function that gives its native value, or an empty list if no column has one."""
+    found = {
+        name: functools.partial(_decode, name, annotation, declared_type(annotation, name))
+        for name, annotation in annotations_of(cls).items()
+    }
+    return [found.get(name) for name in columns] if found else []
+
+
+def encode(column: str, annotation: Any, sql_type: str | None, value: Any) -> Any:
+    """Returns what the column stores for a value."""
+    try:
+        plain = _plain(annotation, value)
+        return sql_text_of(plain, sql_type) if sql_type and not isinstance(plain, int) else plain
+    except AuroraError as error:
+        kind = TypeMismatch if error.sqlstate == "42804" else ValueOutOfRange
+        raise _invalid(kind, column, sql_type, value, f": {error.message}") from None
+    except (TypeError, RecursionError):
+        raise _invalid(TypeMismatch, column, annotation, value) from None
+    except ValueError:
+        raise _invalid(ValueOutOfRange, column, annotation, value) from None
+
+
+def address_text(address: Any) -> str | None:
+    """Returns the text that is stored for an object of ``ipaddress``."""
+    return sql_text_of(str(address), ADDRESSES.get(type(address), "inet"))
+
+
+def _is_native(annotation: Any, column: str) -> bool:
+    kind, markers, _ = unwrap(annotation)
+    return (isinstance(kind, enum.EnumType) and _JSON not in markers) or declared_type(annotation, column) is not None
+
+
+def _decode(column: str, annotation: Any, sql_type: str | None, stored: Any) -> Any:
+    try:
+        return _native(annotation, sql_value_of(stored, sql_type) if sql_type else stored)
+    except (AuroraError, TypeError, ValueError):
+        remedy = " from the table; open the table without the class to read or correct the value"
+        raise _invalid(ValueOutOfRange, column, annotation, stored, remedy) from None
+
+
+def _plain(annotation: Any, value: Any) -> Any:
+    """Checks a value against its annotation, and returns it as a parameter of SQL."""
+    kind, markers, nullable = unwrap(annotation)
+    if (value is None and nullable) or (kind is Any and not markers):
+        return value
+    if _JSON in markers:
+        return json.dumps(value, allow_nan=False)
+    if typing.get_origin(kind) is list:
+        items = value.tolist() if hasattr(value, "tolist") else value
+        if not isinstance(items, list | tuple):
+            raise TypeError
+        return [_plain(typing.get_args(kind)[0], item) for item in items]
+    if isinstance(kind, enum.EnumType):
+        return _native(kind, value).value
+    if isinstance(kind, tuple) or kind in ADDRESSES:
+        return str(_address(kind, value))
+    if not isinstance(value, _ACCEPTED.get(kind, kind)) or isinstance(value, _NOT_ACCEPTED.get(kind, ())):
+        raise TypeError
+    if kind is dt.datetime and (value.utcoffset() is not None) != (zoned in markers):
+        raise ValueError
+    return value
+
+
+def _native(annotation: Any, value: Any) -> Any:
+    """Gives a value that SQL has read the classes of its annotation."""
+    kind, markers, _ = unwrap(annotation)
+    if _JSON in markers:
+        return value
+    if typing.get_origin(kind) is list:
+        return [None if item is None else _native(typing.get_args(kind)[0], item) for item in value]
+    if isinstance(kind, tuple) or kind in ADDRESSES:
+        return _address(kind, value)
+    return typing.cast("Convert", kind)(value) if isinstance(kind, enum.EnumType) else value
+
+
+def _address(kind: Any, value: Any) -> Any:
+    for cls in kind if isinstance(kind, tuple) else [kind]:
+        with contextlib.suppress(ValueError):
+            return cls(str(value))
+    raise ValueError
+
+
+def _invalid(kind: type[InvalidValue], column: str, wanted: Any, value: Any, more: str = "") -> InvalidValue:
+    expected, got = wanted.__name__ if isinstance(wanted, type) else str(wanted), describe(value)
+    return kind(f'column "{column}": expected {expected}, got {got}{more}', column=column, expected=expected, got=got)

@@ -1,0 +1,66 @@
+//! The functions that turn native values, such as lists and enums, into what their columns store.
+
+use aurora_engine::Table;
+use aurora_page::{Column, Value};
+use pyo3::prelude::*;
+use pyo3::types::{PyDict, PyType};
+
+use crate::convert::from_py::to_value;
+use crate::convert::scalars::is_null;
+use crate::interpreter::hooks::hooks;
+
+/// The function of each column that has one. It is empty for most tables.
+pub struct Encoders(Vec<Option<Py<PyAny>>>);
+
+impl Encoders {
+    /// A column has one if the class annotates it with a native type, or if its SQL type takes such values.
+    pub fn new(class: &Bound<'_, PyType>, table: &Table) -> PyResult<Encoders> {
+        let encoder = hooks(class.py())?.native_encoder.bind(class.py());
+        let mut all = Vec::new();
+        for (position, column) in table.schema.columns().iter().enumerate() {
+            let declared = table.declaration(position).map_or("", |of| &of.sql_type);
+            let found = encoder.call1((class, &column.name, declared))?;
+            if !found.is_none() {
+                all.resize_with(position, || None);
+                all.push(Some(found.unbind()));
+            }
+        }
+        Ok(Encoders(all))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The value of an object in the column at `position`.
+    #[inline]
+    pub fn value(
+        &self,
+        position: usize,
+        column: &Column,
+        object: &Bound<'_, PyAny>,
+    ) -> PyResult<Value> {
+        match self.0.get(position) {
+            Some(Some(encode)) if !is_null(object) => {
+                to_value(column, &encode.bind(object.py()).call1((object,))?)
+            }
+            _ => to_value(column, object),
+        }
+    }
+
+    pub fn by_name<'py>(
+        &self,
+        py: Python<'py>,
+        columns: &[Column],
+    ) -> PyResult<Bound<'py, PyDict>> {
+        let named = PyDict::new(py);
+        for (column, encode) in columns
+            .iter()
+            .zip(&self.0)
+            .filter(|(_, encode)| encode.is_some())
+        {
+            named.set_item(&column.name, encode)?;
+        }
+        Ok(named)
+    }
+}
