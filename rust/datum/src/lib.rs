@@ -44,6 +44,7 @@
 //! | `custom` | the types that are one file each, such as `inet` |
 //! | `extension` | the modules that `CREATE EXTENSION` switches on |
 //! | `resolve` | overload resolution |
+//! | `implied` | the functions that syntax implies, such as an assignment to a subscript |
 
 mod builtins;
 mod cast;
@@ -53,6 +54,7 @@ mod extension;
 mod float;
 mod function;
 mod identifier;
+mod implied;
 pub mod interrupt;
 mod json;
 mod jsonpath;
@@ -76,6 +78,7 @@ pub use error::{Error, Field, Result, SqlState};
 pub use extension::Extension;
 pub use function::{Accumulator, Body, Function, RowIter, Volatility};
 pub use identifier::{quoted, truncated};
+pub use implied::{Implied, row_id};
 pub use json::jsonb::{Jsonb, Node as JsonbNode};
 pub use numeric::Numeric;
 pub use resolve::{Resolved, resolve_among, resolve_function, resolve_operator};

@@ -18,6 +18,7 @@ pub static TID: CustomType = CustomType {
     storage: "p",
     receive: |_, input, _| {
         Ok(Datum::custom(Tid {
+            key: Vec::new(),
             block: u32::from_be_bytes(input.take()?),
             offset: u16::from_be_bytes(input.take()?),
         }))
@@ -53,8 +54,10 @@ pub static XID: CustomType = CustomType {
 };
 
 /// A value of `tid`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Tid {
+    /// A row's primary key, if the two numbers cannot hold it. They are then 0.
+    pub key: Vec<u8>,
     /// The first number.
     pub block: u32,
     /// The second number.
@@ -73,13 +76,30 @@ fn unsigned(text: &str) -> Option<u32> {
         .ok()
 }
 
+/// Begins the first number of a `tid` with a key, and puts it beyond all others. Three digits follow for each byte.
+const KEY_PREFIX: &str = "9999999999";
+
 fn parse_tid(_: &Context, text: &str, ty: Type) -> Result<Datum> {
     let read = || {
         let (block, offset) = trim(text)
             .strip_prefix('(')?
             .strip_suffix(')')?
             .split_once(',')?;
+        if let Some(digits) = block
+            .strip_prefix(KEY_PREFIX)
+            .filter(|digits| !digits.is_empty() && offset == "0")
+        {
+            let bytes = (0..digits.len())
+                .step_by(3)
+                .map(|at| digits.get(at..at + 3)?.parse::<u8>().ok());
+            return Some(Tid {
+                key: bytes.collect::<Option<_>>()?,
+                block: 0,
+                offset: 0,
+            });
+        }
         Some(Tid {
+            key: Vec::new(),
             block: unsigned(block)?,
             offset: trim(offset).parse().ok()?,
         })
@@ -104,16 +124,40 @@ impl CustomValue for Tid {
     }
 
     fn text(&self, _: &Context) -> Result<String> {
-        Ok(format!("({},{})", self.block, self.offset))
+        if self.key.is_empty() {
+            return Ok(format!("({},{})", self.block, self.offset));
+        }
+        let digits = self
+            .key
+            .iter()
+            .flat_map(|byte| [byte / 100, byte / 10 % 10, byte % 10]);
+        let digits: String = digits.map(|digit| char::from(b'0' + digit)).collect();
+        Ok(format!("({KEY_PREFIX}{digits},0)"))
     }
 
     fn send(&self, _: &Context, out: &mut Vec<u8>) -> Result<()> {
-        self.sort_key(out)
+        match self.key.is_empty() {
+            true => self.sort_key(out),
+            false => Err(
+                Error::unsupported("the binary form of ctid for this primary key")
+                    .with_hint("cast it to text"),
+            ),
+        }
+    }
+
+    fn heap_bytes(&self) -> usize {
+        self.key.len()
     }
 
     fn sort_key(&self, out: &mut Vec<u8>) -> Result<()> {
-        out.extend(self.block.to_be_bytes());
-        out.extend(self.offset.to_be_bytes());
+        let (block, offset) = if self.key.is_empty() {
+            (self.block, self.offset)
+        } else {
+            (u32::MAX, u16::MAX)
+        };
+        out.extend(block.to_be_bytes());
+        out.extend(offset.to_be_bytes());
+        out.extend_from_slice(&self.key);
         Ok(())
     }
 }

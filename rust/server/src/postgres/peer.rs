@@ -32,8 +32,8 @@ impl Peer {
 }
 
 impl Client for Peer {
-    fn columns(&self, columns: &[OutputColumn]) {
-        self.out().columns(Some(columns), &[]);
+    fn columns(&self, columns: &[OutputColumn], binary: &[bool]) {
+        self.out().columns(Some(columns), binary);
     }
 
     fn row(

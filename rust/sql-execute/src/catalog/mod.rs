@@ -42,8 +42,8 @@ pub use names::{
 };
 pub use object_reads::{CHANGES_NOTE, changes_with};
 pub use objects::{
-    OBJECTS_TABLE, Object, ObjectBody, Objects, PUBLIC_COMMENT, Use, Used, UsedColumn, View,
-    ViewColumn, denied, internal_name, missing, no_relation,
+    CheckOption, OBJECTS_TABLE, Object, ObjectBody, Objects, PUBLIC_COMMENT, Use, Used, UsedColumn,
+    View, ViewColumn, denied, internal_name, missing, no_relation,
 };
 pub use rights::{EVERYONE, Grant, Rights};
 pub use role::{Membership, Role};

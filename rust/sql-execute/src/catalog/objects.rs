@@ -61,6 +61,29 @@ pub struct View {
     /// `*` lists the columns of a join with USING in MySQL's order, and not in the standard's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_mysql_join_order: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check_option: Option<CheckOption>,
+    /// For the catalog: the positions of the columns that a change could set when the view was defined.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub writable: Vec<usize>,
+}
+
+/// The conditions that a row must meet if it is written through a view.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum CheckOption {
+    /// Those of the view itself.
+    Local,
+    /// Also those of all views below it.
+    Cascaded,
+}
+
+impl CheckOption {
+    pub fn name(self) -> &'static str {
+        match self {
+            CheckOption::Local => "local",
+            CheckOption::Cascaded => "cascaded",
+        }
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -40,8 +40,8 @@ pub fn is_standby(cluster: &Backend) -> bool {
 
 /// Where a session sends rows, and the other end of `COPY` with `STDIN` or `STDOUT`.
 pub trait Client {
-    /// Announces the columns of a result in text.
-    fn columns(&self, columns: &[OutputColumn]);
+    /// Announces the columns of a result. `binary` is as for [`Client::row`].
+    fn columns(&self, columns: &[OutputColumn], binary: &[bool]);
 
     /// Sends a row. `binary` tells for each column whether its form is binary, and is empty if none is.
     fn row(
@@ -95,6 +95,9 @@ pub struct LastValues {
     pub last_counter: Option<u64>,
 }
 
+/// For each table that a cursor locks: its stored name, and the `ctid` of the cursor's current row or null.
+pub type CurrentRows = Mutex<Vec<(String, Datum)>>;
+
 /// What a session shares with its running statements.
 #[derive(Debug, Default)]
 pub struct SessionState {
@@ -103,6 +106,8 @@ pub struct SessionState {
     pub assignments: Mutex<Vec<Assignment>>,
     pub advisory_locks: Mutex<AdvisoryLocks>,
     pub last_values: Mutex<LastValues>,
+    /// The cursors that DECLARE has made, by name. An entry is dead once its cursor is closed.
+    pub cursors: Mutex<FxHashMap<String, std::sync::Weak<CurrentRows>>>,
     pub mysql: Mutex<MySqlState>,
     notices: Mutex<Vec<Notice>>,
 }

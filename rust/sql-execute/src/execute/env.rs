@@ -12,6 +12,7 @@ use aurora_session::{Engine, LongValues, Transaction};
 use rustc_hash::FxHashMap;
 
 use super::Inputs;
+use super::change::Compound;
 use super::host::Timed;
 use super::large_values::reserve_copies;
 use super::operator::Spool;
@@ -106,6 +107,7 @@ pub(super) struct Caches<'p> {
     /// The rows that have failed conditions. [`Env::counting`] assigns them to operators.
     pub removed: u64,
     pub catalog: CatalogCaches,
+    pub compound: Compound<'p>,
     ticks: u32,
 }
 

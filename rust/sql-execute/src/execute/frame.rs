@@ -8,7 +8,7 @@ use super::env::{Env, internal};
 use super::expression::integer_of;
 use super::rows::{Rows, restore};
 use super::sorter::Direction;
-use crate::plan::{Expr, Frame, FrameBound, FrameUnit, Window};
+use crate::plan::{Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Window};
 
 /// The sorted rows of one partition.
 pub(super) struct Partition<'w, 'p> {
@@ -119,6 +119,25 @@ impl<'w, 'p> Partition<'w, 'p> {
         )?;
         let end = self.bound(env, frame.unit, (&frame.end, &offsets[1], Side::End), row)?;
         Ok(start..end.max(start))
+    }
+
+    /// The parts of a row's frame that remain: before the excluded rows, the row itself, and after them.
+    pub fn without(
+        &self,
+        exclusion: FrameExclusion,
+        frame: Range<usize>,
+        row: usize,
+    ) -> [Range<usize>; 3] {
+        let group = self.groups[row];
+        let peers = self.group_starts[group]..self.group_starts[group + 1];
+        let (gap, own) = match exclusion {
+            FrameExclusion::NoOthers => return [frame, 0..0, 0..0],
+            FrameExclusion::CurrentRow => (row..row + 1, 0..0),
+            FrameExclusion::Group => (peers, 0..0),
+            FrameExclusion::Ties => (peers, row..row + 1),
+        };
+        let within = |at: usize| at.clamp(frame.start, frame.end);
+        [0..gap.start, own, gap.end..self.len()].map(|part| within(part.start)..within(part.end))
     }
 
     /// The first row of a frame, or the one after its last.

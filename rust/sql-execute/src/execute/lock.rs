@@ -11,7 +11,7 @@ use super::operator::{Node, Operator};
 use super::rows::{Rows, is_identical, restore};
 use crate::catalog::SqlTable;
 use crate::error::OrSql;
-use crate::plan::{Expr, ExprKind, Plan, RowLock, Slot};
+use crate::plan::{Expr, Plan, RowLock, Slot};
 
 /// How often a statement of MySQL's dialect reads again because a new lock has moved its snapshot. Locks that it holds
 /// do not move it, so only rows that keep arriving reach this limit. They would otherwise keep the statement from ending.
@@ -52,11 +52,13 @@ pub(super) fn lock_row_known_at(
     how: (LockMode, LockWaiting),
     known_at: Option<Lsn>,
 ) -> Result<Option<Lsn>> {
-    let (row, at) = env.step(|engine, txn| {
-        Ok((
-            engine.get_locked(txn, table.table(), key, how)?,
-            txn.snapshot(),
-        ))
+    let (row, at) = env.at_newest(|env| {
+        env.step(|engine, txn| {
+            Ok((
+                engine.get_locked(txn, table.table(), key, how)?,
+                txn.snapshot(),
+            ))
+        })
     })?;
     let Some(row) = row else { return Ok(None) };
     if known_at != Some(at) {
@@ -85,15 +87,7 @@ pub(super) fn still_passes<'p>(
 
 /// Whether reading a plan may lock rows. A shared query may.
 fn may_lock(plan: &Plan) -> bool {
-    let is_lock = |plan: &Plan| {
-        let mut found = false;
-        plan.walk(&mut |part| found |= matches!(part, Plan::Lock { .. } | Plan::Shared { .. }));
-        found
-    };
-    is_lock(plan)
-        || plan.contains(
-            &|expr| matches!(&expr.kind, ExprKind::Subquery(of) if is_lock(&of.query.plan)),
-        )
+    plan.has_operator(&|part| matches!(part, Plan::Lock { .. } | Plan::Shared { .. }))
 }
 
 /// It reads and locks each row only when it is asked for. Taking a lock may move the snapshot, so the transaction returns
@@ -166,10 +160,7 @@ impl<'p> LockRows<'p> {
         }
         let present = env.step(|_, txn| Ok(txn.return_to(first)))?;
         let has_row = self.input.next(env);
-        env.step(|_, txn| {
-            txn.advance_to(&present);
-            Ok(())
-        })?;
+        env.advance_to(&present)?;
         self.rows.clear();
         self.next = 0;
         match has_row? {

@@ -14,7 +14,7 @@
 //! | `key_ranges`, `scan_method`, `scan` | reads of tables |
 //! | `push_down`, `push_groups`, `key_filter`, `batches`, `pushed` | reads through parallel query |
 //! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `frame`, `set`, `lock` | the other operators |
-//! | `change`, `write`, `read_locks` | INSERT, UPDATE and DELETE |
+//! | `change`, `write`, `read_locks` | INSERT, UPDATE, DELETE and MERGE |
 //! | `display`, `work`, `explain` | expressions as text, the work of operators, and EXPLAIN |
 
 mod aggregate;
@@ -207,6 +207,7 @@ pub fn evaluating<'e, T>(
         parameters: Vec::new(),
         slot_names: Vec::new(),
         shared: Vec::new(),
+        changes: Default::default(),
         tables: Vec::new(),
         assumed: Vec::new(),
         writes: false,
@@ -251,6 +252,11 @@ impl<'p> State<'p> {
                 env.check_writable()?;
             }
             env.check_privileges()?;
+            if change::is_compound(&run.statement) {
+                let (count, rows) = change::run_compound(env)?;
+                *output = Output::Stored(rows, 0);
+                return Ok(count);
+            }
             let query = match &run.statement.action {
                 Action::Query(query) => query,
                 Action::Change(change) => {

@@ -135,6 +135,10 @@ impl<'p> Operator<'p> for SharedScan<'p> {
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
         let run = env.run;
+        if run.statement.changes.contains_key(&self.index) {
+            self.next += 1;
+            return env.read_returned(self.index, self.next - 1, self.slots);
+        }
         let mut spool = env.caches.shared.remove(&self.index).unwrap_or_else(|| {
             let query = &run.statement.shared[self.index];
             Box::new(Spool::new(run, Node::new(run, &query.plan), &query.slots))

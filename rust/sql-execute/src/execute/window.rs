@@ -1,5 +1,7 @@
 //! Window functions.
 
+use std::array::IntoIter;
+use std::iter::Flatten;
 use std::ops::Range;
 
 use aurora_datum::{Datum, Error, Function, Result, SqlState};
@@ -172,8 +174,8 @@ impl<'p> Calculation<'_, 'p> {
             }
             WindowFunction::Lag => return self.neighbour(env, row, -1),
             WindowFunction::Lead => return self.neighbour(env, row, 1),
-            WindowFunction::FirstValue => self.frame(env, row)?.next(),
-            WindowFunction::LastValue => self.frame(env, row)?.next_back(),
+            WindowFunction::FirstValue => self.frame_rows(env, row)?.next(),
+            WindowFunction::LastValue => self.frame_rows(env, row)?.next_back(),
             WindowFunction::NthValue => {
                 let place = self.positive(
                     env,
@@ -184,7 +186,7 @@ impl<'p> Calculation<'_, 'p> {
                         SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE_FUNCTION,
                     ),
                 )?;
-                let mut frame = self.frame(env, row)?;
+                let mut frame = self.frame_rows(env, row)?;
                 place.and_then(|place| frame.nth(place - 1))
             }
             WindowFunction::Aggregate(_) => None,
@@ -192,9 +194,18 @@ impl<'p> Calculation<'_, 'p> {
         target.map_or(Ok(Datum::Null), |target| self.argument(env, 0, target))
     }
 
-    fn frame(&self, env: &mut Env<'_, 'p>, row: usize) -> Result<Range<usize>> {
-        self.partition
-            .frame(env, &self.call.frame, self.offsets, row)
+    fn frame(&self, env: &mut Env<'_, 'p>, row: usize) -> Result<[Range<usize>; 3]> {
+        let (partition, frame) = (self.partition, &self.call.frame);
+        let bounded = partition.frame(env, frame, self.offsets, row)?;
+        Ok(partition.without(frame.exclusion, bounded, row))
+    }
+
+    fn frame_rows(
+        &self,
+        env: &mut Env<'_, 'p>,
+        row: usize,
+    ) -> Result<Flatten<IntoIter<Range<usize>, 3>>> {
+        Ok(self.frame(env, row)?.into_iter().flatten())
     }
 
     fn argument(&self, env: &mut Env<'_, 'p>, position: usize, row: usize) -> Result<Datum> {
@@ -240,16 +251,20 @@ impl<'p> Calculation<'_, 'p> {
         let (arguments, counted) = self.aggregate_inputs(env, function)?;
         let (context, mut results) = (&env.run.context, Rows::new(&env.run.memory, 1));
         let (mut state, mut added, mut result) = (accumulator(function)?, 0..0, None);
+        let mut has_gap = false;
         for row in 0..self.partition.len() {
             env.tick()?;
-            let frame = self.frame(env, row)?;
-            if frame.start != added.start || frame.end < added.end {
+            let [frame, own, after] = self.frame(env, row)?;
+            let had_gap = std::mem::replace(&mut has_gap, !(own.is_empty() && after.is_empty()));
+            if had_gap || frame.start != added.start || frame.end < added.end {
                 (state, added, result) = (accumulator(function)?, frame.start..frame.start, None);
             }
-            for number in counted[added.end]..counted[frame.end] {
-                env.tick()?;
-                state.add(context, arguments.row(number))?;
-                result = None;
+            for part in [added.end..frame.end, own, after] {
+                for number in counted[part.start]..counted[part.end] {
+                    env.tick()?;
+                    state.add(context, arguments.row(number))?;
+                    result = None;
+                }
             }
             added = frame;
             let value = result.map_or_else(|| state.result(context), Ok)?;

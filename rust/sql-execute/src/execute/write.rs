@@ -119,9 +119,15 @@ pub(super) fn apply_all(env: &mut Env<'_, '_>, table: &SqlTable, writes: Vec<Wri
         write.apply(env, table)?;
     }
     if table.table().is_followed() {
-        while !env.step(|engine, txn| engine.advance_constraints(txn))? {
-            env.check_interrupt()?;
-        }
+        check_constraints(env)?;
+    }
+    Ok(())
+}
+
+/// Runs the actions of foreign keys, and checks the constraints that waited for the statement's end.
+pub(super) fn check_constraints(env: &Env<'_, '_>) -> Result<()> {
+    while !env.step(|engine, txn| engine.advance_constraints(txn))? {
+        env.check_interrupt()?;
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! INSERT, UPDATE and DELETE.
+//! INSERT, UPDATE, DELETE and MERGE.
 //!
 //! A change reads all rows of its source before it locks or writes one. So it reads one snapshot, and never sees its
 //! own changes.
@@ -19,6 +19,8 @@ pub struct Change {
     /// Computed with the target's slots holding the new row, or the deleted one.
     pub returning: Vec<Expr>,
     pub in_turn: Option<InTurn>,
+    /// The conditions that CHECK OPTION puts on each new row, with the names of their views.
+    pub view_checks: Vec<(String, Expr)>,
 }
 
 /// Makes a change work as MySQL's do. An assignment sees those before it, constraints are checked after each row, a row
@@ -55,6 +57,20 @@ pub enum ChangeKind {
     Delete {
         recheck: Vec<Expr>,
     },
+    /// The target's slots are null in a row of the source that has no match. `recheck` is the join's condition.
+    Merge {
+        arms: Vec<MergeArm>,
+        recheck: Vec<Expr>,
+    },
+}
+
+/// A WHEN clause of MERGE.
+#[derive(Clone, Debug)]
+pub struct MergeArm {
+    pub is_matched: bool,
+    pub condition: Option<Expr>,
+    /// `None` for DO NOTHING.
+    pub action: Option<ChangeKind>,
 }
 
 #[derive(Clone, Debug)]
@@ -82,16 +98,47 @@ pub enum ConflictAction {
     },
 }
 
-impl Change {
-    /// Its expressions, apart from those of the source.
-    pub fn exprs_mut(&mut self) -> Vec<&mut Expr> {
-        let mut all: Vec<&mut Expr> = self.returning.iter_mut().collect();
-        let others = self.in_turn.iter_mut().flat_map(|rules| &mut rules.others);
-        for kind in std::iter::once(&mut self.kind).chain(others.map(|(_, kind)| kind)) {
-            kind.add_exprs(&mut all);
+/// Defines the traversal of a change's expressions, by shared or by mutable reference.
+macro_rules! traversal {
+    ($exprs:ident, $iter:ident $(, $mutable:tt)?) => {
+        /// Its expressions, apart from those of the source.
+        pub fn $exprs(&$($mutable)? self) -> Vec<&$($mutable)? Expr> {
+            let mut all: Vec<_> = self.returning.$iter().collect();
+            all.extend(self.view_checks.$iter().map(|(_, condition)| condition));
+            let others = self.in_turn.$iter().flat_map(|rules| rules.others.$iter());
+            let mut kinds: Vec<_> = others.map(|(_, kind)| kind).collect();
+            kinds.push(&$($mutable)? self.kind);
+            while let Some(kind) = kinds.pop() {
+                match kind {
+                    ChangeKind::Insert { values, on_conflict } => {
+                        all.extend(values.$iter().flatten());
+                        if let Some(OnConflict { action, .. }) = on_conflict
+                            && let ConflictAction::Update { assignments, condition, .. } = action
+                        {
+                            all.extend(assignments.$iter().map(|(_, value)| value).chain(condition));
+                        }
+                    }
+                    ChangeKind::Update { assignments, recheck } => {
+                        all.extend(assignments.$iter().map(|(_, value)| value).chain(recheck));
+                    }
+                    ChangeKind::Delete { recheck } => all.extend(recheck),
+                    ChangeKind::Merge { arms, recheck } => {
+                        all.extend(recheck);
+                        for MergeArm { condition, action, .. } in arms {
+                            all.extend(condition);
+                            kinds.extend(action);
+                        }
+                    }
+                }
+            }
+            all
         }
-        all
-    }
+    };
+}
+
+impl Change {
+    traversal!(exprs, iter);
+    traversal!(exprs_mut, iter_mut, mut);
 
     /// Each table that it changes, and how.
     pub fn targets(&self) -> impl Iterator<Item = (&Target, &ChangeKind)> {
@@ -102,41 +149,11 @@ impl Change {
 }
 
 impl ChangeKind {
-    fn add_exprs<'e>(&'e mut self, all: &mut Vec<&'e mut Expr>) {
+    /// The inserts, updates and deletes that it consists of.
+    pub fn actions(&self) -> Vec<&ChangeKind> {
         match self {
-            ChangeKind::Insert {
-                values,
-                on_conflict,
-            } => {
-                all.extend(values.iter_mut().flatten());
-                if let Some(OnConflict {
-                    action:
-                        ConflictAction::Update {
-                            assignments,
-                            condition,
-                            ..
-                        },
-                    ..
-                }) = on_conflict
-                {
-                    all.extend(
-                        assignments
-                            .iter_mut()
-                            .map(|(_, value)| value)
-                            .chain(condition),
-                    );
-                }
-            }
-            ChangeKind::Update {
-                assignments,
-                recheck,
-            } => all.extend(
-                assignments
-                    .iter_mut()
-                    .map(|(_, value)| value)
-                    .chain(recheck),
-            ),
-            ChangeKind::Delete { recheck } => all.extend(recheck),
+            ChangeKind::Merge { arms, .. } => arms.iter().flat_map(|arm| &arm.action).collect(),
+            _ => vec![self],
         }
     }
 }

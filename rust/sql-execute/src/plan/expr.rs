@@ -8,7 +8,7 @@ use aurora_datum::{
 pub use aurora_scan::expr::Comparison;
 
 use crate::collation::key_function;
-use crate::plan::{Query, Shape, Slot, SlotSet};
+use crate::plan::{Plan, Query, Shape, Slot, SlotSet};
 use crate::recurse;
 
 #[derive(Clone, Debug)]
@@ -252,6 +252,14 @@ impl Expr {
             ExprKind::Subquery(subquery) => found || subquery.query.plan.contains(test),
             _ => found,
         }
+    }
+
+    /// Whether the test holds for any operator of its subqueries.
+    pub fn has_operator(&self, test: &dyn Fn(&Plan) -> bool) -> bool {
+        let mut found =
+            matches!(&self.kind, ExprKind::Subquery(of) if of.query.plan.has_operator(test));
+        self.each_operand(&mut |operand| found = found || operand.has_operator(test));
+        found
     }
 
     pub fn has_subquery(&self) -> bool {

@@ -12,18 +12,22 @@ mod operator;
 mod shape;
 mod slots;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aurora_datum::{Modifier, Type};
 use aurora_engine::Table;
 
 pub use access::{Access, Range, Reordered, Restriction, Search};
-pub use change::{Change, ChangeKind, ConflictAction, InTurn, OnConflict, Target, UniqueKey};
+pub use change::{
+    Change, ChangeKind, ConflictAction, InTurn, MergeArm, OnConflict, Target, UniqueKey,
+};
 pub use estimates::Estimates;
 pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind};
 pub use operator::{
-    Aggregate, AggregateCall, Frame, FrameBound, FrameUnit, Join, JoinFilters, JoinKind, Lookup,
-    LookupTest, Plan, RowLock, Scan, SetCall, SetKind, SortKey, Window, WindowCall, WindowFunction,
+    Aggregate, AggregateCall, Frame, FrameBound, FrameExclusion, FrameUnit, Join, JoinFilters,
+    JoinKind, Lookup, LookupTest, Plan, RowLock, Scan, SetCall, SetKind, SortKey, Window,
+    WindowCall, WindowFunction,
 };
 pub use shape::{FieldType, Firmness, MySqlField, Shape};
 pub use slots::{Slot, SlotSet};
@@ -113,6 +117,8 @@ pub struct Statement {
     pub slot_names: Vec<String>,
     /// The queries that [`Plan::Shared`] reads. They are not correlated, and each runs at most once.
     pub shared: Vec<Query>,
+    /// The data changes within WITH. Each takes the place of the shared query with its index, and runs exactly once.
+    pub changes: BTreeMap<usize, Change>,
     /// The definitions that the plan rests on.
     pub tables: Vec<Arc<SqlTable>>,
     /// Other names of tables whose meaning it rests on, each with its definition or none.

@@ -255,6 +255,18 @@ pub struct Frame {
     pub unit: FrameUnit,
     pub start: FrameBound,
     pub end: FrameBound,
+    pub exclusion: FrameExclusion,
+}
+
+/// The rows that EXCLUDE takes out of a frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FrameExclusion {
+    NoOthers,
+    CurrentRow,
+    /// The current row and its peers.
+    Group,
+    /// Only its peers.
+    Ties,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -472,6 +484,15 @@ impl Plan {
     pub fn contains(&self, test: &dyn Fn(&Expr) -> bool) -> bool {
         let mut found = false;
         self.walk(&mut |plan| found = found || plan.exprs().iter().any(|expr| expr.contains(test)));
+        found
+    }
+
+    /// Whether the test holds for any operator in the tree, those of subqueries included.
+    pub fn has_operator(&self, test: &dyn Fn(&Plan) -> bool) -> bool {
+        let mut found = false;
+        self.walk(&mut |plan| {
+            found = found || test(plan) || plan.exprs().iter().any(|expr| expr.has_operator(test))
+        });
         found
     }
 

@@ -26,6 +26,14 @@ impl Binder<'_> {
 
     /// Checks what the arguments of an aggregate read.
     pub(super) fn check_aggregate_input(&self, read: &SlotSet) -> Result<()> {
+        self.check_no_calls(read)?;
+        match read.is_empty() || self.level.has_column_in(read) {
+            true => Ok(()),
+            false => unsupported("an aggregate over the columns of an outer query only"),
+        }
+    }
+
+    fn check_no_calls(&self, read: &SlotSet) -> Result<()> {
         let level = &self.level;
         if level.has_aggregate_in(read) {
             return fail(
@@ -47,26 +55,31 @@ impl Binder<'_> {
         {
             return unsupported("a set-returning function in an aggregate");
         }
-        let mut own = level
-            .scope
-            .relations
-            .iter()
-            .flat_map(|relation| &relation.columns)
-            .chain(&level.scope.columns);
-        if !read.is_empty() && !own.any(|column| read.contains(&column.slot)) {
-            return unsupported("an aggregate over the columns of an outer query only");
-        }
+
         Ok(())
     }
 
-    /// Whether a value reads only columns of outer queries, and no call of this one.
-    fn is_outer_column(&self, value: &Expr) -> bool {
-        let levels = self.outer.iter().flat_map(|level| &level.scope.relations);
-        let outer: SlotSet = levels
-            .flat_map(|of| &of.columns)
-            .map(|column| column.slot)
-            .collect();
-        value.slots().is_subset(&outer)
+    /// How many levels further out the innermost query is that has one of these slots.
+    fn distance_to(&self, read: &SlotSet) -> Option<usize> {
+        let mut levels = std::iter::once(&self.level).chain(self.outer.iter().rev());
+        levels.position(|level| level.has_column_in(read) || level.has_aggregate_in(read))
+    }
+
+    /// An aggregate belongs to the innermost query whose columns it reads. For the queries within that, it is an outer value.
+    fn in_owner(
+        &mut self,
+        read: &SlotSet,
+        bind: impl FnOnce(&mut Self) -> Result<Expr>,
+    ) -> Result<Expr> {
+        let Some(distance @ 1..) = self.distance_to(read) else {
+            return bind(self);
+        };
+        self.check_no_calls(read)?;
+        let owner = self.outer.len() - distance;
+        std::mem::swap(&mut self.level, &mut self.outer[owner]);
+        let bound = bind(self);
+        std::mem::swap(&mut self.level, &mut self.outer[owner]);
+        bound
     }
 
     /// Refuses an argument before WITHIN GROUP that can differ within a group. A stored view stays readable.
@@ -85,13 +98,13 @@ impl Binder<'_> {
     }
 
     pub(super) fn aggregate(&mut self, call: &Call<'_>, mut arguments: Vec<Expr>) -> Result<Expr> {
-        let mut read = SlotSet::new();
-        // The arguments before WITHIN GROUP are not aggregated, so they may be those of an outer query.
-        (arguments.iter())
-            .filter(|value| call.within_group.is_empty() || !self.is_outer_column(value))
-            .for_each(|value| value.add_slots(&mut read));
-        self.check_aggregate_input(&read)?;
-        self.check_aggregate_allowed()?;
+        let given: SlotSet = arguments.iter().flat_map(Expr::slots).collect();
+        // The arguments before WITHIN GROUP are not aggregated, so they do not decide which query the call belongs to.
+        let mut read = if call.within_group.is_empty() {
+            given.clone()
+        } else {
+            SlotSet::new()
+        };
         let name = call.name.as_str();
         let (order, filter) = self.in_clause(Clause::AggregateArgument, |binder| {
             let order = call
@@ -138,14 +151,18 @@ impl Binder<'_> {
         }
         let arguments = self.arguments(&resolved, arguments)?;
         filter.iter().for_each(|filter| filter.add_slots(&mut read));
-        self.check_aggregate_input(&read)?;
-        if self.views.is_empty() && !order.is_empty() {
-            if !call.within_group.is_empty() {
-                read = filter.as_ref().map(Expr::slots).unwrap_or_default();
-            }
-            order.iter().for_each(|key| key.value.add_slots(&mut read));
-            self.check_aggregate_input(&read)?;
+        order.iter().for_each(|key| key.value.add_slots(&mut read));
+        if self
+            .distance_to(&given)
+            .is_some_and(|direct| Some(direct) < self.distance_to(&read))
+            && self.views.is_empty()
+        {
+            return fail(
+                SqlState::GROUPING_ERROR,
+                "outer-level aggregate cannot contain a lower-level variable in its direct arguments",
+            );
         }
+        let all = &read | &given;
         let bound = AggregateCall {
             slot: 0,
             function: resolved.function,
@@ -154,7 +171,11 @@ impl Binder<'_> {
             filter,
             order,
         };
-        Ok(self.add_aggregate(bound, resolved.result))
+        self.in_owner(if read.is_empty() { &read } else { &all }, |binder| {
+            binder.check_no_calls(&all)?;
+            binder.check_aggregate_allowed()?;
+            Ok(binder.add_aggregate(bound, resolved.result))
+        })
     }
 
     /// The result of a call. It gets a slot here, unless an equal call has one.
@@ -172,6 +193,11 @@ impl Binder<'_> {
     }
 
     pub(super) fn grouping(&mut self, arguments: &[Expr]) -> Result<Expr> {
+        let read: SlotSet = arguments.iter().flat_map(Expr::slots).collect();
+        self.in_owner(&read, |binder| binder.own_grouping(arguments))
+    }
+
+    fn own_grouping(&mut self, arguments: &[Expr]) -> Result<Expr> {
         self.check_aggregate_allowed()?;
         if arguments.len() > 31 {
             return fail(

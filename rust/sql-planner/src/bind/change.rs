@@ -3,15 +3,17 @@
 use aurora_datum::{Error, Result, SqlState, Type};
 use sqlparser::ast;
 
+use crate::bind::changing::Part;
 use crate::bind::expr::without_parentheses;
 use crate::bind::from::plain_table;
-use crate::bind::scope::Clause;
-use crate::bind::subquery::column_of;
+use crate::bind::literal::text_constant;
+use crate::bind::scope::{Clause, find_column};
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
-use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, visible_column};
+use crate::catalog::{ColumnDefault, Serial, SqlColumn, SqlTable, visible_column};
 use crate::error::fail;
 use crate::plan::{Action, Change, ChangeKind, Expr, JoinKind, OutputColumn, Plan, Query, Target};
-use crate::syntax::{name_parts, parse_expr, refuse};
+use crate::syntax::queries::arguments_of;
+use crate::syntax::{parse_expr, refuse};
 
 pub(super) fn is_default(tree: &ast::Expr) -> bool {
     matches!(without_parentheses(tree), ast::Expr::Identifier(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("default"))
@@ -27,6 +29,18 @@ pub(super) fn column_position(table: &SqlTable, name: &str) -> Result<usize> {
             ),
         )
     })
+}
+
+/// Each assignment to a part of a column makes its expression one level deeper.
+pub(super) fn check_target_count(count: usize) -> Result<()> {
+    const TARGETS_MAX: usize = 1664;
+    match count <= TARGETS_MAX {
+        true => Ok(()),
+        false => fail(
+            SqlState::TOO_MANY_COLUMNS,
+            format!("a target list can have at most {TARGETS_MAX} entries"),
+        ),
+    }
 }
 
 pub(super) fn generated_always<T>(column: &SqlColumn) -> Result<T> {
@@ -140,7 +154,8 @@ impl Binder<'_> {
         }
         source.scope.extend(std::mem::take(&mut self.level.scope))?;
         self.level.scope = source.scope;
-        Ok((target, source.plan.filtered(self.where_clause(condition)?)))
+        let conditions = self.change_conditions(&target, condition)?;
+        Ok((target, source.plan.filtered(conditions)))
     }
 
     /// Completes a change. The optimizer finds out which slots of the source it reads.
@@ -175,8 +190,12 @@ impl Binder<'_> {
             kind,
             returning,
             in_turn: None,
+            view_checks: Vec::new(),
         };
-        self.need_for_change(&mut change);
+        self.need_for_change(&change);
+        if let Some(view) = self.changed_view.take() {
+            view.complete(&mut change)?;
+        }
         Ok((Action::Change(Box::new(change)), columns))
     }
 
@@ -197,12 +216,30 @@ impl Binder<'_> {
         }))
     }
 
+    /// The default of a column as an expression, also for the auto-increment column.
+    pub(super) fn computed_default(
+        &mut self,
+        table: &SqlTable,
+        column: &SqlColumn,
+    ) -> Result<Expr> {
+        if let Some(value) = self.default_of(column)? {
+            return Ok(value);
+        }
+        let next = self.call(
+            "nextval",
+            vec![text_constant(&Serial::oid(table.table()).to_string())],
+        )?;
+        self.assign(next, column)
+    }
+
     pub(super) fn assignments(
         &mut self,
         table: &SqlTable,
         written: &[ast::Assignment],
     ) -> Result<Vec<(usize, Expr)>> {
-        let mut assignments: Vec<(usize, Expr)> = Vec::new();
+        // For each column: its first target, its position, and its value so far.
+        let mut assigned: Vec<(Part<'_>, usize, Option<Expr>)> = Vec::new();
+        let mut count = 0;
         for ast::Assignment { target, value } in written {
             let (names, values) = self.in_clause(Clause::Plain("UPDATE"), |binder| {
                 binder.assigned_values(target, value)
@@ -210,20 +247,60 @@ impl Binder<'_> {
             if names.len() != values.len() {
                 return syntax_error("number of columns does not match number of values");
             }
+            count += names.len();
+            check_target_count(count)?;
             for (name, value) in names.iter().zip(values) {
-                let (position, value) = self
-                    .assignment(table, name, value)
+                self.add_target(table, Part::of(name)?, value, &mut assigned)
                     .map_err(|error| self.locate(error, name))?;
-                if assignments.iter().any(|(known, _)| *known == position) {
-                    return syntax_error(format!(
-                        "multiple assignments to same column \"{}\"",
-                        table.columns[position].name
-                    ));
-                }
-                assignments.push((position, value));
             }
         }
-        Ok(assignments)
+        let complete = |(part, position, value): (Part<'_>, usize, Option<Expr>)| match value {
+            Some(value) if part.is_whole() => Ok((position, value)),
+            value => self.assignment(table, position, value),
+        };
+        assigned.into_iter().map(complete).collect()
+    }
+
+    fn add_target<'t>(
+        &mut self,
+        table: &SqlTable,
+        part: Part<'t>,
+        value: Option<Expr>,
+        assigned: &mut Vec<(Part<'t>, usize, Option<Expr>)>,
+    ) -> Result<()> {
+        let position = self.target_position(table, &part.column)?;
+        let column = &table.columns[position];
+        if let Some((first, _, whole)) =
+            assigned.iter_mut().find(|(_, known, _)| *known == position)
+        {
+            let Some(before) = whole
+                .take()
+                .filter(|_| !first.is_whole() && !part.is_whole())
+            else {
+                return syntax_error(format!(
+                    "multiple assignments to same column \"{}\"",
+                    column.name
+                ));
+            };
+            *whole = Some(self.with_part(column, before, &part, value)?);
+            return Ok(());
+        }
+        let value = match part.is_whole() {
+            true => self.assignment(table, position, value)?.1,
+            false => {
+                let old = find_column(
+                    self.dialect,
+                    &self.level.scope.relations[0].columns,
+                    &part.column,
+                )?;
+                let Some(old) = old.map(|old| old.expr()) else {
+                    return syntax_error("the target's alias cannot rename its columns");
+                };
+                self.with_part(column, old, &part, value)?
+            }
+        };
+        assigned.push((part, position, Some(value)));
+        Ok(())
     }
 
     /// The columns of one assignment and their values; `None` for DEFAULT.
@@ -232,29 +309,32 @@ impl Binder<'_> {
         target: &'t ast::AssignmentTarget,
         tree: &ast::Expr,
     ) -> Result<(&'t [ast::ObjectName], Vec<Option<Expr>>)> {
-        let (names, trees) = match (target, tree) {
+        let row =
+            arguments_of(tree, "row").filter(|fields| fields.iter().any(|field| is_default(field)));
+        let (names, trees): (_, Vec<&ast::Expr>) = match (target, tree) {
+            (ast::AssignmentTarget::Tuple(names), _) if row.is_some() => {
+                (&names[..], row.unwrap_or_default())
+            }
+            (ast::AssignmentTarget::Tuple(_), ast::Expr::Nested(inner))
+                if self.starred(inner)?.is_some() =>
+            {
+                return unsupported("assigning a list of columns from (t.*) in place of ROW(t.*)");
+            }
             (ast::AssignmentTarget::ColumnName(name), _) => {
-                (std::slice::from_ref(name), std::slice::from_ref(tree))
+                (std::slice::from_ref(name), vec![tree])
             }
             (ast::AssignmentTarget::Tuple(names), ast::Expr::Tuple(trees)) => {
-                (&names[..], &trees[..])
+                (&names[..], trees.iter().collect())
             }
             (ast::AssignmentTarget::Tuple(names), ast::Expr::Subquery(query)) => {
-                let rows = self.subquery_rows(query)?;
-                // Each column runs the subquery by itself, so all runs must give the same row.
-                let mut may_differ = rows.plan.is_volatile();
-                rows.plan.walk(&mut |plan| {
-                    may_differ |= matches!(plan, Plan::Lock { .. } | Plan::Limit { .. })
-                });
-                refuse(&[(
-                    may_differ && rows.columns.len() > 1,
-                    "assigning several columns from a subquery that is volatile, limited or locking",
-                )])?;
+                let is_in_order = names
+                    .iter()
+                    .all(|name| Part::of(name).is_ok_and(|part| part.is_whole()));
                 return Ok((
                     names,
-                    rows.columns
-                        .iter()
-                        .map(|column| Some(column_of(&rows, column)))
+                    self.columns_of_row(query, is_in_order)?
+                        .into_iter()
+                        .map(Some)
                         .collect(),
                 ));
             }
@@ -280,17 +360,14 @@ impl Binder<'_> {
     fn assignment(
         &mut self,
         table: &SqlTable,
-        name: &ast::ObjectName,
+        position: usize,
         value: Option<Expr>,
     ) -> Result<(usize, Expr)> {
-        let position = column_position(table, &name_parts(name)?.join("."))?;
         let column = &table.columns[position];
         let value = match (value, column.is_always_numbered()) {
             (Some(_), Some(true)) => return generated_always(column),
             (Some(value), _) => self.assign(value, column)?,
-            (None, _) => self.default_of(column)?.ok_or_else(|| {
-                Error::unsupported("setting a serial or identity column to DEFAULT")
-            })?,
+            (None, _) => self.computed_default(table, column)?,
         };
         Ok((position, value))
     }

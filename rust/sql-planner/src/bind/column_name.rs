@@ -43,6 +43,9 @@ pub(super) fn name_for(tree: &ast::Expr) -> Option<(String, bool)> {
                 .or_else(|| of_type(data_type));
         }
         Tree::TypedString(typed) => return of_type(&typed.data_type),
+        Tree::Value(literal) if matches!(literal.value, ast::Value::NationalStringLiteral(_)) => {
+            return Some(("bpchar".into(), false));
+        }
         Tree::Interval(_) => return Some(("interval".into(), false)),
         Tree::Case { else_result, .. } => {
             return else_result

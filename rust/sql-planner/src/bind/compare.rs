@@ -6,9 +6,10 @@ use sqlparser::ast;
 use crate::bind::coerce::folded;
 use crate::bind::expr::{negated_if, without_parentheses};
 use crate::bind::literal::array_of;
-use crate::bind::{Binder, mysql, syntax_error, unsupported, wrong_width};
+use crate::bind::{Binder, mysql, unsupported, wrong_width};
 use crate::error::fail;
 use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
+use crate::syntax::queries::after_prefix;
 
 pub(super) fn comparison_of(symbol: &str) -> Option<Comparison> {
     use Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
@@ -89,6 +90,11 @@ impl Binder<'_> {
             return mysql::compare(comparison, left, right);
         }
         let (left, right) = self.comparands(left, comparison, right)?;
+        if comparison == Comparison::Eq
+            && let Some(search) = self.search_by_ctid(&left, &right)?
+        {
+            return Ok(search);
+        }
         Ok(folded(
             ExprKind::Compare(comparison, left, right),
             Type::Bool,
@@ -101,7 +107,7 @@ impl Binder<'_> {
         mut pairs: Vec<(Expr, Expr)>,
     ) -> Result<Expr> {
         use Comparison::{Eq, Ge, Le, Lt, Ne};
-        if let Eq | Ne = comparison {
+        if matches!(comparison, Eq | Ne) && !(pairs.is_empty() && self.views.is_empty()) {
             let fields = pairs
                 .into_iter()
                 .map(|(left, right)| self.compare(comparison, left, right));
@@ -114,7 +120,7 @@ impl Binder<'_> {
         }
         // The first pair that is not equal decides.
         let Some((last_left, last_right)) = pairs.pop() else {
-            return syntax_error("cannot compare rows of zero length");
+            return unsupported("comparing rows of zero length");
         };
         let first = pairs.first().cloned();
         let mut cases = Vec::new();
@@ -196,17 +202,33 @@ impl Binder<'_> {
         low: &ast::Expr,
         high: &ast::Expr,
     ) -> Result<Expr> {
+        let symmetric = after_prefix(low, "symmetric");
+        let low = symmetric.or(after_prefix(low, "asymmetric")).unwrap_or(low);
         let (value, low, high) = (self.expr(value)?, self.expr(low)?, self.expr(high)?);
         let value = match self.is_mysql() {
             true => mysql::between_operand(value, [&low, &high])?,
             false => value,
         };
         self.sharing(value, |binder, value| {
-            let above = binder.compare(Comparison::Ge, value.clone(), low)?;
-            Ok(Expr::all(vec![
-                above,
-                binder.compare(Comparison::Le, value.clone(), high)?,
-            ]))
+            let within = |binder: &mut Self, low: Expr, high: Expr| -> Result<Expr> {
+                let above = binder.compare(Comparison::Ge, value.clone(), low)?;
+                Ok(Expr::all(vec![
+                    above,
+                    binder.compare(Comparison::Le, value.clone(), high)?,
+                ]))
+            };
+            if symmetric.is_none() {
+                return within(binder, low, high);
+            }
+            binder.sharing(low, |binder, low| {
+                binder.sharing(high, |binder, high| {
+                    let rising = within(binder, low.clone(), high.clone())?;
+                    Ok(Expr::any(vec![
+                        rising,
+                        within(binder, high.clone(), low.clone())?,
+                    ]))
+                })
+            })
         })
     }
 
@@ -250,6 +272,11 @@ impl Binder<'_> {
             true => array,
             false => self.cast(array, array_of(ty)?)?,
         };
+        if (comparison, quantifier) == (Comparison::Eq, Quantifier::Any)
+            && let Some(search) = self.search_by_ctids(&value, &array)?
+        {
+            return Ok(search);
+        }
         Ok(Expr::new(
             ExprKind::CompareArray(comparison, quantifier, Box::new(value), Box::new(array)),
             Type::Bool,

@@ -114,6 +114,9 @@ impl Binder<'_> {
             } => self.written_cast(expr, data_type),
             Tree::Array(ast::Array { elem, named: true }) => self.array(elem, None),
             Tree::Array(_) => syntax_error("syntax error at or near \"[\": write ARRAY[...]"),
+            Tree::Tuple(fields) if fields.is_empty() => {
+                syntax_error("syntax error at or near \")\"")
+            }
             Tree::Tuple(fields) => Ok(record(self.row_fields(fields)?)),
             Tree::UnaryOp { op, expr } => self.unary(*op, expr),
             Tree::BinaryOp {
@@ -523,6 +526,13 @@ impl Binder<'_> {
                 format!("cannot subscript type {ty}"),
             );
         };
+        if subscripts.len() > 6 && self.views.is_empty() {
+            let message = format!(
+                "number of array dimensions ({}) exceeds the maximum allowed (6)",
+                subscripts.len()
+            );
+            return fail(SqlState::PROGRAM_LIMIT_EXCEEDED, message);
+        }
         let is_slice = subscripts
             .iter()
             .any(|subscript| matches!(subscript, ast::Subscript::Slice { .. }));

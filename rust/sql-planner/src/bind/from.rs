@@ -24,7 +24,11 @@ pub(super) struct Source {
     pub scope: Scope,
 }
 
-fn aliased(mut rows: Rows, name: String, alias: Option<&ast::TableAlias>) -> Result<Source> {
+pub(super) fn aliased(
+    mut rows: Rows,
+    name: String,
+    alias: Option<&ast::TableAlias>,
+) -> Result<Source> {
     if let Some(alias) = alias {
         rename(&mut rows.columns, alias)?;
     }
@@ -59,7 +63,7 @@ impl Binder<'_> {
     pub(super) fn from(&mut self, items: &[ast::TableWithJoins]) -> Result<Plan> {
         let mut plan: Option<Plan> = None;
         for item in items {
-            let source = self.joins(item)?;
+            let source = self.in_clause(Clause::Plain("FROM"), |binder| binder.joins(item))?;
             self.level.scope.extend(source.scope)?;
             check_size(&self.level.scope)?;
             plan = Some(match plan {
@@ -71,7 +75,11 @@ impl Binder<'_> {
     }
 
     /// Binds something that sees other names in place of those of the current level.
-    fn seeing<T>(&mut self, scope: Scope, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+    pub(super) fn seeing<T>(
+        &mut self,
+        scope: Scope,
+        bind: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<T> {
         let before = std::mem::replace(&mut self.level.scope, scope);
         let bound = bind(self);
         self.level.scope = before;
@@ -266,11 +274,18 @@ impl Binder<'_> {
         Ok((conditions, computed))
     }
 
-    fn factor(&mut self, factor: &TableFactor) -> Result<Source> {
-        crate::recurse(|| self.unlocated_factor(factor)).map_err(|error| self.locate(error, factor))
+    pub(super) fn factor(&mut self, factor: &TableFactor) -> Result<Source> {
+        let first_need = self.needs.privileges.len();
+        let mut source = crate::recurse(|| self.unlocated_factor(factor))
+            .map_err(|error| self.locate(error, factor))?;
+        self.note_derived(&mut source, first_need);
+        Ok(source)
     }
 
     fn unlocated_factor(&mut self, factor: &TableFactor) -> Result<Source> {
+        if let Some(source) = self.rows_from(factor)? {
+            return Ok(source);
+        }
         match factor {
             TableFactor::Table {
                 name,
@@ -401,6 +416,9 @@ impl Binder<'_> {
         table: Arc<SqlTable>,
         alias: Option<&ast::TableAlias>,
     ) -> Result<Source> {
+        if let Some(view) = &self.changed_view {
+            return view.source(alias);
+        }
         let name = FullName::of_stored(table.name());
         let (rows, slots) = self.table_rows(
             table.clone(),

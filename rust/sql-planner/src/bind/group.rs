@@ -11,6 +11,7 @@ use crate::bind::select::Output;
 use crate::error::fail;
 use crate::plan::{Expr, ExprKind, Slot, SlotSet};
 use crate::syntax::name_of;
+use crate::syntax::queries::{GROUPING_SETS, after_prefix, arguments_of};
 
 const GROUPING_SETS_MAX: usize = 4096;
 
@@ -28,6 +29,39 @@ pub(super) struct Groups {
     pub determined: SlotSet,
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Sets {
+    Listed,
+    Rollup,
+    Cube,
+}
+
+/// The elements of GROUPING SETS, ROLLUP or CUBE. Within another of these, the parser reads them as calls.
+fn sets_in(item: &ast::Expr) -> Option<(Sets, Vec<&[ast::Expr]>)> {
+    let (kind, lists) = match item {
+        ast::Expr::GroupingSets(lists) => (Sets::Listed, lists),
+        ast::Expr::Rollup(lists) => (Sets::Rollup, lists),
+        ast::Expr::Cube(lists) => (Sets::Cube, lists),
+        _ => {
+            let names = [
+                (Sets::Listed, GROUPING_SETS),
+                (Sets::Rollup, "rollup"),
+                (Sets::Cube, "cube"),
+            ];
+            return names.into_iter().find_map(|(kind, name)| {
+                Some((
+                    kind,
+                    arguments_of(item, name)?
+                        .into_iter()
+                        .map(std::slice::from_ref)
+                        .collect(),
+                ))
+            });
+        }
+    };
+    Some((kind, lists.iter().map(Vec::as_slice).collect()))
+}
+
 fn too_many_sets<T>() -> Result<T> {
     fail(
         SqlState::STATEMENT_TOO_COMPLEX,
@@ -41,15 +75,16 @@ impl Binder<'_> {
         items: &[ast::Expr],
         outputs: &[Output<'_>],
     ) -> Result<Groups> {
-        let makes_sets = |item: &ast::Expr| {
-            matches!(
-                item,
-                ast::Expr::GroupingSets(_) | ast::Expr::Rollup(_) | ast::Expr::Cube(_)
-            )
-        };
+        let distinct = items
+            .first()
+            .and_then(|first| after_prefix(first, "distinct"));
+        let items = distinct
+            .into_iter()
+            .chain(&items[usize::from(distinct.is_some())..]);
         let mut groups = Groups {
             sets: vec![Vec::new()],
-            separates_outputs: !self.is_mysql() && items.iter().any(makes_sets),
+            separates_outputs: !self.is_mysql()
+                && items.clone().any(|item| sets_in(item).is_some()),
             ..Groups::default()
         };
         for item in items {
@@ -69,6 +104,10 @@ impl Binder<'_> {
             set.sort_unstable();
             set.dedup();
         }
+        if distinct.is_some() {
+            let mut seen = rustc_hash::FxHashSet::default();
+            groups.sets.retain(|set| seen.insert(set.clone()));
+        }
         Ok(groups)
     }
 
@@ -79,36 +118,34 @@ impl Binder<'_> {
         outputs: &[Output<'_>],
         groups: &mut Groups,
     ) -> Result<Vec<Vec<usize>>> {
-        let mut keys = |trees: &[ast::Expr]| -> Result<Vec<usize>> {
-            trees
-                .iter()
-                .map(|tree| {
-                    self.group_key(tree, outputs, groups)
-                        .map_err(|error| self.locate(error, tree))
-                })
-                .collect()
+        let Some((kind, elements)) = sets_in(item) else {
+            return Ok(vec![self.group_keys(
+                std::slice::from_ref(item),
+                outputs,
+                groups,
+            )?]);
         };
-        let (ast::Expr::GroupingSets(lists) | ast::Expr::Rollup(lists) | ast::Expr::Cube(lists)) =
-            item
-        else {
-            return Ok(vec![match item {
-                ast::Expr::Tuple(trees) => keys(trees)?,
-                _ => keys(std::slice::from_ref(item))?,
-            }]);
-        };
-        let lists = lists
-            .iter()
-            .map(|list| keys(list))
-            .collect::<Result<Vec<_>>>()?;
-        Ok(match item {
-            ast::Expr::Rollup(_) => (0..=lists.len())
+        let mut lists = Vec::new();
+        for element in elements {
+            match element {
+                [inner] if kind == Sets::Listed => {
+                    lists.extend(self.grouping_sets(inner, outputs, groups)?)
+                }
+                trees => lists.push(self.group_keys(trees, outputs, groups)?),
+            }
+            if lists.len() > GROUPING_SETS_MAX {
+                return too_many_sets();
+            }
+        }
+        Ok(match kind {
+            Sets::Rollup => (0..=lists.len())
                 .rev()
                 .map(|length| lists[..length].concat())
                 .collect(),
-            ast::Expr::Cube(_) if lists.len() > GROUPING_SETS_MAX.ilog2() as usize => {
+            Sets::Cube if lists.len() > GROUPING_SETS_MAX.ilog2() as usize => {
                 return too_many_sets();
             }
-            ast::Expr::Cube(_) => {
+            Sets::Cube => {
                 let subset = |mask: usize| {
                     (0..lists.len())
                         .filter(|bit| mask >> bit & 1 == 1)
@@ -117,8 +154,28 @@ impl Binder<'_> {
                 };
                 (0..1 << lists.len()).rev().map(subset).collect()
             }
-            _ => lists,
+            Sets::Listed => lists,
         })
+    }
+
+    /// The positions of some keys. A list in parentheses stands for its items.
+    fn group_keys(
+        &mut self,
+        trees: &[ast::Expr],
+        outputs: &[Output<'_>],
+        groups: &mut Groups,
+    ) -> Result<Vec<usize>> {
+        let mut keys = Vec::new();
+        for tree in trees {
+            match without_parentheses(tree) {
+                ast::Expr::Tuple(items) => keys.extend(self.group_keys(items, outputs, groups)?),
+                _ => keys.push(
+                    self.group_key(tree, outputs, groups)
+                        .map_err(|error| self.locate(error, tree))?,
+                ),
+            }
+        }
+        Ok(keys)
     }
 
     fn group_key(

@@ -4,12 +4,14 @@ use aurora_datum::{Result, SqlState, Type};
 use aurora_engine::{IndexSource, Timing};
 use sqlparser::ast;
 
-use crate::bind::change::{column_position, generated_always, is_default};
+use crate::bind::change::{check_target_count, column_position, generated_always, is_default};
+use crate::bind::changing::{Part, listed_parts};
 use crate::bind::order::Tail;
 use crate::bind::scope::{Clause, Relation, Scope};
+use crate::bind::system_columns::is_absent;
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::bind::{Namespace, bind_on_row, unproven_parts};
-use crate::catalog::{FullName, Guarded, SqlColumn, SqlTable};
+use crate::catalog::{SqlColumn, SqlTable};
 use crate::error::fail;
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target, UniqueKey};
 use crate::syntax::{Privileges, name_of, name_parts, refuse};
@@ -166,7 +168,7 @@ fn conflict_keys(
     Ok(keys.into_iter().map(|(key, ..)| key).collect())
 }
 
-fn check_width(values: usize, columns: usize, is_listed: bool) -> Result<()> {
+pub(super) fn check_width(values: usize, columns: usize, is_listed: bool) -> Result<()> {
     match values.cmp(&columns) {
         std::cmp::Ordering::Greater => {
             syntax_error("INSERT has more expressions than target columns")
@@ -186,46 +188,33 @@ impl Binder<'_> {
         };
         let table = self.table(name)?;
         let positions = self.listed_columns(&table, &insert.columns)?;
-        let columns: Vec<&SqlColumn> = positions
-            .iter()
-            .map(|position| &table.columns[*position])
-            .collect();
+        let parts = listed_parts(&table, &insert.columns, &positions)?;
+        let columns: Vec<&SqlColumn> = parts.iter().map(|column| &**column).collect();
         let (source, mut given) = match &insert.source {
             None => (Plan::one_row(), Vec::new()),
-            Some(query) => self.inserted(query, &columns, !insert.columns.is_empty())?,
+            Some(query) => self.inserted(&table, query, &columns, !insert.columns.is_empty())?,
         };
-        let mut values = Vec::new();
-        for (position, column) in table.columns.iter().enumerate() {
-            let listed = positions.iter().position(|listed| *listed == position);
-            let value = listed.and_then(|listed| given.get_mut(listed)?.take());
-            values.push(
-                match (value, column.is_always_numbered(), &insert.overriding) {
-                    (Some(_), Some(true), None) => return generated_always(column),
-                    (None, ..) | (_, Some(_), Some(ast::InsertOverriding::User)) => {
-                        self.default_of(column)?
-                    }
-                    (value, ..) => value,
-                },
-            );
-        }
-        let alias = insert
-            .table_alias
-            .as_ref()
-            .map_or(table.short_name().to_owned(), |alias| name_of(&alias.alias));
-        let (visible, slots) = self.base_columns(&alias, &table);
-        let origin = insert
-            .table_alias
-            .is_none()
-            .then(|| FullName::of_stored(table.name()));
-        self.level.scope = Scope::of(Relation {
-            origin,
-            ..Relation::new(alias, visible)
+        self.join_parts(&table, &insert.columns, &positions, &mut given)?;
+        let values = self.inserted_row(&table, &positions, given, insert.overriding.as_ref())?;
+        let alias = insert.table_alias.as_ref().map(|written| ast::TableAlias {
+            explicit: true,
+            name: written.alias.clone(),
+            columns: Vec::new(),
+            at: None,
         });
+        let target = self.scan(table.clone(), alias.as_ref())?;
+        let slots = target.plan.own_slots();
+        self.level.scope = target.scope;
         let on_conflict = match &insert.on {
             None => None,
             Some(ast::OnInsert::OnConflict(clause)) => Some(self.on_conflict(&table, clause)?),
             Some(_) => return syntax_error("ON DUPLICATE KEY UPDATE is MySQL's: use ON CONFLICT"),
         };
+        self.level.scope.relations[0].is_inserted =
+            Some(match on_conflict.as_ref().map(|clause| &clause.action) {
+                Some(ConflictAction::Update { excluded, .. }) => is_absent(&table, excluded),
+                _ => Expr::boolean(true),
+            });
         let kind = ChangeKind::Insert {
             values,
             on_conflict,
@@ -238,17 +227,52 @@ impl Binder<'_> {
         )
     }
 
-    fn listed_columns(&self, table: &SqlTable, names: &[ast::ObjectName]) -> Result<Vec<usize>> {
+    /// A value for each column of the table, from those that are given for the columns at `positions`.
+    pub(super) fn inserted_row(
+        &mut self,
+        table: &SqlTable,
+        positions: &[usize],
+        mut given: Vec<Option<Expr>>,
+        overriding: Option<&ast::InsertOverriding>,
+    ) -> Result<Vec<Option<Expr>>> {
+        let mut values = Vec::new();
+        for (position, column) in table.columns.iter().enumerate() {
+            let listed = positions.iter().position(|listed| *listed == position);
+            let value = listed.and_then(|listed| given.get_mut(listed)?.take());
+            values.push(match (value, column.is_always_numbered(), overriding) {
+                (Some(_), Some(true), None) => return generated_always(column),
+                (None, ..) | (_, Some(_), Some(ast::InsertOverriding::User)) => {
+                    self.default_of(column)?
+                }
+                (value, ..) => value,
+            });
+        }
+        Ok(values)
+    }
+
+    pub(super) fn listed_columns(
+        &self,
+        table: &SqlTable,
+        names: &[ast::ObjectName],
+    ) -> Result<Vec<usize>> {
+        if let (Some(view), []) = (&self.changed_view, names) {
+            return Ok(view.leading_positions());
+        }
         if names.is_empty() {
             return Ok((0..table.columns.len())
                 .filter(|position| !table.columns[*position].hidden)
                 .collect());
         }
+        check_target_count(names.len())?;
         let mut positions = Vec::new();
         for name in names {
-            let position = column_position(table, &name_parts(name)?.join("."))
+            let part = Part::of(name)?;
+            let position = self
+                .target_position(table, &part.column)
                 .map_err(|error| self.locate(error, name))?;
-            if positions.contains(&position) {
+            if let Some(first) = positions.iter().position(|known| *known == position)
+                && (part.is_whole() || Part::of(&names[first])?.is_whole())
+            {
                 return fail(
                     SqlState::DUPLICATE_COLUMN,
                     format!(
@@ -264,6 +288,7 @@ impl Binder<'_> {
 
     fn inserted(
         &mut self,
+        table: &SqlTable,
         query: &ast::Query,
         columns: &[&SqlColumn],
         is_listed: bool,
@@ -275,7 +300,7 @@ impl Binder<'_> {
             let width = rows.first().map_or(0, |row| row.content.len());
             check_width(width, columns.len(), is_listed)?;
             return self.in_clause(Clause::Plain("VALUES"), |binder| {
-                binder.inserted_values(rows, &columns[..width])
+                binder.inserted_values(table, rows, &columns[..width])
             });
         }
         let types: Vec<Type> = columns.iter().map(|column| column.ty).collect();
@@ -293,6 +318,7 @@ impl Binder<'_> {
     /// Unlike in a query, each value is cast to its column's type by itself, and may be DEFAULT.
     fn inserted_values(
         &mut self,
+        table: &SqlTable,
         written: &[ast::Parens<Vec<ast::Expr>>],
         columns: &[&SqlColumn],
     ) -> Result<Inserted> {
@@ -305,22 +331,14 @@ impl Binder<'_> {
                 continue;
             }
             for (row, tree) in rows.iter_mut().zip(trees) {
-                let value = match is_default(tree) {
-                    true => self.default_of(column)?,
+                row.push(match is_default(tree) {
+                    true => self.computed_default(table, column)?,
                     false => {
                         let value = self.expr(tree)?;
-                        Some(
-                            self.assign(value, column)
-                                .map_err(|error| self.locate(error, tree))?,
-                        )
+                        self.assign(value, column)
+                            .map_err(|error| self.locate(error, tree))?
                     }
-                };
-                let Some(value) = value else {
-                    return unsupported(
-                        "DEFAULT for a serial or identity column in only some rows of VALUES",
-                    );
-                };
-                row.push(value);
+                });
             }
             let slot = self.new_slot(&column.name);
             slots.push(slot);
@@ -334,9 +352,10 @@ impl Binder<'_> {
             conflict_target,
             action,
         } = clause;
+        let conflict_target = self.conflict_target_in(table, conflict_target.as_ref())?;
         let keys = conflict_keys((self.text, self.names), table, conflict_target.as_ref())?;
         if conflict_target.is_some() {
-            self.need(Guarded::Table(table.table().clone()), Privileges::SELECT);
+            self.need_on_target(table, Privileges::SELECT);
         }
         let ast::OnConflictAction::DoUpdate(ast::DoUpdate {
             assignments,
@@ -353,7 +372,7 @@ impl Binder<'_> {
                 "ON CONFLICT DO UPDATE needs a list of columns or a constraint's name",
             );
         }
-        let (visible, excluded) = self.table_columns("excluded", &table.columns);
+        let (visible, excluded) = self.excluded_columns(table)?;
         let mut scope = self.level.scope.clone();
         scope.extend(Scope::of(Relation::new("excluded".into(), visible)))?;
         self.nested(scope, |binder| {

@@ -95,6 +95,10 @@ impl Binder<'_> {
             }
             Value::SingleQuotedByteStringLiteral(digits) => bit_string('b', digits),
             Value::HexStringLiteral(digits) => bit_string('x', digits),
+            Value::NationalStringLiteral(text) => self.cast(
+                Expr::constant(Datum::text(text.as_str()), Type::Unknown),
+                Type::Char,
+            ),
             Value::Boolean(value) => Ok(Expr::boolean(*value)),
             Value::Null => Ok(Expr::null(Type::Unknown)),
             Value::Placeholder(name) => self.parameter(name),

@@ -7,30 +7,37 @@
 mod aggregate;
 mod arguments;
 mod change;
+mod changing;
 mod coerce;
 mod column_name;
 mod compare;
 mod expr;
+mod flat;
 mod from;
 mod function;
 mod group;
 mod insert;
 mod json_record;
 mod literal;
+mod locks;
 mod mysql;
 mod names;
 mod needs;
 mod order;
 mod partial_index;
 mod query;
+mod rows_from;
 mod scope;
 mod select;
 mod show;
 mod styles;
 mod subquery;
+mod system_columns;
+mod traversal;
 mod window;
 mod with;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, Type};
@@ -43,7 +50,7 @@ use crate::bind::with::CommonTable;
 use crate::catalog::{Needs, Object, SqlColumn, SqlTable, Use, short_name};
 use crate::error::fail;
 use crate::plan::{
-    Action, ColumnOrigin, Expr, OutputColumn, Plan, Query, Slot, SlotSet, Statement,
+    Action, Change, ColumnOrigin, Expr, OutputColumn, Plan, Query, Slot, SlotSet, Statement,
 };
 use crate::syntax::{Dialect, position, refuse};
 
@@ -78,6 +85,9 @@ struct Binder<'a> {
     parameters: Vec<Type>,
     slot_names: Vec<String>,
     shared: Vec<Query>,
+    changes: BTreeMap<usize, Change>,
+    /// Set while a change through a view is bound.
+    changed_view: Option<changing::ChangedView>,
     tables: Vec<Arc<SqlTable>>,
     assumed: Vec<(String, Option<Arc<Table>>)>,
     writes: bool,
@@ -108,6 +118,7 @@ struct Binder<'a> {
     common_tables: Vec<CommonTable>,
 }
 
+pub use changing::writable_columns;
 pub use names::Namespace;
 pub use partial_index::{conjuncts, stored_form, unproven_parts};
 
@@ -264,6 +275,8 @@ impl<'a> Binder<'a> {
             origins: Vec::new(),
             slot_names: Vec::new(),
             shared: Vec::new(),
+            changes: BTreeMap::new(),
+            changed_view: None,
             tables: Vec::new(),
             writes: false,
             needs: Needs::default(),
@@ -282,17 +295,19 @@ impl<'a> Binder<'a> {
             ast::Statement::Insert(insert) => self.insert(insert),
             ast::Statement::Update(update) => self.update(update),
             ast::Statement::Delete(delete) => self.delete(delete),
+            ast::Statement::Merge(merge) => self.merge(merge),
             _ => Err(Error::unsupported("this kind of statement")),
         }
     }
 
     fn top_query(&mut self, query: &ast::Query) -> Result<Bound> {
-        use ast::SetExpr::{Delete, Insert, Update};
-        if let Insert(change) | Update(change) | Delete(change) = &*query.body {
-            query::refuse_clauses_after_change(query)?;
-            return self.with(query.with.as_ref(), |binder| binder.statement(change));
+        if let Some(change) = query::change_in(query)? {
+            return self.top_with(query.with.as_ref(), |binder| binder.statement(change));
         }
-        let mut rows = self.query(query)?;
+        let tail = order::Tail::of(query)?;
+        let mut rows = self.top_with(query.with.as_ref(), |binder| {
+            binder.body(&query.body, tail, &[])
+        })?;
         if self.is_mysql() {
             rows = self.mysql_result(rows)?;
             let is_plain = self.shared.is_empty() && !rows.plan.may_add_nulls();
@@ -308,8 +323,8 @@ impl<'a> Binder<'a> {
         Ok((Action::Query(rows.into_query()), Some(columns)))
     }
 
-    fn finish(mut self, mut action: Action, columns: Option<Vec<OutputColumn>>) -> Statement {
-        self.note_columns_read(&mut action);
+    fn finish(mut self, action: Action, columns: Option<Vec<OutputColumn>>) -> Statement {
+        self.note_columns_read(&action);
         let known = |ty| if ty == Type::Unknown { Type::Text } else { ty };
         let forgives = match &action {
             Action::Query(_) => self.is_mysql(),
@@ -325,6 +340,7 @@ impl<'a> Binder<'a> {
             parameters: self.parameters.into_iter().map(known).collect(),
             slot_names: self.slot_names,
             shared: self.shared,
+            changes: self.changes,
             tables: self.tables,
             assumed: self.assumed,
             writes: self.writes,

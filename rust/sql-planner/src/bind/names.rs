@@ -211,7 +211,7 @@ impl<'a> Binder<'a> {
         let table = match self.find(&name_parts(name)?) {
             Ok((_, Found::Table(table))) => Ok(table),
             Ok((_, Found::Object(object))) if object.as_view().is_some() => {
-                Err(Error::unsupported("changing rows through a view"))
+                self.change_through(&object)
             }
             Ok((name, Found::System(_))) => fail(
                 SqlState::INSUFFICIENT_PRIVILEGE,
@@ -448,7 +448,7 @@ impl<'a> Binder<'a> {
         rows
     }
 
-    fn view_rows(&mut self, object: &Arc<Object>, view: &View) -> Result<Rows> {
+    pub(super) fn view_rows(&mut self, object: &Arc<Object>, view: &View) -> Result<Rows> {
         if self.views.iter().any(|open| open.oid == object.oid) {
             return fail(
                 SqlState::INVALID_OBJECT_DEFINITION,

@@ -29,7 +29,7 @@ impl Binder<'_> {
 
     /// Adds the columns that the statement reads to those needs. The optimizer's plan would not do: it can sort by a
     /// column through an index, without reading it.
-    pub(super) fn note_columns_read(&mut self, action: &mut Action) {
+    pub(super) fn note_columns_read(&mut self, action: &Action) {
         if self.scanned.is_empty() {
             return;
         }
@@ -37,9 +37,7 @@ impl Binder<'_> {
             Action::Query(query) => self.slots_in_use(&query.plan),
             Action::Change(change) => {
                 let mut read = self.slots_in_use(&change.source.plan);
-                for expr in change.exprs_mut() {
-                    read.extend(slots_found(|note| expr.contains(note)));
-                }
+                read.extend(slots_of_change(change));
                 read
             }
         };
@@ -54,7 +52,26 @@ impl Binder<'_> {
         let mut plans = self.shared.iter().map(|query| &query.plan).chain([plan]);
         let mut read = slots_found(|note| plans.any(|plan| plan.contains(note)));
         read.extend(&self.passed);
+        read.extend(self.changes.values().flat_map(slots_of_change));
         read
+    }
+
+    /// Notes another privilege on the same relation, and for the same role, as the need with this index.
+    pub(super) fn need_also(&mut self, index: usize, any_of: Privileges) {
+        let known = &self.needs.privileges[index];
+        let need = Need {
+            view: known.view,
+            ..Need::new(known.on.clone(), any_of)
+        };
+        self.needs.privileges.push(need);
+    }
+
+    /// Through a view, the user needs a privilege on the view, and each view's owner on the relation below it.
+    pub(super) fn need_on_target(&mut self, table: &SqlTable, any_of: Privileges) {
+        match self.changed_view.as_ref().map(|view| view.needs.clone()) {
+            Some(layers) => layers.for_each(|layer| self.need_also(layer, any_of)),
+            None => self.need(Guarded::Table(table.table().clone()), any_of),
+        }
     }
 
     pub(super) fn need_passwords(&mut self) {
@@ -78,32 +95,32 @@ impl Binder<'_> {
         }
     }
 
-    pub(super) fn need_for_change(&mut self, change: &mut Change) {
-        let read = slots_read(change);
+    pub(super) fn need_for_change(&mut self, change: &Change) {
+        let read = slots_of_change(change);
         for (target, kind) in change.targets() {
-            let mut need = |any_of| self.need(Guarded::Table(target.table.table().clone()), any_of);
-            match kind {
-                ChangeKind::Insert { on_conflict, .. } => {
-                    need(Privileges::INSERT);
-                    match on_conflict.as_ref().map(|of| &of.action) {
-                        Some(ConflictAction::Update { .. }) => need(Privileges::UPDATE),
-                        Some(ConflictAction::Replace) => need(Privileges::DELETE),
-                        Some(ConflictAction::Nothing) | None => {}
-                    }
-                }
-                ChangeKind::Update { .. } => need(Privileges::UPDATE),
-                ChangeKind::Delete { .. } => need(Privileges::DELETE),
+            let mut wanted = privileges_for(kind);
+            let view = self.changed_view.as_ref();
+            let is_read = target.slots.iter().any(|slot| read.contains(slot))
+                || view.is_some_and(|view| view.is_read(&read));
+            wanted.extend((is_read || wanted.is_empty()).then_some(Privileges::SELECT));
+            // The view was bound as if it were read, which has noted SELECT on each of its layers.
+            for layer in view.map_or(0..0, |view| view.needs.clone()) {
+                self.needs.privileges[layer].any_of = wanted[0];
             }
-            if target.slots.iter().any(|slot| read.contains(slot)) {
-                need(Privileges::SELECT);
+            for any_of in wanted {
+                self.need_on_target(&target.table, any_of);
             }
         }
         let table = change.target.table.table().clone();
-        if let (ChangeKind::Insert { values, .. }, Some(serial)) =
-            (&change.kind, Serial::of(&table))
+        let takes_number = |kind: &ChangeKind, position: usize| matches!(kind, ChangeKind::Insert { values, .. } if values[position].is_none());
+        if let Some(serial) = Serial::of(&table)
             && !serial.is_identity
             && change.in_turn.is_none()
-            && values[serial.position].is_none()
+            && change
+                .kind
+                .actions()
+                .iter()
+                .any(|kind| takes_number(kind, serial.position))
         {
             self.need(
                 Guarded::Serial(table),
@@ -113,19 +130,28 @@ impl Binder<'_> {
     }
 }
 
-/// The slots that a condition, a new value or RETURNING reads.
-fn slots_read(change: &mut Change) -> SlotSet {
-    let mut read = SlotSet::new();
-    for expr in change.exprs_mut() {
-        expr.add_slots(&mut read);
-    }
-    let plan = &change.source.plan;
-    plan.walk(&mut |plan| {
-        plan.exprs()
+fn privileges_for(kind: &ChangeKind) -> Vec<Privileges> {
+    match kind {
+        ChangeKind::Insert { on_conflict, .. } => match on_conflict.as_ref().map(|of| &of.action) {
+            Some(ConflictAction::Update { .. }) => vec![Privileges::INSERT, Privileges::UPDATE],
+            Some(ConflictAction::Replace) => vec![Privileges::INSERT, Privileges::DELETE],
+            Some(ConflictAction::Nothing) | None => vec![Privileges::INSERT],
+        },
+        ChangeKind::Update { .. } => vec![Privileges::UPDATE],
+        ChangeKind::Delete { .. } => vec![Privileges::DELETE],
+        ChangeKind::Merge { .. } => kind
+            .actions()
             .into_iter()
-            .for_each(|expr| expr.add_slots(&mut read))
-    });
-    read
+            .flat_map(privileges_for)
+            .collect(),
+    }
+}
+
+/// The slots that a condition, a new value or RETURNING reads.
+fn slots_of_change(change: &Change) -> SlotSet {
+    slots_found(|note| {
+        change.source.plan.contains(note) || change.exprs().iter().any(|expr| expr.contains(note))
+    })
 }
 
 /// The slots among all the expressions that a search tests, those of subqueries included.

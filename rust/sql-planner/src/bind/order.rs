@@ -1,7 +1,6 @@
-//! ORDER BY, LIMIT and FOR UPDATE.
+//! ORDER BY and LIMIT.
 
 use aurora_datum::{Result, SqlState, Type};
-use aurora_engine::{LockMode, LockWaiting};
 use sqlparser::ast;
 
 use crate::bind::compare::check_comparable;
@@ -10,10 +9,9 @@ use crate::bind::literal::integer_constant;
 use crate::bind::scope::Clause;
 use crate::bind::select::Output;
 use crate::bind::{Binder, mysql, syntax_error, unsupported};
-use crate::catalog::Guarded;
 use crate::error::fail;
-use crate::plan::{Expr, Plan, RowLock, Slot, SortKey};
-use crate::syntax::{Dialect, Privileges, name_of, name_parts, refuse};
+use crate::plan::{Expr, Plan, Slot, SortKey};
+use crate::syntax::{Dialect, name_of, refuse};
 
 /// The clauses that follow the body of a query.
 #[derive(Clone, Copy, Default)]
@@ -239,6 +237,24 @@ impl Binder<'_> {
             Some(fetch) if fetch.with_ties && order.is_empty() => {
                 return syntax_error("WITH TIES needs an ORDER BY clause");
             }
+            Some(fetch) if fetch.with_ties && self.views.is_empty() => {
+                if tail
+                    .locks
+                    .iter()
+                    .any(|lock| lock.nonblock == Some(ast::NonBlock::SkipLocked))
+                {
+                    return syntax_error(
+                        "SKIP LOCKED and WITH TIES options cannot be used together",
+                    );
+                }
+                if count == Some(Expr::null(Type::Int8)) {
+                    return fail(
+                        SqlState("2201W"),
+                        "row count cannot be null in FETCH FIRST ... WITH TIES clause",
+                    );
+                }
+                order
+            }
             Some(fetch) if fetch.with_ties => order,
             _ => Vec::new(),
         };
@@ -251,66 +267,5 @@ impl Binder<'_> {
                 ties,
             },
         })
-    }
-
-    pub(super) fn row_locks(&mut self, clauses: &[ast::LockClause]) -> Result<Vec<RowLock>> {
-        let (mut locks, is_mysql) = (Vec::<RowLock>::new(), self.is_mysql());
-        for ast::LockClause {
-            lock_type,
-            of,
-            nonblock,
-        } in clauses
-        {
-            let mode = match lock_type {
-                ast::LockType::Share => LockMode::Share,
-                ast::LockType::Update => LockMode::Exclusive,
-            };
-            let waiting = match nonblock {
-                None => LockWaiting::Wait,
-                Some(ast::NonBlock::Nowait) => LockWaiting::NoWait,
-                Some(ast::NonBlock::SkipLocked) => LockWaiting::Skip,
-            };
-            let relations = match of {
-                Some(name) => std::slice::from_ref(self.relation(&name_parts(name)?)?),
-                None => &self.level.scope.relations,
-            };
-            for relation in relations {
-                // MySQL locks the rows that there are, and none of a derived table.
-                if self.is_mysql() && relation.table.is_none() {
-                    continue;
-                }
-                refuse(&[(
-                    relation.is_optional && !self.is_mysql(),
-                    "FOR UPDATE on the nullable side of an outer join",
-                )])?;
-                let Some((table, slots)) = relation.table.clone() else {
-                    return unsupported("FOR UPDATE on a subquery or a function");
-                };
-                // Of several clauses for one table, the strongest counts.
-                let is_exclusive =
-                    |lock: &RowLock| lock.slots == slots && lock.mode == LockMode::Exclusive;
-                let mode = if locks.iter().any(is_exclusive) {
-                    LockMode::Exclusive
-                } else {
-                    mode
-                };
-                locks.retain(|lock| lock.slots != slots);
-                locks.push(RowLock {
-                    table,
-                    slots,
-                    mode,
-                    waiting,
-                });
-            }
-        }
-        let is_free = |lock: &&RowLock| is_mysql && lock.mode == LockMode::Share;
-        for lock in locks.iter().filter(|lock| !is_free(lock)) {
-            self.need(
-                Guarded::Table(lock.table.table().clone()),
-                Privileges::UPDATE,
-            );
-        }
-        self.writes |= !locks.is_empty();
-        Ok(locks)
     }
 }

@@ -14,9 +14,14 @@ use crate::syntax::refuse;
 /// A set operation decides the type of a literal in its inputs, so they leave it unknown.
 const UNDECIDED: [Type; 256] = [Type::Unknown; 256];
 
-pub(super) fn refuse_clauses_after_change(query: &ast::Query) -> Result<()> {
+/// The data change that the parser has read as a query, if it is one.
+pub(super) fn change_in(query: &ast::Query) -> Result<Option<&ast::Statement>> {
+    use SetExpr::{Delete, Insert, Merge, Update};
+    let (Insert(change) | Update(change) | Delete(change) | Merge(change)) = &*query.body else {
+        return Ok(None);
+    };
     match Tail::of(query)?.is_empty() {
-        true => Ok(()),
+        true => Ok(Some(change)),
         false => syntax_error("INSERT, UPDATE and DELETE take no ORDER BY, LIMIT or FOR UPDATE"),
     }
 }
@@ -56,6 +61,11 @@ impl Binder<'_> {
         self.nested(Scope::default(), |binder| {
             let rows = match body {
                 SetExpr::Select(select) => return binder.select(select, tail, expected),
+                SetExpr::Query(query) if !binder.is_mysql() && Tail::of(query)?.is_empty() => {
+                    return binder.with(query.with.as_ref(), |binder| {
+                        binder.body(&query.body, tail, expected)
+                    });
+                }
                 SetExpr::Query(query) => {
                     binder.query_for(query, if tail.is_empty() { expected } else { &[] })?
                 }

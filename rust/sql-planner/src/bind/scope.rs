@@ -1,10 +1,12 @@
 //! The names that an expression can see, and what its clause allows.
 
+use std::rc::Rc;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use sqlparser::ast;
 
+use crate::bind::locks::Derived;
 use crate::bind::{Binder, mysql, unsupported};
 use crate::catalog::{FullName, SqlColumn, SqlTable, hashed_oid};
 use crate::error::fail;
@@ -68,6 +70,10 @@ pub(super) struct Relation {
     pub is_optional: bool,
     /// Its whole row as the catalog has it now, if an alias or a stored view knows the columns differently.
     pub own_row: Option<Expr>,
+    /// Set for a view or a subquery in a query that locks rows.
+    pub derived: Option<Rc<Derived>>,
+    /// In the RETURNING clause of an INSERT: whether the row is new, and was not updated by ON CONFLICT.
+    pub is_inserted: Option<Expr>,
 }
 
 /// A record of these columns, with their names.
@@ -88,11 +94,9 @@ impl Relation {
             is_scalar: false,
             is_optional: false,
             own_row: None,
+            derived: None,
+            is_inserted: None,
         }
-    }
-
-    fn system_column(&self, name: &str) -> Option<&Column> {
-        self.table_oid.as_ref().filter(|column| column.name == name)
     }
 
     /// The value of its name.
@@ -201,6 +205,8 @@ impl Clause {
 pub(super) struct Level {
     pub scope: Scope,
     pub clause: Clause,
+    /// Whether it has FOR UPDATE or FOR SHARE.
+    pub is_locking: bool,
     pub aggregates: Vec<AggregateCall>,
     pub groupings: Vec<(Slot, Vec<Expr>)>,
     pub windows: Vec<Window>,
@@ -210,6 +216,21 @@ pub(super) struct Level {
 }
 
 impl Level {
+    /// Whether one of the slots holds a column of its FROM clause.
+    pub fn has_column_in(&self, slots: &SlotSet) -> bool {
+        let relations = || self.scope.relations.iter();
+        let named = relations()
+            .flat_map(|of| of.columns.iter().chain(&of.table_oid))
+            .chain(&self.scope.columns);
+        let stored = relations()
+            .flat_map(|of| &of.table)
+            .flat_map(|(_, all)| all);
+        named
+            .map(|column| &column.slot)
+            .chain(stored)
+            .any(|slot| slots.contains(slot))
+    }
+
     pub fn has_aggregate_in(&self, slots: &SlotSet) -> bool {
         self.aggregates
             .iter()
@@ -365,20 +386,29 @@ impl Binder<'_> {
         let (name, table) = path.split_last().ok_or_else(undefined)?;
         if !table.is_empty() {
             let relation = self.relation(table)?;
-            let found = find_column(self.dialect, &relation.columns, name)?
-                .or(relation.system_column(name));
-            return found.map(Column::expr).ok_or_else(undefined);
+            return match find_column(self.dialect, &relation.columns, name)? {
+                Some(column) => Ok(column.expr()),
+                None => self
+                    .system_column(std::slice::from_ref(relation), name)?
+                    .ok_or_else(undefined),
+            };
         }
         for scope in self.scopes() {
             if let Some(column) = find_column(self.dialect, &scope.columns, name)? {
                 return Ok(column.expr());
             }
-            let relations = scope.relations.iter();
-            let hidden: Vec<_> = relations
-                .filter_map(|of| of.system_column(name).cloned())
-                .collect();
-            if let Some(column) = find_column(self.dialect, &hidden, name)? {
-                return Ok(column.expr());
+            // A user's column of such a name wins, also in an outer query, unless it may only repeat a system column.
+            let is_stored = |relation: &Relation| {
+                (relation.table.is_some() || !matches!(name.as_str(), "ctid" | "tableoid"))
+                    && relation.columns.iter().any(|column| column.name == *name)
+            };
+            if !self
+                .scopes()
+                .flat_map(|scope| &scope.relations)
+                .any(is_stored)
+                && let Some(value) = self.system_column(&scope.relations, name)?
+            {
+                return Ok(value);
             }
         }
         self.relation(&path).map_err(|_| undefined())?.whole_row()

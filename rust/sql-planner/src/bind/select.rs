@@ -157,6 +157,13 @@ impl Binder<'_> {
             }
             _ => return unsupported("this form of GROUP BY"),
         };
+        if select.projection.is_empty()
+            && self.views.is_empty()
+            && !matches!(select.distinct, None | Some(ast::Distinct::All))
+        {
+            return syntax_error("SELECT DISTINCT needs at least one column");
+        }
+        self.level.is_locking = !tail.locks.is_empty();
         let from = self.from(&select.from)?;
         let conditions = self.where_clause(select.selection.as_ref())?;
         let mut plan = from.filtered(conditions);
@@ -197,7 +204,7 @@ impl Binder<'_> {
                 !self.is_mysql(),
                 "FOR UPDATE with groups, DISTINCT, window functions or set-returning functions",
             )])?;
-            plan = self.locked(plan, Vec::new(), Vec::new(), tail)?;
+            plan = self.locked(plan, Vec::new(), Vec::new(), tail, &mut [])?;
             tail.locks = &[];
         }
         if is_grouped {
@@ -588,10 +595,19 @@ impl Binder<'_> {
         computed: Vec<(Slot, Expr)>,
         keys: Vec<SortKey>,
         tail: Tail<'_>,
+        outputs: &mut [Output<'_>],
     ) -> Result<Plan> {
+        let ((locks, inner), mut recheck) = (self.row_locks(tail.locks)?, plan.row_conditions());
+        recheck.extend_from_slice(&inner.conditions);
+        inner.inline(
+            outputs
+                .iter_mut()
+                .map(|output| &mut output.value)
+                .chain(&mut recheck),
+        )?;
         Ok(Plan::Lock {
-            locks: self.row_locks(tail.locks)?,
-            recheck: plan.row_conditions(),
+            locks,
+            recheck,
             input: Box::new(plan.computing(computed).sorted(keys)),
         })
     }
@@ -619,7 +635,7 @@ impl Binder<'_> {
                 ..key
             });
         }
-        let plan = self.locked(plan, early, keys, tail)?;
+        let plan = self.locked(plan, early, keys, tail, &mut outputs)?;
         let Projection {
             columns,
             slots,

@@ -7,7 +7,7 @@ use crate::bind::expr::record;
 use crate::bind::literal::array_of;
 use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows, unsupported, wrong_width};
-use crate::plan::{Expr, ExprKind, Quantifier, Query, Subquery, SubqueryKind};
+use crate::plan::{Expr, ExprKind, Plan, Quantifier, Query, Subquery, SubqueryKind};
 
 fn subquery(kind: SubqueryKind, query: Query, ty: Type) -> Expr {
     Expr::new(
@@ -108,13 +108,54 @@ impl Binder<'_> {
         };
         Ok(subquery(SubqueryKind::Scalar, query, Type::Bool))
     }
-}
 
-/// One column of a subquery that gives at most one row.
-pub(super) fn column_of(rows: &Rows, column: &Column) -> Expr {
-    let query = Query {
-        plan: rows.plan.clone(),
-        slots: vec![column.slot],
-    };
-    subquery(SubqueryKind::Scalar, query, column.ty)
+    /// The columns of a subquery that gives at most one row. If they are computed in their order, the first runs the
+    /// subquery for all. Otherwise each runs it, so all runs must give the same row.
+    pub(super) fn columns_of_row(
+        &mut self,
+        query: &ast::Query,
+        is_in_order: bool,
+    ) -> Result<Vec<Expr>> {
+        let Rows { plan, columns } = self.subquery_rows(query)?;
+        let scalar = |plan: Plan, slot, ty| {
+            subquery(
+                SubqueryKind::Scalar,
+                Query {
+                    plan,
+                    slots: vec![slot],
+                },
+                ty,
+            )
+        };
+        let may_differ = plan.is_volatile()
+            || plan.has_operator(&|part| matches!(part, Plan::Lock { .. } | Plan::Limit { .. }));
+        if !may_differ || columns.len() < 2 {
+            return Ok(columns
+                .iter()
+                .map(|column| scalar(plan.clone(), column.slot, column.ty))
+                .collect());
+        }
+        if !is_in_order {
+            return unsupported(
+                "assigning several subscripts from a subquery that is volatile, limited or locking",
+            );
+        }
+        let (inner, kept) = (self.new_slot("row"), self.new_slot("row"));
+        let fields = record(columns.iter().map(Column::expr).collect());
+        let row = scalar(plan.computing(vec![(inner, fields)]), inner, Type::Record);
+        let field = |at: usize| {
+            Expr::new(
+                ExprKind::Field(Box::new(Expr::slot(kept, Type::Record)), at),
+                columns[at].ty,
+            )
+        };
+        let first = Expr::new(
+            ExprKind::Let(kept, Box::new(row), Box::new(field(0))),
+            columns[0].ty,
+        );
+        Ok([first]
+            .into_iter()
+            .chain((1..columns.len()).map(field))
+            .collect())
+    }
 }

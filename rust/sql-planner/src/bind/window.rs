@@ -10,8 +10,10 @@ use crate::bind::scope::Clause;
 use crate::bind::{Binder, unsupported};
 use crate::error::fail;
 use crate::plan::{
-    Expr, Frame, FrameBound, FrameUnit, Plan, SortKey, Window, WindowCall, WindowFunction,
+    Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Plan, SortKey, Window, WindowCall,
+    WindowFunction,
 };
+use crate::syntax::queries::{EXCLUSIONS, marker_among};
 use crate::syntax::{name_of, refuse};
 
 pub(super) fn window_function(name: &str) -> Option<WindowFunction> {
@@ -33,6 +35,18 @@ pub(super) fn window_function(name: &str) -> Option<WindowFunction> {
 
 fn invalid<T>(message: impl Into<String>) -> Result<T> {
     fail(SqlState::WINDOWING_ERROR, message)
+}
+
+/// Separates a frame's EXCLUDE from the keys of PARTITION BY, among which the parser leaves it.
+fn exclusion_and_keys(written: &[ast::Expr]) -> (FrameExclusion, &[ast::Expr]) {
+    use FrameExclusion::{CurrentRow, Group, NoOthers, Ties};
+    match written
+        .first()
+        .and_then(|first| marker_among(first, &EXCLUSIONS))
+    {
+        Some(position) => ([CurrentRow, Group, Ties][position], &written[1..]),
+        None => (NoOthers, written),
+    }
 }
 
 /// The order of the kinds of bounds within a partition.
@@ -98,7 +112,7 @@ impl Binder<'_> {
             return Ok(spec.clone());
         };
         let mut base = self.named_window(name)?;
-        if !partition_by.is_empty()
+        if !exclusion_and_keys(partition_by).1.is_empty()
             || base.window_frame.is_some()
             || !order_by.is_empty() && !base.order_by.is_empty()
         {
@@ -107,6 +121,7 @@ impl Binder<'_> {
                 name_of(name)
             ));
         }
+        base.partition_by.splice(..0, partition_by.iter().cloned());
         base.order_by.extend(order_by.iter().cloned());
         base.window_frame = window_frame.clone();
         Ok(base)
@@ -146,7 +161,8 @@ impl Binder<'_> {
         };
         self.in_clause(Clause::WindowArgument, |binder| {
             let mut partition = Vec::new();
-            for key in &spec.partition_by {
+            let (exclusion, keys) = exclusion_and_keys(&spec.partition_by);
+            for key in keys {
                 let key = binder.expr(key)?;
                 check_comparable(key.ty)?;
                 let key = binder.typed(key)?;
@@ -157,7 +173,7 @@ impl Binder<'_> {
                 .iter()
                 .map(|key| binder.sort_key(key))
                 .collect::<Result<Vec<_>>>()?;
-            let frame = binder.frame(spec.window_frame.as_ref(), &order)?;
+            let frame = binder.frame(spec.window_frame.as_ref(), &order, exclusion)?;
             let (function, arguments, ty) = signature(binder)?;
             let filter = call
                 .filter
@@ -260,7 +276,12 @@ impl Binder<'_> {
         Ok((function, arguments, ty))
     }
 
-    fn frame(&mut self, frame: Option<&ast::WindowFrame>, order: &[SortKey]) -> Result<Frame> {
+    fn frame(
+        &mut self,
+        frame: Option<&ast::WindowFrame>,
+        order: &[SortKey],
+        exclusion: FrameExclusion,
+    ) -> Result<Frame> {
         let Some(ast::WindowFrame {
             units,
             start_bound,
@@ -271,6 +292,7 @@ impl Binder<'_> {
                 unit: FrameUnit::Range,
                 start: FrameBound::Unbounded,
                 end: FrameBound::CurrentRow,
+                exclusion,
             });
         };
         let end_bound = end_bound.as_ref().unwrap_or(&Written::CurrentRow);
@@ -292,6 +314,7 @@ impl Binder<'_> {
             unit,
             start: self.frame_bound(start_bound, unit, order)?,
             end: self.frame_bound(end_bound, unit, order)?,
+            exclusion,
         })
     }
 
@@ -334,7 +357,9 @@ impl Binder<'_> {
             _ if ty.is_integer() => Type::Int8,
             Type::Float4 | Type::Float8 => Type::Float8,
             Type::Numeric => Type::Numeric,
-            Type::Date | Type::Timestamp | Type::TimestampTz | Type::Interval => Type::Interval,
+            Type::Time | Type::Date | Type::Timestamp | Type::TimestampTz | Type::Interval => {
+                Type::Interval
+            }
             _ => return unsupported(format_args!("RANGE with an offset on type {ty}")),
         };
         if aurora_datum::coercion(offset.ty, offset_type) != Some(aurora_datum::Coercion::Implicit)

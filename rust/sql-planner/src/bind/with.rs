@@ -5,11 +5,12 @@ use sqlparser::ast::{self, SetExpr};
 
 use crate::bind::compare::check_comparable;
 use crate::bind::order::Tail;
-use crate::bind::query::is_all;
-use crate::bind::scope::Column;
+use crate::bind::query::{change_in, is_all};
+use crate::bind::scope::{Column, Scope};
 use crate::bind::{Binder, Rows, unsupported};
 use crate::error::fail;
-use crate::plan::{Expr, ExprKind, JoinKind, Plan, SetKind};
+use crate::plan::{Action, Expr, ExprKind, JoinKind, Plan, Query, SetKind};
+use crate::syntax::queries::Traversal;
 use crate::syntax::{name_of, refuse};
 
 /// WITH queries in one statement. Each can make the plan one level deeper.
@@ -30,8 +31,12 @@ enum Source {
     Shared(Vec<usize>),
     /// A query that depends on an outer row. It is moved to the place that reads it.
     Correlated(Option<Plan>),
-    /// The query follows the one that is being bound.
-    Later,
+    /// A data change without RETURNING.
+    NoRows,
+    /// The query is not bound yet. A reference marks it as wanted and fails, and is bound again after it.
+    Later {
+        is_wanted: bool,
+    },
     /// The query is being bound, and this part of it must not read it.
     Unfinished,
     WorkTable {
@@ -108,32 +113,122 @@ impl Binder<'_> {
         with: Option<&ast::With>,
         bind: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Result<T> {
+        let mut queries = with.iter().flat_map(|with| &with.cte_tables);
+        let has_change = queries.any(|cte| matches!(change_in(&cte.query), Ok(Some(_))));
+        refuse(&[(
+            has_change,
+            "a data change in a WITH clause that is not at the top level",
+        )])?;
+        self.top_with(with, bind)
+    }
+
+    /// As [`Binder::with`], for the clause of the statement itself, which may have data changes.
+    pub(super) fn top_with<T>(
+        &mut self,
+        with: Option<&ast::With>,
+        bind: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<T> {
         let depth = self.common_tables.len();
-        if let Some(ast::With {
+        let bound = with
+            .map_or(Ok(()), |with| self.define_all(with))
+            .and_then(|()| bind(self));
+        self.common_tables.truncate(depth);
+        bound
+    }
+
+    /// Binds the queries in their order, except that each comes after the later ones that it reads.
+    fn define_all(&mut self, with: &ast::With) -> Result<()> {
+        let ast::With {
             with_token: _,
             recursive,
             cte_tables,
-        }) = with
-        {
-            // With RECURSIVE the later names are in scope too, and hide stored tables.
-            let later = cte_tables
-                .iter()
-                .filter(|_| *recursive)
-                .map(|cte| CommonTable {
-                    name: name_of(&cte.alias.name),
-                    columns: Vec::new(),
-                    source: Source::Later,
+        } = with;
+        // With RECURSIVE the later names are in scope too, and hide stored tables.
+        let later = cte_tables
+            .iter()
+            .filter(|_| *recursive)
+            .map(|cte| CommonTable {
+                name: name_of(&cte.alias.name),
+                columns: Vec::new(),
+                source: Source::Later { is_wanted: false },
+            });
+        let first = self.common_tables.len();
+        self.common_tables.extend(later);
+        let own = self.common_tables.len();
+        let (mut unbound, mut waiting): (Vec<usize>, Vec<usize>) =
+            ((0..cte_tables.len()).rev().collect(), Vec::new());
+        while let Some(next) = unbound.pop() {
+            let (cte, defined) = (&cte_tables[next], self.common_tables.len());
+            let Err(error) = self.define_common_table(cte, *recursive, own) else {
+                continue;
+            };
+            self.common_tables.truncate(defined);
+            let wanted =
+                self.common_tables[first..own].iter_mut().position(|known| {
+                    match &mut known.source {
+                        Source::Later { is_wanted } => std::mem::take(is_wanted),
+                        _ => false,
+                    }
                 });
-            self.common_tables.extend(later);
-            let own = self.common_tables.len();
-            for cte in cte_tables {
-                self.define_common_table(cte, *recursive, own)
-                    .map_err(|error| self.locate(error, &cte.alias))?;
-            }
+            waiting.push(next);
+            let Some(wanted) = wanted.filter(|wanted| !waiting.contains(wanted)) else {
+                return Err(self.locate(error, &cte.alias));
+            };
+            // The failed attempt counts towards the limit on WITH queries, because those of nested clauses multiply.
+            self.reserve_shared();
+            unbound.retain(|other| *other != wanted);
+            unbound.extend([next, wanted]);
         }
-        let bound = bind(self);
-        self.common_tables.truncate(depth);
-        bound
+        Ok(())
+    }
+
+    /// Takes an index among the shared queries.
+    fn reserve_shared(&mut self) -> usize {
+        self.shared.push(Query {
+            plan: Plan::one_row(),
+            slots: Vec::new(),
+        });
+        self.shared.len() - 1
+    }
+
+    /// Binds an INSERT, UPDATE or DELETE within WITH.
+    fn define_change(&mut self, cte: &ast::Cte, change: &ast::Statement) -> Result<CommonTable> {
+        refuse(&[
+            (self.is_mysql(), "a data change within a query"),
+            (
+                matches!(change, ast::Statement::Merge(_)),
+                "MERGE within WITH",
+            ),
+        ])?;
+        let bound = self.nested(Scope::default(), |binder| {
+            binder.with(cte.query.with.as_ref(), |binder| binder.statement(change))
+        });
+        self.changed_view = None;
+        let (Action::Change(change), returned) = bound? else {
+            return unsupported("this statement within WITH");
+        };
+        let index = self.reserve_shared();
+        self.changes.insert(index, *change);
+        let source = if returned.is_some() {
+            Source::Shared(vec![index])
+        } else {
+            Source::NoRows
+        };
+        let columns = returned.into_iter().flatten().map(|of| Column {
+            slot: self.new_slot(&of.name),
+            name: of.name,
+            ty: of.ty,
+            modifier: of.modifier,
+            base: of.base,
+            shape: of.shape,
+        });
+        let mut columns: Vec<Column> = columns.collect();
+        rename(&mut columns, &cte.alias)?;
+        Ok(CommonTable {
+            name: name_of(&cte.alias.name),
+            columns,
+            source,
+        })
     }
 
     fn define_common_table(&mut self, cte: &ast::Cte, recursive: bool, depth: usize) -> Result<()> {
@@ -144,7 +239,7 @@ impl Binder<'_> {
             materialized,
             closing_paren_token: _,
         } = cte;
-        refuse(&[(from.is_some(), "FROM after a WITH query")])?;
+        let traversal = Traversal::of(cte)?;
         if self.shared.len().max(self.common_tables.len() - depth) >= COMMON_TABLES_MAX {
             let message = format!("a statement can have at most {COMMON_TABLES_MAX} WITH queries");
             return fail(SqlState::STATEMENT_TOO_COMPLEX, message);
@@ -159,19 +254,27 @@ impl Binder<'_> {
                 format!("WITH query name \"{name}\" specified more than once"),
             );
         }
+        let own = self.common_tables.len();
+        if recursive {
+            self.common_tables.push(CommonTable {
+                name: name.clone(),
+                columns: Vec::new(),
+                source: Source::Unfinished,
+            });
+        }
+        if let (Some(change), None) = (change_in(query)?, from) {
+            let defined = self.define_change(cte, change)?;
+            self.common_tables.splice(own.., [defined]);
+            return Ok(());
+        }
         let mut rows = match recursive {
-            true => {
-                self.common_tables.push(CommonTable {
-                    name: name.clone(),
-                    columns: Vec::new(),
-                    source: Source::Unfinished,
-                });
-                let rows = self.recursive_query(query, alias, self.common_tables.len() - 1)?;
-                self.common_tables.pop();
-                rows
-            }
+            true => self.recursive_query(query, alias, own)?,
             false => self.query(query)?,
         };
+        self.common_tables.truncate(own);
+        if from.is_some() {
+            self.add_traversal(&mut rows, &traversal)?;
+        }
         rename(&mut rows.columns, alias)?;
         let columns = rows.columns.clone();
         let source = match rows.plan.outer_slots().is_empty() && !rows.plan.reads_work_table() {
@@ -209,6 +312,13 @@ impl Binder<'_> {
         alias: &ast::TableAlias,
         own: usize,
     ) -> Result<Rows> {
+        if let SetExpr::Query(inner) = &*query.body
+            && Tail::of(query)?.is_empty()
+        {
+            return self.with(query.with.as_ref(), |binder| {
+                binder.recursive_query(inner, alias, own)
+            });
+        }
         let SetExpr::SetOperation {
             left,
             op: ast::SetOperator::Union,
@@ -218,10 +328,14 @@ impl Binder<'_> {
         else {
             return self.query(query);
         };
-        refuse(&[(
-            !Tail::of(query)?.is_empty(),
-            "ORDER BY, LIMIT or FOR UPDATE after a union in WITH RECURSIVE",
-        )])?;
+        if !Tail::of(query)?.is_empty() {
+            return self.query(query).or_else(|error| match error.state() {
+                SqlState::INVALID_RECURSION => {
+                    unsupported("ORDER BY, LIMIT or FOR UPDATE in a recursive query")
+                }
+                _ => Err(error),
+            });
+        }
         let all = is_all(*set_quantifier)?;
         self.with(query.with.as_ref(), |binder| {
             let mut first = binder.body(left, Tail::default(), &[])?;
@@ -295,7 +409,15 @@ impl Binder<'_> {
                     );
                 }
             },
-            Source::Later => return unsupported("a reference to a later WITH query"),
+            Source::NoRows => {
+                return unsupported(format_args!(
+                    "reading WITH query \"{name}\", which has no RETURNING clause,"
+                ));
+            }
+            Source::Later { is_wanted } => {
+                *is_wanted = true;
+                return unsupported("mutual recursion between WITH queries");
+            }
             Source::Unfinished => {
                 return invalid_recursion("outside of the second part of a UNION");
             }

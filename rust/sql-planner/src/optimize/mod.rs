@@ -95,6 +95,7 @@ pub fn optimize(
         action,
         slot_names,
         shared,
+        changes,
         ..
     } = statement;
     let mut optimizer = Optimizer {
@@ -113,8 +114,11 @@ pub fn optimize(
         second_plans_left: SECOND_PLANS_MAX * usize::from(access_paths != AccessPaths::Off),
     };
     let mut cost = 0.0;
-    for query in shared {
-        let estimate = optimizer.query(query, &Goal::ALL)?;
+    for (index, query) in shared.iter_mut().enumerate() {
+        let estimate = match changes.get_mut(&index) {
+            Some(change) => optimizer.change(change)?,
+            None => optimizer.query(query, &Goal::ALL)?,
+        };
         optimizer.shared_rows.push(estimate.rows);
         cost += estimate.total;
     }

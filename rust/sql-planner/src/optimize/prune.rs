@@ -41,7 +41,8 @@ pub(super) fn read_slots(statement: &Statement) -> SlotSet {
             Action::Query(query) => query,
             Action::Change(change) => &change.source,
         };
-        for query in statement.shared.iter().chain([main]) {
+        let sources = statement.changes.values().map(|change| &change.source);
+        for query in statement.shared.iter().chain(sources).chain([main]) {
             read.extend(&query.slots);
             add(&query.plan, &mut read);
         }

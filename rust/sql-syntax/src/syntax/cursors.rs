@@ -1,6 +1,6 @@
 //! Statements about cursors and prepared statements.
 
-use aurora_datum::{Error, Result};
+use aurora_datum::Result;
 use sqlparser::ast;
 use sqlparser::tokenizer::Token;
 
@@ -16,8 +16,7 @@ pub enum Named {
     Declare {
         name: String,
         query: String,
-        scrolls: bool,
-        is_held: bool,
+        options: CursorOptions,
     },
     Fetch {
         name: String,
@@ -37,6 +36,14 @@ pub enum Named {
         arguments: Option<String>,
     },
     Deallocate(Option<String>),
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CursorOptions {
+    /// Set by SCROLL and by NO SCROLL.
+    pub scrolls: Option<bool>,
+    pub is_held: bool,
+    pub is_binary: bool,
 }
 
 /// Where a cursor moves. A negative number counts backwards.
@@ -141,20 +148,22 @@ impl Reader<'_> {
     }
 
     fn declare(&mut self) -> Result<Named> {
-        let (name, mut scrolls) = (self.name()?, false);
+        let (name, mut options) = (self.name()?, CursorOptions::default());
         while !self.take("cursor") {
             if self.take("binary") {
-                return Err(Error::unsupported("a BINARY cursor"));
+                options.is_binary = true;
             } else if self.take("scroll") {
-                scrolls = true;
-            } else if !["no scroll", "insensitive", "asensitive"]
+                options.scrolls = Some(true);
+            } else if self.take("no scroll") {
+                options.scrolls = Some(false);
+            } else if !["insensitive", "asensitive"]
                 .iter()
                 .any(|words| self.take(words))
             {
                 return Err(self.unexpected());
             }
         }
-        let is_held = !self.take("without hold") && self.take("with hold");
+        options.is_held = !self.take("without hold") && self.take("with hold");
         if !self.take("for") {
             return Err(self.unexpected());
         }
@@ -162,8 +171,7 @@ impl Reader<'_> {
         Ok(Named::Declare {
             name,
             query,
-            scrolls,
-            is_held,
+            options,
         })
     }
 
@@ -239,7 +247,7 @@ impl Reader<'_> {
             return Err(self.unexpected());
         }
         let text = self.inner_statement(&[
-            "select", "values", "table", "with", "insert", "update", "delete",
+            "select", "values", "table", "with", "insert", "update", "delete", "merge",
         ])?;
         Ok(Named::Prepare { name, types, text })
     }

@@ -2,11 +2,13 @@
 
 use std::any::TypeId;
 
-use sqlparser::ast::{BinaryOperator, ColumnOption, Expr, UnaryOperator};
+use sqlparser::ast::{BinaryOperator, ColumnOption, Expr, Ident, ObjectNamePart, UnaryOperator};
 use sqlparser::dialect::{BindPlaceholderStyle, Dialect, PostgreSqlDialect, Precedence};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::Token;
+
+use super::queries::{PART_OF, is_marker, operands};
 
 const BASE: PostgreSqlDialect = PostgreSqlDialect {};
 
@@ -53,7 +55,6 @@ impl Dialect for Postgres {
         is_identifier_part(ch: char) -> bool;
         is_custom_operator_part(ch: char) -> bool;
         is_reserved_for_identifier(keyword: Keyword) -> bool;
-        is_table_alias(keyword: &Keyword, parser: &mut Parser<'_>) -> bool;
         is_interval_qualifier(keyword: Keyword) -> bool;
         is_custom_type_typed_string(keyword: Keyword, qualified: bool) -> bool;
         supports_string_literal_column_alias(explicit: bool) -> bool;
@@ -67,7 +68,21 @@ impl Dialect for Postgres {
 
     /// ON may follow a select list, in `INSERT ... SELECT 1 ON CONFLICT`.
     fn is_column_alias(&self, keyword: &Keyword, parser: &mut Parser<'_>) -> bool {
-        *keyword != Keyword::ON && BASE.is_column_alias(keyword, parser)
+        !matches!(keyword, Keyword::ON | Keyword::FOR | Keyword::WINDOW)
+            && (BASE.is_column_alias(keyword, parser) || operands::is_free_alias(*keyword))
+    }
+
+    fn is_table_alias(&self, keyword: &Keyword, parser: &mut Parser<'_>) -> bool {
+        BASE.is_table_alias(keyword, parser) || operands::is_free_alias(*keyword)
+    }
+
+    /// Lets a name follow a WITH query, where the marker of SEARCH and CYCLE goes.
+    fn supports_from_first_insert(&self) -> bool {
+        true
+    }
+
+    fn is_identifier_generating_function_name(&self, name: &Ident, _: &[ObjectNamePart]) -> bool {
+        is_marker(name, PART_OF)
     }
 
     fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
@@ -126,7 +141,7 @@ impl Dialect for Postgres {
             Token::Word(word) if never_starts_operand(word.keyword) => {
                 return Some(parser.expected_ref("an expression", next));
             }
-            _ => return None,
+            _ => return operands::operand(parser, BASE.prec_value(Precedence::Between)),
         };
         parser.advance_token();
         let operand = parser.parse_subexpr(precedence);
@@ -171,6 +186,9 @@ impl Dialect for Postgres {
         _: u8,
     ) -> Option<Result<Expr, ParserError>> {
         use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, NotEq};
+        if let Some(test) = operands::quantified(parser, left) {
+            return Some(test);
+        }
         let next = parser.peek_token_ref();
         let is_chained = matches!(
             left,

@@ -14,6 +14,7 @@ mod names;
 mod object_tree;
 mod objects;
 mod privileges;
+pub mod queries;
 mod reader;
 mod roles;
 mod script;
@@ -28,7 +29,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use control::{Control, TransactionModes};
-pub use cursors::{Direction, Named};
+pub use cursors::{CursorOptions, Direction, Named};
 pub use extensions::with_function_names;
 pub use faults::{FaultStatement, Simulated};
 pub use from_items::{Mentions, with_from_items};
@@ -38,6 +39,7 @@ pub use names::{RESERVED, is_reserved, name_of, name_parts, split_names};
 pub use object_tree::{Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions};
 pub use objects::parse_sequence_options;
 pub use privileges::{Privileges, Securable};
+pub use queries::query_text;
 pub use roles::{GrantTarget, Granting, RoleName, RoleOptions, RoleStatement, may_hold_password};
 pub use script::{first_word, highest_placeholder, split, statements};
 pub use stored::{

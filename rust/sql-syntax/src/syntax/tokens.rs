@@ -8,10 +8,10 @@ use super::{limits, position, unexpected};
 
 /// The first words of the statements that go to the parser.
 const PARSED: &str = "select insert update delete with values table explain create alter drop truncate analyze \
-    copy lock";
+    copy lock merge";
 
 /// The first words of PostgreSQL's other statements.
-const REFUSED: &str = "call checkpoint cluster do import listen load merge \
+const REFUSED: &str = "call checkpoint cluster do import listen load \
     notify reassign refresh reindex security";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
@@ -157,14 +157,10 @@ fn check_kind_is_supported(tokens: &[TokenWithSpan]) -> Result<()> {
 pub(super) fn unparsed_clause(text: &str) -> Option<&'static str> {
     let tokens = of_statement(text).ok()?;
     let has = |words: &str| (0..tokens.len()).any(|index| begins_with(&tokens[index..], words));
-    let has_exclusion = ["current row", "group", "ties", "no others"]
-        .iter()
-        .any(|rows| has(&format!("exclude {rows}")));
+
     let is_analyze = begins_with(&tokens, "analyze");
     let clauses = [
-        (has("between symmetric"), "BETWEEN SYMMETRIC"),
-        (has_exclusion, "EXCLUDE in a window frame"),
-        (has("rows from"), "ROWS FROM"),
+        (has("rows from"), "a column definition list in ROWS FROM"),
         (
             has("with ties")
                 && tokens
@@ -172,8 +168,6 @@ pub(super) fn unparsed_clause(text: &str) -> Option<&'static str> {
                     .any(|run| is_word(&run[0], "fetch") && run[2].token == Token::LParen),
             "a computed count with WITH TIES",
         ),
-        (has("check option"), "WITH CHECK OPTION"),
-        (has("recursive view"), "CREATE RECURSIVE VIEW"),
         (
             begins_with(&tokens, "create") && (has("including") || has("excluding")),
             "CREATE TABLE ... LIKE",
@@ -246,6 +240,7 @@ fn respell_explain_options(tokens: &mut [TokenWithSpan]) {
 /// Replaces the forms that the parser lacks with equivalent ones.
 pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     type_result_columns(&mut tokens);
+    tokens = super::queries::respell(tokens);
     respell_fetch(&mut tokens);
     respell_copy_options(&mut tokens);
     respell_explain_options(&mut tokens);

@@ -1,11 +1,14 @@
 //! A position in the rows of a result.
 
+use std::sync::Arc;
+
 use aurora_datum::{Datum, Result, SqlState};
 
 use super::outcome::{Outcome, bytes_of};
+use crate::client::CurrentRows;
 use crate::error::fail;
 use crate::execute::Host;
-use crate::syntax::Direction;
+use crate::syntax::{CursorOptions, Direction};
 
 pub(super) struct Cursor {
     pub outcome: Outcome,
@@ -15,6 +18,9 @@ pub(super) struct Cursor {
     skipped: usize,
     /// Whether it keeps all rows, and so can move backwards.
     scrolls: bool,
+    pub options: CursorOptions,
+    /// Set for a cursor that DECLARE has made.
+    pub current: Option<Arc<CurrentRows>>,
 }
 
 impl Cursor {
@@ -24,15 +30,36 @@ impl Cursor {
             position: 0,
             skipped: 0,
             scrolls: false,
+            options: CursorOptions::default(),
+            current: None,
         }
     }
 
-    pub fn scrolling(mut outcome: Outcome, host: &dyn Host) -> Result<Cursor> {
-        outcome.fetch_all(host)?;
-        Ok(Cursor {
-            scrolls: true,
+    pub fn declared(
+        mut outcome: Outcome,
+        options: CursorOptions,
+        host: &dyn Host,
+    ) -> Result<Cursor> {
+        let scrolls = options.scrolls == Some(true);
+        if scrolls {
+            outcome.fetch_all(host)?;
+        }
+        let cursor = Cursor {
+            scrolls,
+            options,
+            current: Some(Arc::default()),
             ..Cursor::new(outcome)
-        })
+        };
+        cursor.publish_position();
+        Ok(cursor)
+    }
+
+    /// Tells WHERE CURRENT OF which row it is on.
+    #[inline]
+    pub fn publish_position(&self) {
+        if let (Some(current), Some(locked)) = (&self.current, &self.outcome.locked) {
+            *current.lock() = locked.ids_of(self.position.checked_sub(1));
+        }
     }
 
     /// Moves to the next row. Returns false after the last.
@@ -95,6 +122,14 @@ impl Cursor {
                 from_end
             }
         };
+        // Reading the current row again is a step back.
+        if steps == 0
+            && out.is_some()
+            && self.options.scrolls == Some(false)
+            && self.row()?.is_some()
+        {
+            self.check_scrolls()?;
+        }
         let (gives_all, mut count, mut bytes) = (matches!(direction, Direction::Count(_)), 0, 0);
         let mut give = |cursor: &Cursor| {
             let Some(row) = cursor.row()? else {

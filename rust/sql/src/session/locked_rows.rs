@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, Weak};
 
-use aurora_datum::{Datum, Result};
+use aurora_datum::{Datum, Result, row_id};
 use aurora_engine::{Attempt, OwnChange, Txn};
 use aurora_page::KeyBuf;
 use aurora_session::{Engine, Transaction};
@@ -22,6 +22,8 @@ pub(super) struct LockedRows {
     tables: Vec<Arc<SqlTable>>,
     /// For each row of the result, one entry for each table. The null row of an outer join has no key.
     rows: Vec<Option<(KeyBuf, OwnChange)>>,
+    /// The `ctid` for each of those entries.
+    ids: Vec<Datum>,
 }
 
 /// The locks of the outermost query.
@@ -83,9 +85,11 @@ impl LockedRows {
             .map(|lock| lock.table.clone())
             .collect();
         let (width, mut keys) = (statement.columns.as_ref().map_or(0, Vec::len), Vec::new());
+        let mut ids = Vec::new();
         for index in 0..outcome.fetched() {
             let mut values = &outcome.row(index)?.unwrap_or_default()[width..];
             for table in &tables {
+                ids.push(row_id(&values[..table.key().len()])?);
                 keys.push(take_key(table, &mut values)?);
             }
         }
@@ -98,8 +102,27 @@ impl LockedRows {
         let rows = txn.later_step(Via(host), note).or_sql()?;
         outcome.narrow_to(statement.clone());
         let txn = Arc::downgrade(txn);
-        outcome.locked = Some(Box::new(LockedRows { txn, tables, rows }));
+        outcome.locked = Some(Box::new(LockedRows {
+            txn,
+            tables,
+            rows,
+            ids,
+        }));
         Ok(outcome)
+    }
+
+    /// The name of each table, with the `ctid` that it has in a row of the result. They are null without such a row.
+    pub fn ids_of(&self, index: Option<usize>) -> Vec<(String, Datum)> {
+        let is_open = self.txn.strong_count() > 0;
+        let id = |table: usize| {
+            self.ids
+                .get(index.filter(|_| is_open)? * self.tables.len() + table)
+                .cloned()
+        };
+        let tables = self.tables.iter().enumerate();
+        tables
+            .map(|(at, table)| (table.name().to_owned(), id(at).unwrap_or_default()))
+            .collect()
     }
 
     /// Whether the transaction has updated or deleted a row of the result since the cursor was opened.

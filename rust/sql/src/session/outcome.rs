@@ -44,6 +44,8 @@ pub struct Outcome {
     pub(super) reads_block: bool,
     /// Set for a cursor with FOR UPDATE.
     pub(super) locked: Option<Box<LockedRows>>,
+    /// Whether it is a FETCH from a BINARY cursor.
+    pub(super) is_binary: bool,
 }
 
 impl Outcome {
@@ -59,6 +61,7 @@ impl Outcome {
             memory_bytes: usize::MAX,
             reads_block: false,
             locked: None,
+            is_binary: false,
         }
     }
 
@@ -169,6 +172,7 @@ impl Outcome {
                     ChangeKind::Insert { .. } => "INSERT 0",
                     ChangeKind::Update { .. } => "UPDATE",
                     ChangeKind::Delete { .. } => "DELETE",
+                    ChangeKind::Merge { .. } => "MERGE",
                 },
             },
         };

@@ -13,7 +13,7 @@ use super::statements::PreparedStatement;
 use crate::client::Client;
 use crate::error::fail;
 use crate::execute::Host;
-use crate::syntax::{Direction, Named, lift_literals};
+use crate::syntax::{CursorOptions, Direction, Named, lift_literals};
 
 const PORTALS_MAX: usize = 1000;
 /// No portal is added while the others have more than this in their parameters.
@@ -144,10 +144,14 @@ impl Session {
         let timed = self.timed(Request::new(text, &[], host));
         let outcome = timed.watch(|| self.start_query(text, host, client))?;
         let mut cursor = Cursor::new(outcome);
+        let mut binary = Vec::new();
         if let Some(columns) = cursor.outcome.columns() {
-            client.columns(columns);
+            if cursor.outcome.is_binary {
+                binary.resize(columns.len(), true);
+            }
+            client.columns(columns, &binary);
         }
-        send_rows(&mut cursor, usize::MAX, &[], host, client)?;
+        send_rows(&mut cursor, usize::MAX, &binary, host, client)?;
         self.apply_assignments(host)?;
         Ok(cursor.outcome.tag())
     }
@@ -294,6 +298,7 @@ impl Session {
             }
         };
         let result = read(cursor, &portal.binary)?;
+        cursor.publish_position();
         self.portals.by_name.entry(name).or_insert(portal);
         Ok(result)
     }
@@ -315,8 +320,7 @@ impl Session {
             Named::Declare {
                 name,
                 query,
-                scrolls,
-                is_held,
+                options,
             } => {
                 self.declare(
                     name,
@@ -325,8 +329,7 @@ impl Session {
                         reading: Reading::InParts,
                         ..request
                     },
-                    scrolls,
-                    is_held,
+                    options,
                 )?;
                 "DECLARE CURSOR"
             }
@@ -360,13 +363,8 @@ impl Session {
         Ok(Outcome::command(tag))
     }
 
-    fn declare(
-        &mut self,
-        name: String,
-        query: Request<'_>,
-        scrolls: bool,
-        is_held: bool,
-    ) -> Result<()> {
+    fn declare(&mut self, name: String, query: Request<'_>, options: CursorOptions) -> Result<()> {
+        let is_held = options.is_held;
         if !is_held && !self.is_in_block() {
             return fail(
                 SqlState::NO_ACTIVE_SQL_TRANSACTION,
@@ -387,11 +385,12 @@ impl Session {
             columns: outcome.columns().map(<[_]>::to_vec),
             ..described
         });
-        let cursor = if scrolls {
-            Cursor::scrolling(outcome, query.host)?
-        } else {
-            Cursor::new(outcome)
-        };
+        let cursor = Cursor::declared(outcome, options, query.host)?;
+        if let (Some(session), Some(current)) = (&self.settings.session, &cursor.current) {
+            let mut cursors = session.cursors.lock();
+            cursors.retain(|_, known| known.strong_count() > 0);
+            cursors.insert(name.clone(), Arc::downgrade(current));
+        }
         let portal = Portal {
             statement,
             binary: Vec::new(),
@@ -428,7 +427,7 @@ impl Session {
             self.with_cursor(name, request, |cursor, _| {
                 let mut values: Vec<Datum> = Vec::new();
                 let count = cursor.fetch(direction, (!is_move).then_some(&mut values), host)?;
-                Ok(match is_move {
+                let mut outcome = match is_move {
                     true => Outcome::command(format!("MOVE {count}")),
                     false => Outcome::rows(
                         format!("FETCH {count}").into(),
@@ -436,7 +435,9 @@ impl Session {
                         (values, count),
                         cursor.outcome.context().clone(),
                     ),
-                })
+                };
+                outcome.is_binary = cursor.options.is_binary;
+                Ok(outcome)
             })
         })
     }

@@ -176,7 +176,9 @@ pub(super) fn data_statement(
     let (tree, explain) =
         explained(tree, dialect)?.map_or((tree, None), |(inner, how)| (inner, Some(how)));
     match (tree, explain) {
-        (S::Query(_) | S::Insert(_) | S::Update { .. } | S::Delete(_), _) => Ok((tree, explain)),
+        (S::Query(_) | S::Insert(_) | S::Update { .. } | S::Delete(_) | S::Merge(_), _) => {
+            Ok((tree, explain))
+        }
         (_, None) => Err(Error::unsupported(command_name(tree))),
         (_, Some(_)) => Err(Error::unsupported(format!(
             "EXPLAIN of {}",

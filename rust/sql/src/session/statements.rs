@@ -283,7 +283,8 @@ impl Session {
                 )?;
                 (statement.parameters, statement.columns) =
                     (prepared.statement.parameters.clone(), prepared.columns());
-                statement.is_change = matches!(prepared.statement.action, Action::Change(_));
+                statement.is_change = matches!(prepared.statement.action, Action::Change(_))
+                    || !prepared.statement.changes.is_empty();
             }
             Command::Control(Control::Show(name)) => {
                 statement.columns = show(&name, &self.settings)?.columns().map(<[_]>::to_vec);

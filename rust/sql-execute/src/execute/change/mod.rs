@@ -3,12 +3,16 @@
 //! A subquery must not see the statement's own changes. So all new rows and RETURNING are computed before the first
 //! write. ON CONFLICT is the exception: each row depends on the writes before it.
 
+mod compound;
 mod in_turn;
+mod merge;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::{LockMode, LockWaiting};
 use aurora_page::{KeyBuf, Lsn, Value};
 use rustc_hash::FxHashSet;
+
+pub(super) use compound::{Compound, is_compound, run_compound};
 
 use super::env::{Env, Run};
 use super::lock::{key_in_slots, lock_row, lock_row_known_at, still_passes};
@@ -36,6 +40,8 @@ struct Changer<'p> {
     writes: Vec<Write>,
     /// Whether nothing can observe an inserted row, so that it need not wait in `writes`.
     inserts_at_once: Option<bool>,
+    /// Whether it is a part of a compound statement, which applies all `writes` at its end.
+    is_part: bool,
     reserved: Reservation<'p>,
     count: u64,
     returned: Rows<'p>,
@@ -54,6 +60,7 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
         on_conflict: None,
     } = &change.kind
         && change.returning.is_empty()
+        && change.view_checks.is_empty()
         && !matches!(change.source.plan, Plan::Values { .. })
     {
         let table = &change.target.table;
@@ -113,33 +120,7 @@ fn attempt<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<Option<(u64,
     let read_at = env.snapshot()?;
     let rows = Node::new(run, &source.plan).read_all(env, &source.slots)?;
     let mut changer = Changer::new(run, change, &change.target);
-    let early = changer.assign_early(env, &change.kind, &rows)?;
-    for (number, row) in rows.iter().enumerate() {
-        env.tick()?;
-        changer.expect_locks(env, &change.kind, &rows, number)?;
-        restore(env.slots, &source.slots, row);
-        match &change.kind {
-            ChangeKind::Insert {
-                values,
-                on_conflict,
-            } => changer.insert(env, values, on_conflict.as_ref())?,
-            ChangeKind::Update {
-                assignments,
-                recheck,
-            } => {
-                if let Some(key) = changer.lock(env, recheck, (row, read_at))? {
-                    let values = changer.values_for(env, assignments, early.as_ref(), number)?;
-                    let write = changer.assign(env, key, assignments, values)?;
-                    changer.postpone(env, write)?;
-                }
-            }
-            ChangeKind::Delete { recheck } => {
-                if let Some(key) = changer.lock(env, recheck, (row, read_at))? {
-                    changer.postpone(env, Write::Delete(key))?;
-                }
-            }
-        }
-    }
+    changer.change_rows(env, &rows, read_at)?;
     if changer.missed_a_row {
         return Ok(None);
     }
@@ -158,10 +139,60 @@ impl<'p> Changer<'p> {
             missed_a_row: false,
             writes: Vec::new(),
             inserts_at_once: None,
+            is_part: false,
             reserved: Reservation::new(&run.memory),
             count: 0,
             returned: Rows::new(&run.memory, change.returning.len()),
         }
+    }
+
+    /// Locks the target rows of the source's rows, and computes their writes.
+    fn change_rows(&mut self, env: &mut Env<'_, 'p>, rows: &Rows<'p>, read_at: Lsn) -> Result<()> {
+        let change = self.change;
+        let early = self.assign_early(env, &change.kind, rows)?;
+        for (number, row) in rows.iter().enumerate() {
+            env.tick()?;
+            self.expect_locks(env, &change.kind, rows, number)?;
+            restore(env.slots, &change.source.slots, row);
+            match &change.kind {
+                ChangeKind::Insert {
+                    values,
+                    on_conflict,
+                } => self.insert(env, values, on_conflict.as_ref())?,
+                ChangeKind::Update {
+                    assignments,
+                    recheck,
+                } => {
+                    if let Some(key) = self.lock(env, recheck, (row, read_at))? {
+                        let values = self.values_for(env, assignments, early.as_ref(), number)?;
+                        let write = self.assign(env, key, assignments, values)?;
+                        self.postpone(env, write)?;
+                    }
+                }
+                ChangeKind::Delete { recheck } => {
+                    if let Some(key) = self.lock(env, recheck, (row, read_at))? {
+                        self.postpone(env, Write::Delete(key))?;
+                    }
+                }
+                ChangeKind::Merge { arms, recheck } => {
+                    self.merge(env, arms, recheck, (row, read_at))?
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes that a row of the source was gone when it was locked.
+    fn note_missing(&mut self, env: &mut Env<'_, 'p>, read_at: Lsn) -> Result<()> {
+        self.missed_a_row |= env.at_newest(|env| env.snapshot())? != read_at;
+        Ok(())
+    }
+
+    /// Applies a write of ON CONFLICT, which the next row must see.
+    fn write_now(&mut self, env: &Env<'_, 'p>, write: Write) -> Result<()> {
+        write.apply(env, self.table)?;
+        self.writes.extend(self.is_part.then_some(write));
+        Ok(())
     }
 
     /// Computes assignments that have a subquery before a lock moves the snapshot.
@@ -176,7 +207,7 @@ impl<'p> Changer<'p> {
         let ChangeKind::Update { assignments, .. } = kind else {
             return Ok(None);
         };
-        if !assignments.iter().any(|(_, value)| value.has_subquery()) {
+        if self.is_part || !assignments.iter().any(|(_, value)| value.has_subquery()) {
             return Ok(None);
         }
         let mut early = Rows::new(&env.run.memory, self.slots.len() + assignments.len());
@@ -240,8 +271,14 @@ impl<'p> Changer<'p> {
 
     /// Counts the row that is in the target's slots, and computes RETURNING.
     fn report(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        for (view, condition) in &self.change.view_checks {
+            if !env.passes([condition])? {
+                let message = format!("new row violates check option for view \"{view}\"");
+                return Err(Error::new(SqlState("44000"), message));
+            }
+        }
         self.count += 1;
-        if env.run.statement.columns.is_none() {
+        if !self.is_part && env.run.statement.columns.is_none() {
             return Ok(());
         }
         self.returned.push(env.list(&self.change.returning)?)
@@ -272,7 +309,7 @@ impl<'p> Changer<'p> {
     ) -> Result<()> {
         if !number.is_multiple_of(LOCKS_AHEAD)
             || rows.len() == 1
-            || matches!(kind, ChangeKind::Insert { .. })
+            || matches!(kind, ChangeKind::Insert { .. } | ChangeKind::Merge { .. })
             || !env.run.transaction()?.database().is_member()
         {
             return Ok(());
@@ -304,8 +341,7 @@ impl<'p> Changer<'p> {
             && self.change.returning.is_empty();
         let (target, known_at) = ((self.table, self.slots), needs_only_key.then_some(read_at));
         let Some(at) = lock_row_known_at(env, target, &key, FOR_UPDATE, known_at)? else {
-            self.missed_a_row |= env.snapshot()? != read_at;
-            return Ok(None);
+            return self.note_missing(env, read_at).map(|()| None);
         };
         if at != read_at && !still_passes(env, recheck, (&self.change.source.slots, row))? {
             // Under a limit, another row must take its place.
@@ -347,9 +383,15 @@ impl<'p> Changer<'p> {
             return self.upsert(env, on_conflict, &new, row);
         }
         restore(env.slots, self.slots, &new);
-        let mut exprs = values.iter().flatten().chain(&self.change.returning);
+        let change = self.change;
+        let checks = change.view_checks.iter().map(|(_, condition)| condition);
+        let mut exprs = values
+            .iter()
+            .flatten()
+            .chain(&change.returning)
+            .chain(checks);
         let decide = || !exprs.any(Expr::has_subquery);
-        if *self.inserts_at_once.get_or_insert_with(decide) {
+        if !self.is_part && *self.inserts_at_once.get_or_insert_with(decide) {
             Write::Insert(row).apply(env, self.table)?;
             return self.report(env);
         }
@@ -407,7 +449,7 @@ impl<'p> Changer<'p> {
         loop {
             env.tick()?;
             let Some(key) = conflict else {
-                match Write::Insert(row.clone()).apply(env, self.table) {
+                match self.write_now(env, Write::Insert(row.clone())) {
                     // The insert has waited for the other row's transaction, so a second look finds that row.
                     Err(error) if error.state() == SqlState::UNIQUE_VIOLATION => {
                         conflict = Some(
@@ -421,6 +463,10 @@ impl<'p> Changer<'p> {
                 self.touched
                     .insert(self.table.table().key_of(&row).or_sql()?);
                 restore(env.slots, self.slots, new);
+                // This is how `xmax` tells that the row was inserted.
+                if let ConflictAction::Update { excluded, .. } = &on_conflict.action {
+                    env.set_null(excluded);
+                }
                 return self.report(env);
             };
             check_row(self.table, &row)?;
@@ -457,8 +503,8 @@ impl<'p> Changer<'p> {
         assignments: &'p [(usize, Expr)],
     ) -> Result<()> {
         let values = self.new_values(env, assignments)?;
-        self.assign(env, key, assignments, values)?
-            .apply(env, self.table)?;
+        let write = self.assign(env, key, assignments, values)?;
+        self.write_now(env, write)?;
         self.touched
             .extend(key_in_slots(env, self.table, self.slots)?);
         self.report(env)

@@ -10,7 +10,9 @@ use crate::plan::{Change, ChangeKind, ConflictAction, Expr};
 impl<'p> Tree<'_, '_, 'p> {
     /// `ran` has the cost of the whole statement, and the rows that it has changed.
     pub(super) fn change(&mut self, change: &'p Change, ran: Option<(Cost, u64)>) -> Result<Entry> {
+        let known = self.printer.subqueries.len();
         let (verb, mut details) = match &change.kind {
+            ChangeKind::Merge { .. } => ("Merge", Details::new()),
             ChangeKind::Delete { .. } => ("Delete", Details::new()),
             ChangeKind::Update { assignments, .. } => (
                 "Update",
@@ -40,7 +42,7 @@ impl<'p> Tree<'_, '_, 'p> {
         };
         details.push(("Returning", self.printer.join(&change.returning, ", ")));
         let table = change.target.table.name();
-        let mut entry = self.entry(format!("{verb} on {table}"), details, 0)?;
+        let mut entry = self.entry(format!("{verb} on {table}"), details, known)?;
         entry.identity = vec![
             ("Node Type", "ModifyTable".to_owned()),
             ("Operation", verb.to_owned()),

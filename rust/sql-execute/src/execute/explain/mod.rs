@@ -73,6 +73,9 @@ pub(super) fn statement(
     };
     let mut shared = Vec::new();
     for (index, query) in run.statement.shared.iter().enumerate() {
+        if let Some(change) = run.statement.changes.get(&index) {
+            shared.push((format!("CTE {}", index + 1), tree.change(change, None)?));
+        }
         // The optimizer leaves this in place of a query that it has moved into its only reader.
         if query.plan != Plan::one_row() {
             shared.push((format!("CTE {}", index + 1), tree.plan(&query.plan, None)?));

@@ -10,11 +10,13 @@
 //! | `privileges` | what a role may do |
 //! | `sequences` | `nextval` and its relatives |
 //! | `session` | settings, advisory locks and signals to connections |
+//! | `cursors` | WHERE CURRENT OF |
 //! | `mysql` | `LAST_INSERT_ID`, `GET_LOCK` and their relatives |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
 
 mod call;
 mod cluster;
+mod cursors;
 mod introspection;
 mod mysql;
 mod privileges;
@@ -35,7 +37,7 @@ use super::env::{Env, internal};
 use crate::system::FIRST_RELATION;
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 8] = [
+const SCALARS: [&[(&str, Scalar)]; 9] = [
     session::FUNCTIONS,
     privileges::FUNCTIONS,
     reflection::FUNCTIONS,
@@ -43,6 +45,7 @@ const SCALARS: [&[(&str, Scalar)]; 8] = [
     procedures::FUNCTIONS,
     sequences::FUNCTIONS,
     cluster::FUNCTIONS,
+    cursors::FUNCTIONS,
     mysql::FUNCTIONS,
 ];
 const SETS: [&[(&str, Set)]; 3] = [introspection::SETS, sequences::SETS, cluster::SETS];

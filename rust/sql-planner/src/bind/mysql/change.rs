@@ -48,7 +48,7 @@ impl Binder<'_> {
     ) -> Bound {
         self.writes = true;
         let (target, kind) = targets.remove(0);
-        let mut change = Change {
+        let change = Change {
             target,
             source: Query {
                 plan,
@@ -56,12 +56,13 @@ impl Binder<'_> {
             },
             kind,
             returning: Vec::new(),
+            view_checks: Vec::new(),
             in_turn: Some(InTurn {
                 skips_violations: ignores,
                 others: targets,
             }),
         };
-        self.need_for_change(&mut change);
+        self.need_for_change(&change);
         (Action::Change(Box::new(change)), None)
     }
 

@@ -143,6 +143,8 @@ impl Ddl<'_> {
             uses,
             is_mysql: true,
             has_mysql_join_order: true,
+            check_option: None,
+            writable: Vec::new(),
         })
     }
 }

@@ -4,13 +4,14 @@ use aurora_datum::{Error, Result, SqlState, Type, quoted};
 use sqlparser::ast::{self, CreateTableOptions};
 
 use super::sequences::no_column;
-use crate::bind::bind_view;
+use crate::bind::{bind_view, writable_columns};
 use crate::catalog::{
-    Guarded, Object, ObjectBody, Used, View, ViewColumn, declared_type, type_declaration,
+    CheckOption, Guarded, Object, ObjectBody, Used, View, ViewColumn, declared_type,
+    type_declaration,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::{Ddl, reject};
-use crate::syntax::{Securable, parse_query, refuse};
+use crate::syntax::{Securable, name_parts, parse_query, query_text, refuse};
 
 impl Ddl<'_> {
     pub(in crate::schema) fn create_view(&self, create: &ast::CreateView) -> Result<()> {
@@ -54,7 +55,6 @@ impl Ddl<'_> {
         refuse(&[
             (*materialized, "a materialized view"),
             (*temporary, "a temporary view"),
-            (*options != CreateTableOptions::None, "an option of a view"),
         ])?;
         let name = self.new_full_name(&self.new_parts(name)?)?;
         // The query is bound again once its tables cannot change any more.
@@ -69,6 +69,11 @@ impl Ddl<'_> {
         let objects = self.lock_objects()?;
         self.edit().lock(&name.stored()).or_sql()?;
         let mut view = self.view_of(query, columns)?;
+        view.check_option = check_option(options)?;
+        refuse(&[(
+            view.check_option.is_some() && view.writable.is_empty(),
+            "WITH CHECK OPTION on a view that is not updatable",
+        )])?;
         match objects
             .named(&name)
             .filter(|_| *or_replace)
@@ -100,6 +105,7 @@ impl Ddl<'_> {
 
     fn view_of(&self, query: &ast::Query, names: &[ast::ViewColumnDef]) -> Result<View> {
         let (statement, uses) = self.binding(|names| bind_view(self.text, query, names))?;
+        refuse(&[(!statement.changes.is_empty(), "a data change in a view")])?;
         // Its owner's rights on the relations are checked when it is read, but their names are not looked up again.
         let mut needs = statement.needs;
         needs
@@ -143,7 +149,7 @@ impl Ddl<'_> {
                 mysql: None,
             });
         }
-        let text = query.to_string();
+        let text = query_text(query);
         refuse(&[(
             !parse_query(&text).is_ok_and(|again| *again == *query),
             "this form of a view's query",
@@ -154,6 +160,8 @@ impl Ddl<'_> {
             uses,
             is_mysql: false,
             has_mysql_join_order: false,
+            check_option: None,
+            writable: writable_columns(query, &statement.action),
         })
     }
 
@@ -205,6 +213,28 @@ impl Ddl<'_> {
             }
         }
         Ok(())
+    }
+}
+
+fn check_option(options: &CreateTableOptions) -> Result<Option<CheckOption>> {
+    let written = match options {
+        CreateTableOptions::None => return Ok(None),
+        CreateTableOptions::With(written) => &written[..],
+        _ => &[],
+    };
+    let value = match written {
+        [ast::SqlOption::KeyValue { key, value }] if name_parts(key)? == ["check_option"] => {
+            value.to_string()
+        }
+        _ => return Err(Error::unsupported("this option of a view")),
+    };
+    match value.trim_matches('\'').to_ascii_lowercase().as_str() {
+        "local" => Ok(Some(CheckOption::Local)),
+        "cascaded" => Ok(Some(CheckOption::Cascaded)),
+        _ => fail(
+            SqlState::INVALID_PARAMETER_VALUE,
+            format!("invalid value for check_option: {value}; use local or cascaded"),
+        ),
     }
 }
 

@@ -1,0 +1,62 @@
+//! The functions that syntax implies. No statement can name them, and the binder gives their arguments the right types.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `parts` | assignments to subscripts of arrays and of `jsonb` |
+//! | `row_ids` | `ctid` |
+
+mod parts;
+mod row_ids;
+
+use std::sync::LazyLock;
+
+pub use row_ids::row_id;
+
+use crate::function::{Declaration, Function, scalar};
+
+/// A function that syntax implies.
+#[derive(Clone, Copy, Debug)]
+pub enum Implied {
+    /// Takes an array, an element and its subscripts.
+    SetElement,
+    /// Takes an array, the new elements, and both bounds for each dimension. `false` stands for an omitted bound.
+    SetSlice,
+    /// Takes a `jsonb` value, the new part and its subscripts.
+    SetJson,
+    /// Gives the `ctid` for the values of a primary key.
+    RowId,
+    /// Takes a `ctid`, a position and the number of a key's columns. Gives the text of that column, if it has such a key.
+    KeyPart,
+    /// Gives the texts of the keys in an array of `ctid`, for a key of one column.
+    Keys,
+}
+
+/// In the order of [`Implied`]. None is declared immutable, so that no stored or pushed-down expression names one.
+const DECLARATIONS: [Declaration; 6] = [
+    scalar("set_element(any...) any stable nulls", parts::set_element),
+    scalar("set_slice(any...) any stable nulls", parts::set_slice),
+    scalar("set_json(any...) jsonb stable nulls", parts::set_json),
+    scalar("ctid(any...) tid stable", |_, key| row_id(key)),
+    scalar("key_part(tid, int4, int4) text stable", |_, a| {
+        Ok(row_ids::key_part(
+            &a[0],
+            a[1].int() as usize,
+            a[2].int() as usize,
+        ))
+    }),
+    scalar("keys(tid[]) text[] stable", row_ids::keys),
+];
+
+impl Implied {
+    /// The function to call.
+    pub fn function(self) -> &'static Function {
+        static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
+            let mut functions = Vec::new();
+            DECLARATIONS
+                .iter()
+                .for_each(|declaration| declaration.expand(&mut functions));
+            functions
+        });
+        &FUNCTIONS[self as usize]
+    }
+}

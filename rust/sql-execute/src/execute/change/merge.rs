@@ -1,0 +1,72 @@
+//! The action of MERGE on one row of its join.
+
+use aurora_datum::{Datum, Result, SqlState};
+use aurora_page::Lsn;
+
+use super::{Changer, FOR_UPDATE};
+use crate::error::fail;
+use crate::execute::env::Env;
+use crate::execute::lock::{key_in_slots, lock_row, still_passes};
+use crate::execute::rows::is_identical;
+use crate::execute::write::Write;
+use crate::plan::{ChangeKind, Expr, MergeArm};
+
+/// The action of the first WHEN clause that applies to the row in the slots.
+fn choose<'p>(
+    env: &mut Env<'_, 'p>,
+    arms: &'p [MergeArm],
+    is_matched: bool,
+) -> Result<Option<&'p ChangeKind>> {
+    for arm in arms.iter().filter(|arm| arm.is_matched == is_matched) {
+        if env.passes(&arm.condition)? {
+            return Ok(arm.action.as_ref());
+        }
+    }
+    Ok(None)
+}
+
+impl<'p> Changer<'p> {
+    /// Only a row that has an action is locked. If it has changed by then, the action is chosen again.
+    pub(super) fn merge(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        arms: &'p [MergeArm],
+        recheck: &'p [Expr],
+        (row, read_at): (&[Datum], Lsn),
+    ) -> Result<()> {
+        let key = key_in_slots(env, self.table, self.slots)?;
+        let mut action = choose(env, arms, key.is_some())?;
+        if let (Some(key), Some(_)) = (&key, action) {
+            if self.touched.contains(key) {
+                let message = "MERGE command cannot affect row a second time; let at most one source row match each target row";
+                return fail(SqlState::CARDINALITY_VIOLATION, message);
+            }
+            if lock_row(env, (self.table, self.slots), key, FOR_UPDATE)?.is_none() {
+                return self.note_missing(env, read_at);
+            }
+            let read = &self.change.source.slots;
+            if read
+                .iter()
+                .zip(row)
+                .any(|(slot, value)| !is_identical(&env.slots[*slot], value))
+            {
+                let is_matched = still_passes(env, recheck, (read, row))?;
+                action = choose(env, arms, is_matched)?;
+            }
+        }
+        match (action, key) {
+            (Some(ChangeKind::Insert { values, .. }), _) => self.insert(env, values, None),
+            (Some(ChangeKind::Update { assignments, .. }), Some(key)) => {
+                self.touched.insert(key.clone());
+                let values = self.new_values(env, assignments)?;
+                let write = self.assign(env, key, assignments, values)?;
+                self.postpone(env, write)
+            }
+            (Some(ChangeKind::Delete { .. }), Some(key)) => {
+                self.touched.insert(key.clone());
+                self.postpone(env, Write::Delete(key))
+            }
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! Assignments to a part of a column: an element or a slice of an array, or a path in `jsonb`.
+
+use std::borrow::Cow;
+
+use aurora_datum::{Implied, Result, SqlState, Type};
+use sqlparser::ast::{self, AccessExpr, Subscript};
+
+use crate::bind::literal::integer_constant;
+use crate::bind::scope::Clause;
+use crate::bind::system_columns::implied;
+use crate::bind::{Binder, syntax_error, unsupported};
+use crate::catalog::{SqlColumn, SqlTable};
+use crate::error::fail;
+use crate::plan::Expr;
+use crate::syntax::queries::plain_arguments;
+use crate::syntax::{name_of, name_parts};
+
+/// What an assignment or the column list of an INSERT names.
+pub(in crate::bind) struct Part<'t> {
+    pub column: String,
+    subscripts: Vec<&'t Subscript>,
+}
+
+impl<'t> Part<'t> {
+    pub fn of(name: &'t ast::ObjectName) -> Result<Part<'t>> {
+        let [ast::ObjectNamePart::Function(marker)] = &name.0[..] else {
+            return Ok(Part {
+                column: name_parts(name)?.join("."),
+                subscripts: Vec::new(),
+            });
+        };
+        let written = plain_arguments(&marker.args).and_then(|mut trees| trees.pop());
+        if let Some(ast::Expr::CompoundFieldAccess { root, access_chain }) = written
+            && let ast::Expr::Identifier(column) = &**root
+        {
+            let subscripts = access_chain.iter().map(|step| match step {
+                AccessExpr::Subscript(subscript) => Ok(subscript),
+                AccessExpr::Dot(_) => unsupported("assigning to a field together with a subscript"),
+            });
+            return Ok(Part {
+                column: name_of(column),
+                subscripts: subscripts.collect::<Result<_>>()?,
+            });
+        }
+        syntax_error("the target of an assignment must be a column")
+    }
+
+    pub fn is_whole(&self) -> bool {
+        self.subscripts.is_empty()
+    }
+
+    fn is_slice(&self) -> bool {
+        self.subscripts
+            .iter()
+            .any(|subscript| matches!(subscript, Subscript::Slice { .. }))
+    }
+
+    /// A column with the type of the part.
+    fn typed<'c>(&self, column: &'c SqlColumn) -> Result<Cow<'c, SqlColumn>> {
+        let ty = match column.ty.element() {
+            _ if self.is_whole() => return Ok(Cow::Borrowed(column)),
+            Some(_) if self.is_slice() => column.ty,
+            Some(element) => element,
+            None if column.ty == Type::Jsonb && !self.is_slice() => Type::Jsonb,
+            None => {
+                return fail(
+                    SqlState::DATATYPE_MISMATCH,
+                    format!("cannot assign to such a subscript of type {}", column.ty),
+                );
+            }
+        };
+        let mut typed = column.clone();
+        typed.ty = ty;
+        Ok(Cow::Owned(typed))
+    }
+}
+
+/// What each value of an INSERT is cast to. `names` is its column list, which may be empty.
+pub(in crate::bind) fn listed_parts<'c>(
+    table: &'c SqlTable,
+    names: &[ast::ObjectName],
+    positions: &[usize],
+) -> Result<Vec<Cow<'c, SqlColumn>>> {
+    let typed = positions
+        .iter()
+        .enumerate()
+        .map(|(at, position)| match names.get(at) {
+            Some(name) => Part::of(name)?.typed(&table.columns[*position]),
+            None => Ok(Cow::Borrowed(&table.columns[*position])),
+        });
+    typed.collect()
+}
+
+impl Binder<'_> {
+    /// A column's value `whole` with a part replaced. `None` is DEFAULT.
+    pub(in crate::bind) fn with_part(
+        &mut self,
+        column: &SqlColumn,
+        whole: Expr,
+        part: &Part<'_>,
+        value: Option<Expr>,
+    ) -> Result<Expr> {
+        let Some(value) = value else {
+            return unsupported("setting a part of a column to DEFAULT");
+        };
+        let mut arguments = vec![whole, self.assign(value, &*part.typed(column)?)?];
+        let function = match column.ty {
+            Type::Jsonb => Implied::SetJson,
+            _ if part.is_slice() => Implied::SetSlice,
+            _ => Implied::SetElement,
+        };
+        for subscript in &part.subscripts {
+            let bounds = match subscript {
+                Subscript::Index { index } => {
+                    arguments.extend(part.is_slice().then(|| integer_constant(1)));
+                    vec![Some(index)]
+                }
+                Subscript::Slice {
+                    lower_bound,
+                    upper_bound,
+                    stride: None,
+                } => vec![lower_bound.as_ref(), upper_bound.as_ref()],
+                Subscript::Slice { .. } => return unsupported("a slice with a stride"),
+            };
+            for bound in bounds {
+                arguments.push(self.target_subscript(column.ty, bound)?);
+            }
+        }
+        Ok(implied(function, arguments, column.ty))
+    }
+
+    fn target_subscript(&mut self, container: Type, tree: Option<&ast::Expr>) -> Result<Expr> {
+        let Some(tree) = tree else {
+            return Ok(Expr::boolean(false));
+        };
+        let value = self.expr_in(Clause::Plain("subscripts"), tree)?;
+        match value.ty {
+            ty if container != Type::Jsonb || matches!(ty, Type::Int2 | Type::Int4) => {
+                self.expect(value, Type::Int4, "a subscript")
+            }
+            ty if ty == Type::Unknown || ty.is_string() => self.cast(value, Type::Text),
+            ty => fail(
+                SqlState::DATATYPE_MISMATCH,
+                format!("subscript type {ty} is not supported; cast it to integer or text"),
+            ),
+        }
+    }
+
+    /// Combines the values that an INSERT gives to the parts of a column, in the place of the first.
+    pub(in crate::bind) fn join_parts(
+        &mut self,
+        table: &SqlTable,
+        names: &[ast::ObjectName],
+        positions: &[usize],
+        given: &mut [Option<Expr>],
+    ) -> Result<()> {
+        for (at, name) in names.iter().enumerate().take(given.len()) {
+            let part = Part::of(name)?;
+            if part.is_whole() {
+                continue;
+            }
+            let (column, value) = (&table.columns[positions[at]], given[at].take());
+            let first = positions
+                .iter()
+                .position(|position| *position == positions[at])
+                .unwrap_or(at);
+            let whole = given[first].take().unwrap_or(Expr::null(column.ty));
+            let joined = self.with_part(column, whole, &part, value)?;
+            let is_last = !positions[at + 1..].contains(&positions[at]);
+            given[first] = Some(if is_last {
+                self.assign(joined, column)?
+            } else {
+                joined
+            });
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,237 @@
+//! INSERT, UPDATE and DELETE through a view that selects rows and columns of one table.
+//!
+//! The change is bound on that table, with the view's columns in scope. The view's conditions and computed columns are
+//! added at the end, so that they do not count as reads of the user.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState};
+use sqlparser::ast;
+
+use crate::bind::change::column_position;
+use crate::bind::flat::Flat;
+use crate::bind::from::{Source, aliased, plain_table};
+use crate::bind::scope::{Column, set_base};
+use crate::bind::{Binder, Rows};
+use crate::catalog::{CheckOption, FullName, Guarded, Object, SqlTable};
+use crate::error::fail;
+use crate::plan::{Action, Change, ChangeKind, Expr, Plan, Slot, SlotSet};
+use crate::syntax::{Privileges, name_of, parse_query, refuse};
+
+pub(in crate::bind) struct ChangedView {
+    name: FullName,
+    columns: Vec<Column>,
+    flat: Flat,
+    checks: Vec<(String, Expr)>,
+    /// The indexes of the privileges on the view, on the views below it, and on the table.
+    pub needs: Range<usize>,
+}
+
+/// The only SELECT of a query, if that reads one table or view.
+fn plain_select(query: &ast::Query) -> Option<&ast::Select> {
+    match &*query.body {
+        _ if query.with.is_some() => None,
+        ast::SetExpr::Query(inner) => plain_select(inner),
+        ast::SetExpr::Select(select) => {
+            let [only] = &select.from[..] else {
+                return None;
+            };
+            (only.joins.is_empty() && plain_table(&only.relation).is_ok()).then_some(&**select)
+        }
+        _ => None,
+    }
+}
+
+/// The positions of the columns that a change could set through a view with this query.
+pub fn writable_columns(written: &ast::Query, bound: &Action) -> Vec<usize> {
+    let (Some(_), Action::Query(query)) = (plain_select(written), bound) else {
+        return Vec::new();
+    };
+    let flat = Flat::of(&query.plan)
+        .filter(Flat::has_one_table)
+        .unwrap_or_default();
+    (0..query.slots.len())
+        .filter(|at| flat.position_of(query.slots[*at]).is_some())
+        .collect()
+}
+
+fn not_updatable(view: &Object) -> Error {
+    let message = format!(
+        "cannot change rows of view \"{}\", because it does more than select from one table; change the table instead",
+        view.name.name
+    );
+    Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+}
+
+impl ChangedView {
+    /// All rows of the table, with the view's names.
+    pub fn source(&self, alias: Option<&ast::TableAlias>) -> Result<Source> {
+        let rows = Rows {
+            plan: Plan::Scan(Box::new(self.flat.scans[0].clone())),
+            columns: self.columns.clone(),
+        };
+        let mut source = aliased(rows, self.name.name.clone(), alias)?;
+        source.scope.relations[0].origin = alias.is_none().then(|| self.name.clone());
+        Ok(source)
+    }
+
+    pub fn is_read(&self, read: &SlotSet) -> bool {
+        self.columns
+            .iter()
+            .any(|column| read.contains(&column.slot))
+    }
+
+    /// The positions in the table of the first columns, up to one that is computed.
+    pub fn leading_positions(&self) -> Vec<usize> {
+        self.columns
+            .iter()
+            .map_while(|column| self.flat.position_of(column.slot))
+            .collect()
+    }
+
+    /// Adds the view's conditions, checks and computed columns to a change.
+    pub fn complete(self, change: &mut Change) -> Result<()> {
+        if let ChangeKind::Update { recheck, .. } | ChangeKind::Delete { recheck } =
+            &mut change.kind
+        {
+            recheck.splice(..0, self.flat.conditions.clone());
+            // The target is the first table of the source.
+            let mut scan = &mut change.source.plan;
+            while !scan.inputs().is_empty() {
+                scan = scan.inputs_mut().swap_remove(0);
+            }
+            *scan = scan.clone().filtered(self.flat.conditions.clone());
+        }
+        if !matches!(change.kind, ChangeKind::Delete { .. }) {
+            change.view_checks = self.checks;
+        }
+        let mut outcome = self.flat.inline(change.exprs_mut());
+        change.source.plan.each_expr_mut(&mut |expr| {
+            if outcome.is_ok() {
+                outcome = self.flat.inline([expr]);
+            }
+        });
+        outcome
+    }
+}
+
+impl Binder<'_> {
+    /// Begins a change through a view, and returns its table.
+    pub(in crate::bind) fn change_through(
+        &mut self,
+        object: &Arc<Object>,
+    ) -> Result<Arc<SqlTable>> {
+        let view = object.as_view().ok_or_else(|| not_updatable(object))?;
+        refuse(&[(self.is_mysql(), "changing rows through a view")])?;
+        let first_need = self.needs.privileges.len();
+        self.need(Guarded::Object(object.clone()), Privileges::SELECT);
+        let Rows { plan, mut columns } = self.view_rows(object, view)?;
+        set_base(&mut columns, object.oid);
+        let flat = Flat::of(&plan)
+            .filter(Flat::has_one_table)
+            .ok_or_else(|| not_updatable(object))?;
+        // FROM is bound first, so the privileges begin with the views on the way to the table.
+        let layers = self.needs.privileges[first_need..]
+            .iter()
+            .map_while(|need| match &need.on {
+                Guarded::Object(layer) => Some((layer, layer.as_view()?)),
+                _ => None,
+            });
+        let (mut conditions, mut checks, mut is_cascaded) =
+            (flat.conditions.iter().rev(), Vec::new(), false);
+        let mut needs = first_need..first_need + 1;
+        for (layer, view) in layers {
+            refuse(&[(
+                view.is_mysql,
+                "changing rows through a view of MySQL's dialect",
+            )])?;
+            let query = parse_query(&view.query)?;
+            let select = plain_select(&query).ok_or_else(|| not_updatable(layer))?;
+            is_cascaded |= view.check_option == Some(CheckOption::Cascaded);
+            if let Some(condition) = select.selection.as_ref().and_then(|_| conditions.next())
+                && (is_cascaded || view.check_option.is_some())
+            {
+                checks.insert(0, (layer.name.name.clone(), condition.clone()));
+            }
+            needs.end += 1;
+        }
+        let table = flat.scans[0].table.clone();
+        self.changed_view = Some(ChangedView {
+            name: object.name.clone(),
+            columns,
+            flat,
+            checks,
+            needs,
+        });
+        Ok(table)
+    }
+
+    /// The position in the table of a column that a change names.
+    pub(in crate::bind) fn target_position(&self, table: &SqlTable, name: &str) -> Result<usize> {
+        let Some(view) = &self.changed_view else {
+            return column_position(table, name);
+        };
+        let relation = &view.name.name;
+        let Some(column) = view.columns.iter().find(|column| column.name == name) else {
+            return fail(
+                SqlState::UNDEFINED_COLUMN,
+                format!("column \"{name}\" of relation \"{relation}\" does not exist"),
+            );
+        };
+        let computed = || {
+            Error::unsupported(format!(
+                "setting the computed column \"{name}\" of view \"{relation}\""
+            ))
+        };
+        view.flat.position_of(column.slot).ok_or_else(computed)
+    }
+
+    /// The target of ON CONFLICT with the table's names in place of the view's.
+    pub(in crate::bind) fn conflict_target_in(
+        &self,
+        table: &SqlTable,
+        target: Option<&ast::ConflictTarget>,
+    ) -> Result<Option<ast::ConflictTarget>> {
+        let mut target = target.cloned();
+        if let (Some(_), Some(ast::ConflictTarget::Columns { columns, predicate })) =
+            (&self.changed_view, &mut target)
+        {
+            refuse(&[(
+                predicate.is_some(),
+                "ON CONFLICT on a partial index through a view",
+            )])?;
+            for name in columns {
+                *name = ast::Ident::with_quote(
+                    '"',
+                    &table.columns[self.target_position(table, &name_of(name))?].name,
+                );
+            }
+        }
+        Ok(target)
+    }
+
+    /// The columns of `excluded`, and the slots of the table's row that they come from.
+    pub(in crate::bind) fn excluded_columns(
+        &mut self,
+        table: &SqlTable,
+    ) -> Result<(Vec<Column>, Vec<Slot>)> {
+        let (visible, slots) = self.table_columns("excluded", &table.columns);
+        let Some(mut view) = self.changed_view.take() else {
+            return Ok((visible, slots));
+        };
+        let mut moved = view.flat.clone();
+        let stored = view.flat.scans[0].columns.iter();
+        moved
+            .computed
+            .extend(stored.map(|&(at, slot)| (slot, Expr::slot(slots[at], table.columns[at].ty))));
+        let mut values: Vec<Expr> = view.columns.iter().map(Column::expr).collect();
+        moved.inline(&mut values)?;
+        let columns = self.fresh_columns(&view.columns);
+        view.flat
+            .computed
+            .extend(columns.iter().map(|column| column.slot).zip(values));
+        self.changed_view = Some(view);
+        Ok((columns, slots))
+    }
+}

@@ -1,0 +1,97 @@
+//! A view or a subquery as the rows of its tables, so that those can be changed or locked through it.
+
+use aurora_datum::{Result, SqlState};
+
+use crate::error::fail;
+use crate::plan::{Expr, ExprKind, JoinKind, Plan, Scan, Slot};
+use crate::recurse;
+
+/// Each layer of views can repeat the columns of the one below, so an expression could grow exponentially.
+const INLINED_PARTS_MAX: usize = 100_000;
+
+#[derive(Clone, Default)]
+pub(super) struct Flat {
+    pub scans: Vec<Scan>,
+    /// Whether it also has rows that no table stores, such as a function's.
+    pub has_other_rows: bool,
+    /// Those of WHERE and of joins, the innermost first.
+    pub conditions: Vec<Expr>,
+    pub computed: Vec<(Slot, Expr)>,
+}
+
+impl Flat {
+    /// `None` unless each row of the plan comes from one row of each of its tables, whatever the other rows are.
+    pub fn of(plan: &Plan) -> Option<Flat> {
+        let mut flat = Flat::default();
+        flat.add(plan).map(|()| flat)
+    }
+
+    fn add(&mut self, plan: &Plan) -> Option<()> {
+        for input in plan.inputs() {
+            recurse(|| self.add(input))?;
+        }
+        match plan {
+            Plan::Scan(scan) => self.scans.push(Scan::clone(scan)),
+            Plan::Values { .. } | Plan::Functions { .. } | Plan::Shared { .. } => {
+                self.has_other_rows = true
+            }
+            Plan::Filter { conditions, .. } => self.conditions.extend_from_slice(conditions),
+            Plan::Join(join) if join.kind == JoinKind::Inner => {
+                self.conditions.extend_from_slice(&join.conditions)
+            }
+            Plan::Compute { columns, .. } => self.computed.extend_from_slice(columns),
+            Plan::Sort { .. } => {}
+            _ => return None,
+        }
+        Some(())
+    }
+
+    pub fn has_one_table(&self) -> bool {
+        self.scans.len() == 1 && !self.has_other_rows
+    }
+
+    fn value_of(&self, slot: Slot) -> Option<&Expr> {
+        self.computed
+            .iter()
+            .find(|(own, _)| *own == slot)
+            .map(|(_, value)| value)
+    }
+
+    /// The position of the first table's column that a slot only repeats.
+    pub fn position_of(&self, mut slot: Slot) -> Option<usize> {
+        while let Some(value) = self.value_of(slot) {
+            slot = value.as_slot()?;
+        }
+        self.scans.first()?.position_of(slot)
+    }
+
+    /// Replaces computed columns by their expressions. These then follow the stored columns when a lock or an assignment
+    /// changes those.
+    pub fn inline<'e>(&self, exprs: impl IntoIterator<Item = &'e mut Expr>) -> Result<()> {
+        let mut parts = 0;
+        for expr in exprs {
+            self.inline_in(expr, false, &mut parts);
+        }
+        match parts <= INLINED_PARTS_MAX {
+            true => Ok(()),
+            false => fail(
+                SqlState::STATEMENT_TOO_COMPLEX,
+                "the computed columns of the view or subquery are too large; use its table",
+            ),
+        }
+    }
+
+    fn inline_in(&self, expr: &mut Expr, mut is_copy: bool, parts: &mut usize) {
+        while let Some(value) = expr.as_slot().and_then(|slot| self.value_of(slot))
+            && *parts <= INLINED_PARTS_MAX
+        {
+            (expr.kind, is_copy) = (value.kind.clone(), true);
+        }
+        *parts += usize::from(is_copy);
+        let mut visit = |part: &mut Expr| self.inline_in(part, is_copy, parts);
+        expr.each_operand_mut(&mut visit);
+        if let ExprKind::Subquery(subquery) = &mut expr.kind {
+            subquery.query.plan.each_expr_mut(&mut visit);
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! FOR UPDATE and FOR SHARE.
+
+use std::ops::Range;
+use std::rc::Rc;
+
+use aurora_datum::{Result, SqlState};
+use aurora_engine::{LockMode, LockWaiting};
+use sqlparser::ast;
+
+use crate::bind::flat::Flat;
+use crate::bind::from::Source;
+use crate::bind::scope::Relation;
+use crate::bind::{Binder, unsupported};
+use crate::catalog::Guarded;
+use crate::error::fail;
+use crate::plan::{Plan, RowLock};
+use crate::syntax::{Privileges, Securable, name_parts, refuse};
+
+/// A view or a subquery in the FROM clause of a query that locks rows.
+pub(super) struct Derived {
+    /// `None` if its rows are not those of tables.
+    flat: Option<Flat>,
+    /// The indexes of the privileges that reading it needs.
+    needs: Range<usize>,
+}
+
+/// Of several clauses for one table, the strongest counts.
+fn strongest(clauses: &[&ast::LockClause]) -> (LockMode, LockWaiting) {
+    let has = |option| clauses.iter().any(|clause| clause.nonblock == Some(option));
+    let is_exclusive = clauses
+        .iter()
+        .any(|clause| clause.lock_type == ast::LockType::Update);
+    let waiting = match (has(ast::NonBlock::Nowait), has(ast::NonBlock::SkipLocked)) {
+        (true, _) => LockWaiting::NoWait,
+        (_, true) => LockWaiting::Skip,
+        _ => LockWaiting::Wait,
+    };
+    (
+        if is_exclusive {
+            LockMode::Exclusive
+        } else {
+            LockMode::Share
+        },
+        waiting,
+    )
+}
+
+impl Binder<'_> {
+    /// Keeps what locking needs to know about an item of FROM, whose privileges begin at `first_need`.
+    pub(super) fn note_derived(&self, source: &mut Source, first_need: usize) {
+        if let [relation] = &mut source.scope.relations[..]
+            && self.level.is_locking
+            && relation.table.is_none()
+            && !self.is_mysql()
+            && !matches!(source.plan, Plan::Functions { .. } | Plan::Shared { .. })
+        {
+            let (flat, needs) = (
+                Flat::of(&source.plan),
+                first_need..self.needs.privileges.len(),
+            );
+            relation.derived = Some(Rc::new(Derived { flat, needs }));
+        }
+    }
+
+    /// The relations of this level, each with the clauses that apply to it.
+    fn locked_relations<'t>(
+        &self,
+        clauses: &'t [ast::LockClause],
+    ) -> Result<Vec<(Relation, Vec<&'t ast::LockClause>)>> {
+        let relations = &self.level.scope.relations;
+        let mut applied = vec![Vec::new(); relations.len()];
+        for clause in clauses {
+            let Some(name) = &clause.of else {
+                applied.iter_mut().for_each(|own| own.push(clause));
+                continue;
+            };
+            let named = self.relation(&name_parts(name)?)?;
+            let Some(position) = relations.iter().position(|own| std::ptr::eq(own, named)) else {
+                return fail(
+                    SqlState::UNDEFINED_TABLE,
+                    format!(
+                        "relation \"{}\" in FOR UPDATE clause not found in FROM clause",
+                        named.name
+                    ),
+                );
+            };
+            let is_stored = named.table.is_some() || named.derived.is_some();
+            refuse(&[(
+                !is_stored && !self.is_mysql(),
+                "FOR UPDATE of a function or a WITH query",
+            )])?;
+            applied[position].push(clause);
+        }
+        let pairs = relations.iter().cloned().zip(applied);
+        Ok(pairs
+            .filter(|(of, clauses)| {
+                !clauses.is_empty() && (of.table.is_some() || of.derived.is_some())
+            })
+            .collect())
+    }
+
+    /// Also returns the conditions and the computed columns of the views and subqueries whose tables are locked.
+    pub(super) fn row_locks(
+        &mut self,
+        clauses: &[ast::LockClause],
+    ) -> Result<(Vec<RowLock>, Flat)> {
+        let (mut locks, mut inner) = (Vec::new(), Flat::default());
+        for (relation, clauses) in self.locked_relations(clauses)? {
+            // MySQL locks the rows that there are.
+            refuse(&[(
+                relation.is_optional && !self.is_mysql(),
+                "FOR UPDATE on the nullable side of an outer join",
+            )])?;
+            let (mode, waiting) = strongest(&clauses);
+            if let Some((table, slots)) = relation.table {
+                if !self.is_mysql() || mode != LockMode::Share {
+                    self.need(Guarded::Table(table.table().clone()), Privileges::UPDATE);
+                }
+                locks.push(RowLock {
+                    table,
+                    slots,
+                    mode,
+                    waiting,
+                });
+                continue;
+            }
+            let Some(Derived {
+                flat: Some(flat),
+                needs,
+            }) = relation.derived.as_deref()
+            else {
+                return unsupported(
+                    "FOR UPDATE on a view or a subquery with groups, limits, locks, outer joins or set operations",
+                );
+            };
+            self.need_to_lock(flat, needs.clone());
+            for scan in &flat.scans {
+                let (table, slots) = (
+                    scan.table.clone(),
+                    scan.columns.iter().map(|(_, slot)| *slot).collect(),
+                );
+                locks.push(RowLock {
+                    table,
+                    slots,
+                    mode,
+                    waiting,
+                });
+            }
+            inner.conditions.extend_from_slice(&flat.conditions);
+            inner.computed.extend(
+                flat.computed
+                    .iter()
+                    .filter(|(_, value)| !value.is_volatile())
+                    .cloned(),
+            );
+        }
+        self.writes |= !locks.is_empty();
+        Ok((locks, inner))
+    }
+
+    /// Whoever reads a locked table or a view above it needs UPDATE too.
+    fn need_to_lock(&mut self, flat: &Flat, needs: Range<usize>) {
+        for index in needs {
+            let is_locked = match &self.needs.privileges[index].on {
+                Guarded::Table(table) => flat
+                    .scans
+                    .iter()
+                    .any(|scan| scan.table.table().id == table.id),
+                other => other.kind() == Securable::Table,
+            };
+            if is_locked {
+                self.need_also(index, Privileges::UPDATE);
+            }
+        }
+    }
+}

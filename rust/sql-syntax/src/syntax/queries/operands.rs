@@ -1,0 +1,158 @@
+//! The expressions that hooks of the dialect read.
+
+use sqlparser::ast::{BinaryOperator, Expr, Ident};
+use sqlparser::keywords::Keyword as K;
+use sqlparser::parser::{Parser, ParserError};
+use sqlparser::tokenizer::Token;
+
+use super::GROUPING_SETS;
+use super::edits::{keyword_of, nesting};
+
+type Parsed = Result<Expr, ParserError>;
+
+/// The token at a distance from the next one.
+fn token<'p>(parser: &'p Parser<'_>, distance: isize) -> &'p Token {
+    &parser
+        .token_at(parser.index().wrapping_add_signed(distance))
+        .token
+}
+
+fn keyword(parser: &Parser<'_>, distance: isize) -> K {
+    keyword_of(token(parser, distance))
+}
+
+fn is_quantifier(word: K) -> bool {
+    matches!(word, K::ANY | K::ALL | K::SOME)
+}
+
+/// Whether a query begins here that the parser would take for an expression: VALUES, TABLE, or `(...) UNION ...`.
+fn begins_query(parser: &Parser<'_>, start: isize) -> bool {
+    if *token(parser, start) != Token::LParen {
+        let word = keyword(parser, start);
+        return word == K::TABLE || word == K::VALUES && *token(parser, start + 1) == Token::LParen;
+    }
+    let mut at = start;
+    while *token(parser, at) == Token::LParen {
+        at += 1;
+    }
+    if !matches!(
+        keyword(parser, at),
+        K::SELECT | K::WITH | K::VALUES | K::TABLE
+    ) {
+        return false;
+    }
+    let mut depth = (at - start) as i32;
+    while depth > 0 && *token(parser, at) != Token::EOF {
+        depth += nesting(token(parser, at));
+        at += 1;
+    }
+    matches!(
+        keyword(parser, at),
+        K::UNION | K::INTERSECT | K::EXCEPT | K::ORDER | K::LIMIT | K::OFFSET | K::FETCH
+    )
+}
+
+fn subquery(parser: &mut Parser<'_>) -> Parsed {
+    parser.expect_token(&Token::LParen)?;
+    let query = parser.parse_query()?;
+    parser.expect_token(&Token::RParen)?;
+    Ok(Expr::Subquery(query))
+}
+
+fn prefixed(parser: &mut Parser<'_>, precedence: u8) -> Parsed {
+    let prefix = parser.parse_identifier()?;
+    let value = Box::new(parser.parse_subexpr(precedence)?);
+    Ok(Expr::Prefixed { prefix, value })
+}
+
+/// Reads an operand, if one of these forms comes next. `between` is the precedence of BETWEEN.
+pub(in crate::syntax) fn operand(parser: &mut Parser<'_>, between: u8) -> Option<Parsed> {
+    let is_open = |distance| *token(parser, distance) == Token::LParen;
+    Some(match keyword(parser, 0) {
+        _ if is_open(-1) && is_quantifier(keyword(parser, -2)) && begins_query(parser, 0) => {
+            parser.parse_query().map(Expr::Subquery)
+        }
+        _ if is_open(0) && begins_query(parser, 1) => subquery(parser),
+        // The empty grouping set.
+        _ if is_open(0) && *token(parser, 1) == Token::RParen => {
+            parser.advance_token();
+            parser.advance_token();
+            Ok(Expr::Tuple(Vec::new()))
+        }
+        K::SYMMETRIC | K::ASYMMETRIC if keyword(parser, -1) == K::BETWEEN => {
+            prefixed(parser, between)
+        }
+        K::DISTINCT if (keyword(parser, -2), keyword(parser, -1)) == (K::GROUP, K::BY) => {
+            prefixed(parser, 0)
+        }
+        K::GROUPING if keyword(parser, 1) == K::SETS && is_open(2) => {
+            let name = Ident::with_span(parser.next_token().span, GROUPING_SETS);
+            parser.advance_token();
+            parser.parse_function(vec![name].into())
+        }
+        K::EXISTS | K::TRIM if !is_open(1) => parser.parse_identifier().map(Expr::Identifier),
+        _ => return None,
+    })
+}
+
+/// Reads `operator ANY (...)` for the operators that the parser refuses there, such as `@>`.
+pub(in crate::syntax) fn quantified(parser: &mut Parser<'_>, left: &Expr) -> Option<Parsed> {
+    const KNOWN: &str = "= <> < <= > >= ~ ~* !~ !~* ~~ ~~* !~~ !~~* [ :: :";
+    let quantifier = keyword(parser, 1);
+    if !is_quantifier(quantifier)
+        || *token(parser, 2) != Token::LParen
+        || matches!(token(parser, 0), Token::Word(_))
+    {
+        return None;
+    }
+    let symbol = token(parser, 0).to_string();
+    if KNOWN.split(' ').any(|known| known == symbol) {
+        return None;
+    }
+    parser.advance_token();
+    parser.advance_token();
+    Some(parser.parse_prefix().map(|right| {
+        let right = match right {
+            Expr::Nested(inner) => inner,
+            other => Box::new(other),
+        };
+        let (left, compare_op) = (Box::new(left.clone()), BinaryOperator::Custom(symbol));
+        match quantifier {
+            K::ALL => Expr::AllOp {
+                left,
+                compare_op,
+                right,
+            },
+            _ => Expr::AnyOp {
+                left,
+                compare_op,
+                right,
+                is_some: false,
+            },
+        }
+    }))
+}
+
+/// Whether a word that the parser reserves for other dialects can be an alias without AS.
+pub(in crate::syntax) fn is_free_alias(word: K) -> bool {
+    const FREE: [K; 17] = [
+        K::CLUSTER,
+        K::CONNECT,
+        K::DISTRIBUTE,
+        K::EXCLUDE,
+        K::EXPLAIN,
+        K::FORMAT,
+        K::GLOBAL,
+        K::MATCH_CONDITION,
+        K::MATCH_RECOGNIZE,
+        K::OPEN,
+        K::OUTPUT,
+        K::PARTITION,
+        K::PREWHERE,
+        K::SETTINGS,
+        K::SORT,
+        K::START,
+        K::VIEW,
+    ];
+    FREE.contains(&word)
+}
