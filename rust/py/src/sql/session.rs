@@ -169,8 +169,14 @@ impl SqlSession {
     }
 
     /// Rolls the open transaction back and ends the session.
-    fn close(&self, py: Python<'_>) {
-        *lock(py, &self.0) = None;
+    fn close(&self, py: Python<'_>) -> PyResult<()> {
+        let Some(session) = lock(py, &self.0).take() else {
+            return Ok(());
+        };
+        with_host(py, |host| {
+            session.close(host);
+            Ok(())
+        })
     }
 
     /// Whether a statement outside a transaction commits by itself.
@@ -210,8 +216,8 @@ impl SqlSession {
     }
 
     #[pyo3(signature = (*_exc))]
-    fn __exit__(&self, py: Python<'_>, _exc: &Bound<'_, PyTuple>) {
-        self.close(py);
+    fn __exit__(&self, py: Python<'_>, _exc: &Bound<'_, PyTuple>) -> PyResult<()> {
+        self.close(py)
     }
 
     fn __repr__(&self, py: Python<'_>) -> String {

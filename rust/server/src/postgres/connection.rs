@@ -23,14 +23,16 @@ use crate::shared::Place;
 /// Serves a client until it leaves.
 pub(crate) fn serve(stream: Arc<TcpStream>, place: Place) {
     let converse = |session, place: &Place, peer: &Peer| {
-        let connection = Connection {
+        let mut connection = Connection {
             session,
             peer,
             place,
             skips_to_sync: false,
             offset: 0,
         };
-        connection.run()
+        let ended = connection.run();
+        connection.session.close(peer);
+        ended
     };
     conversation::serve(stream, place, log_in, converse, |out, error| {
         out.error("FATAL", error, 0)
@@ -48,7 +50,7 @@ struct Connection<'a> {
 }
 
 impl Connection<'_> {
-    fn run(mut self) -> Result<()> {
+    fn run(&mut self) -> Result<()> {
         self.ready()?;
         loop {
             let _statement = aurora_memory::Statement::begin();

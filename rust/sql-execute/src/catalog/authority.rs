@@ -17,6 +17,7 @@ use super::objects::{OBJECTS_TABLE, Objects, denied};
 use super::reach::{Reach, dropped_column};
 use super::rights::{EVERYONE, Rights};
 use super::role::Role;
+use super::temporary::TemporarySchema;
 use super::{Catalog, EngineCatalog};
 use crate::error::{OrSql, fail};
 use crate::syntax::Privileges;
@@ -272,9 +273,11 @@ impl<'a, W: Waiter> Authority<'a, W> {
     /// The role that must have a privilege.
     fn actor(&self, view: Option<u32>) -> u32 {
         let owner = |view| {
+            // The present objects lack temporary views. Such a view then gives its reader no further rights.
+            let absent = || TemporarySchema::containing(view).map_or(EVERYONE, |_| self.role);
             self.objects
                 .get(view)
-                .map_or(EVERYONE, |view| view.rights.owner)
+                .map_or_else(absent, |view| view.rights.owner)
         };
         view.map_or(self.role, owner)
     }
@@ -287,6 +290,8 @@ impl<'a, W: Waiter> Authority<'a, W> {
         Ok(match on {
             Guarded::Table(table) => successor(catalog, table)?.map(Guarded::Table),
             Guarded::Serial(table) => successor(catalog, table)?.map(Guarded::Serial),
+            // No other session can have changed it.
+            Guarded::Object(object) if object.name.is_temporary() => Some(on.clone()),
             Guarded::Object(object) => self
                 .objects
                 .get(object.oid)

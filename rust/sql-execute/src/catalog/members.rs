@@ -30,6 +30,12 @@ pub mod note {
     pub const RIGHTS: &str = "rights";
     pub const SEQUENCE_RIGHTS: &str = "sequence rights";
 
+    /// Of a temporary table: every commit drops it, or deletes its rows.
+    pub const ON_COMMIT_DROP: &str = "on commit drop";
+    pub const ON_COMMIT_DELETE: &str = "on commit delete rows";
+    /// The check was declared with NO INHERIT.
+    pub const NO_INHERIT: &str = "no inherit";
+
     pub const EXPRESSION: &str = "expression";
 
     /// The text of an index's expression.

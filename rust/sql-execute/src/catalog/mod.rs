@@ -17,6 +17,8 @@ mod rights;
 mod role;
 mod sequence;
 mod storage;
+mod temporary;
+pub mod tuning;
 
 use std::fmt;
 use std::sync::Arc;
@@ -49,6 +51,7 @@ pub use rights::{EVERYONE, Grant, Rights};
 pub use role::{Membership, Role};
 pub use sequence::Sequence;
 pub use storage::{declared_type, type_declaration};
+pub use temporary::{PG_TEMP, TemporarySchema};
 
 use crate::error::OrSql;
 
@@ -111,6 +114,9 @@ impl fmt::Debug for SqlTable {
     }
 }
 
+/// A name in the engine, with the definition that it stands for, if any.
+pub type Assumed = (String, Option<Arc<Table>>);
+
 /// Where the binder looks tables and other objects up.
 pub trait Catalog {
     fn table(&self, name: &str) -> Result<Option<Arc<SqlTable>>>;
@@ -125,8 +131,26 @@ pub trait Catalog {
 
     fn cluster(&self) -> &Database;
 
-    /// All other objects, and the definition of the table that holds them.
-    fn objects(&self) -> Result<(Arc<Objects>, Option<Arc<Table>>)>;
+    /// The objects in the table with this name, and its definition.
+    fn objects_in(&self, table: &str) -> Result<(Arc<Objects>, Option<Arc<Table>>)>;
+
+    /// All objects but tables and temporary ones, and the definition of the table that holds them.
+    fn objects(&self) -> Result<(Arc<Objects>, Option<Arc<Table>>)> {
+        self.objects_in(OBJECTS_TABLE)
+    }
+
+    /// The objects that a session sees, with its temporary ones. Also returns the tables that they were read from.
+    fn objects_for(&self, path: &SearchPath) -> Result<(Arc<Objects>, Vec<Assumed>)> {
+        let (mut objects, table) = self.objects()?;
+        let mut sources = vec![(OBJECTS_TABLE.to_owned(), table)];
+        if let Some(schema) = &path.temporary {
+            let name = schema.objects_table();
+            let (own, table) = self.objects_in(&name)?;
+            objects = schema.merge(&path.database, objects, own);
+            sources.push((name, table));
+        }
+        Ok((objects, sources))
+    }
 }
 
 /// The engine's catalog at a read point, or in the newest durable state.
@@ -213,17 +237,14 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
         self.db
     }
 
-    fn objects(&self) -> Result<(Arc<Objects>, Option<Arc<Table>>)> {
-        let Some(table) = self
-            .table(OBJECTS_TABLE)?
-            .map(|found| found.table().clone())
-        else {
+    fn objects_in(&self, name: &str) -> Result<(Arc<Objects>, Option<Arc<Table>>)> {
+        let Some(table) = self.table(name)?.map(|found| found.table().clone()) else {
             return Ok((Objects::initial(), None));
         };
         let objects = match (object_reads::decoded(&table), self.txn) {
             (Some(objects), _) => objects,
             (None, Some(txn)) => object_reads::read(txn, self.waiter, &table)?,
-            (None, None) => return EngineCatalog::of(&self.view()?, self.waiter)?.objects(),
+            (None, None) => return EngineCatalog::of(&self.view()?, self.waiter)?.objects_in(name),
         };
         Ok((objects, Some(table)))
     }

@@ -1,11 +1,13 @@
 //! The full names of objects, and the schemas in which a session looks for a short one.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, Styles};
-use aurora_engine::QUALIFIED_PREFIX;
+use aurora_engine::{QUALIFIED_PREFIX, TEMPORARY_PREFIX};
 use serde::{Deserialize, Serialize};
 
+use super::temporary::TemporarySchema;
 use crate::error::fail;
 use crate::syntax::{Dialect, split_names};
 
@@ -91,6 +93,14 @@ impl FullName {
             return self.name.clone();
         }
         let escaped = |part: &str| part.replace('%', "%25").replace('.', "%2E");
+        if self.is_temporary() {
+            return format!(
+                "{TEMPORARY_PREFIX}{}.{}.{}",
+                self.schema,
+                escaped(&self.database),
+                self.name
+            );
+        }
         format!(
             "{QUALIFIED_PREFIX}{}.{}.{}",
             escaped(&self.database),
@@ -113,7 +123,14 @@ fn stored_parts(stored: &str) -> (&str, &str, &str) {
         rest.split_once('.')
             .map(|(schema, name)| (database, schema, name))
     };
-    qualified().unwrap_or((DEFAULT_DATABASE, PUBLIC, stored))
+    let temporary = || {
+        let (schema, rest) = stored.strip_prefix(TEMPORARY_PREFIX)?.split_once('.')?;
+        rest.split_once('.')
+            .map(|(database, name)| (database, schema, name))
+    };
+    qualified()
+        .or_else(temporary)
+        .unwrap_or((DEFAULT_DATABASE, PUBLIC, stored))
 }
 
 /// The name within its schema of the table that the engine calls `stored`.
@@ -149,6 +166,8 @@ pub struct SearchPath {
     pub text: String,
     /// They need not exist.
     pub schemas: Vec<String>,
+    /// Set once the session has asked for a temporary object.
+    pub temporary: Option<Arc<TemporarySchema>>,
 }
 
 impl Default for SearchPath {
@@ -162,6 +181,7 @@ impl Default for SearchPath {
             database: DEFAULT_DATABASE.to_owned(),
             text: "\"$user\", public".to_owned(),
             schemas: vec![USER.to_owned(), PUBLIC.to_owned()],
+            temporary: None,
         }
     }
 }
@@ -184,6 +204,7 @@ impl SearchPath {
             user: self.user.clone(),
             database: self.database.clone(),
             text: text.to_owned(),
+            temporary: self.temporary.clone(),
             schemas: split_names(text, ',')?.into_iter().map(named).collect(),
         })
     }
@@ -202,11 +223,13 @@ impl SearchPath {
     }
 
     /// The schema, if one is given, and the last part of a name.
-    pub fn split<'p>(&self, parts: &'p [String]) -> Result<(Option<&'p str>, &'p str)> {
+    pub fn split<'p>(&'p self, parts: &'p [String]) -> Result<(Option<&'p str>, &'p str)> {
         match parts {
             [name] => Ok((None, name)),
-            [schema, name] => Ok((Some(schema), name)),
-            [database, schema, name] if *database == self.database => Ok((Some(schema), name)),
+            [schema, name] => Ok((Some(self.resolve_schema(schema)), name)),
+            [database, schema, name] if *database == self.database => {
+                Ok((Some(self.resolve_schema(schema)), name))
+            }
             [_, _, _] => Err(Error::unsupported("a reference to another database")),
             _ => fail(
                 SqlState::SYNTAX_ERROR,

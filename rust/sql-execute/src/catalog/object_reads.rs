@@ -6,13 +6,13 @@
 use std::sync::{Arc, Weak};
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{RowScan, Subject, Table, Txn};
+use aurora_engine::{RowScan, Subject, Table, Txn, temporary_owner};
 use aurora_page::Value;
 use aurora_session::{Engine, LongValues, Transaction, Waiter};
 use parking_lot::Mutex;
 use ring::rand::SystemRandom;
 
-use super::objects::{OBJECTS_TABLE, Object, Objects};
+use super::objects::{Object, Objects};
 use crate::error::OrSql;
 
 /// The label of the note. Its text has words of the form `state:oid`, the newest last.
@@ -21,6 +21,7 @@ const CHANGES_MAX: usize = 12;
 
 struct Decoded {
     table: Weak<Table>,
+    is_temporary: bool,
     state: Option<String>,
     objects: Arc<Objects>,
 }
@@ -87,7 +88,7 @@ pub(super) fn read(
     };
     // Another thread may have moved the transaction on meanwhile.
     let seen = txn
-        .step(waiter, |engine, txn| engine.table_in(txn, OBJECTS_TABLE))
+        .step(waiter, |engine, txn| engine.table_in(txn, &table.name))
         .or_sql()?;
     if seen.is_some_and(|seen| {
         (seen.id, seen.version, seen.since) == (table.id, table.version, table.since)
@@ -96,11 +97,18 @@ pub(super) fn read(
         decoded.retain(|of| of.table.strong_count() > 0);
         let entry = Decoded {
             table: Arc::downgrade(table),
+            is_temporary: temporary_owner(&table.name).is_some(),
             state: changes.last().map(|(state, _)| (*state).to_owned()),
             objects: objects.clone(),
         };
         decoded.insert(0, entry);
-        decoded.truncate(DECODED_MAX);
+        // The temporary objects of many sessions must not push out those of the cluster.
+        let mut counts = [0, 0];
+        decoded.retain(|of| {
+            let count = &mut counts[usize::from(of.is_temporary)];
+            *count += 1;
+            *count <= DECODED_MAX
+        });
     }
     Ok(objects)
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use aurora_datum::{EnumType, Error, Extension, Result, SqlState, Type};
-use aurora_engine::INTERNAL_PREFIX;
+use aurora_engine::{INTERNAL_PREFIX, INTERNAL_TEMPORARY_PREFIX};
 use aurora_page::Value;
 use serde::{Deserialize, Serialize};
 
@@ -20,6 +20,7 @@ use super::names::{
 use super::rights::Rights;
 use super::role::Role;
 use super::sequence::Sequence;
+use super::temporary::{PG_TEMP, TemporarySchema};
 use crate::syntax::{Dialect, ObjectKind, Privileges, Securable};
 
 /// Its columns are the OID and the object as JSON. It is created with the first object.
@@ -206,7 +207,10 @@ impl Object {
 
 /// The name that is locked for an object. A sequence has a table of this name for its counter.
 pub fn internal_name(oid: u32) -> String {
-    format!("{INTERNAL_PREFIX}{oid}")
+    match TemporarySchema::containing(oid) {
+        Some(schema) => format!("{INTERNAL_TEMPORARY_PREFIX}{schema}.{oid}"),
+        None => format!("{INTERNAL_PREFIX}{oid}"),
+    }
 }
 
 /// All objects of a cluster in one state.
@@ -393,6 +397,7 @@ impl Objects {
     pub fn has_schema(&self, path: &SearchPath, schema: &str) -> bool {
         is_system_schema(schema)
             || !schema.is_empty() && self.schema(&path.database, schema).is_some()
+            || TemporarySchema::oid_of(schema).is_some()
     }
 
     fn may_use(&self, path: &SearchPath, schema: &str) -> bool {
@@ -406,16 +411,27 @@ impl Objects {
             })
     }
 
-    /// The schemas of a path that exist, and that its user may use. `pg_catalog` is searched first unless the path lists it.
+    /// The schemas of a path that exist, and that its user may use. The temporary schema and then `pg_catalog` are
+    /// searched first unless the path lists them.
     pub fn schemas(&self, path: &SearchPath, with_implicit: bool) -> Vec<String> {
         let is_added = with_implicit && path.schemas.iter().all(|schema| schema != PG_CATALOG);
         let mut schemas = Vec::from_iter(is_added.then(|| PG_CATALOG.to_owned()));
-        for schema in &path.schemas {
-            if !schemas.contains(schema)
+        if let Some(own) = &path.temporary
+            && with_implicit
+            && path.schemas.iter().all(|schema| schema != PG_TEMP)
+        {
+            schemas.insert(0, own.name.clone());
+        }
+        for schema in path
+            .schemas
+            .iter()
+            .map(|schema| path.resolve_schema(schema))
+        {
+            if schemas.iter().all(|known| known != schema)
                 && self.has_schema(path, schema)
                 && self.may_use(path, schema)
             {
-                schemas.push(schema.clone());
+                schemas.push(schema.to_owned());
             }
         }
         schemas

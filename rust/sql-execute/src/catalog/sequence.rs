@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::fail;
 use crate::syntax::SequenceOptions;
+use crate::syntax::tables::Persistence;
 
 /// Numbers that separate two regions. A counter skips fewer than these in a crash.
 const GAP: i128 = 1 << 16;
@@ -25,6 +26,9 @@ pub struct Sequence {
     pub max: i64,
     pub cache: i64,
     pub cycles: bool,
+    /// Only the catalog shows it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unlogged: bool,
 }
 
 impl Sequence {
@@ -43,6 +47,7 @@ impl Sequence {
             max: i64::MAX >> (64 - bits),
             cache: 1,
             cycles: false,
+            is_unlogged: false,
         }
     }
 
@@ -68,6 +73,9 @@ impl Sequence {
             increment: options.increment.unwrap_or(before.increment),
             cache: options.cache.unwrap_or(before.cache),
             cycles: options.cycles.unwrap_or(before.cycles),
+            is_unlogged: options
+                .persistence
+                .map_or(before.is_unlogged, |given| given == Persistence::Unlogged),
             ..before
         };
         let (least, greatest) = new.type_range();

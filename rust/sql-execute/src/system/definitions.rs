@@ -68,7 +68,7 @@ impl Directory {
     }
 
     /// The default of a column, with the OIDs of sequences.
-    pub(super) fn default_text(&self, of: &Attribute) -> Option<String> {
+    pub fn default_text(&self, of: &Attribute) -> Option<String> {
         let text = of.default.as_ref()?;
         Some(match of.lacks_type {
             true => format!("{text}::{}", self.type_text(of.ty, Modifier::None)),
@@ -241,4 +241,27 @@ pub fn index_definition(
         index.parts.iter().map(whole).collect::<Vec<_>>().join(", "),
         condition.unwrap_or_default()
     ))
+}
+
+/// What follows the table's name in the statement that creates an index.
+pub fn index_body(directory: &Directory, oid: u32) -> Option<String> {
+    let Relation {
+        name,
+        kind: RelationKind::Index(index),
+        ..
+    } = directory.relation(oid)?
+    else {
+        return None;
+    };
+    let head = format!(
+        "INDEX {} ON {}",
+        quoted(&name.name),
+        directory.relation_text(index.table)
+    );
+    Some(
+        index_definition(directory, oid, 0, true)?
+            .split_once(&head)?
+            .1
+            .to_owned(),
+    )
 }

@@ -39,8 +39,10 @@ use std::sync::{Arc, LazyLock};
 use aurora_datum::{Body, Datum, Function, Modifier, Result};
 
 pub use comments::descriptions;
-pub use definitions::{constraint_definition, index_definition};
-pub use directory::{Counter, Directory, Family, Inventory, Relation, RelationKind};
+pub use definitions::{constraint_definition, index_body, index_definition};
+pub use directory::{
+    Attribute, Counter, Directory, Family, IndexEntry, Inventory, Relation, RelationKind,
+};
 pub use kept::Kept;
 pub use lookup::{KeyKind, Sought, key_kind, relation_number, rows_per_table};
 pub use procedures::{Procedure, procedures};
@@ -48,7 +50,7 @@ pub use roles::PASSWORDS;
 pub use rows::Rows;
 
 use crate::catalog::{INFORMATION_SCHEMA, PG_CATALOG};
-use directory::{Attribute, BuiltIn};
+use directory::BuiltIn;
 use rows::Declaration;
 
 fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> {

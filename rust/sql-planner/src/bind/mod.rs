@@ -250,7 +250,7 @@ impl<'a> Binder<'a> {
         Binder {
             is_statement: true,
             parameters: parameters.iter().map(current).collect(),
-            assumed: vec![names.assumption()],
+            assumed: names.assumed.clone(),
             ..Binder::new(text, Some(names))
         }
     }

@@ -13,8 +13,8 @@ use crate::bind::show::mark_exact_name;
 use crate::bind::{Binder, Rows, mysql};
 use crate::catalog::mysql::no_table;
 use crate::catalog::{
-    Catalog, FullName, Guarded, OBJECTS_TABLE, Object, Objects, SearchPath, Serial, SqlTable, Use,
-    Used, UsedColumn, View, is_system_schema, no_relation,
+    Assumed, Catalog, FullName, Guarded, Object, Objects, SearchPath, Serial, SqlTable, Use, Used,
+    UsedColumn, View, is_system_schema, no_relation,
 };
 use crate::error::fail;
 use crate::plan::{Access, Expr, Plan, Scan, SetCall, Shape, Slot};
@@ -30,12 +30,13 @@ pub struct Namespace<'a> {
     pub catalog: &'a dyn Catalog,
     pub path: &'a SearchPath,
     pub objects: Arc<Objects>,
-    objects_table: Option<Arc<Table>>,
+    /// What a plan that uses these names assumes.
+    pub(super) assumed: Vec<Assumed>,
 }
 
 impl<'a> Namespace<'a> {
     pub fn new(catalog: &'a dyn Catalog, path: &'a SearchPath) -> Result<Namespace<'a>> {
-        let (objects, objects_table) = catalog.objects()?;
+        let (objects, assumed) = catalog.objects_for(path)?;
         // A session of MySQL needs a database only for a name without one.
         if path.dialect == Dialect::Postgres {
             objects.check_database(path)?;
@@ -44,13 +45,8 @@ impl<'a> Namespace<'a> {
             catalog,
             path,
             objects,
-            objects_table,
+            assumed,
         })
-    }
-
-    /// What a plan that uses these names assumes.
-    pub(super) fn assumption(&self) -> (String, Option<Arc<Table>>) {
-        (OBJECTS_TABLE.to_owned(), self.objects_table.clone())
     }
 }
 
@@ -142,6 +138,7 @@ impl<'a> Binder<'a> {
         } else if name.schema.is_empty() {
             system::mysql::information_relation(&name.name).map(Found::System)
         } else if let Some(table) = self.stored_table(&name.stored())? {
+            self.names()?.path.check_not_foreign(name)?;
             Some(self.depend_on(table))
         } else {
             self.assumed.push((name.stored(), None));

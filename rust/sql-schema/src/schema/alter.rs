@@ -4,23 +4,22 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Alter, NewRule, SchemaChange, Subject};
-use sqlparser::ast::{
-    self, AlterColumnOperation, AlterTableOperation as Action, DropBehavior, RenameTableNameKind,
-};
+use sqlparser::ast::{self, AlterColumnOperation, AlterTableOperation as Action, DropBehavior};
 
+use super::Ddl;
 use super::columns::is_identity;
-use super::constraints::{Constraint, Kind, Target};
+use super::constraints::{Constraint, Kind, Target, timing};
 use super::create::second_primary_key;
 use super::names::{check_new_column, index_specs};
-use super::objects::Item;
+use super::objects::{Found, Item};
 use super::rewrite::Rewrite;
-use super::{Ddl, reject};
 use crate::catalog::{
-    FullName, Serial, SqlTable, column_subject, has_key, is_unique_constraint, note,
+    Serial, SqlTable, column_subject, has_key, is_unique_constraint, no_relation, note, tuning,
     visible_column, visible_indexes,
 };
-use crate::error::OrSql;
-use crate::syntax::{name_of, refuse};
+use crate::error::{OrSql, fail};
+use crate::syntax::tables::{AlterTable, Clauses, TableAction};
+use crate::syntax::{ObjectAction, ObjectKind, name_of};
 
 /// An ALTER TABLE under way.
 pub(super) struct Alteration<'a> {
@@ -30,59 +29,56 @@ pub(super) struct Alteration<'a> {
 }
 
 impl Ddl<'_> {
-    /// No table has descendants, so ONLY changes nothing.
-    pub(super) fn alter_table(&self, alter: &ast::AlterTable) -> Result<()> {
-        let ast::AlterTable {
-            name,
-            if_exists,
-            only: _,
-            operations,
-            location,
-            on_cluster,
-            table_type,
-            end_token: _,
-        } = alter;
-        let renames = |action: &Action| {
-            matches!(
-                action,
-                Action::RenameTable { .. }
-                    | Action::RenameColumn { .. }
-                    | Action::RenameConstraint { .. }
-            )
-        };
-        reject(&[
-            (
-                location.is_some() || on_cluster.is_some() || table_type.is_some(),
-                "this form of ALTER TABLE",
-            ),
-            (
-                operations.len() > 1 && operations.iter().any(renames),
-                "RENAME beside another action",
-            ),
-        ])?;
-        let name = match self.table_name(name) {
-            Err(error) if *if_exists && error.state() == SqlState::INVALID_SCHEMA_NAME => {
-                return Ok(());
-            }
-            name => name?,
-        };
-        self.check_table(&name, |table| self.require_owner_of(table))?;
-        if *if_exists
-            && self.try_lock(&name)?.is_none()
-            && self.objects()?.named(&FullName::of_stored(&name)).is_none()
-        {
+    pub(super) fn alter_table(&self, alter: &AlterTable) -> Result<()> {
+        let Some(found) = self
+            .find_locked((ObjectKind::Table, true), &alter.name, alter.is_optional)
+            .map_err(|error| match error.state() {
+                SqlState::UNDEFINED_TABLE => no_relation(&alter.name.join(".")),
+                _ => error,
+            })?
+        else {
             return Ok(());
-        }
-        let mut actions: Vec<&Action> = operations.iter().collect();
+        };
+        let alteration = || match &found {
+            Found::Table(table) => self
+                .lock(&table.name)
+                .map(|table| Alteration { ddl: *self, table }),
+            _ => fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!(
+                    "\"{}\" is a {}, not a table",
+                    alter.name.join("."),
+                    found.kind()
+                ),
+            ),
+        };
+        let mut actions: Vec<&TableAction> = alter.actions.iter().collect();
         actions.sort_by_key(|action| pass(action));
-        for action in actions {
-            let mut alteration = Alteration {
-                ddl: *self,
-                table: self.lock_owned(&name)?,
-            };
-            alteration.act(action)?;
-        }
-        Ok(())
+        actions.into_iter().try_for_each(|action| match action {
+            TableAction::Parsed(action, clauses) => match (&**action, &found) {
+                (
+                    Action::RenameColumn {
+                        old_column_name,
+                        new_column_name,
+                    },
+                    Found::Object(view),
+                ) if view.as_view().is_some() => self.rename_view_column(
+                    view,
+                    &name_of(old_column_name),
+                    &self.new_name(new_column_name)?,
+                ),
+                _ => alteration()?.act(action, clauses),
+            },
+            TableAction::Object(action) => {
+                self.alter_object(ObjectKind::Table, &alter.name, false, action)
+            }
+            TableAction::AlterConstraint(name, given) => {
+                alteration()?.alter_constraint(name, timing(given.as_ref())?)
+            }
+            TableAction::SwitchTriggers { which, enables } => {
+                alteration()?.switch_triggers(which, *enables)
+            }
+        })
     }
 
     /// Renames a constraint or an index.
@@ -106,9 +102,16 @@ impl Ddl<'_> {
     }
 }
 
-/// PostgreSQL's order: drops, then new types, then new columns, then all else.
-fn pass(action: &Action) -> u8 {
-    use AlterColumnOperation::{DropDefault, DropNotNull, SetDataType};
+/// PostgreSQL's order: drops, then new types, then new columns and their properties, then constraints, then all else.
+fn pass(action: &TableAction) -> u8 {
+    use AlterColumnOperation::{DropDefault, DropNotNull, SetDataType, SetNotNull};
+    let action = match action {
+        TableAction::Parsed(action, _) => &**action,
+        TableAction::Object(action) if matches!(**action, ObjectAction::DropIdentity { .. }) => {
+            return 0;
+        }
+        _ => return 6,
+    };
     match action {
         Action::DropConstraint { .. }
         | Action::DropColumn { .. }
@@ -124,30 +127,31 @@ fn pass(action: &Action) -> u8 {
         Action::AddConstraint {
             constraint: ast::TableConstraint::ForeignKey(_),
             ..
-        } => 4,
-        _ => 3,
+        } => 5,
+        Action::AlterColumn { op: SetNotNull, .. } => 3,
+        Action::ValidateConstraint { .. } => 6,
+        _ => 4,
     }
 }
 
 pub(super) fn no_constraint(table: &SqlTable, name: &str) -> Error {
     let message = format!(
         "constraint \"{name}\" of relation \"{}\" does not exist",
-        table.name()
+        table.short_name()
     );
     Error::new(SqlState::UNDEFINED_OBJECT, message)
 }
 
 impl Alteration<'_> {
-    fn act(&mut self, action: &Action) -> Result<()> {
+    fn act(&mut self, action: &Action, clauses: &Clauses) -> Result<()> {
         let cascades = |behavior: &Option<DropBehavior>| *behavior == Some(DropBehavior::Cascade);
         match action {
             Action::AddColumn {
                 column_keyword: _,
                 if_not_exists,
                 column_def,
-                column_position,
+                column_position: _,
             } => {
-                reject(&[(column_position.is_some(), "FIRST or AFTER")])?;
                 if *if_not_exists
                     && visible_column(&self.table.columns, &name_of(&column_def.name)).is_some()
                 {
@@ -163,10 +167,10 @@ impl Alteration<'_> {
                     has_counter,
                 )? {
                     Some((plain, sequence)) => self
-                        .add_column(&plain, false)
+                        .add_column(&plain, clauses)
                         .and_then(|()| self.ddl.attach(&name, &sequence)),
                     None => self.numbering(is_identity(column_def), |this| {
-                        this.add_column(column_def, false)
+                        this.add_column(column_def, clauses)
                     }),
                 }
             }
@@ -187,13 +191,12 @@ impl Alteration<'_> {
                 self.reload()
             }),
             Action::AlterColumn { column_name, op } => self.act_on_column(column_name, op),
-            Action::AddConstraint {
-                constraint,
-                not_valid,
-            } => {
-                refuse(&[(*not_valid, "NOT VALID")])?;
-                self.add_constraint(&Constraint::of_table(constraint)?)
-            }
+            Action::AddConstraint { constraint, .. } => match constraint {
+                ast::TableConstraint::PrimaryKeyUsingIndex(using) => self.adopt_index(using, true),
+                ast::TableConstraint::UniqueUsingIndex(using) => self.adopt_index(using, false),
+                _ => self.add_constraint(&Constraint::of_table(constraint)?.with(clauses)),
+            },
+            Action::ValidateConstraint { name } => self.validate_constraint(&name_of(name)),
             Action::DropConstraint {
                 if_exists,
                 name,
@@ -215,13 +218,6 @@ impl Alteration<'_> {
                     name: name_of(old_column_name),
                     to,
                 })
-            }
-            Action::RenameTable {
-                table_name: RenameTableNameKind::To(to),
-            } => {
-                let to =
-                    FullName::of_stored(self.table.name()).sibling(&self.ddl.new_short_name(to)?);
-                self.ddl.move_table(self.table.table(), &to)
             }
             other => Err(Error::unsupported(format!("ALTER TABLE ... {other}"))),
         }
@@ -368,9 +364,7 @@ impl Alteration<'_> {
                 &mut names,
             )?),
         };
-        ddl.change(table.name(), SchemaChange::AddRule(rule))?;
-        ddl.store_notes(table.name(), names)?;
-        self.reload()
+        self.add_rule(&rule, &constraint.clauses, names)
     }
 
     pub fn drop_constraint(&mut self, name: &str, if_exists: bool, cascade: bool) -> Result<()> {
@@ -406,7 +400,13 @@ impl Alteration<'_> {
             .drop_dependent_keys((self.table.table(), &what), cascade, |_, key| {
                 key.parent_index.is_none()
             })?;
-        for label in [note::KEY_COMMENT, note::INDEX_COMMENT] {
+        let tuned = [tuning::OPTIONS, tuning::CLUSTERED, tuning::REPLICA_IDENTITY]
+            .map(|label| tuning::key_note(label).1);
+        for label in tuned
+            .iter()
+            .map(String::as_str)
+            .chain([note::KEY_COMMENT, note::INDEX_COMMENT])
+        {
             self.ddl
                 .annotate(self.table.name(), Subject::Table, label, None)?;
         }

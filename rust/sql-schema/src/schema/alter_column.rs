@@ -16,13 +16,11 @@ use crate::bind::{bind_assigned, bind_default};
 use crate::catalog::{ColumnDefault, SqlColumn, short_name, visible_column};
 use crate::error::{cluster_cause, fail};
 use crate::plan::Expr;
+use crate::syntax::tables::Clauses;
 use crate::syntax::{name_of, parse_expr, refuse};
 
 impl Alteration<'_> {
-    pub fn add_column(&mut self, def: &ast::ColumnDef, if_not_exists: bool) -> Result<()> {
-        if if_not_exists && visible_column(&self.table.columns, &name_of(&def.name)).is_some() {
-            return Ok(());
-        }
+    pub fn add_column(&mut self, def: &ast::ColumnDef, clauses: &Clauses) -> Result<()> {
         let new = self.ddl.new_column(def)?;
         check_new_column(&self.table.columns, &new.column.name)?;
         check_width(self.table.columns.len() + 1)?;
@@ -33,9 +31,10 @@ impl Alteration<'_> {
         if !is_added {
             self.rewrite(|rewrite| rewrite.add(new.column, new.start))?;
         }
+        self.ddl.note_compression(self.table.name(), def, clauses)?;
         new.constraints
-            .iter()
-            .try_for_each(|constraint| self.add_constraint(constraint))
+            .into_iter()
+            .try_for_each(|constraint| self.add_constraint(&constraint.with(clauses)))
     }
 
     /// Returns false if the value is too long to be added to the stored rows as they are read.

@@ -13,6 +13,7 @@ use crate::error::{OrSql, fail};
 use crate::execute::{Host, Via, evaluate_constant};
 use crate::lower::lower;
 use crate::plan;
+use crate::syntax::tables::Clauses;
 use crate::syntax::{name_of, refuse, with_column_ids};
 
 /// A constraint of a column or of a table.
@@ -21,6 +22,7 @@ pub(super) struct Constraint<'t> {
     pub columns: Vec<ast::Ident>,
     pub kind: Kind<'t>,
     pub timing: Timing,
+    pub clauses: Clauses,
 }
 
 #[derive(Clone, Copy)]
@@ -40,7 +42,7 @@ impl<'t> Constraint<'t> {
             TableConstraint::ForeignKey(key) => Constraint::foreign_key(key),
             TableConstraint::Exclude(_) => Err(Error::unsupported("EXCLUDE")),
             TableConstraint::PrimaryKeyUsingIndex(_) | TableConstraint::UniqueUsingIndex(_) => {
-                Err(Error::unsupported("USING INDEX"))
+                Err(Error::unsupported("USING INDEX in CREATE TABLE"))
             }
             TableConstraint::Index(_) | TableConstraint::FulltextOrSpatial(_) => fail(
                 SqlState::SYNTAX_ERROR,
@@ -70,12 +72,24 @@ impl<'t> Constraint<'t> {
         }))
     }
 
-    fn new(name: Option<&ast::Ident>, columns: Vec<ast::Ident>, kind: Kind<'t>) -> Constraint<'t> {
+    pub fn with(self, clauses: &Clauses) -> Constraint<'t> {
+        Constraint {
+            clauses: clauses.clone(),
+            ..self
+        }
+    }
+
+    pub fn new(
+        name: Option<&ast::Ident>,
+        columns: Vec<ast::Ident>,
+        kind: Kind<'t>,
+    ) -> Constraint<'t> {
         Constraint {
             name: name.map(name_of),
             columns,
             kind,
             timing: Timing::Immediate,
+            clauses: Clauses::default(),
         }
     }
 
@@ -129,11 +143,10 @@ impl<'t> Constraint<'t> {
         let ast::CheckConstraint {
             name,
             expr,
-            no_inherit,
+            no_inherit: _,
             enforced,
         } = check;
         reject(&[(enforced.is_some(), "ENFORCED")])?;
-        refuse(&[(*no_inherit, "NO INHERIT")])?;
         Ok(Constraint::new(
             name.as_ref(),
             Vec::new(),
@@ -143,11 +156,10 @@ impl<'t> Constraint<'t> {
 
     fn foreign_key(key: &'t ast::ForeignKeyConstraint) -> Result<Constraint<'t>> {
         reject(&[(key.index_name.is_some(), "an index name in FOREIGN KEY")])?;
-        let is_simple = key
-            .match_kind
-            .as_ref()
-            .is_none_or(|kind| *kind == ast::ConstraintReferenceMatchKind::Simple);
-        refuse(&[(!is_simple, "MATCH other than SIMPLE")])?;
+        refuse(&[(
+            key.match_kind == Some(ast::ConstraintReferenceMatchKind::Partial),
+            "MATCH PARTIAL",
+        )])?;
         Ok(Constraint {
             timing: timing(key.characteristics.as_ref())?,
             ..Constraint::new(
@@ -159,7 +171,7 @@ impl<'t> Constraint<'t> {
     }
 }
 
-fn timing(characteristics: Option<&ast::ConstraintCharacteristics>) -> Result<Timing> {
+pub(super) fn timing(characteristics: Option<&ast::ConstraintCharacteristics>) -> Result<Timing> {
     let Some(ast::ConstraintCharacteristics {
         deferrable,
         initially,

@@ -3,34 +3,35 @@
 use std::borrow::Cow;
 
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
-use aurora_engine::{IndexOn, TableSpec, Timing};
+use aurora_engine::{IndexOn, Subject, TableSpec, Timing};
 use aurora_page::{Column, KeyPart, Schema, SchemaError};
-use sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
-use sqlparser::ast::{self, CreateTableOptions};
+use sqlparser::ast;
 
 use super::Ddl;
 use super::columns::{is_identity, serial_type};
 use super::constraints::{Constraint, Kind, Target};
+use super::create_as::Arguments;
 use super::names::{Names, check_new_column};
-use crate::catalog::{ColumnDefault, SqlColumn, short_name};
+use super::tables::{Tuned, parameter_text};
+use crate::catalog::{ColumnDefault, SqlColumn, note, short_name, tuning};
 use crate::error::{OrSql, fail};
-use crate::syntax::{name_parts, refuse};
+use crate::syntax::name_of;
+use crate::syntax::tables::{Clauses, ColumnTuning, CreateTable, Element, Persistence};
 
 /// The engine's limit.
 const COLUMNS_MAX: usize = 1024;
 
 impl Ddl<'_> {
-    pub(super) fn create_table(&self, create: &ast::CreateTable) -> Result<String> {
-        check_clauses(create)?;
-        let name = self.new_full_name(&self.new_parts(&create.name)?)?.stored();
+    pub(super) fn create_table(
+        &self,
+        create: &CreateTable,
+        arguments: Arguments<'_>,
+    ) -> Result<String> {
+        let full = self.new_relation_name(&create.name, create.persistence)?;
+        let (name, tag) = (full.stored(), create.tag());
         self.edit().lock(&name).or_sql()?;
         let mut names = self.names(&name)?;
-        let tag = if create.query.is_some() {
-            "CREATE TABLE AS"
-        } else {
-            "CREATE TABLE"
-        };
-        if create.if_not_exists && names.has_relation(short_name(&name)) {
+        if create.is_optional && names.has_relation(short_name(&name)) {
             self.settings.notify_skipped(format_args!(
                 "relation \"{}\" already exists",
                 short_name(&name)
@@ -39,42 +40,79 @@ impl Ddl<'_> {
         }
         names.claim_relation(short_name(&name))?;
         names.notes = self.owner_notes()?;
-        match &create.query {
-            Some(query) => self.create_table_as(&name, create, query, names.notes),
-            None => self
-                .create_declared(&name, create, &mut names)
-                .map(|()| tag.to_owned()),
+        if let Some(action) = create.on_commit {
+            self.note_commit_action(&full, action, &mut names.notes)?;
         }
+        let tuned = [
+            (
+                tuning::OPTIONS,
+                parameter_text(Tuned::Table, &create.parameters)?,
+            ),
+            (
+                tuning::UNLOGGED,
+                (create.persistence == Persistence::Unlogged).then(String::new),
+            ),
+        ];
+        names.notes.extend(
+            tuned
+                .into_iter()
+                .filter_map(|(label, text)| Some(((Subject::Table, label.to_owned()), text?))),
+        );
+        if let Some(source) = &create.source {
+            return self.create_table_as(&name, source, arguments, names.notes);
+        }
+        let (mut elements, mut likenesses) = (Vec::new(), Vec::new());
+        for element in &create.elements {
+            if let Element::Like(source, included) = element {
+                let like = self.likeness(source, included)?;
+                elements.extend(like.elements()?);
+                likenesses.push(like);
+            } else {
+                elements.push(element.clone());
+            }
+        }
+        self.create_declared(&name, &elements, &mut names)?;
+        for like in &likenesses {
+            self.complete_likeness(&name, like)
+                .map_err(Error::without_position)?;
+        }
+        Ok(tag.to_owned())
     }
 
     fn create_declared(
         &self,
         name: &str,
-        create: &ast::CreateTable,
+        elements: &[Element],
         names: &mut Names<'_>,
     ) -> Result<()> {
-        check_width(create.columns.len())?;
+        let declared = Vec::from_iter(elements.iter().filter_map(|element| match element {
+            Element::Column(def, clauses) => Some((&**def, clauses)),
+            _ => None,
+        }));
+        check_width(declared.len())?;
         let (mut columns, mut constraints, mut start) = (Vec::new(), Vec::new(), 1);
         let (mut defs, mut sequences, mut has_counter) = (Vec::new(), Vec::new(), false);
-        for def in &create.columns {
+        for &(def, _) in &declared {
             let (plain, sequence) = self.sequence_for((name, names), def, has_counter)?.unzip();
             has_counter |=
                 plain.is_none() && (is_identity(def) || serial_type(&def.data_type).is_some());
             sequences.extend(sequence);
             defs.push(plain.map_or(Cow::Borrowed(def), Cow::Owned));
         }
-        for def in &defs {
+        for (def, (_, clauses)) in defs.iter().zip(&declared) {
             let new = self.new_column(def)?;
             check_new_column(&columns, &new.column.name)?;
             if let ColumnDefault::Auto { .. } = new.column.default {
                 names.claim_sequence((columns.len() as u16, &new.column.name), is_identity(def))?;
             }
             columns.push(new.column);
-            constraints.extend(new.constraints);
+            constraints.extend(new.constraints.into_iter().map(|of| of.with(clauses)));
             start = start.max(new.start);
         }
-        for constraint in &create.constraints {
-            constraints.push(Constraint::of_table(constraint)?);
+        for element in elements {
+            if let Element::Constraint(constraint, clauses) = element {
+                constraints.push(Constraint::of_table(constraint)?.with(clauses));
+            }
         }
         let mut spec = self.table_spec(name, columns, &constraints, names)?;
         if let Some(auto) = spec.auto.filter(|_| start > 1) {
@@ -85,9 +123,28 @@ impl Ddl<'_> {
             .start_numbers(start)
             .and_then(|()| table.finish())
             .or_sql()?;
+        declared
+            .iter()
+            .try_for_each(|(def, clauses)| self.note_compression(name, def, clauses))?;
         sequences
             .iter()
             .try_for_each(|sequence| self.attach(name, sequence))
+    }
+
+    /// Records the COMPRESSION clause of a new column.
+    pub(super) fn note_compression(
+        &self,
+        table: &str,
+        def: &ast::ColumnDef,
+        clauses: &Clauses,
+    ) -> Result<()> {
+        clauses.compression.clone().map_or(Ok(()), |method| {
+            self.tune_column(
+                &*self.table(table)?,
+                &name_of(&def.name),
+                &ColumnTuning::Compression(method),
+            )
+        })
     }
 
     fn table_spec(
@@ -139,7 +196,11 @@ impl Ddl<'_> {
                     }
                 }
                 Kind::Check(expr) => {
-                    checks.push(self.check_spec(&table, constraint.name.clone(), expr, names)?)
+                    let check = self.check_spec(&table, constraint.name.clone(), expr, names)?;
+                    if constraint.clauses.is_no_inherit {
+                        names.note(&check.name, note::NO_INHERIT, String::new());
+                    }
+                    checks.push(check);
                 }
                 Kind::PrimaryKey | Kind::ForeignKey(_) => {}
             }
@@ -163,49 +224,6 @@ impl Ddl<'_> {
             key_name: key_name.filter(|key_name| *key_name != format!("{name}_pkey")),
             ..spec_of_columns(&mut columns, key, &|position| position as u16)?
         })
-    }
-}
-
-/// Refuses every clause but the few that are handled.
-fn check_clauses(create: &ast::CreateTable) -> Result<()> {
-    let handled = CreateTableBuilder::new(create.name.clone())
-        .if_not_exists(create.if_not_exists)
-        .columns(create.columns.clone())
-        .constraints(create.constraints.clone())
-        .query(create.query.clone())
-        .table_options(create.table_options.clone())
-        .with_data(
-            create
-                .with_data
-                .filter(|with| create.query.is_some() && with.statistics.is_none()),
-        )
-        .build();
-    refuse(&[
-        (create.temporary, "a temporary table"),
-        (create.unlogged, "an unlogged table"),
-        (create.like.is_some(), "CREATE TABLE ... LIKE"),
-        (create.inherits.is_some(), "INHERITS"),
-        (
-            create.partition_by.is_some() || create.partition_of.is_some(),
-            "partitioning",
-        ),
-        (
-            !has_default_storage(&create.table_options),
-            "a storage option of a table other than fillfactor = 100",
-        ),
-        (handled != *create, "this form of CREATE TABLE"),
-    ])
-}
-
-/// No page keeps room for updates, which is what a fill factor of 100 asks for.
-fn has_default_storage(options: &CreateTableOptions) -> bool {
-    let is_default = |option: &ast::SqlOption| {
-        matches!(option, ast::SqlOption::KeyValue { key, value }
-            if name_parts(key).is_ok_and(|key| key == ["fillfactor"]) && value.to_string().trim_matches('\'') == "100")
-    };
-    match options {
-        CreateTableOptions::With(options) => options.iter().all(is_default),
-        other => *other == CreateTableOptions::None,
     }
 }
 

@@ -2,40 +2,53 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Result, SqlState};
+use aurora_datum::{Datum, Result, SqlState, Type};
 use aurora_engine::{Annotations, TableSpec};
 use aurora_page::Value;
 use sqlparser::ast;
 
+use super::Ddl;
 use super::create::{check_width, spec_of_columns};
 use super::names::check_new_column;
-use super::{Ddl, reject};
-use crate::bind::bind_query;
+use crate::bind::{bind, bind_query};
 use crate::catalog::{SqlColumn, internal_name};
 use crate::error::{OrSql, fail};
 use crate::execute::{Execution, Inputs};
 use crate::optimize::{SampleCache, Statistics, Values, optimize};
 use crate::plan::Statement;
 use crate::syntax::refuse;
+use crate::syntax::tables::TableSource;
 
 const BATCH_ROWS: usize = 1024;
+
+/// The parameters of a statement's query.
+#[derive(Clone, Copy)]
+pub struct Arguments<'a> {
+    /// Their types, as far as the caller has declared them.
+    pub types: &'a [Type],
+    /// Gives their values, in the types that the query has determined.
+    pub values: &'a dyn Fn(&[Type]) -> Result<Vec<Datum>>,
+}
+
+impl Arguments<'static> {
+    pub const NONE: Self = Arguments {
+        types: &[],
+        values: &|_| Ok(Vec::new()),
+    };
+}
 
 impl Ddl<'_> {
     pub(super) fn create_table_as(
         &self,
         name: &str,
-        create: &ast::CreateTable,
-        query: &ast::Query,
+        source: &TableSource,
+        arguments: Arguments<'_>,
         annotations: Annotations,
     ) -> Result<String> {
-        let is_name =
-            |def: &ast::ColumnDef| def.options.is_empty() && def.data_type.to_string() == "unknown";
-        let has_definitions = !create.constraints.is_empty() || !create.columns.iter().all(is_name);
-        reject(&[(has_definitions, "a type or a constraint in CREATE TABLE AS")])?;
-        let statement = self.plan_with_fixed_types(query)?;
+        let mut statement = self.bind_with_fixed_types(&source.query, arguments.types)?;
+        let parameters = (arguments.values)(&statement.parameters)?;
         let results = statement.columns.clone().unwrap_or_default();
-        refuse(&[(results.is_empty(), "CREATE TABLE AS without columns")])?;
-        if create.columns.len() > results.len() {
+        if source.names.len() > results.len() {
             return fail(
                 SqlState::SYNTAX_ERROR,
                 "CREATE TABLE AS names more columns than its query has".to_owned(),
@@ -44,10 +57,7 @@ impl Ddl<'_> {
         check_width(results.len())?;
         let mut columns = Vec::new();
         for (position, result) in results.into_iter().enumerate() {
-            let name = create
-                .columns
-                .get(position)
-                .map_or(Ok(result.name), |def| self.new_name(&def.name))?;
+            let name = source.names.get(position).cloned().unwrap_or(result.name);
             check_new_column(&columns, &name)?;
             columns.push(SqlColumn::new(name, result.ty, result.modifier)?);
         }
@@ -65,8 +75,9 @@ impl Ddl<'_> {
             )
             .or_sql()?;
         let mut tag = "CREATE TABLE AS".to_owned();
-        if create.with_data.is_none_or(|with| with.data) {
-            let count = self.each_row(self.start_query(statement)?, |row| {
+        if source.has_data {
+            self.optimize_for(&mut statement, &parameters)?;
+            let count = self.each_row(self.start_with(statement, parameters)?, |row| {
                 let values = columns
                     .iter()
                     .zip(row)
@@ -81,11 +92,11 @@ impl Ddl<'_> {
         table.finish().or_sql().map(|_| tag)
     }
 
-    /// Plans a query whose result's enums cannot change until the transaction ends.
-    fn plan_with_fixed_types(&self, query: &ast::Query) -> Result<Statement> {
+    /// Binds a query whose result's enums cannot change until the transaction ends.
+    fn bind_with_fixed_types(&self, query: &ast::Statement, types: &[Type]) -> Result<Statement> {
         let mut held = Vec::new();
         loop {
-            let statement = self.plan_query(query)?;
+            let statement = self.binding(|names| bind(self.text, query, names, types))?;
             let enums = statement
                 .columns
                 .iter()
@@ -113,13 +124,17 @@ impl Ddl<'_> {
     }
 
     pub(super) fn optimize(&self, statement: &mut Statement) -> Result<()> {
+        self.optimize_for(statement, &[])
+    }
+
+    fn optimize_for(&self, statement: &mut Statement, parameters: &[Datum]) -> Result<()> {
         let statistics = Statistics {
             db: self.txn.database(),
             waiter: self.waiter,
             samples: &SampleCache::new(),
         };
         let values = Values {
-            parameters: Some(&[]),
+            parameters: Some(parameters),
             context: self.context,
         };
         optimize(
@@ -134,11 +149,19 @@ impl Ddl<'_> {
 
     /// Starts a query, which checks its privileges. Returns it with the number of its columns.
     pub(super) fn start_query(&self, statement: Statement) -> Result<(Execution, usize)> {
+        self.start_with(statement, Vec::new())
+    }
+
+    fn start_with(
+        &self,
+        statement: Statement,
+        parameters: Vec<Datum>,
+    ) -> Result<(Execution, usize)> {
         let width = statement.columns.as_ref().map_or(0, Vec::len);
         let inputs = Inputs {
             statement: Arc::new(statement),
             txn: Some(self.txn.clone()),
-            parameters: Vec::new(),
+            parameters,
             context: self.context.clone(),
             settings: self.settings.clone(),
             analyze: false,

@@ -98,7 +98,7 @@ fn first_number(table: &Table, restarts: bool) -> Option<i64> {
 }
 
 /// One of the tables, and a table outside of them that references it.
-fn outside_child(tables: &[Arc<Table>]) -> Option<(&str, &str)> {
+pub(super) fn outside_child(tables: &[Arc<Table>]) -> Option<(&str, &str)> {
     tables.iter().find_map(|parent| {
         let mut children = parent.definition.referenced.iter();
         let child = children.find(|child| tables.iter().all(|table| table.name != **child))?;

@@ -96,7 +96,7 @@ impl Ddl<'_> {
         for (own, referred) in &pairs {
             check_column(&table.columns[*own], &parent_columns[*referred], actions)?;
         }
-        Ok(ReferenceSpec {
+        let spec = ReferenceSpec {
             name: names.claim(constraint.name.clone(), &table.names(own), "fkey")?,
             columns: pairs.iter().map(|(own, _)| *own as u16).collect(),
             parent,
@@ -105,7 +105,9 @@ impl Ddl<'_> {
             on_update: actions[1],
             timing: constraint.timing,
             keys: Vec::new(),
-        })
+        };
+        self.note_foreign_key(table, constraint, &spec, names)
+            .map(|()| spec)
     }
 
     /// Drops the foreign keys to `parent` that `depends` selects by their table. Without `cascade` it fails if there is one.
@@ -171,10 +173,6 @@ pub(super) fn check_column(
         );
         return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
     }
-    refuse(&[(
-        actions[0] == ReferenceAction::SetNull && !own.nullable,
-        "ON DELETE SET NULL on a NOT NULL column",
-    )])?;
     check_default(&own.default, actions)
 }
 

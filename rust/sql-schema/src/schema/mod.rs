@@ -5,7 +5,6 @@
 
 mod alter;
 mod alter_column;
-mod analyze;
 mod columns;
 mod constraints;
 mod copy;
@@ -24,6 +23,7 @@ mod objects;
 mod recompute;
 mod rewrite;
 mod row_api;
+mod tables;
 
 use std::sync::Arc;
 
@@ -33,6 +33,7 @@ use aurora_session::{Database, SchemaEditor, Transaction};
 use sqlparser::ast::{self, Statement};
 
 pub use constraints::set_constraints;
+pub use create_as::Arguments;
 pub use defaults::{ComputedDefault, computed_default};
 pub use faults::inject_fault;
 pub use mysql::ignoring_foreign_keys;
@@ -47,17 +48,16 @@ use crate::error::OrSql;
 use crate::execute::{Evaluate, Via, evaluating};
 use crate::plan::Expr;
 use crate::settings::Settings;
+use crate::syntax::tables::TableStatement;
+use crate::syntax::{self, Parsed};
 use crate::system::{Directory, Inventory};
 
 /// Whether [`Ddl::run`] takes the statement.
 pub fn is_schema_change(tree: &Statement) -> bool {
     matches!(
         tree,
-        Statement::CreateTable(_)
-            | Statement::CreateIndex(_)
-            | Statement::AlterTable(_)
+        Statement::CreateIndex(_)
             | Statement::Truncate(_)
-            | Statement::Analyze(_)
             | Statement::Copy { .. }
             | Statement::Lock(_)
             | Statement::CreateView(_)
@@ -92,17 +92,39 @@ impl<'a> Ddl<'a> {
         self.begin(!only_reads(tree))?;
         self.check_copy(tree)?;
         let tag = match tree {
-            Statement::CreateTable(create) => return self.create_table(create),
             Statement::Copy { .. } => return Ok(format!("COPY {}", self.copy(tree)?)),
             Statement::CreateIndex(create) => self.create_index(create).map(|()| "CREATE INDEX"),
-            Statement::AlterTable(alter) => self.alter_table(alter).map(|()| "ALTER TABLE"),
             Statement::Truncate(truncate) => self.truncate(truncate).map(|()| "TRUNCATE TABLE"),
-            Statement::Analyze(analyze) => self.analyze(analyze).map(|()| "ANALYZE"),
             Statement::Lock(lock) => self.lock_tables(lock).map(|()| "LOCK TABLE"),
             Statement::CreateView(create) => self.create_view(create).map(|()| "CREATE VIEW"),
             _ => Err(Error::unsupported("this statement")),
         };
         tag.map(str::to_owned)
+    }
+
+    /// Runs CREATE TABLE or ALTER TABLE, and returns its command tag.
+    pub fn run_table(
+        &self,
+        statement: &TableStatement,
+        arguments: Arguments<'_>,
+    ) -> Result<String> {
+        self.begin(true)?;
+        match statement {
+            TableStatement::Create(create) => self.create_table(create, arguments),
+            TableStatement::Alter(alter) => {
+                self.alter_table(alter).map(|()| statement.tag().to_owned())
+            }
+        }
+    }
+
+    /// Runs a statement that was put together from the catalog's texts. The positions of its errors refer to that text.
+    fn run_generated(&self, text: &str) -> Result<()> {
+        let ddl = Ddl { text, ..*self };
+        match syntax::parse(text)? {
+            Parsed::Sql(tree) => ddl.run(&tree).map(drop),
+            Parsed::Table(statement) => ddl.run_table(&statement, Arguments::NONE).map(drop),
+            _ => Err(Error::unsupported("this statement")),
+        }
     }
 
     fn begin(&self, writes: bool) -> Result<()> {
@@ -125,7 +147,7 @@ impl<'a> Ddl<'a> {
     }
 
     fn inventory(&self) -> Result<Arc<Inventory>> {
-        Inventory::of(&self.catalog()?)
+        Inventory::of(&self.catalog()?, self.path())
     }
 
     /// Binds something with the names that the session sees now.

@@ -9,12 +9,13 @@ use sqlparser::ast;
 
 use super::{Ddl, reject};
 use crate::catalog::{
-    Catalog, FullName, SqlColumn, generated_name, has_key, is_system_schema, key_name, missing,
-    no_relation, note, short_name, visible_column, visible_indexes,
+    Catalog, FullName, PG_TEMP, SqlColumn, generated_name, has_key, is_system_schema, key_name,
+    missing, no_relation, note, short_name, visible_column, visible_indexes,
 };
 use crate::error::fail;
 use crate::syntax::{
-    self, ObjectKind, is_reserved, name_of, name_parts, position, split_names, with_relations,
+    self, ObjectKind, is_reserved, name_of, name_parts, position, refuse, split_names,
+    with_relations,
 };
 use crate::system::{self, Inventory, RelationKind};
 
@@ -214,7 +215,7 @@ impl<'a> Ddl<'a> {
                 );
             }
             if catalog.table(&name.stored())?.is_some() || objects.named(name).is_some() {
-                return Ok(name.stored());
+                return self.path().check_not_foreign(name).map(|()| name.stored());
             }
         }
         let first = candidates
@@ -251,6 +252,10 @@ impl<'a> Ddl<'a> {
                 format!("schema {schema} cannot be changed; use another schema"),
             );
         }
+        refuse(&[(
+            schema == PG_TEMP || self.path().name(&schema, "").is_temporary(),
+            "a temporary schema for anything but a new table, view or sequence",
+        )])?;
         self.require_create(&self.path().name(&schema, ""))?;
         self.share_object(
             objects

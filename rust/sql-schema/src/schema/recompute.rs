@@ -3,10 +3,8 @@
 use aurora_datum::{Error, Result, SqlState, quoted};
 use aurora_engine::{SchemaChange, Subject};
 
-use super::Ddl;
 use super::alter::Alteration;
 use crate::catalog::{FullName, note};
-use crate::syntax::{self, Parsed};
 use crate::system::{constraint_definition, index_definition};
 
 impl Alteration<'_> {
@@ -67,9 +65,6 @@ impl Alteration<'_> {
         }
         change(self)?;
         for (member, text) in statements {
-            let Parsed::Sql(tree) = syntax::parse(&text)? else {
-                continue;
-            };
             // A position would refer to this text, and not to the caller's.
             let about = |error: Error| {
                 if error.position().is_some() {
@@ -78,12 +73,7 @@ impl Alteration<'_> {
                     error
                 }
             };
-            Ddl {
-                text: &text,
-                ..self.ddl
-            }
-            .run(&tree)
-            .map_err(about)?;
+            self.ddl.run_generated(&text).map_err(about)?;
             for label in [note::COMMENT, note::INDEX_COMMENT] {
                 let subject = Subject::Member(member.to_owned());
                 self.ddl.annotate(

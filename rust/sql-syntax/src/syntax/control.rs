@@ -39,6 +39,7 @@ pub enum Control {
     MySql(Box<SessionStatement>),
     DiscardAll,
     DiscardSequences,
+    DiscardTemporary,
     /// A statement about something that no session has, with its command tag.
     Nothing(&'static str),
 }
@@ -173,8 +174,8 @@ impl Reader<'_> {
             ("all", Control::DiscardAll),
             ("sequences", Control::DiscardSequences),
             ("plans", Control::Nothing("DISCARD PLANS")),
-            ("temp", Control::Nothing("DISCARD TEMP")),
-            ("temporary", Control::Nothing("DISCARD TEMP")),
+            ("temp", Control::DiscardTemporary),
+            ("temporary", Control::DiscardTemporary),
         ];
         let found = forms.into_iter().find(|(word, _)| self.take(word));
         found

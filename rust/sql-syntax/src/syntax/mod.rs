@@ -19,9 +19,9 @@ mod reader;
 mod roles;
 mod script;
 mod stored;
+pub mod tables;
 mod tokens;
 mod types;
-mod vacuum;
 
 use aurora_datum::{Error, Result, SqlState};
 use sqlparser::ast;
@@ -67,6 +67,7 @@ pub enum Parsed {
     Control(Control),
     Fault(FaultStatement),
     Object(Box<ObjectStatement>),
+    Table(Box<tables::TableStatement>),
     MySql(Box<mysql::ddl::Statement>),
     /// The text has only white space, comments and semicolons.
     Empty,
@@ -118,6 +119,9 @@ fn parse_statement(text: &str) -> Result<Parsed> {
     }
     if let Some(control) = control::parse(text, &tokens)? {
         return Ok(Parsed::Control(control));
+    }
+    if let Some(statement) = tables::parse(text, &tokens)? {
+        return Ok(Parsed::Table(Box::new(statement)));
     }
     if let Some(statement) = objects::parse(text, &tokens)? {
         return Ok(Parsed::Object(Box::new(statement)));

@@ -5,6 +5,7 @@ use std::fmt;
 use aurora_datum::Type;
 
 use super::roles::{RoleName, RoleStatement};
+use super::tables::{Maintenance, Persistence, Tuning};
 
 /// The parts of a name that may be qualified.
 pub type Path = Vec<String>;
@@ -61,6 +62,8 @@ pub enum ObjectStatement {
         names: Vec<Path>,
         is_optional: bool,
         cascade: bool,
+        /// Dropping an index blocks no reader in either form.
+        is_concurrent: bool,
     },
     Comment {
         kind: ObjectKind,
@@ -68,11 +71,7 @@ pub enum ObjectStatement {
         part: Option<Part>,
         text: Option<String>,
     },
-    /// Without `tables`, it is about all of the database.
-    Vacuum {
-        tables: Vec<Path>,
-        analyzes: bool,
-    },
+    Maintenance(Maintenance),
     Role(RoleStatement),
 }
 
@@ -96,6 +95,7 @@ pub enum ObjectAction {
     SetOwner(RoleName),
     /// With the version, if one is named.
     UpdateExtension(Option<String>),
+    Tune(Tuning),
     Sequence(SequenceOptions),
     /// `beside` has a label, and whether the new one follows it.
     AddLabel {
@@ -141,6 +141,7 @@ pub struct SequenceOptions {
     pub restart: Option<Option<i64>>,
     pub cache: Option<i64>,
     pub cycles: Option<bool>,
+    pub persistence: Option<Persistence>,
     pub owner: Option<Option<Path>>,
 }
 
@@ -152,7 +153,7 @@ impl ObjectStatement {
             ObjectStatement::Alter { kind, .. } => ("alter", *kind),
             ObjectStatement::Drop { kind, .. } => ("drop", *kind),
             ObjectStatement::Comment { .. } => return "COMMENT".to_owned(),
-            ObjectStatement::Vacuum { .. } => return "VACUUM".to_owned(),
+            ObjectStatement::Maintenance(statement) => return statement.tag.to_owned(),
             ObjectStatement::Role(statement) => return statement.tag().to_owned(),
         };
         format!("{verb} {kind}").to_ascii_uppercase()

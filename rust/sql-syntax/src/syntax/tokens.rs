@@ -7,17 +7,17 @@ use super::dialect::Postgres;
 use super::{limits, position, unexpected};
 
 /// The first words of the statements that go to the parser.
-const PARSED: &str = "select insert update delete with values table explain create alter drop truncate analyze \
+const PARSED: &str = "select insert update delete with values table explain create alter drop truncate \
     copy lock merge";
 
 /// The first words of PostgreSQL's other statements.
-const REFUSED: &str = "call checkpoint cluster do import listen load \
-    notify reassign refresh reindex security";
+const REFUSED: &str = "call do import listen load \
+    notify reassign refresh security";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
 const REFUSED_OBJECTS: &str = "access aggregate cast collation conversion default domain event \
     foreign function group language large materialized operator owned policy procedure publication routine rule \
-    sequence server statistics subscription system tablespace text transform trigger";
+    server statistics subscription system tablespace text transform trigger";
 
 /// The words that may stand between CREATE and the kind of object.
 const OBJECT_OPTIONS: &str =
@@ -105,11 +105,7 @@ pub(super) fn of_statement(text: &str) -> Result<Vec<TokenWithSpan>> {
 /// Refuses a statement by its first words, whether or not the parser could read the rest.
 pub(super) fn check_kind(text: &str, tokens: &[TokenWithSpan]) -> Result<()> {
     check_kind_is_supported(tokens)?;
-    let has_body = |token: &TokenWithSpan| token.token == Token::LParen || is_among(token, "as of");
     match tokens.first() {
-        _ if begins_with(tokens, "create table") && !tokens.iter().any(has_body) => {
-            Err(unexpected(text, None))
-        }
         Some(first) if first.token == Token::LParen || is_among(first, PARSED) => Ok(()),
         first => Err(unexpected(text, first)),
     }
@@ -127,22 +123,17 @@ fn check_kind_is_supported(tokens: &[TokenWithSpan]) -> Result<()> {
         let mut words = rest
             .iter()
             .skip_while(|token| is_among(token, OBJECT_OPTIONS));
-        let is_plain = rest
-            .first()
-            .is_some_and(|object| is_word(object, "sequence"));
         if let Some(object) = words
             .next()
-            .filter(|token| !is_plain && is_among(token, REFUSED_OBJECTS))
+            .filter(|token| is_among(token, REFUSED_OBJECTS))
         {
             let has_two_words = is_among(
                 object,
                 "access default event foreign large materialized text",
             );
             let second = words.next().filter(|_| has_two_words);
-            let option = rest.first().filter(|_| is_word(object, "sequence"));
             let name: Vec<String> = [first]
                 .into_iter()
-                .chain(option)
                 .chain([object])
                 .chain(second)
                 .map(upper)
@@ -157,8 +148,6 @@ fn check_kind_is_supported(tokens: &[TokenWithSpan]) -> Result<()> {
 pub(super) fn unparsed_clause(text: &str) -> Option<&'static str> {
     let tokens = of_statement(text).ok()?;
     let has = |words: &str| (0..tokens.len()).any(|index| begins_with(&tokens[index..], words));
-
-    let is_analyze = begins_with(&tokens, "analyze");
     let clauses = [
         (has("rows from"), "a column definition list in ROWS FROM"),
         (
@@ -167,15 +156,6 @@ pub(super) fn unparsed_clause(text: &str) -> Option<&'static str> {
                     .windows(3)
                     .any(|run| is_word(&run[0], "fetch") && run[2].token == Token::LParen),
             "a computed count with WITH TIES",
-        ),
-        (
-            begins_with(&tokens, "create") && (has("including") || has("excluding")),
-            "CREATE TABLE ... LIKE",
-        ),
-        (is_analyze && has("verbose"), "ANALYZE VERBOSE"),
-        (
-            is_analyze && tokens.iter().any(|token| token.token == Token::Comma),
-            "ANALYZE with a list of tables",
         ),
     ];
     clauses
@@ -239,7 +219,6 @@ fn respell_explain_options(tokens: &mut [TokenWithSpan]) {
 
 /// Replaces the forms that the parser lacks with equivalent ones.
 pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-    type_result_columns(&mut tokens);
     tokens = super::queries::respell(tokens);
     respell_fetch(&mut tokens);
     respell_copy_options(&mut tokens);
@@ -387,29 +366,5 @@ fn respell_copy_options(tokens: &mut [TokenWithSpan]) {
             _ if is_word(&tokens[at - 1], "format") => Token::make_word(&value, None),
             _ => continue,
         };
-    }
-}
-
-/// Gives the columns of `CREATE TABLE t (a, b) AS` the type `unknown`, because the parser demands one.
-fn type_result_columns(tokens: &mut Vec<TokenWithSpan>) {
-    if !begins_with(tokens, "create table") {
-        return;
-    }
-    let find = |wanted: Token| tokens.iter().position(|token| token.token == wanted);
-    let (Some(open), Some(close)) = (find(Token::LParen), find(Token::RParen)) else {
-        return;
-    };
-    let is_name = |item: &[TokenWithSpan]| matches!(item, [TokenWithSpan { token: Token::Word(_), .. }, end] if matches!(end.token, Token::Comma | Token::RParen));
-    let is_list = open < close
-        && !tokens[..open].iter().any(|token| is_word(token, "as"))
-        && begins_with(&tokens[close + 1..], "as")
-        && tokens[open + 1..=close].chunks(2).all(is_name);
-    if is_list {
-        let typed = |item: &[TokenWithSpan]| {
-            let ty = TokenWithSpan::new(Token::make_word("unknown", None), item[0].span);
-            [item[0].clone(), ty, item[1].clone()]
-        };
-        let columns: Vec<_> = tokens[open + 1..=close].chunks(2).flat_map(typed).collect();
-        tokens.splice(open + 1..=close, columns);
     }
 }

@@ -13,13 +13,14 @@ use aurora_page::Lsn;
 use aurora_runtime::Connection;
 use aurora_session::{Engine, Transaction};
 
-use super::database::{SqlDatabase, commit};
+use super::database::SqlDatabase;
 use super::mysql::MySqlParts;
 use super::outcome::Outcome;
 use super::planning::{Command, Data};
 use super::portals::Portals;
 use super::request::Request;
 use super::statements::Statements;
+use super::temporary::Temporary;
 use crate::catalog::SearchPath;
 use crate::client::{SessionState, is_standby};
 use crate::error::OrSql;
@@ -80,6 +81,7 @@ pub struct Session {
     /// The state that `aurora_read_at` named when it was last used, with the setting's text.
     pub(super) past: Option<(String, Arc<SqlDatabase>)>,
     pub(super) mysql: MySqlParts,
+    pub(super) temporary: Option<Temporary>,
     /// Whether the cluster was read-only, and at which LSN.
     follows: (Lsn, bool),
 }
@@ -105,6 +107,7 @@ impl Session {
             block: None,
             past: None,
             mysql: MySqlParts::default(),
+            temporary: None,
             follows: (Lsn::NONE, false),
         }
     }
@@ -237,7 +240,9 @@ impl Session {
         self.detach_cursors(host)?;
         if let Some(txn) = txn {
             self.settings.apply_memory_limit();
-            commit(&txn, host)?;
+            self.expose_temporary();
+            self.database
+                .commit_with_actions(&txn, host, &self.settings)?;
         }
         self.block = None;
         self.restore(settings);
@@ -316,6 +321,7 @@ impl Session {
     /// Finds out what a text asks for, and refuses it if the session's state forbids it.
     pub(super) fn admit(&mut self, request: Request<'_>) -> Result<Command> {
         self.refresh_role(request.host)?;
+        self.expose_temporary();
         let command = self.source().command(request, &self.settings.path)?;
         let (begins, is_exit) = match &command {
             Command::Empty
@@ -327,9 +333,13 @@ impl Session {
         if !is_exit {
             self.check_not_failed()?;
             self.confirm_advisory_locks(request.host)?;
+            self.confirm_temporary()?;
         }
         if begins {
             self.begin()?;
+        }
+        if let Command::SchemaChange(change) = &command {
+            self.provide_temporary(change, request.host)?;
         }
         if !self.settings.read_at.is_empty()
             && matches!(command, Command::Data(_) | Command::SchemaChange(_))

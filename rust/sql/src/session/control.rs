@@ -22,6 +22,7 @@ impl Session {
             Control::MySql(statement) => return self.control_mysql(request, &statement),
             Control::Nothing(tag) => tag,
             Control::DiscardAll => self.discard_all(host).map(|()| "DISCARD ALL")?,
+            Control::DiscardTemporary => self.discard_temporary(host).map(|()| "DISCARD TEMP")?,
             Control::DiscardSequences => {
                 self.discard_sequences();
                 "DISCARD SEQUENCES"

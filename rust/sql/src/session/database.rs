@@ -25,6 +25,8 @@ pub struct SqlDatabase {
     /// The plans for the default search path, and for the others that were used last.
     pub(super) plans: PlanCache,
     pub(super) other_plans: Mutex<Vec<(Arc<SearchPath>, Arc<PlanCache>)>>,
+    /// Each session with temporary objects has a path of its own. These must not push out the shared ones.
+    pub(super) temporary_plans: Mutex<Vec<(Arc<SearchPath>, Arc<PlanCache>)>>,
     /// If it is set, transactions only read: at this LSN, or else the newest state of a clone.
     #[expect(clippy::option_option, reason = "the three cases are described above")]
     pub(super) past: Option<Option<Lsn>>,
@@ -47,6 +49,7 @@ impl SqlDatabase {
             db,
             plans: PlanCache::new(),
             other_plans: Mutex::default(),
+            temporary_plans: Mutex::default(),
             past: None,
             samples: SampleCache::new(),
             claims: Arc::default(),

@@ -18,6 +18,7 @@
 //! | `connection` | transaction blocks |
 //! | `control`, `variables` | `BEGIN`, `SET` and their relatives |
 //! | `statements`, `cursor`, `portals`, `locked_rows` | prepared statements and cursors |
+//! | `temporary` | the schema of temporary objects |
 //! | `client` | what a server needs besides |
 //! | `login` | the role that a session acts as |
 //! | `mysql` | what a session of MySQL does differently |
@@ -43,6 +44,7 @@ mod retry;
 mod running;
 mod schema_change;
 mod statements;
+mod temporary;
 mod variables;
 mod violation;
 

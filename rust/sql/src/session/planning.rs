@@ -43,8 +43,12 @@ impl SqlDatabase {
         if Arc::ptr_eq(path, &self.defaults.path) || *path == self.defaults.path {
             return work(&self.plans);
         }
+        let caches = match path.temporary {
+            Some(_) => &self.temporary_plans,
+            None => &self.other_plans,
+        };
         // A fork may inherit the mutex locked, and must then do without the cache.
-        let Some(mut others) = self.other_plans.try_lock_for(Duration::from_millis(1)) else {
+        let Some(mut others) = caches.try_lock_for(Duration::from_millis(1)) else {
             return work(&PlanCache::new());
         };
         let entry = match others.iter().position(|(known, _)| known == path) {
@@ -85,6 +89,10 @@ impl SqlDatabase {
                 Command::SchemaChange(SchemaChange::Tree(Tree::new(tree)))
             }
             Parsed::MySql(statement) => Command::SchemaChange(SchemaChange::MySql(statement)),
+            Parsed::Table(tree) if tree.query().is_some() => {
+                return Ok(Command::SchemaChange(SchemaChange::Table(Tree::new(tree))));
+            }
+            Parsed::Table(tree) => Command::SchemaChange(SchemaChange::Table(Tree::new(tree))),
             Parsed::Object(statement) => Command::SchemaChange(SchemaChange::Object(statement)),
             Parsed::Sql(tree) => return Ok(Command::Data(Data::Parsed(Tree::new(tree)))),
         };

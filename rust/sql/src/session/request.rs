@@ -145,15 +145,15 @@ impl<'a> Request<'a> {
 }
 
 /// A syntax tree. Dropping one recurses, so it needs a large stack.
-pub(super) struct Tree(Option<Box<ast::Statement>>);
+pub(super) struct Tree<S = ast::Statement>(Option<Box<S>>);
 
-impl Tree {
-    pub fn new(statement: Box<ast::Statement>) -> Tree {
+impl<S> Tree<S> {
+    pub fn new(statement: Box<S>) -> Tree<S> {
         Tree(Some(statement))
     }
 
     /// Calls `read` on a large stack.
-    pub fn with<T>(&self, read: impl FnOnce(&ast::Statement) -> T) -> T {
+    pub fn with<T>(&self, read: impl FnOnce(&S) -> T) -> T {
         match &self.0 {
             Some(statement) => with_large_stack(|| read(statement)),
             None => unreachable!("the tree is taken only when it is dropped"),
@@ -161,7 +161,7 @@ impl Tree {
     }
 }
 
-impl Drop for Tree {
+impl<S> Drop for Tree<S> {
     fn drop(&mut self) {
         with_large_stack(|| drop(self.0.take()));
     }

@@ -7,7 +7,7 @@ use aurora_engine::{Attempt, EngineError, Isolation};
 use aurora_runtime::Error as ClusterError;
 use aurora_session::{Options, Transaction};
 
-use super::database::{SqlDatabase, commit, read_only};
+use super::database::{SqlDatabase, read_only};
 use super::locked_rows::{self, LockedRows};
 use super::outcome::Outcome;
 use super::planning::{Command, Data};
@@ -242,7 +242,7 @@ impl SqlDatabase {
             return Ok(outcome);
         }
         let outcome = self.run_whole(request, &prepared, &txn, settings, context)?;
-        commit(&txn, request.host)?;
+        self.commit_with_actions(&txn, request.host, settings)?;
         Ok(outcome)
     }
 

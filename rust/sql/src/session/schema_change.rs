@@ -8,20 +8,22 @@ use aurora_engine::Isolation;
 use aurora_session::Transaction;
 use sqlparser::ast;
 
-use super::database::{SqlDatabase, commit, read_only};
+use super::database::{SqlDatabase, read_only};
 use super::outcome::Outcome;
 use super::request::{Request, Tree, command_name};
 use super::retry::retrying;
 use crate::error::fail;
 use crate::execute::{Timed, Via};
-use crate::schema::{self, Ddl};
+use crate::schema::{self, Arguments, Ddl};
 use crate::settings::Settings;
 use crate::syntax::mysql::ddl::Statement as MySqlStatement;
+use crate::syntax::tables::{Maintenance, TableStatement};
 use crate::syntax::{Creation, FaultStatement, ObjectKind, ObjectStatement, with_large_stack};
 
 pub(super) enum SchemaChange {
     Fault(FaultStatement),
     Tree(Tree),
+    Table(Tree<TableStatement>),
     Object(Box<ObjectStatement>),
     MySql(Box<MySqlStatement>),
 }
@@ -35,7 +37,7 @@ impl SchemaChange {
     pub fn runs_alone(&self) -> Option<&'static str> {
         match self {
             SchemaChange::Fault(_) => Some("ALTER SYSTEM"),
-            SchemaChange::MySql(_) => None,
+            SchemaChange::Table(_) | SchemaChange::MySql(_) => None,
             SchemaChange::Tree(tree) => tree
                 .with(
                     |tree| matches!(tree, ast::Statement::CreateIndex(index) if index.concurrently),
@@ -50,7 +52,15 @@ impl SchemaChange {
                     kind: ObjectKind::Database,
                     ..
                 } => Some("DROP DATABASE"),
-                ObjectStatement::Vacuum { .. } => Some("VACUUM"),
+                ObjectStatement::Drop {
+                    is_concurrent: true,
+                    ..
+                } => Some("DROP INDEX CONCURRENTLY"),
+                ObjectStatement::Maintenance(Maintenance {
+                    tag,
+                    runs_alone: true,
+                    ..
+                }) => Some(tag),
                 _ => None,
             },
         }
@@ -73,7 +83,7 @@ impl SqlDatabase {
                 self.context(settings, None)?,
             );
             let outcome = change_schema(request, tree, (&txn, true), settings, &context)?;
-            commit(&txn, request.host)?;
+            self.commit_with_actions(&txn, request.host, settings)?;
             if let SchemaChange::Fault(statement) = tree {
                 schema::inject_fault(txn.database(), Via(request.host), settings, statement)?;
             }
@@ -99,6 +109,7 @@ pub(super) fn change_schema(
         SchemaChange::Fault(_) => return Err(read_only("ALTER SYSTEM")),
         SchemaChange::Tree(tree) if tree.with(schema::only_reads) => {}
         SchemaChange::Tree(tree) => return Err(read_only(&tree.with(command_name))),
+        SchemaChange::Table(tree) => return Err(read_only(tree.with(TableStatement::tag))),
         SchemaChange::Object(statement) => return Err(read_only(&statement.tag())),
         SchemaChange::MySql(statement) => return Err(read_only(statement.tag())),
     }
@@ -126,6 +137,13 @@ pub(super) fn change_schema(
     let tag = match tree {
         SchemaChange::Fault(_) => ddl.permit_fault(),
         SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
+        SchemaChange::Table(tree) => {
+            let arguments = Arguments {
+                types: &Vec::from_iter(request.types()),
+                values: &|types| request.values(types, context),
+            };
+            tree.with(|tree| ddl.run_table(tree, arguments))
+        }
         SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
         SchemaChange::MySql(statement) => with_large_stack(|| ddl.run_mysql(statement)),
     };

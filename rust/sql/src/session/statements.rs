@@ -13,6 +13,8 @@ use super::outcome::Outcome;
 use super::planning::Command;
 use super::request::{Parameter, Request};
 use super::running::show;
+use super::schema_change::SchemaChange;
+use crate::bind::{Namespace, bind};
 use crate::catalog::{Catalog, EngineCatalog, Objects, SearchPath};
 use crate::error::{OrSql, fail};
 use crate::execute::{Host, Via};
@@ -319,6 +321,12 @@ impl Session {
                         .columns;
                 }
             }
+            Command::SchemaChange(SchemaChange::Table(tree)) if !request.parameters.is_empty() => {
+                statement.parameters = tree.with(|tree| {
+                    tree.query()
+                        .map_or(Ok(Vec::new()), |query| self.parameters_of(request, query))
+                })?;
+            }
             Command::SchemaChange(change) => {
                 (statement.is_copy, statement.runs_alone) =
                     (change.is_copy(), change.runs_alone().is_some())
@@ -327,6 +335,22 @@ impl Session {
             Command::Empty | Command::Control(_) => {}
         }
         Ok(statement)
+    }
+
+    /// The types of the parameters of a query within a schema change.
+    fn parameters_of(&self, request: Request<'_>, query: &ast::Statement) -> Result<Vec<Type>> {
+        let (db, waiter) = (&self.source().db, Via(request.host));
+        db.catch_up(waiter).or_sql()?;
+        let txn = self.block.as_ref().and_then(|block| block.txn.as_deref());
+        let catalog = EngineCatalog::seen_by(db, txn, waiter)?;
+        let names = Namespace::new(&catalog, &self.settings.path)?;
+        Ok(bind(
+            request.text,
+            query,
+            &names,
+            &Vec::from_iter(request.types()),
+        )?
+        .parameters)
     }
 
     /// Runs `EXECUTE`, or with the text of an `EXPLAIN` and its options explains it.

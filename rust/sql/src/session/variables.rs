@@ -79,6 +79,7 @@ impl Session {
         self.deallocate(None)?;
         self.state.advisory_locks.lock().unlock_all();
         self.discard_sequences();
+        self.discard_temporary(host)?;
         self.assume(host, ("session_authorization", None), false)?;
         self.reset_all()
     }

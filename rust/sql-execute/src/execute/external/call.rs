@@ -54,7 +54,7 @@ impl<'a, 'p: 'a> Env<'a, 'p> {
         if let Some(objects) = &self.caches.catalog.objects {
             return Ok(objects.clone());
         }
-        let objects = self.catalog()?.objects()?.0;
+        let objects = self.catalog()?.objects_for(&self.run.settings.path)?.0;
         Ok(self.caches.catalog.objects.insert(objects).clone())
     }
 

@@ -3,7 +3,7 @@
 use aurora_datum::{Array, Datum, Error, Modifier, Result, SqlState, Type, quoted};
 
 use super::call::{Scalar, flag, integer, oid, optional, text};
-use crate::catalog::{ObjectBody, missing, no_relation};
+use crate::catalog::{ObjectBody, TemporarySchema, missing, no_relation};
 use crate::error::fail;
 use crate::execute::env::Env;
 use crate::syntax::{ObjectKind, parse_type, split_names, type_of, unparenthesized};
@@ -13,6 +13,12 @@ use crate::system::{constraint_definition, descriptions, index_definition};
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("current_database current_catalog() name stable", |env, _| Ok(Datum::text(env.run.settings.path.database.as_str()))),
     ("current_schema() name stable", |env, _| Ok(optional(env.objects()?.schemas(&env.run.settings.path, false).into_iter().next()))),
+    ("pg_my_temp_schema() oid stable", |env, _| Ok(Datum::Int(env.run.settings.path.temporary.as_ref().map_or(0, |own| own.oid).into()))),
+    ("pg_is_other_temp_schema(oid) bool stable", |env, a| {
+        let schema = TemporarySchema::containing(oid(&a[0])).filter(|name| TemporarySchema::oid_of(name) == Some(oid(&a[0])));
+        let path = &env.run.settings.path;
+        Ok(Datum::Bool(schema.is_some_and(|schema| path.is_foreign(&path.name(&schema, "")))))
+    }),
     ("current_schemas(bool) name[] stable", |env, a| {
         let schemas = env.objects()?.schemas(&env.run.settings.path, flag(a.first()) == Some(true));
         Ok(Array::new(schemas.into_iter().map(Datum::text).collect()).into())

@@ -123,7 +123,11 @@ fn newest(env: &Env<'_, '_>, oid: u32) -> Result<(Sequence, Arc<Table>)> {
     let directory = || Directory::new(&catalog, &env.run.settings).map(Arc::new);
     with_table(
         &catalog,
-        &counter_of(oid, &catalog.objects()?.0, directory)?,
+        &counter_of(
+            oid,
+            &catalog.objects_for(&env.run.settings.path)?.0,
+            directory,
+        )?,
     )
 }
 

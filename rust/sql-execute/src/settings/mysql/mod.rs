@@ -77,6 +77,7 @@ impl Settings {
         };
         Settings {
             path: Arc::new(SearchPath {
+                temporary: None,
                 dialect: Dialect::MySql,
                 allows_ungrouped: false,
                 styles: self.path.styles,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_engine::Table;
+use aurora_engine::{Table, temporary_owner};
 
 use super::entries::{Constraint, Relation, RelationKind};
 use crate::catalog::mysql::{member_name, notes};
@@ -68,6 +68,8 @@ pub(in crate::system) enum Key<'k> {
     UsesName(&'k FullName),
     /// The OID of a relation that a view or a default names.
     Mentions(u32),
+    /// Leads to all temporary tables.
+    Temporary,
 }
 
 impl Key<'_> {
@@ -167,6 +169,9 @@ impl Family {
 
 fn table_keys(table: &Table, add: &mut impl FnMut(Key<'_>)) {
     add(Key::Stored(&table.name));
+    if temporary_owner(&table.name).is_some() {
+        add(Key::Temporary);
+    }
     add(Key::Stable(table.stable_id().0));
     for key in &table.references {
         add(Key::ChildOf(&key.def.parent));

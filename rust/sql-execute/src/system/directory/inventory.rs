@@ -8,13 +8,13 @@ use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
 use aurora_datum::Result;
-use aurora_engine::{Table, TableList};
+use aurora_engine::{Table, TableList, temporary_owner};
 use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
 
 use super::entries::{Relation, RelationKind};
 use super::family::{Family, Key, Moves};
-use crate::catalog::{Catalog, FullName, Multimap, Objects, hash_of, is_system_schema};
+use crate::catalog::{Catalog, FullName, Multimap, Objects, SearchPath, hash_of, is_system_schema};
 use crate::system::kept::KeptRelations;
 
 #[derive(Clone, Default)]
@@ -61,8 +61,8 @@ impl Inventory {
         }
     }
 
-    pub fn of(catalog: &dyn Catalog) -> Result<Arc<Inventory>> {
-        let (objects, tables) = (catalog.objects()?.0, catalog.table_list()?);
+    pub fn of(catalog: &dyn Catalog, path: &SearchPath) -> Result<Arc<Inventory>> {
+        let (objects, tables) = (catalog.objects_for(path)?.0, catalog.table_list()?);
         // A fork may inherit the mutex locked, and must then do without it.
         let lock = || {
             let last = catalog.cluster().attached::<Last>()?;
@@ -147,6 +147,17 @@ impl Inventory {
     pub fn tables_awaiting(&self, stored: &str) -> impl Iterator<Item = &Arc<Table>> + use<'_> {
         let families = self.find(Key::Awaits(stored));
         families.filter_map(|family| family.table())
+    }
+
+    /// The tables of a temporary schema.
+    pub fn temporary_tables(&self, schema: &str) -> Vec<Arc<Table>> {
+        let tables = self
+            .find(Key::Temporary)
+            .filter_map(|family| family.table());
+        tables
+            .filter(|table| temporary_owner(&table.name) == Some(schema))
+            .cloned()
+            .collect()
     }
 
     /// The families that may refer to a part of this one, or depend on it.

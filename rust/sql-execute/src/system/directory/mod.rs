@@ -16,6 +16,7 @@ mod inventory;
 mod members;
 mod row_expressions;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aurora_datum::{Result, Type};
@@ -31,7 +32,7 @@ pub(super) use family::Key;
 pub use inventory::Inventory;
 
 use crate::catalog::{
-    Catalog, FullName, INFORMATION_SCHEMA, Object, ObjectBody, Objects, PG_CATALOG,
+    Catalog, FullName, INFORMATION_SCHEMA, Object, ObjectBody, Objects, PG_CATALOG, TemporarySchema,
 };
 use crate::settings::Settings;
 
@@ -51,7 +52,7 @@ pub struct Directory {
 
 impl Directory {
     pub fn new(catalog: &dyn Catalog, settings: &Arc<Settings>) -> Result<Directory> {
-        let inventory = Inventory::of(catalog)?;
+        let inventory = Inventory::of(catalog, &settings.path)?;
         Ok(Directory {
             searched: inventory.objects.schemas(&settings.path, true).into(),
             settings: settings.clone(),
@@ -247,6 +248,16 @@ impl Directory {
             .into_iter()
             .map(|(oid, name)| (oid, name as &str))
             .chain(stored.map(|object| (object.oid, object.name.schema.as_str())))
+            .chain(self.foreign_schemas())
+    }
+
+    /// The temporary schemas in which other sessions have tables.
+    fn foreign_schemas(&self) -> BTreeSet<(u32, &str)> {
+        let names = self.found(Key::Temporary).map(|family| &family.head().name);
+        names
+            .filter(|name| self.settings.path.is_foreign(name))
+            .map(|name| (self.schema_oid(name), name.schema.as_str()))
+            .collect()
     }
 
     pub(super) fn schema_oid(&self, name: &FullName) -> u32 {
@@ -255,6 +266,7 @@ impl Directory {
             .schema(self.database(), &name.schema)
             .map(|schema| schema.oid);
         stored
+            .or_else(|| TemporarySchema::oid_of(&name.schema))
             .or(SYSTEM_SCHEMAS
                 .iter()
                 .find(|(_, own)| *own == name.schema)

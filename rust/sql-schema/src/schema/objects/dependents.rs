@@ -7,8 +7,8 @@ use aurora_engine::Table;
 
 use super::find::{Found, Wanted};
 use crate::catalog::{
-    ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, Use, Used,
-    declared_type, internal_name, is_unique_constraint, short_name,
+    ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, TemporarySchema, Use,
+    Used, declared_type, internal_name, is_unique_constraint, short_name,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
@@ -337,7 +337,7 @@ impl Ddl<'_> {
                 break;
             }
             doomed = closure;
-            if doomed.iter().any(|item| matches!(item, Item::Object(_))) {
+            if doomed.iter().any(|item| matches!(item, Item::Object(oid) if TemporarySchema::containing(*oid).is_none())) {
                 self.lock_objects()?;
             }
             doomed

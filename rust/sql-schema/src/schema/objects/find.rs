@@ -14,7 +14,7 @@ use crate::syntax::ObjectKind;
 use crate::system::{Directory, Relation, RelationKind};
 
 #[derive(Clone)]
-pub(super) enum Found {
+pub(in crate::schema) enum Found {
     Table(Arc<Table>),
     Object(Arc<Object>),
     /// An index of a table, by name.
@@ -34,6 +34,7 @@ pub(super) struct Wanted {
 
 impl Found {
     fn of(relation: &Relation, directory: &Directory) -> Result<Found> {
+        directory.settings.path.check_not_foreign(&relation.name)?;
         let table = |oid| match directory.relation(oid).map(|owner| &owner.kind) {
             Some(RelationKind::Table(table)) => Ok(table.clone()),
             _ => Err(no_relation(&relation.name.name)),
@@ -113,7 +114,11 @@ impl Ddl<'_> {
         let (objects, path) = (self.objects()?, self.path());
         let object = match kind {
             ObjectKind::Database => objects.named(&FullName::new(&name[0], "", "")),
-            ObjectKind::Schema if is_system_schema(&name[0]) => return Err(built_in(&name[0])),
+            ObjectKind::Schema
+                if is_system_schema(&name[0]) || path.name(&name[0], "").is_temporary() =>
+            {
+                return Err(built_in(&name[0]));
+            }
             ObjectKind::Schema => objects.named(&path.name(&name[0], "")),
             ObjectKind::Extension => objects.extension(&path.database, &name[0]),
             ObjectKind::Role => objects.named(&FullName::of_role(&name[0])),
@@ -131,7 +136,7 @@ impl Ddl<'_> {
     }
 
     /// Locks an object that the session owns, and returns its newest state. With `is_any`, it may be of another kind.
-    pub(super) fn find_locked(
+    pub(in crate::schema) fn find_locked(
         &self,
         (kind, is_any): (ObjectKind, bool),
         name: &[String],
@@ -187,8 +192,8 @@ impl Ddl<'_> {
                 // The name may have another meaning once the lock is granted.
                 Some(found) => {
                     check(&found)?;
-                    if let Found::Object(_) = found {
-                        self.lock_objects()?;
+                    if let Found::Object(object) = &found {
+                        self.lock_objects_of(&object.name)?;
                     }
                     self.edit()
                         .lock(locked.insert(found.lock_name()))

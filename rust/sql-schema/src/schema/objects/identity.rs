@@ -232,7 +232,7 @@ impl Ddl<'_> {
         let position = visible_column(columns, name).ok_or_else(|| no_column(name))?;
         let sequence = match (&columns[position].default, columns[position].generated) {
             (ColumnDefault::Expression(text), Some(_)) => {
-                let objects = self.lock_objects()?;
+                let objects = self.lock_objects_of(&FullName::of_stored(&table.name))?;
                 relation_oids(text)
                     .pop()
                     .and_then(|oid| objects.get(oid).cloned())

@@ -22,7 +22,8 @@ use aurora_datum::{Result, SqlState};
 use aurora_session::Waiter;
 
 pub(super) use dependents::{Item, has_dependents};
-pub(super) use sequences::is_owned_by;
+pub(super) use find::Found;
+pub(super) use sequences::{is_owned_by, no_column};
 
 use super::Ddl;
 use crate::catalog::{ADMIN, Guarded, Rights};
@@ -69,6 +70,7 @@ impl Ddl<'_> {
                 names,
                 is_optional,
                 cascade,
+                is_concurrent: _,
             } => match kind {
                 ObjectKind::Database => self.drop_database(names, *is_optional, *cascade),
                 _ => self.drop_objects(*kind, names, *is_optional, *cascade),
@@ -79,7 +81,7 @@ impl Ddl<'_> {
                 part,
                 text,
             } => self.comment(*kind, name, part.as_ref(), text.clone()),
-            ObjectStatement::Vacuum { tables, analyzes } => self.vacuum(tables, *analyzes),
+            ObjectStatement::Maintenance(statement) => self.maintain(&statement.work),
             ObjectStatement::Role(statement) => self.run_on_roles(statement),
         }?;
         Ok(statement.tag())
@@ -198,7 +200,7 @@ impl Ddl<'_> {
         }
     }
 
-    fn alter_object(
+    pub(super) fn alter_object(
         &self,
         kind: ObjectKind,
         name: &[String],
@@ -209,7 +211,10 @@ impl Ddl<'_> {
         let is_any = matches!(kind, ObjectKind::Table | ObjectKind::Index)
             && matches!(
                 action,
-                ObjectAction::Rename(_) | ObjectAction::SetSchema(_) | ObjectAction::SetOwner(_)
+                ObjectAction::Rename(_)
+                    | ObjectAction::SetSchema(_)
+                    | ObjectAction::SetOwner(_)
+                    | ObjectAction::Tune(_)
             );
         let Some(found) = self
             .find_locked((kind, is_any), name, is_optional)
@@ -235,6 +240,14 @@ impl Ddl<'_> {
             } => self.add_named_identity(&found, (column, *always), sequence, options),
             ObjectAction::SetSchema(schema) => self.set_schema(&found, schema),
             ObjectAction::UpdateExtension(to) => self.update_extension(&name[0], to.as_deref()),
+            ObjectAction::Tune(action) => match &found {
+                Found::Table(table) => self.tune_table(&*self.table(&table.name)?, action),
+                Found::Index(table, index) => self.tune_index(table, index, action),
+                _ => fail(
+                    SqlState::FEATURE_NOT_SUPPORTED,
+                    format!("this action on a {} is not supported", found.kind()),
+                ),
+            },
             ObjectAction::SetOwner(to) => self.set_owner(&found, to),
             ObjectAction::Sequence(options) => self.alter_sequence(&found, options),
             ObjectAction::AddLabel {

@@ -11,6 +11,7 @@ use crate::catalog::{
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
+use crate::syntax::refuse;
 
 impl Ddl<'_> {
     pub(super) fn rename(&self, found: &Found, to: &str) -> Result<()> {
@@ -41,6 +42,10 @@ impl Ddl<'_> {
 
     pub(super) fn set_schema(&self, found: &Found, schema: &str) -> Result<()> {
         let moved = |name: &FullName| {
+            refuse(&[(
+                name.is_temporary(),
+                "moving an object out of a temporary schema",
+            )])?;
             Ok::<_, aurora_datum::Error>(
                 Some(self.new_full_name(&[schema.to_owned(), name.name.clone()])?)
                     .filter(|to| to != name),

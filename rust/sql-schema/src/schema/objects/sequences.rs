@@ -20,8 +20,8 @@ impl Ddl<'_> {
         is_optional: bool,
         options: &SequenceOptions,
     ) -> Result<()> {
-        let name = self.new_full_name(name)?;
-        self.lock_objects()?;
+        let name = self.new_relation_name(name, options.persistence.unwrap_or_default())?;
+        self.lock_objects_of(&name)?;
         self.edit().lock(&name.stored()).or_sql()?;
         let mut names = self.names(&name.stored())?;
         if is_optional && names.has_relation(&name.name) {
@@ -220,7 +220,7 @@ impl Ddl<'_> {
             .all()
             .filter(|object| is_owned_by(object, table))
         {
-            let newest = self.lock_objects()?.get(object.oid).cloned();
+            let newest = self.lock_objects_of(&object.name)?.get(object.oid).cloned();
             newest.map_or(Ok(()), |object| {
                 self.alter_sequence(&Found::Object(object), &restart)
             })?;
@@ -233,7 +233,7 @@ pub(in crate::schema) fn is_owned_by(object: &Object, table: &Table) -> bool {
     matches!(object.body, ObjectBody::Sequence(_, Some((owner, _))) if owner == table.stable_id().0)
 }
 
-pub(super) fn no_column(name: &str) -> Error {
+pub(in crate::schema) fn no_column(name: &str) -> Error {
     Error::new(
         SqlState::UNDEFINED_COLUMN,
         format!("column \"{name}\" does not exist"),

@@ -9,7 +9,7 @@ use aurora_session::Engine;
 
 use crate::catalog::{
     ADMIN, CHANGES_NOTE, Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody,
-    Objects, Rights, SqlColumn, changes_with, internal_name, missing,
+    Objects, Rights, SqlColumn, TemporarySchema, changes_with, internal_name, missing,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
@@ -31,13 +31,29 @@ pub(super) fn check_length(name: &str) -> Result<()> {
 
 impl Ddl<'_> {
     pub(in crate::schema) fn objects(&self) -> Result<Arc<Objects>> {
-        Ok(self.catalog()?.objects()?.0)
+        Ok(self.catalog()?.objects_for(self.path())?.0)
     }
 
     /// The newest objects, which no other transaction can change from now on.
     pub(in crate::schema) fn lock_objects(&self) -> Result<Arc<Objects>> {
         self.edit().lock(OBJECTS_TABLE).or_sql()?;
         self.objects()
+    }
+
+    /// The newest objects, for a change of the one with this name. No other session can change a temporary one.
+    pub(in crate::schema) fn lock_objects_of(&self, name: &FullName) -> Result<Arc<Objects>> {
+        match name.is_temporary() {
+            true => self.objects(),
+            false => self.lock_objects(),
+        }
+    }
+
+    /// The session's temporary schema, if the name is in it.
+    fn temporary_schema_of(&self, name: &FullName) -> Option<&TemporarySchema> {
+        self.path()
+            .temporary
+            .as_deref()
+            .filter(|_| name.is_temporary())
     }
 
     /// Keeps others from dropping or altering what has this name in the engine, and makes its newest state visible.
@@ -61,8 +77,13 @@ impl Ddl<'_> {
         newest.ok_or_else(|| missing(object.kind(), object.name.last()))
     }
 
-    fn objects_table(&self) -> Result<Arc<Table>> {
-        if let Some(table) = self.edit().lock(OBJECTS_TABLE).or_sql()? {
+    /// The table that holds the object with this name.
+    fn objects_table(&self, object: &FullName) -> Result<Arc<Table>> {
+        let temporary = self
+            .temporary_schema_of(object)
+            .map(TemporarySchema::objects_table);
+        let name = temporary.as_deref().unwrap_or(OBJECTS_TABLE);
+        if let Some(table) = self.edit().lock(name).or_sql()? {
             return Ok(table);
         }
         let column = |name: &str, ty| SqlColumn::new(name.to_owned(), ty, Modifier::None);
@@ -76,7 +97,10 @@ impl Ddl<'_> {
             vec![0],
             &|position| position as u16,
         )?;
-        let mut table = self.edit().new_table(OBJECTS_TABLE, spec).or_sql()?;
+        let mut table = self.edit().new_table(name, spec).or_sql()?;
+        if temporary.is_some() {
+            return table.finish().or_sql();
+        }
         table.start_numbers(FIRST_OID).or_sql()?;
         Objects::initial()
             .all()
@@ -102,7 +126,7 @@ impl Ddl<'_> {
         body: impl FnOnce(u32) -> Result<ObjectBody>,
     ) -> Result<()> {
         check_length(name.last())?;
-        let oid = self.new_oid()?;
+        let oid = self.new_oid(&name)?;
         self.store(&Object {
             oid,
             name,
@@ -113,8 +137,16 @@ impl Ddl<'_> {
         })
     }
 
-    fn new_oid(&self) -> Result<u32> {
-        let (table, mut row) = (self.objects_table()?, [Value::Null]);
+    fn new_oid(&self, name: &FullName) -> Result<u32> {
+        if let Some(schema) = self.temporary_schema_of(name) {
+            let objects = self.objects()?;
+            let message = "the session has too many temporary views and sequences; drop some";
+            return schema
+                .oids()
+                .find(|oid| objects.get(*oid).is_none())
+                .map_or_else(|| fail(SqlState::PROGRAM_LIMIT_EXCEEDED, message), Ok);
+        }
+        let (table, mut row) = (self.objects_table(name)?, [Value::Null]);
         if self.settings.mysql.logged.is_some() {
             let objects = self.catalog()?.objects()?.0;
             let used = objects.all().map(|object| i64::from(object.oid)).max();
@@ -156,7 +188,7 @@ impl Ddl<'_> {
             private.rights.grants = Some(object.rights.all(Securable::Schema).collect());
             return self.store(&private);
         }
-        let table = self.objects_table()?;
+        let table = self.objects_table(&object.name)?;
         self.txn
             .step(self.waiter, |engine, txn| {
                 engine.upsert(txn, &table, object.row())
@@ -169,7 +201,7 @@ impl Ddl<'_> {
         if let ObjectBody::Sequence(..) = object.body {
             self.change(&internal_name(object.oid), SchemaChange::Drop)?;
         }
-        let table = self.objects_table()?;
+        let table = self.objects_table(&object.name)?;
         let key = table.key(&[Value::Int(object.oid.into())]).or_sql()?;
         self.txn
             .step(self.waiter, |engine, txn| engine.delete(txn, &table, &key))
@@ -180,7 +212,7 @@ impl Ddl<'_> {
     /// Any annotation gives the table a new definition, which tells all sessions that the objects have changed.
     fn note_change(&self, table: &Table, oid: u32) -> Result<()> {
         self.annotate(
-            OBJECTS_TABLE,
+            &table.name,
             Subject::Table,
             CHANGES_NOTE,
             Some(changes_with(table, oid)),

@@ -11,6 +11,7 @@ use crate::catalog::{
 };
 use crate::error::{OrSql, fail};
 use crate::schema::{Ddl, reject};
+use crate::syntax::tables::Persistence;
 use crate::syntax::{Securable, name_parts, parse_query, query_text, refuse};
 
 impl Ddl<'_> {
@@ -52,21 +53,31 @@ impl Ddl<'_> {
             flags.contains(&true) || has_definitions,
             "this form of CREATE VIEW",
         )])?;
-        refuse(&[
-            (*materialized, "a materialized view"),
-            (*temporary, "a temporary view"),
-        ])?;
-        let name = self.new_full_name(&self.new_parts(name)?)?;
+        refuse(&[(*materialized, "a materialized view")])?;
+        let first = self.view_of(query, columns)?;
+        let reads_temporary = first.uses.iter().any(|used| used.name.is_temporary());
+        let persistence = if *temporary || reads_temporary {
+            Persistence::Temporary
+        } else {
+            Persistence::Permanent
+        };
+        let name = self.new_relation_name(&self.new_parts(name)?, persistence)?;
+        if reads_temporary && !temporary {
+            self.settings.notify(
+                "NOTICE",
+                SqlState("00000"),
+                format!("view \"{}\" will be a temporary view", name.name),
+            );
+        }
         // The query is bound again once its tables cannot change any more.
-        for used in self
-            .view_of(query, columns)?
+        for used in first
             .uses
             .iter()
             .filter(|used| matches!(used.target, Used::Table(_)))
         {
             self.share(&used.name.stored())?;
         }
-        let objects = self.lock_objects()?;
+        let objects = self.lock_objects_of(&name)?;
         self.edit().lock(&name.stored()).or_sql()?;
         let mut view = self.view_of(query, columns)?;
         view.check_option = check_option(options)?;
@@ -165,7 +176,12 @@ impl Ddl<'_> {
         })
     }
 
-    pub(super) fn rename_view_column(&self, object: &Object, name: &str, to: &str) -> Result<()> {
+    pub(in crate::schema) fn rename_view_column(
+        &self,
+        object: &Object,
+        name: &str,
+        to: &str,
+    ) -> Result<()> {
         let mut object = object.clone();
         if let ObjectBody::View(view) = &mut object.body {
             let position = view

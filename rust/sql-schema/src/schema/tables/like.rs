@@ -1,0 +1,241 @@
+//! CREATE TABLE ... LIKE.
+//!
+//! The parts of the source are declared again from the text that the catalog shows for them. So the source can be any
+//! relation with columns, and the copies get their own names and sequences.
+
+use aurora_datum::{Result, SqlState, quoted};
+use aurora_engine::{Subject, Table};
+
+use crate::catalog::{
+    FullName, Guarded, column_subject, has_key, is_unique_constraint, key_name, note, tuning,
+    visible_column, visible_indexes,
+};
+use crate::error::fail;
+use crate::schema::Ddl;
+use crate::syntax::Privileges;
+use crate::syntax::tables::{Element, parse_element};
+use crate::system::{
+    Attribute, Directory, Relation, RelationKind, constraint_definition, index_body,
+};
+
+/// One LIKE clause.
+pub(in crate::schema) struct Likeness {
+    directory: Directory,
+    source: u32,
+    included: Vec<&'static str>,
+}
+
+impl Likeness {
+    fn includes(&self, option: &str) -> bool {
+        self.included.contains(&option)
+    }
+
+    fn table(&self) -> Option<&Table> {
+        match &self.directory.relation(self.source)?.kind {
+            RelationKind::Table(table) => Some(table),
+            _ => None,
+        }
+    }
+
+    fn constraint(&self, table: &Table, name: &str) -> String {
+        let oid = self.directory.constraint_oid(table, name);
+        oid.and_then(|oid| constraint_definition(&self.directory, oid, true))
+            .unwrap_or_default()
+    }
+
+    /// The columns, the checks and the primary key.
+    pub fn elements(&self) -> Result<Vec<Element>> {
+        let mut texts = Vec::from_iter(
+            self.directory
+                .attributes(self.source)
+                .iter()
+                .map(|column| self.column(column)),
+        );
+        if let Some(table) = self.table() {
+            for check in table
+                .definition
+                .checks
+                .iter()
+                .filter(|_| self.includes("constraints"))
+            {
+                texts.push(format!(
+                    "CONSTRAINT {} {}",
+                    quoted(&check.name),
+                    self.constraint(table, &check.name)
+                ));
+            }
+            if has_key(table) && self.includes("indexes") {
+                texts.push(self.constraint(table, &key_name(table)));
+            }
+        }
+        texts.iter().map(|text| parse_element(text)).collect()
+    }
+
+    fn column(&self, column: &Attribute) -> String {
+        let directory = &self.directory;
+        let mut words = vec![
+            quoted(&column.name),
+            directory.type_text(column.ty, column.modifier),
+        ];
+        words.extend(column.not_null.then(|| "NOT NULL".to_owned()));
+        if let Some(default) = directory
+            .default_text(column)
+            .filter(|_| self.includes("defaults"))
+        {
+            words.push(format!("DEFAULT {default}"));
+        }
+        if !column.identity.is_empty()
+            && self.includes("identity")
+            && let Some(Relation {
+                kind: RelationKind::Sequence(counter),
+                ..
+            }) = column.sequence.and_then(|oid| directory.relation(oid))
+        {
+            let (of, when) = (
+                counter.sequence,
+                if column.identity == "a" {
+                    "ALWAYS"
+                } else {
+                    "BY DEFAULT"
+                },
+            );
+            words.push(format!(
+                "GENERATED {when} AS IDENTITY (INCREMENT {} MINVALUE {} MAXVALUE {} START {} CACHE {} {})",
+                of.increment, of.min, of.max, of.start, of.cache, if of.cycles { "CYCLE" } else { "NO CYCLE" },
+            ));
+        }
+        words.join(" ")
+    }
+}
+
+impl Ddl<'_> {
+    pub(in crate::schema) fn likeness(
+        &self,
+        name: &[String],
+        included: &[&'static str],
+    ) -> Result<Likeness> {
+        let directory = self.directory()?;
+        let source = self.relation_in(&directory, name)?;
+        self.path().check_not_foreign(&source.name)?;
+        match &source.kind {
+            RelationKind::Table(table) => self.require_on(table, Privileges::SELECT)?,
+            RelationKind::View(view) => self
+                .authority()?
+                .require(Guarded::Object(view.clone()), Privileges::SELECT)?,
+            RelationKind::Index(_) | RelationKind::Sequence(_) => {
+                return fail(
+                    SqlState::WRONG_OBJECT_TYPE,
+                    format!(
+                        "relation \"{}\" is invalid in LIKE clause",
+                        source.name.name
+                    ),
+                );
+            }
+            RelationKind::BuiltIn => {}
+        }
+        Ok(Likeness {
+            source: source.oid,
+            included: included.to_vec(),
+            directory,
+        })
+    }
+
+    /// Gives the new table what can only be added once it exists: indexes and notes.
+    pub(in crate::schema) fn complete_likeness(&self, name: &str, like: &Likeness) -> Result<()> {
+        let new = self.table(name)?;
+        let subject_of = |column: &str| {
+            visible_column(&new.columns, column)
+                .map(|position| column_subject(new.table(), position))
+        };
+        for column in like
+            .directory
+            .attributes(like.source)
+            .iter()
+            .filter(|_| like.includes("comments"))
+        {
+            if let Some(subject) = subject_of(&column.name).filter(|_| column.comment.is_some()) {
+                self.annotate(name, subject, note::COMMENT, column.comment.clone())?;
+            }
+        }
+        let Some(source) = like.table() else {
+            return Ok(());
+        };
+        let copy = |option: &str, label: &str, from: Subject, to: Subject| match source
+            .definition
+            .annotation(from, label)
+        {
+            Some(text) if like.includes(option) => {
+                self.annotate(name, to, label, Some(text.to_owned()))
+            }
+            _ => Ok(()),
+        };
+        for column in source.schema.columns() {
+            if let Some(to) = subject_of(&column.name) {
+                copy(
+                    "storage",
+                    tuning::STORAGE,
+                    Subject::Column(column.id),
+                    to.clone(),
+                )?;
+                copy(
+                    "compression",
+                    tuning::COMPRESSION,
+                    Subject::Column(column.id),
+                    to,
+                )?;
+            }
+        }
+        let member = |name: &str| Subject::Member(name.to_owned());
+        for check in source
+            .definition
+            .checks
+            .iter()
+            .filter(|_| like.includes("constraints"))
+        {
+            copy(
+                "comments",
+                note::COMMENT,
+                member(&check.name),
+                member(&check.name),
+            )?;
+        }
+        if !like.includes("indexes") {
+            return Ok(());
+        }
+        copy(
+            "comments",
+            note::INDEX_COMMENT,
+            Subject::Table,
+            Subject::Table,
+        )?;
+        let full = FullName::of_stored(name);
+        let target = format!("{}.{}", quoted(&full.schema), quoted(&full.name));
+        for index in visible_indexes(source).filter(|index| index.is_ready()) {
+            self.run_generated(&if is_unique_constraint(source, index.name()) {
+                format!(
+                    "ALTER TABLE {target} ADD {}",
+                    like.constraint(source, index.name())
+                )
+            } else {
+                let body = like
+                    .directory
+                    .index_oid(source, index.name())
+                    .and_then(|oid| index_body(&like.directory, oid));
+                format!(
+                    "CREATE {} INDEX ON {target} {}",
+                    if index.def.unique { "UNIQUE" } else { "" },
+                    body.unwrap_or_default()
+                )
+            })?;
+            if let Some(added) = self.table(name)?.table().indexes.last() {
+                copy(
+                    "comments",
+                    note::INDEX_COMMENT,
+                    member(index.name()),
+                    member(added.name()),
+                )?;
+            }
+        }
+        Ok(())
+    }
+}

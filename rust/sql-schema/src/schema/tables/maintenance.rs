@@ -1,0 +1,124 @@
+//! ANALYZE, VACUUM, REINDEX, CLUSTER and CHECKPOINT.
+//!
+//! No dead rows stay in a table or an index, and there are no checkpoints. So all but ANALYZE only check their names and
+//! privileges.
+
+use std::sync::Arc;
+
+use aurora_datum::{Result, SqlState};
+use aurora_engine::Table;
+use sqlparser::ast::Ident;
+
+use crate::catalog::{FullName, is_system_schema, member_relations, no_relation, tuning};
+use crate::error::{OrSql, fail};
+use crate::schema::Ddl;
+use crate::syntax::ObjectKind;
+use crate::syntax::tables::{MaintenanceWork, Tuning};
+use crate::system::{Directory, Relation, RelationKind};
+
+impl Ddl<'_> {
+    pub(in crate::schema) fn maintain(&self, work: &MaintenanceWork) -> Result<()> {
+        match work {
+            MaintenanceWork::Tables { tables, analyzes } => {
+                let tables = self.maintained_tables(tables)?;
+                self.analyze_tables(if *analyzes { &tables } else { &[] })
+            }
+            MaintenanceWork::Reindex(kind, name) => self.reindex(*kind, name),
+            MaintenanceWork::Cluster(Some((table, index))) => self.cluster(table, index.as_ref()),
+            MaintenanceWork::Cluster(None) => Ok(()),
+            MaintenanceWork::Checkpoint => self.require_superuser("CHECKPOINT"),
+        }
+    }
+
+    /// The relation that a name stands for, which must exist.
+    pub(super) fn relation_in<'d>(
+        &self,
+        directory: &'d Directory,
+        name: &[String],
+    ) -> Result<&'d Relation> {
+        directory.objects.check_schema(self.path(), name)?;
+        directory
+            .find(name)?
+            .ok_or_else(|| no_relation(&name.join(".")))
+    }
+
+    /// A list of columns is validated, and all columns are analyzed. As in PostgreSQL, other relations are skipped.
+    fn maintained_tables(&self, named: &[(Vec<String>, Vec<String>)]) -> Result<Vec<Arc<Table>>> {
+        let (directory, mut tables) = (self.directory()?, Vec::new());
+        if named.is_empty() {
+            tables = self.tables()?;
+            tables
+                .retain(|table| FullName::of_stored(&table.name).database == self.path().database);
+            tables.retain(|table| self.require_owner_of(table).is_ok());
+        }
+        for (name, columns) in named {
+            if let RelationKind::Table(table) = &self.relation_in(&directory, name)?.kind {
+                let columns =
+                    Vec::from_iter(columns.iter().map(|name| Ident::with_quote('"', name)));
+                self.positions(&self.table(&table.name)?.columns, &columns)?;
+                self.require_owner_of(table)?;
+                tables.push(table.clone());
+            }
+        }
+        tables.retain(|table| !self.path().is_foreign(&FullName::of_stored(&table.name)));
+        Ok(tables)
+    }
+
+    /// Only committed rows and definitions are analyzed.
+    pub(in crate::schema) fn analyze_tables(&self, tables: &[Arc<Table>]) -> Result<()> {
+        let mut committed = tables.iter().filter(|table| !table.is_draft());
+        committed.try_for_each(|table| self.db().analyze(self.waiter, &table.name).or_sql())
+    }
+
+    fn reindex(&self, kind: ObjectKind, name: &[String]) -> Result<()> {
+        let (directory, shown) = (self.directory()?, name.join("."));
+        let require_owner = |schema: &str| {
+            self.authority()?
+                .require_owner(&self.container(&self.path().name(schema, ""))?)
+        };
+        let relation = match kind {
+            ObjectKind::Database if shown == self.path().database => return require_owner(""),
+            ObjectKind::Database => {
+                return fail(
+                    SqlState::FEATURE_NOT_SUPPORTED,
+                    "can only reindex the currently open database",
+                );
+            }
+            ObjectKind::Schema if is_system_schema(&shown) => {
+                return self.require_superuser("the catalog");
+            }
+            ObjectKind::Schema => return require_owner(&shown),
+            _ => self.relation_in(&directory, name)?,
+        };
+        let table = match (&relation.kind, kind) {
+            (RelationKind::Index(index), ObjectKind::Index) => directory.relation(index.table),
+            (_, ObjectKind::Table) => Some(relation),
+            _ => None,
+        };
+        match table.map(|table| &table.kind) {
+            Some(RelationKind::Table(table)) => self.require_owner_of(table),
+            Some(RelationKind::BuiltIn) => self.require_superuser("the catalog"),
+            _ => fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("\"{shown}\" is not of kind {kind}"),
+            ),
+        }
+    }
+
+    fn cluster(&self, name: &[String], index: Option<&String>) -> Result<()> {
+        let table = self.lock_owned(&self.stored_name(name)?)?;
+        let is_marked =
+            |index: String| tuning::of_index(table.table(), &index, tuning::CLUSTERED).is_some();
+        match index {
+            Some(_) => self.tune_table(&table, &Tuning::ClusterOn(index.cloned())),
+            None if member_relations(table.table()).any(is_marked) => Ok(()),
+            None => fail(
+                SqlState::UNDEFINED_OBJECT,
+                format!(
+                    "there is no previously clustered index for table \"{}\"",
+                    table.short_name()
+                ),
+            ),
+        }
+    }
+}

@@ -1,0 +1,18 @@
+//! The further forms of CREATE TABLE and ALTER TABLE, and the statements that maintain tables.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `like` | CREATE TABLE ... LIKE |
+//! | `maintenance` | ANALYZE, VACUUM, REINDEX and CLUSTER |
+//! | `parameters`, `tuning` | what only tunes PostgreSQL, and is recorded for the catalog |
+//! | `states` | NOT VALID, USING INDEX, MATCH FULL, and the switches of foreign keys |
+//! | `temporary` | where temporary objects are created, and when they are dropped |
+
+mod like;
+mod maintenance;
+mod parameters;
+mod states;
+mod temporary;
+mod tuning;
+
+pub(super) use parameters::{Tuned, parameter_text};

@@ -1,0 +1,288 @@
+//! The states of constraints: NOT VALID, USING INDEX, MATCH FULL, and the switches of foreign keys.
+
+use aurora_datum::{Result, SqlState};
+use aurora_engine::{
+    DELETE_SETS, FOREIGN_KEYS_DISABLED, MATCH_FULL, NOT_VALID, NewRule, ReferenceAction,
+    ReferenceSpec, SchemaChange, Subject, TableSpec, Timing, temporary_owner,
+};
+use sqlparser::ast::{self, ConstraintReferenceMatchKind};
+
+use super::tuning::index_of;
+use crate::catalog::{has_key, is_unique_constraint, note, tuning, visible_column};
+use crate::error::{OrSql, fail};
+use crate::schema::Ddl;
+use crate::schema::alter::{Alteration, no_constraint};
+use crate::schema::constraints::{Constraint, Kind, Target, timing};
+use crate::schema::create::second_primary_key;
+use crate::schema::names::Names;
+use crate::schema::objects::no_column;
+use crate::syntax::name_of;
+use crate::syntax::tables::{Clauses, Triggers};
+
+impl Ddl<'_> {
+    /// Checks and records what a new foreign key declares beyond its spec.
+    pub(in crate::schema) fn note_foreign_key(
+        &self,
+        table: &Target<'_>,
+        constraint: &Constraint<'_>,
+        spec: &ReferenceSpec,
+        names: &mut Names<'_>,
+    ) -> Result<()> {
+        self.check_persistence(table.name, &spec.parent, names)?;
+        if matches!(constraint.kind, Kind::ForeignKey(key) if key.match_kind == Some(ConstraintReferenceMatchKind::Full))
+        {
+            self.allow_format_10()?;
+            names.note(&spec.name, MATCH_FULL, String::new());
+        }
+        let (own, mut ids) = (
+            self.positions(table.columns, &constraint.columns)?,
+            Vec::new(),
+        );
+        for name in &constraint.clauses.delete_sets {
+            let position = visible_column(table.columns, name).ok_or_else(|| no_column(name))?;
+            if !own.contains(&position) {
+                return fail(
+                    SqlState::INVALID_COLUMN_REFERENCE,
+                    format!(
+                        "column \"{name}\" referenced in ON DELETE SET action must be part of foreign key"
+                    ),
+                );
+            }
+            let id = table.ids[position].to_string();
+            if !ids.contains(&id) {
+                ids.push(id);
+            }
+        }
+        // PostgreSQL allows SET NULL on a NOT NULL column, and fails the delete.
+        let cannot_be_null = own
+            .iter()
+            .any(|position| !table.columns[*position].nullable);
+        if !ids.is_empty() || spec.on_delete == ReferenceAction::SetNull && cannot_be_null {
+            self.allow_format_10()?;
+            names.note(&spec.name, DELETE_SETS, ids.join(" "));
+        }
+        Ok(())
+    }
+
+    /// Refuses a parent that could lose its rows while the child keeps its own. `names` has the notes of a new child.
+    fn check_persistence(&self, child: &str, parent: &str, names: &Names<'_>) -> Result<()> {
+        let is_unlogged = |name: &str| match self.table(name) {
+            Ok(table) => tuning::persistence(table.table()) == "u",
+            Err(_) => names
+                .notes
+                .contains_key(&(Subject::Table, tuning::UNLOGGED.to_owned())),
+        };
+        let kind = match (temporary_owner(child), temporary_owner(parent)) {
+            (Some(_), None) => "temporary",
+            (None, Some(_)) => "permanent",
+            _ if is_unlogged(parent) && !is_unlogged(child) => "permanent",
+            _ => return Ok(()),
+        };
+        fail(
+            SqlState::INVALID_TABLE_DEFINITION,
+            format!("constraints on {kind} tables may reference only {kind} tables"),
+        )
+    }
+}
+
+impl Alteration<'_> {
+    /// Adds a check or a foreign key with its notes, and checks the rows unless it is NOT VALID.
+    pub fn add_rule(
+        &mut self,
+        rule: &NewRule,
+        clauses: &Clauses,
+        mut names: Names<'_>,
+    ) -> Result<()> {
+        let name = match rule {
+            NewRule::Check(check) => &check.name,
+            NewRule::Reference(key) => &key.name,
+            NewRule::NotNull { column } => column,
+        };
+        let (editor, table) = (self.ddl.edit(), self.table.name());
+        if clauses.is_not_valid {
+            self.ddl.allow_format_10()?;
+            names.note(name, NOT_VALID, String::new());
+        }
+        if clauses.is_no_inherit {
+            names.note(name, note::NO_INHERIT, String::new());
+        }
+        editor.add_unchecked(table, rule, &names.notes).or_sql()?;
+        if !clauses.is_not_valid {
+            editor.check_rows(table, rule).or_sql()?;
+        }
+        self.reload()
+    }
+
+    /// The error for a constraint that is missing, or is not `expected`.
+    fn wrong_constraint(&self, name: &str, expected: &str) -> Result<()> {
+        let table = self.table.table();
+        match self.ddl.directory()?.constraint_oid(table, name) {
+            Some(_) => fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!(
+                    "constraint \"{name}\" of relation \"{}\" is not {expected}",
+                    self.table.short_name()
+                ),
+            ),
+            None => Err(no_constraint(&self.table, name)),
+        }
+    }
+
+    pub fn validate_constraint(&self, name: &str) -> Result<()> {
+        let table = self.table.table();
+        let TableSpec {
+            checks, references, ..
+        } = TableSpec::of(table);
+        let check = checks.into_iter().find(|check| check.name == name);
+        let key = references.into_iter().find(|key| key.name == name);
+        let Some(rule) = check.map(NewRule::Check).or(key.map(NewRule::Reference)) else {
+            return self.wrong_constraint(name, "a foreign key or check constraint");
+        };
+        if table.definition.is_validated(name) {
+            return Ok(());
+        }
+        // The key is already enforced, so the parent needs no lock against deletes.
+        self.ddl.edit().check_rows(&table.name, &rule).or_sql()?;
+        self.ddl.annotate(
+            &table.name,
+            Subject::Member(name.to_owned()),
+            NOT_VALID,
+            None,
+        )
+    }
+
+    pub fn alter_constraint(&mut self, name: &str, timing: Timing) -> Result<()> {
+        match self
+            .table
+            .table()
+            .references
+            .iter()
+            .any(|key| key.def.name == name)
+        {
+            true => self.apply(SchemaChange::SetTiming(name.to_owned(), timing)),
+            false => self.wrong_constraint(name, "a foreign key constraint"),
+        }
+    }
+
+    /// PostgreSQL enforces foreign keys with triggers on both tables, and a table has no others here.
+    pub fn switch_triggers(&self, which: &Triggers, enables: bool) -> Result<()> {
+        let table = self.table.table();
+        let is_linked = !table.references.is_empty() || !table.definition.referenced.is_empty();
+        match which {
+            Triggers::Named(name) => fail(
+                SqlState::UNDEFINED_OBJECT,
+                format!(
+                    "trigger \"{name}\" for table \"{}\" does not exist",
+                    self.table.short_name()
+                ),
+            ),
+            Triggers::User => Ok(()),
+            Triggers::All => {
+                if is_linked {
+                    self.ddl
+                        .require_superuser("the system triggers of foreign keys")?;
+                }
+                let disables = is_linked && !enables;
+                if disables {
+                    self.ddl.allow_format_10()?;
+                }
+                match disables == table.enforces_foreign_keys {
+                    true => self.ddl.annotate(
+                        &table.name,
+                        Subject::Table,
+                        FOREIGN_KEYS_DISABLED,
+                        disables.then(String::new),
+                    ),
+                    false => Ok(()),
+                }
+            }
+        }
+    }
+
+    /// Makes a unique index a constraint.
+    pub fn adopt_index(
+        &mut self,
+        using: &ast::ConstraintUsingIndex,
+        is_primary: bool,
+    ) -> Result<()> {
+        let index = name_of(&using.index_name);
+        let name = using.name.as_ref().map_or_else(|| index.clone(), name_of);
+        let (columns, timing) = (
+            self.adoptable_columns(&index)?,
+            timing(using.characteristics.as_ref())?,
+        );
+        if is_primary {
+            if has_key(self.table.table()) {
+                return Err(second_primary_key(self.table.short_name()));
+            }
+            self.ddl.drop_index(&self.table, &index, false)?;
+            self.reload()?;
+            return self.add_constraint(&Constraint {
+                name: Some(name),
+                timing,
+                ..Constraint::new(None, columns, Kind::PrimaryKey)
+            });
+        }
+        if timing != Timing::Immediate {
+            // No foreign key can refer to a deferrable constraint.
+            let what = format!("the immediate check of index \"{index}\"");
+            self.ddl
+                .drop_dependent_keys((self.table.table(), &what), false, |_, key| {
+                    key.parent_index.as_ref() == Some(&index)
+                })?;
+            self.apply(SchemaChange::SetTiming(index.clone(), timing))?;
+        }
+        if name != index {
+            self.ddl.rename_member(&self.table, &index, name.clone())?;
+        }
+        self.ddl.annotate(
+            self.table.name(),
+            Subject::Member(name),
+            note::CONSTRAINT,
+            Some(String::new()),
+        )
+    }
+
+    /// The columns of an index that a constraint could have created.
+    fn adoptable_columns(&self, name: &str) -> Result<Vec<ast::Ident>> {
+        let (directory, table) = (self.ddl.directory()?, self.table.table());
+        let index = index_of(
+            &directory,
+            table,
+            name,
+            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+        )?;
+        if index.is_primary || is_unique_constraint(table, name) || !index.is_ready {
+            return fail(
+                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                format!(
+                    "index \"{name}\" is already associated with a constraint, or is still being built"
+                ),
+            );
+        }
+        let fault = if !index.is_unique {
+            "is not unique"
+        } else if index.condition.is_some() {
+            "is partial"
+        } else if index.parts.iter().any(|part| part.column == 0) {
+            "contains expressions"
+        } else if index
+            .parts
+            .iter()
+            .any(|part| part.descending || part.nulls_first || part.class.is_some())
+        {
+            "does not have default sorting behavior"
+        } else {
+            let columns = directory.attributes(index.table);
+            return Ok(index
+                .parts
+                .iter()
+                .map(|part| ast::Ident::with_quote('"', &columns[part.column - 1].name))
+                .collect());
+        };
+        fail(
+            SqlState::WRONG_OBJECT_TYPE,
+            format!("index \"{name}\" {fault}, so it cannot become a constraint"),
+        )
+    }
+}

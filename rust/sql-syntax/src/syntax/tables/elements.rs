@@ -1,0 +1,155 @@
+//! Lists in parentheses, and the clauses of columns and constraints that `sqlparser` lacks.
+
+use aurora_datum::{Error, Result};
+use sqlparser::parser::{Parser, ParserError};
+use sqlparser::tokenizer::{Token, TokenWithSpan};
+
+use super::tree::Clauses;
+use crate::syntax::parse_all;
+use crate::syntax::reader::Reader;
+use crate::syntax::tokens::{begins_with, is_word};
+
+/// How a token changes the depth of brackets.
+pub(super) fn nesting(token: &TokenWithSpan) -> i32 {
+    match token.token {
+        Token::LParen | Token::LBracket => 1,
+        Token::RParen | Token::RBracket => -1,
+        _ => 0,
+    }
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn is_at_list(&self) -> bool {
+        self.rest
+            .first()
+            .is_some_and(|next| next.token == Token::LParen)
+    }
+
+    pub(super) fn check_finished(&self) -> Result<()> {
+        match self.rest {
+            [] => Ok(()),
+            _ => Err(self.unexpected()),
+        }
+    }
+
+    /// Reads `(a, b, ...)`.
+    pub(super) fn bracketed<T>(
+        &mut self,
+        mut read: impl FnMut(&mut Self) -> Result<T>,
+    ) -> Result<Vec<T>> {
+        self.expect(&Token::LParen)?;
+        let mut items = vec![read(self)?];
+        while self.take_token(&Token::Comma) {
+            items.push(read(self)?);
+        }
+        self.expect(&Token::RParen).map(|()| items)
+    }
+
+    /// Splits off the tokens up to the comma or the parenthesis that ends an item of a list.
+    pub(super) fn list_item(&mut self) -> Result<Reader<'a>> {
+        let mut depth = 0;
+        let length = self.rest.iter().position(|token| {
+            depth += nesting(token);
+            depth < 0 || depth == 0 && token.token == Token::Comma
+        });
+        let (item, rest) = self.rest.split_at(length.unwrap_or(self.rest.len()));
+        if item.is_empty() {
+            return Err(self.unexpected());
+        }
+        self.rest = rest;
+        Ok(Reader {
+            text: self.text,
+            rest: item,
+        })
+    }
+
+    /// Whether a table's constraint comes next, and not a column. EXCLUDE is not a reserved word.
+    pub(super) fn is_at_constraint(&self) -> bool {
+        let starts = [
+            "constraint",
+            "check",
+            "unique",
+            "primary",
+            "foreign",
+            "exclude using",
+        ];
+        starts.iter().any(|words| begins_with(self.rest, words))
+            || matches!(self.rest, [first, next, ..] if is_word(first, "exclude") && next.token == Token::LParen)
+    }
+
+    /// Reads a whole column or constraint. `rule` gets the tokens without the clauses that it does not know.
+    pub(super) fn with_clauses<T>(
+        mut self,
+        rule: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>,
+    ) -> Result<(T, Clauses)> {
+        let is_constraint = self.is_at_constraint();
+        let (mut kept, mut clauses, mut depth) = (Vec::new(), Clauses::default(), 0);
+        while let Some((next, rest)) = self.rest.split_first() {
+            if depth == 0 && self.extra_clause(&kept, is_constraint, &mut clauses)? {
+                continue;
+            }
+            depth += nesting(next);
+            kept.push(next.clone());
+            self.rest = rest;
+        }
+        Ok((parse_all(self.text, kept, rule)?, clauses))
+    }
+
+    /// Takes one of those clauses, if it comes next.
+    fn extra_clause(
+        &mut self,
+        before: &[TokenWithSpan],
+        is_constraint: bool,
+        clauses: &mut Clauses,
+    ) -> Result<bool> {
+        let follows = |words: &str| {
+            let start = before.len().checked_sub(words.split(' ').count());
+            start.is_some_and(|start| begins_with(&before[start..], words))
+        };
+        let has = |words: &[&str]| {
+            before
+                .iter()
+                .any(|token| words.iter().any(|word| is_word(token, word)))
+        };
+        let is_key = || has(&["unique", "primary", "exclude"]);
+        if self.is_at_list() && (follows("set null") || follows("set default")) {
+            if follows("update set null") || follows("update set default") {
+                return Err(Error::unsupported(
+                    "a column list in an action other than ON DELETE",
+                ));
+            }
+            clauses.delete_sets = self.bracketed(Self::identifier)?;
+        } else if is_constraint && self.take("not valid") {
+            if has(&["unique", "primary"]) {
+                return Err(Error::unsupported("NOT VALID on a unique or primary key"));
+            }
+            clauses.is_not_valid = true;
+        } else if begins_with(self.rest, "no inherit") && has(&["check"]) {
+            clauses.is_no_inherit = self.take("no inherit");
+        } else if matches!(self.rest, [with, open, ..] if is_word(with, "with") && open.token == Token::LParen)
+            && is_key()
+        {
+            self.take("with");
+            clauses.parameters = self.storage_parameters()?;
+        } else if self.take("using index tablespace") {
+            self.tablespace()?;
+        } else if begins_with(self.rest, "compression")
+            && before.len() > 1
+            && before[before.len() - 1].token != Token::Period
+            && !has(&["constraint", "references", "default", "collate"])
+        {
+            self.take("compression");
+            clauses.compression = Some(self.name()?);
+        } else {
+            return Ok(false);
+        }
+        Ok(true)
+    }
+
+    pub(super) fn table_constraint(self) -> Result<(sqlparser::ast::TableConstraint, Clauses)> {
+        self.with_clauses(|parser| match parser.parse_optional_table_constraint()? {
+            Some(constraint) => Ok(constraint),
+            None => parser.expected_ref("a constraint", parser.peek_token_ref()),
+        })
+    }
+}

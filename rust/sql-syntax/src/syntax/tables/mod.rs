@@ -1,0 +1,35 @@
+//! CREATE TABLE, SELECT INTO, ALTER TABLE, and the statements that maintain tables.
+//!
+//! `sqlparser` lacks many of their clauses. So their outline is read here, and it gets one column, constraint, action or
+//! query at a time.
+
+mod alter;
+mod create;
+mod elements;
+mod maintenance;
+mod tree;
+mod tuning;
+
+use aurora_datum::Result;
+use sqlparser::tokenizer::TokenWithSpan;
+
+pub use create::parse_element;
+pub use maintenance::{Maintenance, MaintenanceWork};
+pub use tree::{
+    AlterTable, Clauses, ColumnTuning, CreateTable, Element, OnCommit, ParameterChange,
+    Persistence, StorageParameters, TableAction, TableSource, TableStatement, Triggers, Tuning,
+};
+
+use super::reader::Reader;
+
+/// Returns `None` for any other kind of statement.
+pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<TableStatement>> {
+    let mut reader = Reader { text, rest: tokens };
+    Ok(if reader.take("create") {
+        reader.create_table()?.map(TableStatement::Create)
+    } else if reader.take("alter table") {
+        reader.alter_table()?.map(TableStatement::Alter)
+    } else {
+        reader.select_into()?.map(TableStatement::Create)
+    })
+}

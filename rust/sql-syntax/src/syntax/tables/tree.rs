@@ -1,0 +1,156 @@
+//! What the statements on tables are parsed into.
+
+use sqlparser::ast;
+
+use crate::syntax::object_tree::{ObjectAction, Path};
+
+/// It may contain expressions, so it must be dropped on a large stack.
+#[derive(Debug)]
+pub enum TableStatement {
+    Create(CreateTable),
+    Alter(AlterTable),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Persistence {
+    #[default]
+    Permanent,
+    Unlogged,
+    Temporary,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum OnCommit {
+    PreserveRows,
+    DeleteRows,
+    Drop,
+}
+
+/// The names and values in `WITH (...)`.
+pub type StorageParameters = Vec<(String, String)>;
+
+#[derive(Debug, Default)]
+pub struct CreateTable {
+    pub name: Path,
+    pub persistence: Persistence,
+    /// IF NOT EXISTS.
+    pub is_optional: bool,
+    pub elements: Vec<Element>,
+    pub parameters: StorageParameters,
+    pub on_commit: Option<OnCommit>,
+    /// Set for CREATE TABLE AS and SELECT INTO.
+    pub source: Option<TableSource>,
+}
+
+#[derive(Debug)]
+pub struct TableSource {
+    /// The names of the first columns.
+    pub names: Vec<String>,
+    pub query: Box<ast::Statement>,
+    pub has_data: bool,
+}
+
+/// An item in the parentheses of CREATE TABLE.
+#[derive(Clone, Debug)]
+pub enum Element {
+    Column(Box<ast::ColumnDef>, Clauses),
+    Constraint(Box<ast::TableConstraint>, Clauses),
+    /// With what it includes, in lower case and with ALL spelled out.
+    Like(Path, Vec<&'static str>),
+}
+
+/// The clauses of a column or a constraint for which `sqlparser` has no place.
+#[derive(Clone, Debug, Default)]
+pub struct Clauses {
+    pub is_not_valid: bool,
+    pub is_no_inherit: bool,
+    /// The columns after ON DELETE SET NULL or SET DEFAULT.
+    pub delete_sets: Vec<String>,
+    /// Those of a key's index.
+    pub parameters: StorageParameters,
+    pub compression: Option<String>,
+}
+
+#[derive(Debug)]
+pub struct AlterTable {
+    pub name: Path,
+    /// IF EXISTS.
+    pub is_optional: bool,
+    pub actions: Vec<TableAction>,
+}
+
+#[derive(Debug)]
+pub enum TableAction {
+    Parsed(Box<ast::AlterTableOperation>, Clauses),
+    Object(Box<ObjectAction>),
+    AlterConstraint(String, Option<ast::ConstraintCharacteristics>),
+    /// ENABLE TRIGGER or DISABLE TRIGGER.
+    SwitchTriggers {
+        which: Triggers,
+        enables: bool,
+    },
+}
+
+#[derive(Debug)]
+pub enum Triggers {
+    /// It includes those with which PostgreSQL enforces foreign keys.
+    All,
+    User,
+    Named(String),
+}
+
+/// An action that only tunes PostgreSQL's storage or planner.
+#[derive(Debug)]
+pub enum Tuning {
+    Parameters(ParameterChange),
+    Column(String, ColumnTuning),
+    SetUnlogged(bool),
+    /// `None` stands for SET WITHOUT CLUSTER.
+    ClusterOn(Option<String>),
+    /// The letter of `relreplident`, and the index of USING INDEX.
+    ReplicaIdentity(&'static str, Option<String>),
+    /// It asks for what every table has, such as the default tablespace.
+    Unchanged,
+}
+
+#[derive(Debug)]
+pub enum ColumnTuning {
+    Parameters(ParameterChange),
+    Statistics(i64),
+    Storage(String),
+    Compression(String),
+}
+
+#[derive(Debug)]
+pub enum ParameterChange {
+    Set(StorageParameters),
+    Reset(Vec<String>),
+}
+
+impl TableStatement {
+    /// The keywords that name it.
+    pub fn tag(&self) -> &'static str {
+        match self {
+            TableStatement::Create(create) => create.tag(),
+            TableStatement::Alter(_) => "ALTER TABLE",
+        }
+    }
+
+    /// The query that fills a new table.
+    pub fn query(&self) -> Option<&ast::Statement> {
+        match self {
+            TableStatement::Create(create) => Some(&create.source.as_ref()?.query),
+            TableStatement::Alter(_) => None,
+        }
+    }
+}
+
+impl CreateTable {
+    /// Its command tag, unless it inserts rows.
+    pub fn tag(&self) -> &'static str {
+        match self.source {
+            Some(_) => "CREATE TABLE AS",
+            None => "CREATE TABLE",
+        }
+    }
+}

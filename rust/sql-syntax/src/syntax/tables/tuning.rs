@@ -1,0 +1,123 @@
+//! The clauses that only tune PostgreSQL's storage or planner.
+
+use aurora_datum::{Result, SqlState};
+use sqlparser::tokenizer::Token;
+
+use super::tree::{ColumnTuning, ParameterChange, StorageParameters, Tuning};
+use crate::error::fail;
+use crate::syntax::reader::Reader;
+
+impl Reader<'_> {
+    /// Reads `(name = value, ...)`. A name alone stands for true.
+    pub(in crate::syntax) fn storage_parameters(&mut self) -> Result<StorageParameters> {
+        self.bracketed(|list| {
+            let name = list.path()?.join(".");
+            let value = list
+                .take_token(&Token::Eq)
+                .then(|| list.value())
+                .transpose()?;
+            Ok((name, value.unwrap_or_else(|| "true".to_owned())))
+        })
+    }
+
+    /// Reads the name of a tablespace, which must be the default one.
+    pub(in crate::syntax) fn tablespace(&mut self) -> Result<()> {
+        match self.value()?.as_str() {
+            "pg_default" => Ok(()),
+            "pg_global" => fail(
+                SqlState::INVALID_PARAMETER_VALUE,
+                "only shared relations can be placed in pg_global tablespace",
+            ),
+            name => fail(
+                SqlState::UNDEFINED_OBJECT,
+                format!("tablespace \"{name}\" does not exist"),
+            ),
+        }
+    }
+
+    /// Reads the name of a table's access method, which must be the default one.
+    pub(super) fn table_method(&mut self) -> Result<()> {
+        match self.identifier()?.as_str() {
+            "heap" => Ok(()),
+            name => fail(
+                SqlState::UNDEFINED_OBJECT,
+                format!("access method \"{name}\" does not exist"),
+            ),
+        }
+    }
+
+    /// Reads such an action of ALTER TABLE or ALTER INDEX. It takes nothing if another comes next.
+    pub(in crate::syntax) fn tuning(&mut self) -> Result<Option<Tuning>> {
+        let start = self.rest;
+        let defaults = [
+            "set without oids",
+            "disable row level security",
+            "no force row level security",
+        ];
+        let tuning = if self.take("set tablespace") {
+            self.tablespace().map(|()| Some(Tuning::Unchanged))?
+        } else if self.take("set access method") {
+            self.table_method().map(|()| Some(Tuning::Unchanged))?
+        } else if defaults.iter().any(|words| self.take(words)) {
+            Some(Tuning::Unchanged)
+        } else if self.take("set logged") {
+            Some(Tuning::SetUnlogged(false))
+        } else if self.take("set unlogged") {
+            Some(Tuning::SetUnlogged(true))
+        } else if self.take("cluster on") {
+            Some(Tuning::ClusterOn(Some(self.identifier()?)))
+        } else if self.take("set without cluster") {
+            Some(Tuning::ClusterOn(None))
+        } else if self.take("replica identity") {
+            Some(self.replica_identity()?)
+        } else if self.take("alter column") || self.take("alter") {
+            // The column of an index is named by its number.
+            let column = self.value()?;
+            self.column_tuning()?
+                .map(|tuning| Tuning::Column(column, tuning))
+        } else {
+            self.parameter_change()?.map(Tuning::Parameters)
+        };
+        if tuning.is_none() {
+            self.rest = start;
+        }
+        Ok(tuning)
+    }
+
+    fn replica_identity(&mut self) -> Result<Tuning> {
+        let forms = [
+            ("default", "d"),
+            ("full", "f"),
+            ("nothing", "n"),
+            ("using index", "i"),
+        ];
+        let found = forms.into_iter().find(|(words, _)| self.take(words));
+        let (_, letter) = found.ok_or_else(|| self.unexpected())?;
+        let index = (letter == "i").then(|| self.identifier()).transpose()?;
+        Ok(Tuning::ReplicaIdentity(letter, index))
+    }
+
+    fn column_tuning(&mut self) -> Result<Option<ColumnTuning>> {
+        Ok(if self.take("set statistics") {
+            Some(ColumnTuning::Statistics(self.integer()?))
+        } else if self.take("set storage") {
+            Some(ColumnTuning::Storage(self.identifier()?))
+        } else if self.take("set compression") {
+            Some(ColumnTuning::Compression(self.name()?))
+        } else {
+            self.parameter_change()?.map(ColumnTuning::Parameters)
+        })
+    }
+
+    fn parameter_change(&mut self) -> Result<Option<ParameterChange>> {
+        Ok(if self.take("reset") {
+            Some(ParameterChange::Reset(
+                self.bracketed(|list| Ok(list.path()?.join(".")))?,
+            ))
+        } else if self.take("set") && self.is_at_list() {
+            Some(ParameterChange::Set(self.storage_parameters()?))
+        } else {
+            None
+        })
+    }
+}
