@@ -268,7 +268,11 @@ impl Tables<'_> {
                     continue;
                 }
                 let changes: Option<Vec<_>> = match after.map_or(def.on_delete, |_| def.on_update) {
-                    ReferenceAction::Cascade => new.map(|new| own.zip(new).collect()),
+                    // The other columns keep their own spelling.
+                    ReferenceAction::Cascade => new.map(|new| {
+                        let changed = own.zip(new).zip(&old).filter(|((_, new), old)| new != *old);
+                        changed.map(|(change, _)| change).collect()
+                    }),
                     ReferenceAction::SetNull => Some(own.map(|at| (at, Value::Null)).collect()),
                     _ => continue,
                 };
