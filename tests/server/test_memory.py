@@ -30,8 +30,8 @@ def status_bytes(served: Served, name: str) -> int:
 class Watched:
     """A server, and what it takes when it is idle."""
 
-    def __init__(self, served: Served, budget: int = BUDGET) -> None:
-        self.served, self.budget = served, budget
+    def __init__(self, served: Served) -> None:
+        self.served = served
         with connect(served.url) as admin:
             admin.execute("CREATE TABLE beats (id bigint PRIMARY KEY, n bigint); INSERT INTO beats VALUES (1, 0)")
             admin.execute("CREATE TABLE notes (id bigint PRIMARY KEY, body text)")
@@ -70,7 +70,7 @@ class Watched:
                 stop.set()
             committer.result()
         assert set(commits) == {1}
-        assert status_bytes(self.served, "VmHWM") < self.idle_bytes + self.budget
+        assert status_bytes(self.served, "VmHWM") < self.idle_bytes + BUDGET
 
 
 @pytest.fixture(scope="module")
@@ -134,12 +134,21 @@ def test_many_sorts_spill(tmp_path: Path) -> None:
         with server.guest() as connection:
             return connection.execute(query).fetchall()
 
-    # The budget does not count the megabyte that each busy connection's thread takes.
-    clients, budget = size(quick=20, full=100), size(quick=BUDGET, full=4 * BUDGET)
-    with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(budget)) as served:
-        server = Watched(served, budget)
+    clients = size(quick=20, full=100)
+    with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(BUDGET)) as served:
+        server = Watched(served)
         with server.within_budget():
             assert at_once(clients, sort) == [[(1,)]] * clients
+
+
+def test_connections_are_charged(tmp_path: Path) -> None:
+    large = "SELECT length(repeat('x', 20000000))"
+    with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(BUDGET)) as served, contextlib.ExitStack() as stack:
+        assert ask(served.url, large) == 20_000_000
+        connections = [stack.enter_context(connect(served.url)) for _ in range(400)]
+        with pytest.raises(psycopg.errors.OutOfMemory):
+            connections[0].execute(large.replace("x", "y"))
+        assert connections[0].execute("SELECT 1").fetchone() == (1,)
 
 
 def test_large_values_wait_for_each_other(server: Watched) -> None:

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_memory::Overhead;
 use aurora_sql::{Activity, Host, Signal};
 
 use crate::incoming::Incoming;
@@ -16,6 +17,10 @@ pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const SEND_BYTES: usize = 32 << 10;
 /// What an idle connection keeps of their buffer.
 const IDLE_BYTES: usize = 4 << 10;
+/// What a connection's thread takes unseen by the allocator: its stack, and the free parts of its own heap pages.
+const THREAD_BYTES: usize = 128 << 10;
+/// The same once it has run a long statement. The thread keeps the pages that it has touched.
+const BUSY_THREAD_BYTES: usize = 384 << 10;
 
 /// `O` writes the messages of a protocol into a buffer.
 pub(crate) struct Peer<O> {
@@ -24,6 +29,7 @@ pub(crate) struct Peer<O> {
     pub incoming: RefCell<Incoming>,
     outgoing: RefCell<O>,
     pub max_message_bytes: usize,
+    thread: Cell<Overhead>,
     checked: Cell<Instant>,
     has_hung_up: Cell<bool>,
     /// Set when the start of the next message is unknown.
@@ -38,6 +44,7 @@ impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
             incoming: RefCell::default(),
             outgoing: RefCell::default(),
             max_message_bytes,
+            thread: Cell::new(Overhead::new(THREAD_BYTES)),
             checked: Cell::new(Instant::now()),
             has_hung_up: Cell::new(false),
             is_out_of_step: Cell::new(false),
@@ -127,6 +134,7 @@ impl<O> Peer<O> {
     fn is_interrupted(&self) -> bool {
         if self.checked.get().elapsed() >= CHECK_INTERVAL {
             self.checked.set(Instant::now());
+            self.thread.set(Overhead::new(BUSY_THREAD_BYTES));
             self.has_hung_up.set(self.socket.borrow().has_hung_up());
         }
         self.activity.signal().is_some() || self.has_hung_up.get()
