@@ -106,3 +106,33 @@ select cast('2021-06-07 rest' as date), cast('2021-06-07 08:09 rest' as datetime
 select 7 & 20210607 + interval 3 day, '2021-06-07' + interval 1 hour + 0, ('2021-06-07' + interval 1 day) = 20210608, addtime('01:00:00', '1:00') * 1, cast('2021-06-07' + interval 1 day as signed);
 : 7 & 20210607 + interval 3 day integer | '2021-06-07' + interval 1 hour + 0 double | ('2021-06-07' + interval 1 day) = 20210608 integer | addtime('01:00:00', '1:00') * 1 double | cast('2021-06-07' + interval 1 day as signed) integer
 | 2 | 20210607010000 | 1 | 20000 | 2021
+-- GREATEST and LEAST read numbers and texts as dates, and give text.
+select greatest(day, 0) a, least(day, 0) b, greatest(began, 0) c, least(stamp, 0) d, greatest(day, n) e, least(day, n) f from visit order by id;
+: a text | b text | c text | d text | e text | f text
+| 2023-07-14 | 0 | 2023-07-14 08:30:00 | 0 | 2023-07-14 | 2023-07-14
+| 1999-12-31 | 0 | 1999-12-31 23:59:59 | 0 | 1999-12-31 | 0
+| NULL | NULL | NULL | NULL | NULL | NULL
+select greatest(day, 5) a, least(day, 5) b, greatest(day, 20240101103000) c, least(began, 200101) d, greatest(began, 20240101103000.25) e, greatest(began, 1e0) f from visit order by id;
+: a text | b text | c text | d text | e text | f text
+| 2023-07-14 | 2023-07-14 | 2024-01-01 | 2020-01-01 00:00:00 | 2024-01-01 10:30:00.25 | 2023-07-14 08:30:00.000000
+| 1999-12-31 | 1999-12-31 | 2024-01-01 | 1999-12-31 23:59:59 | 2024-01-01 10:30:00.25 | 1999-12-31 23:59:59.000000
+| NULL | NULL | NULL | NULL | NULL | NULL
+select greatest(day, s) a, least(day, s) b, greatest(day, '') c, greatest(day, 0, null) d, greatest(clock, 9) e, greatest(clock, '9:00') f from visit order by id;
+: a text | b text | c text | d text | e text | f text
+| 2023-07-14 | 2023-07-14 | 2023-07-14 | NULL | 9 | 9:00
+| 1999-12-31 | 1999-12-31 | 1999-12-31 | NULL | 9 | 9:00
+| NULL | NULL | NULL | NULL | NULL | NULL
+select id from visit where greatest(day, 0) > 20230101 and greatest(day, 0) + 1 = 20230715 and least(day, 0) + 1 = 1;
+: id integer
+| 1
+-- A subquery without a table stands for its number. Any other is compared with the date's digits.
+select day = (select 230714) a, began < (select 20230715) b, vintage = (select 12) c, day in (select 230714) d, 1 in (select 1) e, day > (select 0) f from visit order by id;
+: a integer | b integer | c integer | d integer | e integer | f integer
+| 1 | 1 | 1 | 1 | 1 | 1
+| 0 | 1 | 0 | 0 | 1 | 1
+| NULL | NULL | 0 | NULL | 1 | NULL
+select day = (select max(n) from visit) a, began < (select max(n) + 1 from visit) b, day > (select min(n) from visit) c, day in (select n from visit) d, clock < (select max(n) from visit) e, day = n f from visit order by id;
+: a integer | b integer | c integer | d integer | e integer | f integer
+| 1 | 0 | 1 | 1 | 1 | 1
+| 0 | 0 | 1 | NULL | 1 | 0
+| NULL | NULL | NULL | NULL | NULL | NULL

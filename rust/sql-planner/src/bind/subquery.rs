@@ -6,8 +6,9 @@ use sqlparser::ast;
 use crate::bind::expr::record;
 use crate::bind::literal::array_of;
 use crate::bind::scope::Column;
-use crate::bind::{Binder, Rows, unsupported, wrong_width};
+use crate::bind::{Binder, Rows, mysql, unsupported, wrong_width};
 use crate::plan::{Expr, ExprKind, Plan, Quantifier, Query, Subquery, SubqueryKind};
+use crate::syntax::Dialect;
 
 fn subquery(kind: SubqueryKind, query: Query, ty: Type) -> Expr {
     Expr::new(
@@ -65,6 +66,9 @@ impl Binder<'_> {
         let other = match (&value.kind, &columns[..]) {
             (ExprKind::Record(..), [column]) if column.ty == Type::Record => column.clone(),
             (ExprKind::Record(..), _) => record(columns),
+            (_, [column]) if self.dialect == Dialect::MySql => {
+                mysql::constant_number(&rows.plan).unwrap_or(column).clone()
+            }
             (_, [column]) => column.clone(),
             _ => return wrong_width("subquery must return only one column"),
         };

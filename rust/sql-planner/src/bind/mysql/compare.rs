@@ -11,7 +11,7 @@ use crate::bind::Binder;
 use crate::bind::coerce::folded;
 use crate::bind::literal::{array_of, text_constant};
 use crate::collation::spelling_function;
-use crate::plan::{Comparison, Expr, ExprKind, FieldType, Quantifier, Shape};
+use crate::plan::{Comparison, Expr, ExprKind, FieldType, Plan, Quantifier, Shape, SubqueryKind};
 
 pub fn ignores_case(value: &Expr) -> bool {
     Class::of(value) == Class::Text && !value.shape.is_exact && value.ty != Type::Record
@@ -52,6 +52,17 @@ fn is_known(value: &Expr) -> bool {
         && !value.is_volatile()
 }
 
+/// The number of a query such as `SELECT 1`. MySQL compares with it as if it stood in the query's place.
+pub fn constant_number(plan: &Plan) -> Option<&Expr> {
+    let Plan::Compute { input, columns } = plan else {
+        return None;
+    };
+    let [(_, value)] = &columns[..] else {
+        return None;
+    };
+    (**input == Plan::one_row() && Class::of(value).is_number() && is_known(value)).then_some(value)
+}
+
 /// The class in which two values are compared.
 fn compared_as(left: &Expr, right: &Expr) -> Class {
     let (low, high) = if Class::of(left) <= Class::of(right) {
@@ -79,6 +90,12 @@ fn read_for(value: &Expr, comparison: Comparison, other: Expr) -> Result<Expr> {
     let is_year = value.shape.field == Some(FieldType::Year) && is_column(value);
     let is_read =
         is_year && class == Class::Text || class.is_number() && (is_year || own.is_temporal());
+    if let (true, ExprKind::Subquery(subquery)) = (is_read, &other.kind)
+        && subquery.kind == SubqueryKind::Scalar
+        && let Some(number) = constant_number(&subquery.query.plan)
+    {
+        return read_for(value, comparison, number.clone());
+    }
     if !is_read || !is_known(&other) {
         return Ok(other);
     }

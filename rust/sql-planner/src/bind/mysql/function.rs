@@ -4,16 +4,16 @@ use aurora_datum::{Datum, Result, SqlState, Type, mysql_function};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArgumentClause};
 
 use super::common::{collation_of, column_type, conformed, unified};
-use super::compare::{comparands, ignores_case, keys_of};
+use super::compare::{comparands, keys_of};
 use super::convert::{
     apply, call, converted, converted_to, plain, rounded, shared_call, wrong_count,
 };
+use super::extreme::extreme;
 use super::types::{Class, fixed};
 use super::{arithmetic, cast, fault, temporal};
 use crate::bind::function::Call;
 use crate::bind::literal::text_constant;
 use crate::bind::{Binder, syntax_error, unsupported};
-use crate::collation::extreme_function;
 use crate::execute::resolve_external;
 use crate::plan::{Comparison, Expr, ExprKind, FieldType, Firmness, Shape};
 use crate::syntax::name_parts;
@@ -115,36 +115,6 @@ fn external(name: &str, arguments: &mut Vec<Expr>) -> Result<Option<Expr>> {
         arguments.collect::<Result<_>>()?,
         resolved.result,
     )))
-}
-
-fn extreme(name: &str, values: Vec<Expr>) -> Result<Expr> {
-    let (mut ty, mut shape) = column_type(&values)?;
-    let temporal: Vec<Expr> = values
-        .iter()
-        .filter(|value| Class::of(value).is_temporal())
-        .cloned()
-        .collect();
-    let has_text = values.iter().any(|value| Class::of(value) == Class::Text);
-    if !temporal.is_empty() {
-        (ty, shape) = column_type(&temporal)?;
-    }
-    let model = Expr::null(ty).with_shape(shape);
-    let values = values
-        .into_iter()
-        .map(|value| conformed(value, &model))
-        .collect::<Result<Vec<_>>>()?;
-    let best = match ignores_case(&model) {
-        true => {
-            let arguments = std::iter::once(Expr::boolean(name == "greatest")).chain(values);
-            apply(extreme_function(), arguments.collect(), ty)
-        }
-        false => call(&format!("_{name}"), values)?,
-    };
-    if has_text && !temporal.is_empty() {
-        converted(best.with_shape(shape), Class::Text)
-    } else {
-        Ok(best.with_shape(shape))
-    }
 }
 
 fn regexp(name: &str, arguments: Vec<Expr>) -> Result<Expr> {

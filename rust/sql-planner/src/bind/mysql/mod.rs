@@ -9,7 +9,7 @@
 //! | `compare` | comparisons, collations and `LIKE` |
 //! | `arithmetic` | operators and functions whose type follows that of a number |
 //! | `temporal` | the same for dates and times |
-//! | `cast`, `function`, `aggregate` | the other calls |
+//! | `cast`, `function`, `extreme`, `aggregate` | the other calls |
 //! | `names`, `expr` | columns, literals, and the dispatch over the syntax |
 //! | `group`, `query` | `GROUP BY`, `DISTINCT`, set operations and results |
 //! | `store`, `change`, `insert` | data changes |
@@ -22,6 +22,7 @@ mod common;
 mod compare;
 mod convert;
 mod expr;
+mod extreme;
 mod function;
 mod group;
 mod insert;
@@ -35,7 +36,7 @@ use aurora_datum::{Error, Result, SqlState};
 
 pub(super) use common::{column_type, conformed, unified};
 pub(super) use compare::{
-    between_operand, comparands, compare, equality_key, ignores_case, order_key,
+    between_operand, comparands, compare, constant_number, equality_key, ignores_case, order_key,
 };
 pub(super) use convert::{converted_to, rounded};
 pub(super) use group::determined_by;

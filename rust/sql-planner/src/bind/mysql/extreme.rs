@@ -1,0 +1,66 @@
+//! `GREATEST` and `LEAST`.
+
+use aurora_datum::{Result, Type};
+
+use super::common::{column_type, conformed};
+use super::compare::ignores_case;
+use super::convert::{apply, call, converted};
+use super::types::{Class, FRACTION_MAX, scale_of};
+use crate::collation::extreme_function;
+use crate::plan::{Expr, ExprKind, Shape};
+
+pub(super) fn extreme(name: &str, values: Vec<Expr>) -> Result<Expr> {
+    let (ty, shape) = column_type(&values)?;
+    let model = Expr::null(ty).with_shape(shape);
+    let has_date = |value: &Expr| matches!(Class::of(value), Class::Date | Class::DateTime);
+    match values.iter().any(has_date) && !has_date(&model) {
+        true => among_dates(name, values, &model),
+        false => like(name, values, &model),
+    }
+}
+
+/// Compares the values in the type of `model`.
+fn like(name: &str, values: Vec<Expr>, model: &Expr) -> Result<Expr> {
+    let values = values.into_iter().map(|value| conformed(value, model));
+    let values = values.collect::<Result<Vec<_>>>()?;
+    let best = match ignores_case(model) {
+        true => {
+            let arguments = std::iter::once(Expr::boolean(name == "greatest")).chain(values);
+            apply(extreme_function(), arguments.collect(), model.ty)
+        }
+        false => call(&format!("_{name}"), values)?,
+    };
+    Ok(best.with_shape(model.shape))
+}
+
+/// Numbers and texts are read as dates, and the result is text. What is no date counts as the zero date. If that wins, the
+/// values are compared as texts.
+fn among_dates(name: &str, values: Vec<Expr>, text: &Expr) -> Result<Expr> {
+    let is_temporal = |value: &&Expr| Class::of(value).is_temporal();
+    let (ty, mut shape) = column_type(&Vec::from_iter(values.iter().filter(is_temporal).cloned()))?;
+    if ty != Type::Date {
+        let numbers = values.iter().filter(|value| Class::of(value).is_number());
+        let digits = numbers.map(|number| scale_of(number).unwrap_or(u8::MAX).min(FRACTION_MAX));
+        shape.scale = shape.scale.max(digits.max());
+    }
+    let is_greatest = name == "greatest";
+    // For `LEAST`, what is no date gives a null.
+    let moments = values
+        .iter()
+        .map(|value| match is_greatest && !is_temporal(&value) {
+            true => call("_datetime_or_zero", [value.clone()]),
+            false => converted(value.clone(), Class::DateTime),
+        });
+    let best = call(&format!("_{name}"), moments.collect::<Result<Vec<_>>>()?)?;
+    let mut best = conformed(conformed(best, &Expr::null(ty).with_shape(shape))?, text)?;
+    if !is_greatest {
+        best = Expr::new(
+            ExprKind::Coalesce(vec![best, like(name, values, text)?]),
+            text.ty,
+        );
+    }
+    Ok(best.with_shape(Shape {
+        is_moment: true,
+        ..text.shape
+    }))
+}
