@@ -3,6 +3,7 @@
 import signal
 import subprocess
 
+import pyarrow as pa
 import pytest
 
 import aurora_engine as au
@@ -86,3 +87,24 @@ def test_a_statement_without_bulk_numbers_leaves_no_gap(tmp_path):
         assert session.sql("SHOW aurora_bulk_numbers").to_list() == [("off",)]
         session.sql(f"INSERT INTO t (n) SELECT generate_series(1, {MANY})")
         assert session.sql(INSERT).to_list() == [(MANY + 1,)]
+
+
+@pytest.mark.parametrize("rows", [10, 30_500])
+def test_a_load_in_a_shared_cluster_skips_no_value(tmp_path, rows):
+    with au.open(tmp_path / "db", shared=True) as db:
+        db.sql("CREATE TABLE t (id serial PRIMARY KEY, n int)")
+        for loads in (1, 2):
+            db.load("t", [{"n": 0}] * rows)
+            assert db.sql("SELECT last_value FROM t_id_seq").to_list() == [(loads * (rows + 1) - 1,)]
+            assert db.sql(INSERT).to_list() == [(loads * (rows + 1),)]
+        # This value lies in the range that the insert has reserved.
+        db.load("t", pa.table({"id": [2 * rows + 500], "n": [0]}))
+        assert db.sql(INSERT).to_list() == [(2 * rows + 501,)]
+
+
+def test_a_sequence_stays_uncalled_across_a_restart(tmp_path):
+    with au.open(tmp_path / "db", shared=True) as db:
+        db.sql("CREATE SEQUENCE s")
+        db.sql("SELECT setval('s', 40, false)")
+    with au.open(tmp_path / "db") as db:
+        assert db.sql("SELECT last_value, is_called FROM s").to_list() == [(40, False)]

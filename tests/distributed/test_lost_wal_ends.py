@@ -38,20 +38,21 @@ import aurora_engine as au
 from tests.distributed.deployment import insert, load_big, wait_until_whole
 
 db = au.open(sys.argv[1], tls=sys.argv[2], lease=2)
-load_big(db)
 for line in sys.stdin:
     if line == "close\\n":
         db.close()
+    elif line == "wait\\n":
+        wait_until_whole(db)
     else:
         first, end = map(int, line.split())
-        insert(db, range(first, end))
         if first == 0:
-            wait_until_whole(db)
+            load_big(db)
+        insert(db, range(first, end))
     print("done", flush=True)
 """
 
 
-def crash_with_c_behind(cluster: Deployment, *, is_closed: bool = False) -> None:
+def crash_with_c_behind(cluster: Deployment, *, is_closed: bool = False, has_early_rows: bool = True) -> None:
     """Commits rows that only zones A and B get, and kills every process. ``early`` keeps A as it was before."""
     command = [sys.executable, "-c", WRITER, cluster.url, str(cluster.tls)]
     pipe, root = subprocess.PIPE, Path(__file__).parents[2]
@@ -62,7 +63,9 @@ def crash_with_c_behind(cluster: Deployment, *, is_closed: bool = False) -> None
             assert writer.stdout.readline() == "done\n"
 
         try:
-            tell(f"0 {EARLY}")
+            if has_early_rows:
+                tell(f"0 {EARLY}")
+            tell("wait")
             cluster.kill(*C)
             cluster.signal(signal.SIGSTOP, *A)
             for name in A:
@@ -174,6 +177,40 @@ def test_a_server_recovers_without_a_zone_and_a_node_and_logs_the_alarm_of_a_rep
     for name in B:
         line = f"possible data loss: {cluster.addresses[name]}"
         assert eventually(lambda line=line: line in cluster.log("server"), every_s=0.1)
+
+
+def test_a_drop_removes_the_discarded_records(cluster: Deployment) -> None:
+    crash_with_c_behind(cluster)
+    for name in A:
+        damage(cluster, name, "zeroed")
+    cluster.start(*A, *C)
+    with cluster.open(takeover=True, recovery_wait=0.2) as db:
+        cluster.start(*B)
+        wait_for_event(db, "possible data loss", 2)
+        wait_until_whole(db)
+    au.drop_cluster(cluster.url, name=cluster.url.rpartition("/")[2], tls=cluster.tls, skip_final_snapshot=True)
+    assert not list(cluster.directory.glob("*/discarded-*"))
+    assert cluster.open().status().discarded == ()
+
+
+def test_a_second_loss_at_the_same_lsn_is_kept_too(cluster: Deployment) -> None:
+    cluster.open().close()
+    for loss in (1, 2):
+        # Nothing is committed between the two losses.
+        crash_with_c_behind(cluster, has_early_rows=False)
+        for name in A:
+            damage(cluster, name, "rolled back")
+        cluster.start(*A, *C)
+        with cluster.open(takeover=True, recovery_wait=0.2) as db:
+            cluster.start(*B)
+            wait_for_event(db, "possible data loss", 2 * loss)
+            wait_until_whole(db)
+    folders = list((cluster.directory / B[0]).glob("discarded-*"))
+    first, second = (folder.name.split("-")[1] for folder in folders)
+    assert first == second
+    for folder in folders:
+        with au.open(folder, salvage=True, read_only=True) as kept:
+            assert keys(kept) == list(range(EARLY, ALL))
 
 
 def test_a_replaced_node_does_not_repeat_its_alarm_after_a_failover(cluster: Deployment) -> None:
