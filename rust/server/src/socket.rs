@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_sql::{Activity, Signal};
+use aurora_sql::{Activity, Encryption, Signal, Transport};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustls::{ServerConfig, ServerConnection, Stream};
 
@@ -155,6 +155,24 @@ impl Socket {
             ServerConnection::new(config).map_err(|error| self.lost(&io::Error::other(error)))?;
         self.tls = Some(Box::new(tls));
         Ok(())
+    }
+
+    /// Shows the server's address and the encryption in the connection's activity. Call it after the handshake.
+    pub fn publish_transport(&self) {
+        let tls = self.tls.as_ref().and_then(|tls| {
+            let cipher = tls.negotiated_cipher_suite()?.suite().as_str()?;
+            Some(Encryption {
+                version: tls.protocol_version()?.as_str()?.replace('_', "."),
+                cipher: cipher.replace("TLS13", "TLS"),
+                bits: if cipher.contains("AES_128") { 128 } else { 256 },
+            })
+        });
+        if let Ok(server) = self.tcp.stream.local_addr() {
+            self.tcp
+                .activity
+                .transport
+                .get_or_init(|| Transport { server, tls });
+        }
     }
 
     /// Compresses all further bytes in both directions.

@@ -37,6 +37,7 @@ fn inputs(ty: Type) -> &'static str {
             "hstore" => "|a=>1|é=>NULL,1=>t",
             "jsonpath" => "$|strict $.**.keyvalue()|-$[last to 2147483647]|$.datetime() < $x",
             "money" => "0|-0.01|92233720368547758.07|-92233720368547758.08",
+            "pg_lsn" => "0/0|FFFFFFFF/FFFFFFFF",
             "tid" => "(0,0)|(4294967295,65535)",
             "timetz" => "00:00+15:59|24:00-15:59|12:34:56.789",
             "xid" => "0|4294967295",

@@ -59,6 +59,10 @@ pub fn coercion(from: Type, to: Type) -> Option<Coercion> {
         }
         (Type::Text | Type::Varchar | Type::Name, Type::RegClass) => Coercion::Implicit,
         (Type::Int2 | Type::Int4 | Type::Int8 | Type::Oid, _) if to.is_oid() => Coercion::Implicit,
+        (Type::RegProc | Type::RegProcedure, Type::RegProc | Type::RegProcedure)
+        | (Type::RegOper | Type::RegOperator, Type::RegOper | Type::RegOperator) => {
+            Coercion::Implicit
+        }
         (_, Type::Oid) if from.is_oid() => Coercion::Implicit,
         (_, Type::Int4 | Type::Int8) if from.is_oid() => Coercion::Assignment,
         (Type::Text | Type::Varchar | Type::Char | Type::Name, Type::Letter) => {

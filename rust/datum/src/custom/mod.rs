@@ -7,12 +7,14 @@ mod bits;
 pub(crate) mod citext;
 mod hstore;
 mod jsonpath;
+mod lsn;
 mod mac;
 mod money;
 mod network;
 mod system;
 
 pub use bits::{BIT, VARBIT};
+pub use lsn::LogPosition;
 pub use network::{CIDR, INET};
 pub use system::{TID, Tid, XID, Xid};
 
@@ -25,6 +27,7 @@ pub(crate) static TYPES: &[Type] = &[
     hstore::HSTORE.ty(),
     INET.ty(),
     jsonpath::JSONPATH.ty(),
+    lsn::PG_LSN.ty(),
     mac::MACADDR.ty(),
     mac::MACADDR8.ty(),
     money::MONEY.ty(),

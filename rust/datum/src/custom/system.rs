@@ -3,7 +3,7 @@
 use crate::builtins::aggregate::basic::{greatest, least};
 use crate::cast::rules::Coercion;
 use crate::error::{Error, Result};
-use crate::function::aggregate;
+use crate::function::{aggregate, scalar};
 use crate::scanner::trim;
 use crate::time::Context;
 use crate::types::Type;
@@ -40,6 +40,7 @@ pub static XID: CustomType = CustomType {
     length: 4,
     storage: "p",
     receive: |_, input, _| Ok(Datum::custom(Xid(u32::from_be_bytes(input.take()?)))),
+    functions: &[scalar("age mxid_age(xid) int4 stable", age)],
     compared_with: &[Type::Int2, Type::Int4],
     casts: &[
         Cast::new(Type::Int2, XID.ty(), Coercion::Explicit, xid_of_integer),
@@ -67,6 +68,19 @@ pub struct Tid {
 /// A value of `xid`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Xid(pub u32);
+
+impl Xid {
+    /// What the catalog shows as the oldest id in a table. Rows store no ids, so it never ages. Lower ids are special.
+    pub const FROZEN: Xid = Xid(3);
+}
+
+fn age(_: &Context, a: &[Datum]) -> Result<Datum> {
+    match *a[0].get::<Xid>() {
+        Xid::FROZEN => Ok(Datum::Int(0)),
+        id if id < Xid::FROZEN => Ok(Datum::Int(i32::MAX.into())),
+        _ => Err(Error::unsupported("the age of a transaction")),
+    }
+}
 
 /// A negative number stands for the unsigned one with the same bits.
 fn unsigned(text: &str) -> Option<u32> {

@@ -68,6 +68,20 @@ pub enum Type {
     RegNamespace,
     /// `regproc`: the same for a function.
     RegProc,
+    /// `regprocedure`: the same for a function with the types of its arguments.
+    RegProcedure,
+    /// `regoper`: the same for an operator.
+    RegOper,
+    /// `regoperator`: the same for an operator with the types of its operands.
+    RegOperator,
+    /// `regcollation`: the same for a collation.
+    RegCollation,
+    /// `regrole`: the same for a role.
+    RegRole,
+    /// `regconfig`: the same for a configuration of text search.
+    RegConfig,
+    /// `regdictionary`: the same for a dictionary of text search.
+    RegDictionary,
     /// `int2vector`, the catalog's list of column numbers. A value is text, with spaces between the numbers.
     Int2Vector,
     /// `oidvector`: the same for OIDs.
@@ -81,6 +95,24 @@ pub enum Type {
     /// An array of any number of dimensions. Its element type is not an array.
     Array(&'static Type),
 }
+
+/// The pattern for `regclass` and the types like it.
+macro_rules! object_names {
+    () => {
+        Type::RegClass
+            | Type::RegType
+            | Type::RegNamespace
+            | Type::RegProc
+            | Type::RegProcedure
+            | Type::RegOper
+            | Type::RegOperator
+            | Type::RegCollation
+            | Type::RegRole
+            | Type::RegConfig
+            | Type::RegDictionary
+    };
+}
+pub(crate) use object_names;
 
 /// Overload resolution and `UNION` convert only within one category.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -119,7 +151,7 @@ const fn entry(ty: Type, names: [&'static str; 2], oid: u32, array_oid: u32) -> 
 }
 
 #[rustfmt::skip]
-static CATALOG: [Entry; 30] = [
+static CATALOG: [Entry; 37] = [
     entry(Type::Unknown, ["_unknown", "unknown"], 705, 0),
     entry(Type::Bool, ["_bool", "boolean"], 16, 1000),
     entry(Type::Int2, ["_int2", "smallint"], 21, 1005),
@@ -147,6 +179,13 @@ static CATALOG: [Entry; 30] = [
     entry(Type::RegType, ["_regtype", "regtype"], 2206, 2211),
     entry(Type::RegNamespace, ["_regnamespace", "regnamespace"], 4089, 4090),
     entry(Type::RegProc, ["_regproc", "regproc"], 24, 1008),
+    entry(Type::RegProcedure, ["_regprocedure", "regprocedure"], 2202, 2207),
+    entry(Type::RegOper, ["_regoper", "regoper"], 2203, 2208),
+    entry(Type::RegOperator, ["_regoperator", "regoperator"], 2204, 2209),
+    entry(Type::RegCollation, ["_regcollation", "regcollation"], 4191, 4192),
+    entry(Type::RegRole, ["_regrole", "regrole"], 4096, 4097),
+    entry(Type::RegConfig, ["_regconfig", "regconfig"], 3734, 3735),
+    entry(Type::RegDictionary, ["_regdictionary", "regdictionary"], 3769, 3770),
     entry(Type::Int2Vector, ["_int2vector", "int2vector"], 22, 1006),
     entry(Type::OidVector, ["_oidvector", "oidvector"], 30, 1013),
     entry(Type::Record, ["_record", "record"], 2249, 2287),
@@ -284,10 +323,7 @@ impl Type {
 
     /// Whether this is `regclass` or a type like it. Only the catalog can make its values.
     pub fn is_object_name(self) -> bool {
-        matches!(
-            self,
-            Type::RegClass | Type::RegType | Type::RegNamespace | Type::RegProc
-        )
+        matches!(self, object_names!())
     }
 
     /// The array type that a vector becomes where an array is needed. Any other type gives itself.
@@ -344,9 +380,7 @@ impl Type {
             Type::Int2 | Type::Int4 | Type::Int8 | Type::Float4 | Type::Float8 | Type::Numeric => {
                 Category::Number
             }
-            Type::Oid | Type::RegClass | Type::RegType | Type::RegNamespace | Type::RegProc => {
-                Category::Number
-            }
+            Type::Oid | object_names!() => Category::Number,
             Type::Text | Type::Varchar | Type::Char | Type::Name | Type::Letter => Category::String,
             Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => Category::Datetime,
             Type::Interval => Category::Timespan,

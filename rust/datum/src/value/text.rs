@@ -25,7 +25,7 @@ impl Datum {
                     return Err(SqlState::INVALID_TEXT_REPRESENTATION.error(message));
                 }
             },
-            Type::RegClass | Type::RegType | Type::RegNamespace | Type::RegProc => {
+            crate::types::object_names!() => {
                 return Err(Error::unsupported(format!(
                     "input of type {ty} in this place"
                 )));

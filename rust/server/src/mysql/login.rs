@@ -169,6 +169,7 @@ impl Login {
         if self.capabilities.contains(Can::CLIENT_FOUND_ROWS) {
             session.count_found_rows();
         }
+        peer.socket.borrow().publish_transport();
         session.attach(&peer.activity, &[], peer)?;
         Ok(session)
     }

@@ -58,6 +58,7 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
             _ => error,
         },
     )?;
+    peer.socket.borrow().publish_transport();
     session.attach(&peer.activity, &settings(parameters)?, peer)?;
     peer.out().key(peer.activity.id, place.secret);
     place.log(

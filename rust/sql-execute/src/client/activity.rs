@@ -2,13 +2,17 @@
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU8, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use aurora_engine::TxnId;
 use aurora_runtime::wall_us;
 use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
 
+use super::claims::Claims;
+use super::counters::Counters;
 use crate::syntax::may_hold_password;
 
 /// The most bytes of a statement that are shown.
@@ -37,6 +41,23 @@ pub struct Progress {
     pub changed_us: i64,
     /// Set from a call of `aurora_failover` until the client gets its answer.
     pub is_failing_over: bool,
+    pub is_sleeping: bool,
+    /// Its session's number among the [`Claims`].
+    pub claimant: Option<u64>,
+}
+
+/// How a client is connected.
+pub struct Transport {
+    /// The address that it has reached.
+    pub server: SocketAddr,
+    pub tls: Option<Encryption>,
+}
+
+/// The parameters of a connection's TLS.
+pub struct Encryption {
+    pub version: String,
+    pub cipher: String,
+    pub bits: i32,
 }
 
 /// A connection, as others see it.
@@ -47,6 +68,10 @@ pub struct Activity {
     pub peer: SocketAddr,
     pub connected_us: i64,
     pub progress: Mutex<Progress>,
+    /// Set at the login.
+    pub transport: OnceLock<Transport>,
+    /// The id of its last transaction that may take locks.
+    transaction: AtomicU64,
     signal: AtomicU8,
     wake: Box<dyn Fn() + Send + Sync>,
 }
@@ -59,6 +84,8 @@ impl Activity {
             peer,
             connected_us: wall_us(),
             progress: Mutex::default(),
+            transport: OnceLock::new(),
+            transaction: AtomicU64::new(0),
             signal: AtomicU8::new(0),
             wake: Box::new(wake),
         }
@@ -97,6 +124,11 @@ impl Activity {
             Ordering::AcqRel,
             Ordering::Relaxed,
         );
+    }
+
+    /// Records that a transaction begins which may take locks.
+    pub fn begin_writing(&self, id: u64) {
+        self.transaction.store(id, Ordering::Release);
     }
 
     /// Records that a statement begins.
@@ -144,20 +176,47 @@ pub fn without_passwords(text: &str) -> String {
     cut.map_or_else(|| text.to_owned(), |at| format!("{}<hidden>", &text[..at]))
 }
 
-/// The connections to a database in this process.
-#[derive(Debug, Default)]
-pub struct Activities(Mutex<Vec<Weak<Activity>>>);
+/// The connections to a database in this process, and what they do.
+#[derive(Debug)]
+pub struct Activities {
+    connections: Mutex<Vec<Weak<Activity>>>,
+    pub claims: Arc<Claims>,
+    pub counters: Counters,
+    pub started_us: i64,
+}
 
 impl Activities {
+    pub fn new(claims: Arc<Claims>) -> Activities {
+        Activities {
+            connections: Mutex::default(),
+            claims,
+            counters: Counters::default(),
+            started_us: wall_us(),
+        }
+    }
+
+    /// The transactions that may have locks, each with the id of its connection.
+    pub fn transactions(&self) -> FxHashMap<TxnId, i32> {
+        let (mut all, mut claimants) = (FxHashMap::default(), FxHashMap::default());
+        for of in self.list() {
+            all.insert(TxnId(of.transaction.load(Ordering::Acquire)), of.id);
+            claimants.insert(of.progress.lock().claimant, of.id);
+        }
+        for (txn, session) in self.claims.transactions() {
+            all.extend(claimants.get(&Some(session)).map(|id| (txn, *id)));
+        }
+        all
+    }
+
     pub fn add(&self, activity: &Arc<Activity>) {
-        let mut all = self.0.lock();
+        let mut all = self.connections.lock();
         all.retain(|known| known.strong_count() > 0 && known.as_ptr() != Arc::as_ptr(activity));
         all.push(Arc::downgrade(activity));
     }
 
     pub fn list(&self) -> Vec<Arc<Activity>> {
         // A fork may inherit the mutex locked.
-        let all = self.0.try_lock_for(Duration::from_secs(1));
+        let all = self.connections.try_lock_for(Duration::from_secs(1));
         all.map_or_else(Vec::new, |all| {
             all.iter().filter_map(Weak::upgrade).collect()
         })

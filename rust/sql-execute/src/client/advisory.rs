@@ -12,9 +12,21 @@ use rustc_hash::FxHashMap;
 use super::claims::{Claim, Claimant};
 use crate::error::{OrSql, cluster_cause};
 
+const NAME_PREFIX: &str = "aurora.internal.advisory.";
+
 /// The name of the lock with a key.
 pub fn lock_name(database: &str, key: &[i64]) -> String {
-    format!("aurora.internal.advisory.{database}{key:?}")
+    format!("{NAME_PREFIX}{database}{key:?}")
+}
+
+/// The reverse of [`lock_name`]. The key has at least one number.
+pub fn lock_key(name: &str) -> Option<(&str, Vec<i64>)> {
+    let (database, key) = name
+        .strip_prefix(NAME_PREFIX)?
+        .strip_suffix(']')?
+        .rsplit_once('[')?;
+    let numbers = key.split(", ").map(|number| number.parse().ok());
+    Some((database, numbers.collect::<Option<_>>()?))
 }
 
 struct Held {
@@ -69,6 +81,11 @@ impl AdvisoryLocks {
             claimant,
             ..AdvisoryLocks::default()
         }
+    }
+
+    /// The session's number among the claims.
+    pub fn claimant(&self) -> u64 {
+        self.claimant.session
     }
 
     /// As [`take`], for a lock that the session does not hold. It refuses a wait that would never end.

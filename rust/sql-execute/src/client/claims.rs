@@ -12,14 +12,14 @@ use aurora_engine::{EngineError, LockMode, LockName, LockWaiting, TxnId, WaitsFo
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 struct Asked {
     session: u64,
     txn: TxnId,
     mode: LockMode,
 }
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct Queues {
     /// For each lock its holders, and then its waiters in the order of their arrival. A session is there at most once.
     by_lock: FxHashMap<String, Vec<Asked>>,
@@ -72,13 +72,39 @@ impl Queues {
 }
 
 /// The advisory locks that the sessions of a database hold or wait for.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub struct Claims {
     queues: Mutex<Queues>,
     sessions: AtomicU64,
 }
 
 impl Claims {
+    fn with<T>(&self, work: impl FnOnce(&mut Queues) -> T) -> Option<T> {
+        // A fork may inherit the mutex locked.
+        let queues = self.queues.try_lock_for(Duration::from_secs(1));
+        queues.map(|mut queues| work(&mut queues))
+    }
+
+    /// The names of the locks.
+    pub fn names(&self) -> Vec<String> {
+        self.with(|queues| Vec::from_iter(queues.by_lock.keys().cloned()))
+            .unwrap_or_default()
+    }
+
+    /// The transactions that hold or wait for them, each with its session.
+    pub(super) fn transactions(&self) -> Vec<(TxnId, u64)> {
+        let all = self.with(|queues| {
+            Vec::from_iter(
+                queues
+                    .by_lock
+                    .values()
+                    .flatten()
+                    .map(|of| (of.txn, of.session)),
+            )
+        });
+        all.unwrap_or_default()
+    }
+
     /// A new session's access to them.
     pub fn claimant(self: &Arc<Claims>) -> Claimant {
         Claimant {
@@ -92,16 +118,10 @@ impl Claims {
 #[derive(Clone, Default)]
 pub struct Claimant {
     claims: Arc<Claims>,
-    session: u64,
+    pub(super) session: u64,
 }
 
 impl Claimant {
-    fn with<T>(&self, work: impl FnOnce(&mut Queues) -> T) -> Option<T> {
-        // A fork may inherit the mutex locked.
-        let queues = self.claims.queues.try_lock_for(Duration::from_secs(1));
-        queues.map(|mut queues| work(&mut queues))
-    }
-
     /// Joins the queue of a lock that the session does not hold, unless the wait would never end.
     ///
     /// Only a session that `holds_others` can close a cycle, because nobody waits for the last in a queue.
@@ -119,7 +139,7 @@ impl Claimant {
                 name: name.to_owned(),
             },
         );
-        let cycle = self.with(|queues| {
+        let cycle = self.claims.with(|queues| {
             let queue = queues.by_lock.entry(name.to_owned()).or_default();
             queue.push(Asked { session, txn, mode });
             if waiting != LockWaiting::Wait {
@@ -148,7 +168,7 @@ impl Claim {
     /// Records that the session has got the lock.
     pub fn grant(&self) {
         let session = self.of.session;
-        self.of.with(|queues| {
+        self.of.claims.with(|queues| {
             queues.waits.remove(&session);
             if let Some(queue) = queues.by_lock.get_mut(&self.name)
                 && let Some(place) = queue.iter().position(|asked| asked.session == session)
@@ -162,7 +182,7 @@ impl Claim {
 impl Drop for Claim {
     fn drop(&mut self) {
         let session = self.of.session;
-        self.of.with(|queues| {
+        self.of.claims.with(|queues| {
             // A session that waits releases nothing, so this is the claim for which it has waited.
             queues.waits.remove(&session);
             if let Some(queue) = queues.by_lock.get_mut(&self.name) {

@@ -3,6 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `activity` | what each connection is doing, and signals to it |
+//! | `counters` | the scans and writes of each table |
 //! | `claims` | finds deadlocks among advisory locks |
 //! | `advisory` | advisory locks |
 //! | `mysql` | warnings, user variables and `LAST_INSERT_ID` |
@@ -10,18 +11,20 @@
 mod activity;
 mod advisory;
 mod claims;
+mod counters;
 mod mysql;
 
 use std::sync::{Arc, OnceLock};
 
-use aurora_datum::{Context, Datum, Result, SqlState};
+use aurora_datum::{Context, Datum, Result, SqlState, Type};
 use aurora_session::Backend;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-pub use activity::{Activities, Activity, Signal, without_passwords};
-pub use advisory::{AdvisoryLocks, lock_name};
+pub use activity::{Activities, Activity, Encryption, Signal, Transport, without_passwords};
+pub use advisory::{AdvisoryLocks, lock_key, lock_name};
 pub use claims::Claims;
+pub use counters::{Counted, Counters, Event, Totals};
 pub use mysql::{Checkpoint, MySqlState};
 
 use crate::plan::OutputColumn;
@@ -87,6 +90,21 @@ pub struct Assignment {
     pub is_local: bool,
 }
 
+/// A prepared statement, as the catalog shows it.
+#[derive(Debug)]
+pub struct ListedStatement {
+    /// Its first [`ListedStatement::BYTES_MAX`] bytes.
+    pub text: String,
+    pub parameters: Vec<Type>,
+    pub prepared_us: i64,
+    /// Whether `PREPARE` has made it, and not the protocol.
+    pub is_from_sql: bool,
+}
+
+impl ListedStatement {
+    pub const BYTES_MAX: usize = 4096;
+}
+
 /// The values that `currval` and `lastval` return.
 #[derive(Debug, Default)]
 pub struct LastValues {
@@ -105,6 +123,8 @@ pub struct SessionState {
     pub activity: OnceLock<Arc<Activity>>,
     pub assignments: Mutex<Vec<Assignment>>,
     pub advisory_locks: Mutex<AdvisoryLocks>,
+    /// The prepared statements that have a name.
+    pub prepared: Mutex<FxHashMap<String, ListedStatement>>,
     pub last_values: Mutex<LastValues>,
     /// The cursors that DECLARE has made, by name. An entry is dead once its cursor is closed.
     pub cursors: Mutex<FxHashMap<String, std::sync::Weak<CurrentRows>>>,

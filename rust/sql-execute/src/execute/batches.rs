@@ -8,6 +8,7 @@ use arrow_array::{
 };
 use arrow_schema::DataType as Arrow;
 use aurora_datum::{Datum, Error, Numeric, Result, SqlState, Type};
+use aurora_engine::Table;
 use aurora_page::{DataType, ValueRef};
 use aurora_scan::each_row;
 use aurora_session::{Answer, ForkSafe, Scan};
@@ -15,7 +16,9 @@ use aurora_session::{Answer, ForkSafe, Scan};
 use super::env::Env;
 use super::work::Report;
 use crate::catalog::SqlColumn;
+use crate::client::Event;
 use crate::error::is_data_exception;
+use crate::plan;
 
 /// Rows that are prepared at a time, so that converted values stay in the CPU cache.
 const WINDOW_ROWS: usize = 1024;
@@ -24,6 +27,8 @@ pub(super) struct Batches {
     /// `None` after its end, and in a fork, which reads only the morsels that it is fed.
     answer: Option<ForkSafe<Answer>>,
     report: Option<Report>,
+    /// The table for which its rows are counted, and how many have been.
+    counted: Option<(Arc<Table>, u64)>,
     columns: Arc<[SqlColumn]>,
     /// The rows of the last batch that follow the window.
     waiting: Option<RecordBatch>,
@@ -50,12 +55,15 @@ impl Batches {
         env: &Env<'_, '_>,
         scan: &Scan,
         columns: Vec<SqlColumn>,
-        report: Option<Report>,
+        planned: &plan::Scan,
     ) -> Result<Option<Batches>> {
+        let (report, table) = (env.run.new_report(planned), planned.table.table());
         let start = || {
             let answer = env.waiter.finish(scan.run_in_statement(env.waiter))?;
             let mut batches = Batches::new(Some(ForkSafe::new(answer)), columns.into());
             batches.report = report;
+            batches.counted = Some((table.clone(), 0));
+            env.run.settings.count(table, Event::Scan, 1);
             batches.waiting = batches.take_morsel(env, usize::MAX)?;
             Ok::<_, Error>(batches)
         };
@@ -69,6 +77,7 @@ impl Batches {
         Batches {
             answer,
             report: None,
+            counted: None,
             columns,
             waiting: None,
             window: Vec::new(),
@@ -89,6 +98,11 @@ impl Batches {
     ) -> Result<Option<RecordBatch>> {
         if let (None, Some(answer)) = (&self.waiting, &mut self.answer) {
             self.waiting = env.waiter.finish(answer.get_mut().next_batch(env.waiter))?;
+            if let Some((table, counted)) = &mut self.counted {
+                let read = answer.get_mut().report().counters.rows_scanned;
+                let new = read.saturating_sub(std::mem::replace(counted, read));
+                env.run.settings.count(table, Event::Read, new);
+            }
             if let Some(report) = &self.report {
                 report.lock().clone_from(answer.get_mut().report());
             }

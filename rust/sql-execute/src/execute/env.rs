@@ -25,7 +25,7 @@ use crate::error::{OrSql, mysql_code};
 use crate::plan::{Scan, Slot};
 use crate::recurse;
 use crate::syntax::Privileges;
-use crate::system::{Directory, Kept};
+use crate::system::{Directory, Kept, Locks};
 
 /// Units of work between two checks for interrupts and timeouts.
 const TICKS_PER_CHECK: u32 = 256;
@@ -116,6 +116,7 @@ pub(super) struct Caches<'p> {
 pub(super) struct CatalogCaches {
     pub objects: Option<Arc<Objects>>,
     pub directory: Option<Arc<Directory>>,
+    pub waits: Option<Arc<Locks>>,
     /// The rows of the catalog's own relations, by their number.
     pub relations: FxHashMap<usize, Arc<Kept>>,
     /// How many values it has looked up in each of them.

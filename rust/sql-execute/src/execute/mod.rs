@@ -11,7 +11,7 @@
 //! | `operator` | the interface of operators, and the tree of them |
 //! | `threads`, `chunks` | work on all cores |
 //! | `spill`, `sorter` | rows in temporary files, and a sort that uses them |
-//! | `key_ranges`, `scan_method`, `scan` | reads of tables |
+//! | `key_ranges`, `scan_method`, `scan`, `tally` | reads of tables, and their counts |
 //! | `push_down`, `push_groups`, `key_filter`, `batches`, `pushed` | reads through parallel query |
 //! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `frame`, `set`, `lock` | the other operators |
 //! | `change`, `write`, `read_locks` | INSERT, UPDATE, DELETE and MERGE |
@@ -49,6 +49,7 @@ mod sources;
 mod spill;
 mod streaming;
 mod subquery;
+mod tally;
 mod threads;
 mod window;
 mod work;
@@ -248,6 +249,7 @@ impl<'p> State<'p> {
     fn start(&mut self, host: &dyn Host) -> Result<()> {
         let run = self.run;
         self.changed_rows = self.enter(host, |env, output| {
+            env.prune_counters()?;
             if run.statement.writes {
                 env.check_writable()?;
             }

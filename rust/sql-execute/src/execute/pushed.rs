@@ -29,12 +29,10 @@ impl<'p> PushedRows<'p> {
             return Ok(None);
         };
         Ok(
-            Batches::start(env, &pushed, columns, env.run.new_report(scan))?.map(|batches| {
-                PushedRows {
-                    scan,
-                    batches,
-                    remaining,
-                }
+            Batches::start(env, &pushed, columns, scan)?.map(|batches| PushedRows {
+                scan,
+                batches,
+                remaining,
             }),
         )
     }
@@ -88,14 +86,12 @@ impl<'p> PushedGroups<'p> {
             .function
             .body;
         Ok(
-            Batches::start(env, &groups.scan, groups.columns, env.run.new_report(table))?.map(
-                |batches| PushedGroups {
-                    plan,
-                    calls: groups.calls,
-                    batches,
-                    divide,
-                },
-            ),
+            Batches::start(env, &groups.scan, groups.columns, table)?.map(|batches| PushedGroups {
+                plan,
+                calls: groups.calls,
+                batches,
+                divide,
+            }),
         )
     }
 

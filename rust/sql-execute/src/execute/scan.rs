@@ -14,6 +14,7 @@ use super::operator::Operator;
 use super::pushed::PushedRows;
 use super::rows::KeySet;
 use super::scan_method::starts_pushed;
+use super::tally::Tally;
 use crate::error::is_data_exception;
 use crate::plan::{Expr, Reordered, Scan, SlotSet};
 
@@ -29,6 +30,7 @@ pub(super) struct TableScan<'p> {
     is_tested: Vec<bool>,
     /// The conditions with a subquery that are the same for all rows.
     gates: Vec<&'p Expr>,
+    tally: Tally<'p>,
 }
 
 /// Reads through the engine, one leaf or one key at a time.
@@ -70,6 +72,7 @@ impl<'p> TableScan<'p> {
             .filter(|condition| condition.slots().is_empty() && !condition.is_volatile());
         TableScan {
             gates: gates.collect(),
+            tally: Tally::new(scan),
             scan,
             is_pushed: None,
             pushed: None,
@@ -87,6 +90,7 @@ impl<'p> TableScan<'p> {
         }
         let (scan, reader) = (self.scan, self.reader.get_mut());
         while let Some(row) = reader.next(env, scan)? {
+            self.tally.rows += 1;
             let is_tested = &self.is_tested;
             reader.decode(env, scan, &row, |at| is_tested.get(at) != Some(&false))?;
             let passes = env.passes(&scan.conditions)?;
@@ -170,6 +174,7 @@ impl<'p> Operator<'p> for TableScan<'p> {
             self.pushed = Some(Box::new(rows));
             return Ok(());
         }
+        self.tally.begin_run(env);
         if self.scan.access.searches.len() > 1 {
             self.given = Some(Box::new(KeySet::new(&env.run.memory, 1)));
         }

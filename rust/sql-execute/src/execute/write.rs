@@ -9,6 +9,7 @@ use aurora_session::Engine;
 
 use super::env::Env;
 use crate::catalog::SqlTable;
+use crate::client::Event;
 
 pub(super) enum Write {
     Insert(Vec<Value>),
@@ -85,11 +86,19 @@ impl Write {
                 Write::Update(_, changes) => stored.is_referable_change(changes),
                 Write::Delete(_) => true,
             };
-        if postpones || !may_cascade {
-            return env.step(write);
-        }
-        let written = env.run.transaction()?.cascading_step(env.waiter, write);
-        env.waiter.finish(written)
+        let was_there = match postpones || !may_cascade {
+            true => env.step(write)?,
+            false => env
+                .waiter
+                .finish(env.run.transaction()?.cascading_step(env.waiter, write))?,
+        };
+        let event = match self {
+            Write::Insert(_) => Event::Insert,
+            Write::Update(..) => Event::Update,
+            Write::Delete(_) => Event::Delete,
+        };
+        env.run.settings.count(stored, event, was_there.into());
+        Ok(was_there)
     }
 }
 

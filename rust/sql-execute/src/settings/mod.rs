@@ -1,5 +1,6 @@
 //! Session variables: what `SET` changes and `SHOW` reports.
 
+mod monitoring;
 mod mysql;
 mod names;
 mod values;

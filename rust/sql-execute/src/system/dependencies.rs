@@ -128,6 +128,10 @@ impl Dependencies<'_> {
             (PG_NAMESPACE, directory.schema_oid(&relation.name), 0),
             NORMAL,
         );
+        if let Some((_, array)) = directory.row_type(relation.oid) {
+            self.add((PG_TYPE, relation.oid, 0), own, INTERNAL);
+            self.add((PG_TYPE, array, 0), (PG_TYPE, relation.oid, 0), INTERNAL);
+        }
         for (number, attribute) in (1..).zip(relation.attributes.iter()) {
             let column = (PG_CLASS, relation.oid, number);
             if attribute.ty.as_enum().is_some() || attribute.ty.extension().is_some() {

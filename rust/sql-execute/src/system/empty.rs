@@ -1,31 +1,14 @@
 //! The relations of `pg_catalog` for the kinds of objects that no statement can create. Clients read and join them.
-//!
-//! The built-in operators, casts and aggregates are not listed in them either.
 
 use super::directory::FIRST_VIEW;
-use super::rows::{Declaration, relation};
+use super::rows::{Declaration, empty};
 
 const FIRST: u32 = FIRST_VIEW + 500;
 
-const fn empty(oid: u32, name: &'static str, columns: &'static str) -> Declaration {
-    relation(oid, name, columns, |_| Vec::new())
-}
-
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
-    empty(2600, "pg_aggregate",
-        "aggfnoid:regproc aggkind:\"char\" aggnumdirectargs:int2 aggtransfn:regproc aggfinalfn:regproc \
-         aggcombinefn:regproc aggserialfn:regproc aggdeserialfn:regproc aggmtransfn:regproc aggminvtransfn:regproc \
-         aggmfinalfn:regproc aggfinalextra:bool aggmfinalextra:bool aggfinalmodify:\"char\" aggmfinalmodify:\"char\" \
-         aggsortop:oid aggtranstype:oid aggtransspace:int4 aggmtranstype:oid aggmtransspace:int4 agginitval:text \
-         aggminitval:text"),
-    empty(2602, "pg_amop",
-        "oid:oid amopfamily:oid amoplefttype:oid amoprighttype:oid amopstrategy:int2 amoppurpose:\"char\" amopopr:oid \
-         amopmethod:oid amopsortfamily:oid"),
     empty(2603, "pg_amproc",
         "oid:oid amprocfamily:oid amproclefttype:oid amprocrighttype:oid amprocnum:int2 amproc:regproc"),
-    empty(2605, "pg_cast",
-        "oid:oid castsource:oid casttarget:oid castfunc:oid castcontext:\"char\" castmethod:\"char\""),
     empty(2607, "pg_conversion",
         "oid:oid conname:name connamespace:oid conowner:oid conforencoding:int4 contoencoding:int4 conproc:regproc \
          condefault:bool"),
@@ -42,10 +25,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(3394, "pg_init_privs", "objoid:oid classoid:oid objsubid:int4 privtype:\"char\" initprivs:text[]"),
     empty(2613, "pg_largeobject", "loid:oid pageno:int4 data:bytea"),
     empty(2995, "pg_largeobject_metadata", "oid:oid lomowner:oid lomacl:text[]"),
-    empty(2617, "pg_operator",
-        "oid:oid oprname:name oprnamespace:oid oprowner:oid oprkind:\"char\" oprcanmerge:bool oprcanhash:bool \
-         oprleft:oid oprright:oid oprresult:oid oprcom:oid oprnegate:oid oprcode:regproc oprrest:regproc \
-         oprjoin:regproc"),
     empty(6243, "pg_parameter_acl", "oid:oid parname:text paracl:text[]"),
     empty(3350, "pg_partitioned_table",
         "partrelid:oid partstrat:\"char\" partnatts:int2 partdefid:oid partattrs:int2vector partclass:oidvector \
@@ -67,7 +46,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "oid:oid stxrelid:oid stxname:name stxnamespace:oid stxowner:oid stxstattarget:int4 stxkeys:int2vector \
          stxkind:\"char\"[] stxexprs:text"),
     empty(6100, "pg_subscription",
-        "oid:oid subdbid:oid subskiplsn:text subname:name subowner:oid subenabled:bool subbinary:bool substream:bool \
+        "oid:oid subdbid:oid subskiplsn:pg_lsn subname:name subowner:oid subenabled:bool subbinary:bool substream:bool \
          subtwophasestate:\"char\" subdisableonerr:bool subconninfo:text subslotname:name subsynccommit:text \
          subpublications:text[]"),
     empty(3576, "pg_transform", "oid:oid trftype:oid trflang:oid trffromsql:regproc trftosql:regproc"),
@@ -76,6 +55,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          tgconstrrelid:oid tgconstrindid:oid tgconstraint:oid tgdeferrable:bool tginitdeferred:bool tgnargs:int2 \
          tgattr:int2vector tgargs:bytea tgqual:text tgoldtable:name tgnewtable:name"),
     empty(3602, "pg_ts_config", "oid:oid cfgname:name cfgnamespace:oid cfgowner:oid cfgparser:oid"),
+    empty(3603, "pg_ts_config_map", "mapcfg:oid maptokentype:int4 mapseqno:int4 mapdict:oid"),
     empty(3600, "pg_ts_dict",
         "oid:oid dictname:name dictnamespace:oid dictowner:oid dicttemplate:oid dictinitoption:text"),
     empty(3601, "pg_ts_parser",

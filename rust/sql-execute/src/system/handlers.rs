@@ -20,7 +20,7 @@ pub(super) struct Handler {
 
 /// For each type, the stem of the names of its input, output, receive and send functions, their OIDs and their volatility.
 #[rustfmt::skip]
-const CONVERSIONS: [(Type, &str, [u32; 4], &str); 30] = [
+const CONVERSIONS: [(Type, &str, [u32; 4], &str); 37] = [
     (Type::Unknown, "unknown", [109, 110, 2416, 2417], "iiii"),
     (Type::Bool, "bool", [1242, 1243, 2436, 2437], "iiii"),
     (Type::Int2, "int2", [38, 39, 2404, 2405], "iiii"),
@@ -48,6 +48,13 @@ const CONVERSIONS: [(Type, &str, [u32; 4], &str); 30] = [
     (Type::RegType, "regtype", [2220, 2221, 2454, 2455], "ssii"),
     (Type::RegNamespace, "regnamespace", [4084, 4085, 4087, 4088], "ssii"),
     (Type::RegProc, "regproc", [44, 45, 2444, 2445], "ssii"),
+    (Type::RegProcedure, "regprocedure", [2212, 2213, 2446, 2447], "ssii"),
+    (Type::RegOper, "regoper", [2214, 2215, 2448, 2449], "ssii"),
+    (Type::RegOperator, "regoperator", [2216, 2217, 2450, 2451], "ssii"),
+    (Type::RegCollation, "regcollation", [4193, 4194, 4196, 4197], "ssii"),
+    (Type::RegRole, "regrole", [4098, 4092, 4094, 4095], "ssii"),
+    (Type::RegConfig, "regconfig", [3736, 3737, 3738, 3739], "ssii"),
+    (Type::RegDictionary, "regdictionary", [3771, 3772, 3773, 3774], "ssii"),
     (Type::Int2Vector, "int2vector", [40, 41, 2410, 2411], "iiii"),
     (Type::OidVector, "oidvector", [54, 55, 2420, 2421], "iiii"),
     (Type::Record, "record_", [2290, 2291, 2402, 2403], "ssss"),

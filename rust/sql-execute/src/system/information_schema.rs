@@ -98,17 +98,17 @@ fn named(name: &FullName, rest: Row) -> Row {
 }
 
 /// The same for a relation, which may be one of those that all databases share.
-fn of_relation(d: &Directory, of: &Relation, rest: Row) -> Row {
+pub(super) fn of_relation(d: &Directory, of: &Relation, rest: Row) -> Row {
     let mut row = row![d.database(), of.name.schema, of.name.name];
     row.extend(rest);
     row
 }
 
-fn yes(holds: bool) -> &'static str {
+pub(super) fn yes(holds: bool) -> &'static str {
     if holds { "YES" } else { "NO" }
 }
 
-fn has_rows(relation: &Relation) -> bool {
+pub(super) fn has_rows(relation: &Relation) -> bool {
     matches!(relation.letter(), "r" | "v")
 }
 
@@ -117,7 +117,7 @@ fn is_stored(relation: &Relation) -> bool {
 }
 
 /// The precision of a number, its radix and its scale.
-fn digits(ty: Type, modifier: Modifier) -> [Option<i32>; 3] {
+pub fn digits(ty: Type, modifier: Modifier) -> [Option<i32>; 3] {
     match (ty, modifier) {
         (Type::Int2, _) => [16, 2, 0].map(Some),
         (Type::Int4, _) => [32, 2, 0].map(Some),

@@ -24,7 +24,7 @@ pub enum KeyKind {
 }
 
 /// The relations that grow with the number of tables: their rows for each table, their own keys and their referring ones.
-const GROWING: [(&str, f64, &str, &str); 28] = [
+const GROWING: [(&str, f64, &str, &str); 31] = [
     ("pg_class", 4.0, "oid relname", ""),
     ("pg_attribute", 16.0, "attrelid", ""),
     ("pg_attrdef", 2.0, "oid adrelid", ""),
@@ -43,6 +43,24 @@ const GROWING: [(&str, f64, &str, &str); 28] = [
     ("pg_views", 1.0, "viewname", ""),
     ("pg_indexes", 2.0, "tablename indexname", ""),
     ("pg_sequences", 1.0, "sequencename", ""),
+    (
+        "pg_stat_all_tables pg_stat_user_tables pg_statio_all_tables pg_statio_user_tables",
+        1.0,
+        "relid relname",
+        "",
+    ),
+    (
+        "pg_stat_all_indexes pg_stat_user_indexes",
+        2.0,
+        "relid indexrelid relname indexrelname",
+        "",
+    ),
+    (
+        "table_privileges role_table_grants column_privileges role_column_grants",
+        10.0,
+        "table_name",
+        "",
+    ),
     ("tables", 1.0, "table_name", ""),
     ("columns", 10.0, "table_name", ""),
     ("views", 1.0, "table_name", ""),

@@ -11,6 +11,9 @@
 //! | `roles` | roles, owners and privileges |
 //! | `comments`, `dependencies`, `procedures`, `settings`, `types` | the rows of some relations |
 //! | `pg_catalog`, `activity`, `empty`, `information_schema` | the relations |
+//! | `operators`, `row_types`, `shared` | operators and casts, the types of tables' rows, and more about roles |
+//! | `monitoring` | locks and statistics |
+//! | `standard` | the rest of `information_schema` |
 //! | `mysql` | MySQL's `information_schema` and SHOW |
 
 mod activity;
@@ -24,13 +27,18 @@ mod handlers;
 mod information_schema;
 mod kept;
 mod lookup;
+mod monitoring;
 pub mod mysql;
 mod oids;
+mod operators;
 mod pg_catalog;
 mod procedures;
 mod roles;
+mod row_types;
 mod rows;
 mod settings;
+mod shared;
+mod standard;
 mod types;
 mod view_text;
 
@@ -38,16 +46,23 @@ use std::sync::{Arc, LazyLock};
 
 use aurora_datum::{Body, Datum, Function, Modifier, Result};
 
+pub use activity::activity_rows;
 pub use comments::descriptions;
 pub use definitions::{constraint_definition, index_body, index_definition};
 pub use directory::{
     Attribute, Counter, Directory, Family, IndexEntry, Inventory, Relation, RelationKind,
 };
+pub use information_schema::digits;
 pub use kept::Kept;
 pub use lookup::{KeyKind, Sought, key_kind, relation_number, rows_per_table};
+pub use monitoring::{Locks, table_usage};
+pub use oids::BTREE;
+pub use operators::OPERATORS;
 pub use procedures::{Procedure, procedures};
-pub use roles::PASSWORDS;
+pub use row_types::find_types;
 pub use rows::Rows;
+pub use shared::has_passwords;
+pub use standard::routine_rows;
 
 use crate::catalog::{INFORMATION_SCHEMA, PG_CATALOG};
 use directory::BuiltIn;
@@ -56,6 +71,9 @@ use rows::Declaration;
 fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> {
     let catalog = pg_catalog::RELATIONS
         .iter()
+        .chain(operators::RELATIONS)
+        .chain(shared::RELATIONS)
+        .chain(monitoring::RELATIONS.into_iter().flatten())
         .chain(activity::RELATIONS)
         .chain(roles::RELATIONS)
         .chain(extensions::RELATIONS)
@@ -64,6 +82,7 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
     catalog.chain(
         information_schema::RELATIONS
             .iter()
+            .chain(standard::RELATIONS.into_iter().flatten())
             .map(|of| (INFORMATION_SCHEMA, of)),
     )
 }
@@ -106,6 +125,32 @@ pub fn relation(schema: &str, name: &str) -> Option<&'static Function> {
         .iter()
         .find(|of| of.schema == schema && of.function.name == name)
         .map(|of| of.function)
+}
+
+fn declaration(name: &str) -> &'static Declaration {
+    let found = declarations().find(|(_, of)| of.name == name);
+    found
+        .unwrap_or_else(|| panic!("the catalog has no relation {name}"))
+        .1
+}
+
+/// The position of a column in a relation's rows.
+pub fn position(relation: &str, column: &str) -> usize {
+    declaration(relation).position(column)
+}
+
+/// Some columns of a relation's rows, without what the executor adds.
+pub fn select<const N: usize>(
+    directory: &Directory,
+    relation: &str,
+    columns: [&str; N],
+) -> Vec<[Datum; N]> {
+    let of = declaration(relation);
+    let (mut rows, positions) = ((of.rows)(directory), columns.map(|name| of.position(name)));
+    of.widen(&mut rows);
+    rows.iter()
+        .map(|row| positions.map(|at| row[at].clone()))
+        .collect()
 }
 
 /// The rows of the relation with this number. `complete` gets its name, and adds what the directory does not know.

@@ -1,7 +1,8 @@
 //! The relations of `pg_catalog` that have rows. A column that describes PostgreSQL's own storage has its usual default.
 //!
-//! The types `aclitem`, `pg_node_tree` and `pg_lsn` are `text` here, and `xid` is `oid`.
+//! The types `aclitem` and `pg_node_tree` are `text` here.
 
+use aurora_datum::custom::Xid;
 use aurora_datum::{Array, Datum, Type};
 use aurora_engine::Timing;
 
@@ -17,6 +18,8 @@ use super::oids::{
     BTREE, CATALOG_SCHEMA, DEFAULT_TABLESPACE, GLOBAL_TABLESPACE, HEAP, INTERNAL_LANGUAGE, OWNER,
     PG_ATTRDEF, PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_REWRITE, PG_TYPE,
 };
+use super::operators::equality;
+use super::row_types::{pseudo_types, row_types};
 use super::rows::{Cell, Declaration, Rows, relation, row};
 use super::settings::settings;
 use super::types::{
@@ -39,7 +42,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          relpages:int4 reltuples:float4 relallvisible:int4 reltoastrelid:oid relhasindex:bool relisshared:bool \
          relpersistence:\"char\" relkind:\"char\" relnatts:int2 relchecks:int2 relhasrules:bool relhastriggers:bool \
          relhassubclass:bool relrowsecurity:bool relforcerowsecurity:bool relispopulated:bool relreplident:\"char\" \
-         relispartition:bool relrewrite:oid relfrozenxid:oid relminmxid:oid relacl:text[] reloptions:text[] relpartbound:text",
+         relispartition:bool relrewrite:oid relfrozenxid:xid relminmxid:xid relacl:text[] reloptions:text[] relpartbound:text",
         classes),
     relation(1249, "pg_attribute",
         "attrelid:oid attname:name atttypid:oid attstattarget:int4 attlen:int2 attnum:int2 attndims:int4 attcacheoff:int4 \
@@ -59,7 +62,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          typinput:regproc typoutput:regproc typreceive:regproc typsend:regproc typmodin:regproc typmodout:regproc \
          typanalyze:regproc typalign:\"char\" typstorage:\"char\" typnotnull:bool typbasetype:oid typtypmod:int4 \
          typndims:int4 typcollation:oid typdefaultbin:text typdefault:text typacl:text[]",
-        types),
+        |d| types(d).into_iter().chain(pseudo_types()).chain(row_types(d)).collect()),
     relation(3501, "pg_enum", "oid:oid enumtypid:oid enumsortorder:float4 enumlabel:name", |d| {
         let enums = d.own_objects().filter_map(|object| object.as_type()?.as_enum());
         let labels = enums.flat_map(|of| of.labels.iter().map(move |label| (of, label)));
@@ -105,10 +108,10 @@ pub(super) const RELATIONS: &[Declaration] = &[
         dependencies),
     relation(PG_DATABASE, "pg_database",
         "oid:oid datname:name datdba:oid encoding:int4 datlocprovider:\"char\" datistemplate:bool datallowconn:bool \
-         datconnlimit:int4 datfrozenxid:oid datminmxid:oid dattablespace:oid datcollate:text datctype:text daticulocale:text \
+         datconnlimit:int4 datfrozenxid:xid datminmxid:xid dattablespace:oid datcollate:text datctype:text daticulocale:text \
          datcollversion:text datacl:text[]",
         |d| d.objects.databases()
-            .map(|of| row![of.oid, of.name.database, of.rights.owner, UTF8, "c", false, true, -1, 0, 0, DEFAULT_TABLESPACE, "C", "C", (), (), d.acl(of.oid)]).collect()),
+            .map(|of| row![of.oid, of.name.database, of.rights.owner, UTF8, "c", false, true, -1, Xid::FROZEN, Xid::FROZEN, DEFAULT_TABLESPACE, "C", "C", (), (), d.acl(of.oid)]).collect()),
     relation(2601, "pg_am", "oid:oid amname:name amhandler:regproc amtype:\"char\"",
         |_| vec![row![HEAP, "heap", handler("heap_tableam_handler"), "t"], row![BTREE, "btree", handler("bthandler"), "i"]]),
     relation(3456, "pg_collation",
@@ -184,6 +187,11 @@ fn classes(d: &Directory) -> Rows {
             _ => 0,
         };
         let is_stored = !matches!(of.kind, RelationKind::View(_) | RelationKind::BuiltIn);
+        let frozen = if of.letter() == "r" {
+            Xid::FROZEN
+        } else {
+            Xid(0)
+        };
         let (method, identity) = match of.letter() {
             "r" if matches!(of.kind, RelationKind::BuiltIn) => (HEAP, "n"),
             "r" => (HEAP, "d"),
@@ -194,7 +202,11 @@ fn classes(d: &Directory) -> Rows {
             of.oid,
             of.name.name,
             d.schema_oid(&of.name),
-            0,
+            if matches!(of.letter(), "i" | "S") {
+                0
+            } else {
+                of.oid
+            },
             0,
             d.owner(of.oid),
             method,
@@ -219,8 +231,8 @@ fn classes(d: &Directory) -> Rows {
             identity,
             false,
             0,
-            0,
-            0,
+            frozen,
+            frozen,
             d.acl(of.oid),
             (),
             (),
@@ -307,6 +319,16 @@ fn constraints(d: &Directory) -> Rows {
             ),
             None => (0, of.index, Vec::new(), [" "; 3]),
         };
+        let equalities = |operands: fn(Type, Type) -> (Type, Type)| {
+            let operators = referred.iter().zip(&of.columns).filter_map(|(key, own)| {
+                let (left, right) = operands(
+                    d.attribute(parent, *key)?.ty,
+                    d.attribute(of.table, *own)?.ty,
+                );
+                Some(equality(left, right) as usize)
+            });
+            list(&Vec::from_iter(operators))
+        };
         row![
             of.oid,
             of.name,
@@ -328,9 +350,9 @@ fn constraints(d: &Directory) -> Rows {
             check.is_none(),
             list(&of.columns),
             list(&referred),
-            (),
-            (),
-            (),
+            equalities(|parent, child| (parent, child)),
+            equalities(|parent, _| (parent, parent)),
+            equalities(|_, child| (child, child)),
             (),
             (),
             check,

@@ -1,6 +1,6 @@
 //! The built-in functions as `pg_proc` lists them.
 
-use aurora_datum::{Array, Body, Datum, Function, Type, Volatility};
+use aurora_datum::{Array, Body, Datum, Function, Type, Volatility, quoted};
 
 use super::directory::Directory;
 use super::extensions::{PG_EXTENSION, PG_PROC};
@@ -19,11 +19,11 @@ pub struct Procedure {
     /// `None` for a handler.
     function: Option<&'static Function>,
     extension: Option<&'static str>,
-    parameters: Vec<Described>,
-    result: Described,
+    pub parameters: Vec<Described>,
+    pub(super) result: Described,
     is_variadic: bool,
     /// Its letter in `provolatile`.
-    volatility: &'static str,
+    pub(super) volatility: &'static str,
 }
 
 /// Lists the handlers, numbers the functions, and leaves out the operators.
@@ -107,6 +107,38 @@ impl Procedure {
         ])
     }
 
+    pub fn is_aggregate(&self) -> bool {
+        (self.function).is_some_and(|of| matches!(of.body, Body::Aggregate(_)))
+    }
+
+    pub(super) fn is_strict(&self) -> bool {
+        self.function.is_none_or(|of| of.strict) && !self.is_aggregate()
+    }
+
+    pub fn qualified_name(&self, d: &Directory) -> String {
+        let schema = self.schema(d).unwrap_or(PG_CATALOG);
+        format!("{}.{}", quoted(schema), quoted(self.name))
+    }
+
+    /// The statement that would create it.
+    pub fn definition(&self, d: &Directory) -> String {
+        let (name, arguments, result) = (
+            self.qualified_name(d),
+            self.arguments_text(),
+            self.result_text(),
+        );
+        let volatility = match self.volatility {
+            "i" => "IMMUTABLE PARALLEL SAFE",
+            "s" => "STABLE PARALLEL SAFE",
+            _ => "VOLATILE",
+        };
+        let (strict, source) = (if self.is_strict() { " STRICT" } else { "" }, self.name);
+        format!(
+            "CREATE OR REPLACE FUNCTION {name}({arguments})\n RETURNS {result}\n LANGUAGE internal\n {volatility}{strict}\n\
+             AS $function${source}$function$\n"
+        )
+    }
+
     fn returns_set(&self) -> bool {
         (self.function).is_some_and(|of| matches!(of.body, Body::Set(_) | Body::ExternalSet(_)))
     }
@@ -166,8 +198,7 @@ impl Procedure {
         let Procedure { oid, name, function, extension, parameters, result, is_variadic, volatility } = self;
         let schema = extension.and_then(|name| d.extension(name)).map_or(CATALOG_SCHEMA, |of| d.schema_oid(&of.name));
         let repeated = parameters.last().filter(|_| *is_variadic).map_or(0, |last| last.0);
-        let is_aggregate = function.is_some_and(|of| matches!(of.body, Body::Aggregate(_)));
-        let is_strict = function.is_none_or(|of| of.strict) && !is_aggregate;
+        let (is_aggregate, is_strict) = (self.is_aggregate(), self.is_strict());
         let parallel = if function.is_some() && *volatility == "v" { "u" } else { "s" };
         let types: Vec<String> = parameters.iter().map(|(oid, _)| oid.to_string()).collect();
         let [all_types, modes, names] = self.all_parameters();

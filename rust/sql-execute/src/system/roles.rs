@@ -71,7 +71,7 @@ impl Directory {
         let own = Rights::owned_by(self.owner(relation.oid));
         match (self.guarded(relation.oid), &relation.kind) {
             (Some(stored), _) => (stored.kind(), stored.rights()),
-            (_, RelationKind::BuiltIn) if relation.oid != PG_AUTHID => (
+            (_, RelationKind::BuiltIn) if !super::has_passwords(&relation.name.name) => (
                 Securable::Table,
                 own.shared(Securable::Table, Privileges::SELECT),
             ),
@@ -80,7 +80,7 @@ impl Directory {
     }
 
     /// The owner of any object. An index has that of its table.
-    pub(super) fn owner(&self, oid: u32) -> u32 {
+    pub fn owner(&self, oid: u32) -> u32 {
         let oid = match self.relation(oid).map(|of| &of.kind) {
             Some(RelationKind::Index(index)) => index.table,
             _ => oid,

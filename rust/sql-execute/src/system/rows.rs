@@ -1,6 +1,7 @@
 //! How a relation of the catalog is declared.
 
 use aurora_datum::Datum;
+use aurora_datum::custom::Xid;
 
 use super::directory::Directory;
 
@@ -71,6 +72,10 @@ pub(super) const fn relation(
     }
 }
 
+pub(super) const fn empty(oid: u32, name: &'static str, columns: &'static str) -> Declaration {
+    relation(oid, name, columns, |_| Vec::new())
+}
+
 /// A Rust value that a row can hold.
 pub(super) trait Cell {
     fn datum(&self) -> Datum;
@@ -94,10 +99,12 @@ cells! {
     i32, value => Datum::Int((*value).into());
     u32, value => Datum::Int((*value).into());
     i64, value => Datum::Int(*value);
+    u64, value => Datum::Int(value.cast_signed());
     usize, value => Datum::Int(*value as i64);
     f32, value => Datum::Float4(*value);
     str, value => Datum::text(value);
     String, value => Datum::text(value.as_str());
+    Xid, value => Datum::custom(*value);
     Datum, value => value.clone();
 }
 

@@ -90,14 +90,12 @@ impl Binder<'_> {
 
     /// Casts to a type like `regclass`, through the function of its name.
     fn object_name(&mut self, value: Expr, to: Type) -> Result<Expr> {
-        if to.element().is_some() {
-            return Err(aurora_datum::Error::unsupported(format!("a cast to {to}")));
-        }
         let value = self.typed(value)?;
-        let through = if value.ty.is_string() {
-            Type::Text
-        } else {
-            Type::Oid
+        let through = match (value.ty.scalar().is_string(), to.element()) {
+            (true, None) => Type::Text,
+            (false, None) => Type::Oid,
+            (true, Some(_)) => Type::Array(&Type::Text),
+            (false, Some(_)) => Type::Array(&Type::Oid),
         };
         let value = self.cast(value, through)?;
         self.call(to.name(), vec![value])

@@ -232,7 +232,9 @@ impl<'a> Binder<'a> {
             Found::Object(view) if view.as_view().is_some() => {
                 self.need(Guarded::Object(view.clone()), Privileges::SELECT)
             }
-            Found::System(function) if function.name == system::PASSWORDS => self.need_passwords(),
+            Found::System(function) if system::has_passwords(function.name) => {
+                self.need_passwords()
+            }
             _ => {}
         }
     }

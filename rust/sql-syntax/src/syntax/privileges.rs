@@ -38,6 +38,23 @@ impl Privileges {
     pub const TEMPORARY: Privileges = Privileges(1 << 9);
     pub const CONNECT: Privileges = Privileges(1 << 10);
 
+    /// Those of a table that also apply to its columns.
+    pub const ON_COLUMNS: Privileges =
+        Privileges(Self::INSERT.0 | Self::SELECT.0 | Self::UPDATE.0 | Self::REFERENCES.0);
+
+    /// The privilege with a letter of an access list.
+    pub fn with_letter(letter: char) -> Option<Privileges> {
+        NAMED.iter().find(|of| of.1 == letter).map(|of| of.0)
+    }
+
+    /// Each of them by itself.
+    pub fn each(self) -> impl Iterator<Item = Privileges> {
+        NAMED
+            .into_iter()
+            .map(|of| of.0)
+            .filter(move |one| self.intersects(*one))
+    }
+
     /// The privilege with a name in lower case.
     pub fn named(name: &str) -> Option<Privileges> {
         let name = if name == "temp" { "temporary" } else { name };

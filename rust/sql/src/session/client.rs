@@ -44,6 +44,7 @@ impl Session {
             let mut progress = activity.progress.lock();
             let user = &self.settings.identity.login;
             (progress.user, progress.user_oid) = (user.name.to_string(), user.oid);
+            progress.claimant = Some(self.state.advisory_locks.lock().claimant());
             progress.database.clone_from(&self.settings.path.database);
         }
         let instance = self.database.db.cluster().or_sql()?.engine();

@@ -246,6 +246,7 @@ impl Session {
         }
         self.block = None;
         self.restore(settings);
+        self.settings.count_transaction(true);
         Ok(true)
     }
 
@@ -254,6 +255,7 @@ impl Session {
         if let Some(block) = self.block.take() {
             self.portals.close_from(block.first_portal);
             self.restore(block.after_rollback);
+            self.settings.count_transaction(false);
         }
         self.portals.end_transaction();
         self.state.advisory_locks.lock().end_transaction();

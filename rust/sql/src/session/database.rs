@@ -13,7 +13,7 @@ use super::cache::PlanCache;
 use crate::bind::Namespace;
 use crate::catalog::mysql::Collation;
 use crate::catalog::{EngineCatalog, Identity, SearchPath};
-use crate::client::Claims;
+use crate::client::{Activities, Claims};
 use crate::error::OrSql;
 use crate::execute::{Host, Via};
 use crate::optimize::SampleCache;
@@ -41,8 +41,9 @@ pub struct SqlDatabase {
 impl SqlDatabase {
     /// The SQL interface of an open cluster.
     pub fn new(db: Database) -> SqlDatabase {
+        let claims = Arc::<Claims>::default();
         let defaults = Arc::new(Settings {
-            activities: Some(Arc::default()),
+            activities: Some(Arc::new(Activities::new(claims.clone()))),
             ..Settings::default()
         });
         SqlDatabase {
@@ -52,7 +53,7 @@ impl SqlDatabase {
             temporary_plans: Mutex::default(),
             past: None,
             samples: SampleCache::new(),
-            claims: Arc::default(),
+            claims,
             mysql_defaults: Arc::new(Settings {
                 modes: defaults.modes,
                 lock_timeout: defaults.lock_timeout,
@@ -172,6 +173,9 @@ impl SqlDatabase {
         };
         let txn = Arc::new(Transaction::new(self.db.clone(), None, options, None));
         txn.begin(Via(host)).or_sql()?;
+        if !read_only && let Some((activity, id)) = settings.activity().zip(txn.id()) {
+            activity.begin_writing(id);
+        }
         if let Some(locks) = settings.mysql.locked_tables.as_ref().filter(|_| !read_only) {
             let borrowed = txn.later_step(Via(host), |_, txn| {
                 txn.borrow_tables(locks.iter().map(|lock| lock.table.clone()));

@@ -349,6 +349,7 @@ impl Session {
             Named::Prepare { name, types, text } => {
                 let types = self.written_types(&types, request.host)?;
                 self.add_statement(&name, text, types, request.host)?;
+                self.list_statement(&name, Some(request.text))?;
                 "PREPARE"
             }
             Named::Execute {

@@ -214,7 +214,9 @@ impl SqlDatabase {
             )?,
         };
         retrying(request.host, settings.modes.isolation, || {
-            self.attempt(request, prepared.clone(), settings)
+            let outcome = self.attempt(request, prepared.clone(), settings);
+            settings.count_transaction(outcome.is_ok());
+            outcome
         })
     }
 

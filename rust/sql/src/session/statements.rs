@@ -16,6 +16,7 @@ use super::running::show;
 use super::schema_change::SchemaChange;
 use crate::bind::{Namespace, bind};
 use crate::catalog::{Catalog, EngineCatalog, Objects, SearchPath};
+use crate::client::ListedStatement;
 use crate::error::{OrSql, fail};
 use crate::execute::{Host, Via};
 use crate::plan::{Action, OutputColumn};
@@ -133,7 +134,24 @@ impl Session {
             }),
         };
         let types = oids.iter().map(declared).collect::<Result<_>>()?;
-        self.add_statement(name, text, types, host)
+        self.add_statement(name, text, types, host)?;
+        self.list_statement(name, None)
+    }
+
+    /// Shows a new statement in `pg_prepared_statements`. `command` is the `PREPARE` that has made it.
+    pub(super) fn list_statement(&self, name: &str, command: Option<&str>) -> Result<()> {
+        if !name.is_empty() {
+            let statement = self.statement(name)?;
+            let text = command.unwrap_or(&statement.text);
+            let listed = ListedStatement {
+                text: aurora_datum::truncated(text, ListedStatement::BYTES_MAX).to_owned(),
+                parameters: statement.parameters.clone(),
+                prepared_us: self.database.now_us()?,
+                is_from_sql: command.is_some(),
+            };
+            self.state.prepared.lock().insert(name.to_owned(), listed);
+        }
+        Ok(())
     }
 
     /// The types that `PREPARE` lists.
@@ -171,6 +189,9 @@ impl Session {
 
     /// Removes a prepared statement. Returns false if there is none with this name.
     pub fn close_statement(&mut self, name: &str) -> bool {
+        if !name.is_empty() {
+            self.state.prepared.lock().remove(name);
+        }
         let removed = self.statements.by_name.remove(name);
         removed
             .map(|statement| self.statements.bytes -= statement.bytes(name))
@@ -184,6 +205,7 @@ impl Session {
                 .then_some("DEALLOCATE")
                 .ok_or_else(|| unknown(name)),
             None => {
+                self.state.prepared.lock().clear();
                 let unnamed = self.statements.by_name.remove_entry("");
                 let bytes = unnamed
                     .as_ref()

@@ -83,7 +83,7 @@ fn lsn(lsn: Lsn) -> Datum {
     Datum::Int(lsn.0.cast_signed())
 }
 
-fn ask<C: OwnerCall>(env: &Env<'_, '_>, call: C) -> Result<C::Reply> {
+pub(super) fn ask<C: OwnerCall>(env: &Env<'_, '_>, call: C) -> Result<C::Reply> {
     env.waiter.finish(env.catalog()?.db.call(env.waiter, call))
 }
 

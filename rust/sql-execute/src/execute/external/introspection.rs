@@ -1,6 +1,8 @@
 //! Sizes, default privileges, and the functions on objects that cannot exist here. In their bodies, `a` holds the arguments.
 
-use aurora_datum::{Array, Context, Datum, Error, Result, SqlState};
+use aurora_datum::{
+    Array, Body, Context, Datum, Error, Result, SqlState, Type, cast, resolve_operator,
+};
 use aurora_engine::{Table, TableSize};
 
 use super::call::{Scalar, Set, oid, text};
@@ -8,11 +10,19 @@ use crate::catalog::{Catalog, FullName, missing};
 use crate::error::fail;
 use crate::execute::env::Env;
 use crate::syntax::{ObjectKind, RESERVED};
-use crate::system::{Relation, RelationKind};
+use crate::system::{Directory, Relation, RelationKind};
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_table_size pg_relation_size(regclass) int8 volatile", |env, a| relation_size(env, &a[0], |own, _| own)),
+    ("pg_relation_size(regclass, text) int8 volatile", |env, a| match text(&a[1]) {
+        "main" => relation_size(env, &a[0], |own, _| own),
+        "fsm" | "vm" | "init" => relation_size(env, &a[0], |_, _| 0),
+        _ => fail(SqlState::INVALID_PARAMETER_VALUE, "invalid fork name; use main, fsm, vm or init"),
+    }),
+    ("pg_size_bytes(text) int8 stable", |_, a| size_in_bytes(text(&a[0]))),
+    ("pg_jit_available() bool volatile", |_, _| Ok(Datum::Bool(false))),
+    ("pg_trigger_depth() int4 stable", |_, _| Ok(Datum::Int(0))),
     ("pg_indexes_size(regclass) int8 volatile", |env, a| relation_size(env, &a[0], |_, indexes| indexes)),
     ("pg_total_relation_size(regclass) int8 volatile", |env, a| relation_size(env, &a[0], |own, indexes| own + indexes)),
     ("pg_database_size(T) int8 volatile for name oid", database_size),
@@ -23,6 +33,9 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         Ok(directory.relation(oid(&a[0])).map_or(Datum::Null, |of| Datum::Bool(matches!(of.kind, RelationKind::Table(_)))))
     }),
     // PostgreSQL gives null for an OID that no such object has.
+    ("pg_partition_root(regclass) regclass stable", |_, _| Ok(Datum::Null)),
+    ("pg_get_partition_constraintdef(oid) text stable", |_, _| Ok(Datum::Null)),
+    ("pg_ts_parser_is_visible pg_ts_template_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
     ("pg_get_triggerdef(oid, bool?) text stable", |_, _| Ok(Datum::Null)),
     ("pg_get_partkeydef pg_get_statisticsobjdef pg_get_statisticsobjdef_columns(oid) text stable", |_, _| Ok(Datum::Null)),
     ("pg_statistics_obj_is_visible pg_ts_config_is_visible pg_ts_dict_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
@@ -42,6 +55,7 @@ pub(super) const SETS: &[(&str, Set)] = &[
     }),
     // A table that is no partition has none.
     ("pg_partition_ancestors(regclass) relid:regclass stable", |_, _| Ok(Vec::new())),
+    ("pg_partition_tree(regclass) relid:regclass parentrelid:regclass isleaf:bool level:int4 stable", |_, _| Ok(Vec::new())),
     ("pg_options_to_table(text[]) option_name:text option_value:text stable", |_, a| {
         let options = if let Datum::Array(options) = &a[0] { options.items() } else { &[] };
         Ok(options.iter().map(|option| match text(option).split_once('=') {
@@ -82,6 +96,17 @@ fn relation_size(
     let Some(relation) = directory.relation(oid(relation)) else {
         return Ok(Datum::Null);
     };
+    Ok(Datum::Int(
+        bytes_of(env, &directory, relation, choose)?.cast_signed(),
+    ))
+}
+
+pub(super) fn bytes_of(
+    env: &Env<'_, '_>,
+    directory: &Directory,
+    relation: &Relation,
+    choose: fn(u64, u64) -> u64,
+) -> Result<u64> {
     let size = |of: Option<&Relation>| match of.map(|of| &of.kind) {
         Some(RelationKind::Table(table)) => size_of_table(env, table).map(Some),
         _ => Ok(None),
@@ -96,7 +121,7 @@ fn relation_size(
         }),
         _ => size(Some(relation))?.map(|size| choose(size.bytes, index_bytes(&size))),
     };
-    Ok(Datum::Int(bytes.unwrap_or(0).cast_signed()))
+    Ok(bytes.unwrap_or(0))
 }
 
 fn database_size(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
@@ -141,6 +166,39 @@ fn size_text(bytes: &Datum) -> Result<Datum> {
         .unwrap_or(units[4]);
     let sign = if whole < 0 { "-" } else { "" };
     Ok(Datum::text(format!("{sign}{} {unit}", rounded(bits))))
+}
+
+/// Reads a size such as `1.5 GB`.
+fn size_in_bytes(written: &str) -> Result<Datum> {
+    let invalid = || {
+        Error::new(
+            SqlState::INVALID_PARAMETER_VALUE,
+            format!("invalid size: \"{written:.100}\""),
+        )
+    };
+    let (size, context) = (written.trim(), Context::default());
+    let (number, unit) = size.split_at(size.trim_end_matches(char::is_alphabetic).len());
+    let is_unit = |known: &&str| unit.is_empty() || unit.eq_ignore_ascii_case(known);
+    let power = ["bytes", "kB", "MB", "GB", "TB", "PB"]
+        .iter()
+        .position(is_unit)
+        .ok_or_else(invalid)?;
+    let number = Datum::parse(&context, number, Type::Numeric).map_err(|_| invalid())?;
+    let factor = cast(
+        &context,
+        Datum::Int(1 << (10 * power)),
+        Type::Int8,
+        Type::Numeric,
+    )?;
+    let Body::Scalar(multiply) = resolve_operator("*", &[Type::Numeric; 2])?.function.body else {
+        unreachable!("an operator is a scalar function");
+    };
+    cast(
+        &context,
+        multiply(&context, &[number, factor])?,
+        Type::Numeric,
+        Type::Int8,
+    )
 }
 
 /// The privileges of everyone and of the owner on a new object of a kind.

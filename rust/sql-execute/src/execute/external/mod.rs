@@ -5,22 +5,30 @@
 //! | `call` | what the functions share |
 //! | `procedures` | names and definitions of functions |
 //! | `reflection` | names and definitions of objects |
+//! | `object_names`, `addresses` | `regclass` and its relatives, and the objects that `pg_depend` names |
+//! | `properties` | the properties of relations, indexes and types |
+//! | `monitoring` | locks, counters, replicas and addresses |
 //! | `relations` | the rows of the catalog's relations |
 //! | `introspection` | sizes, default privileges, and the objects that cannot exist here |
-//! | `privileges` | what a role may do |
+//! | `privileges`, `access` | what a role may do |
 //! | `sequences` | `nextval` and its relatives |
 //! | `session` | settings, advisory locks and signals to connections |
 //! | `cursors` | WHERE CURRENT OF |
 //! | `mysql` | `LAST_INSERT_ID`, `GET_LOCK` and their relatives |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
 
+mod access;
+mod addresses;
 mod call;
 mod cluster;
 mod cursors;
 mod introspection;
+mod monitoring;
 mod mysql;
+mod object_names;
 mod privileges;
 mod procedures;
+mod properties;
 mod reflection;
 mod relations;
 mod sequences;
@@ -37,7 +45,7 @@ use super::env::{Env, internal};
 use crate::system::FIRST_RELATION;
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 9] = [
+const SCALARS: [&[(&str, Scalar)]; 14] = [
     session::FUNCTIONS,
     privileges::FUNCTIONS,
     reflection::FUNCTIONS,
@@ -47,8 +55,19 @@ const SCALARS: [&[(&str, Scalar)]; 9] = [
     cluster::FUNCTIONS,
     cursors::FUNCTIONS,
     mysql::FUNCTIONS,
+    object_names::FUNCTIONS,
+    addresses::FUNCTIONS,
+    properties::FUNCTIONS,
+    access::FUNCTIONS,
+    monitoring::FUNCTIONS,
 ];
-const SETS: [&[(&str, Set)]; 3] = [introspection::SETS, sequences::SETS, cluster::SETS];
+const SETS: [&[(&str, Set)]; 5] = [
+    access::SETS,
+    addresses::SETS,
+    introspection::SETS,
+    sequences::SETS,
+    cluster::SETS,
+];
 
 /// Sorted by name.
 static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {

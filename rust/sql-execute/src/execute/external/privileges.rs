@@ -126,7 +126,7 @@ impl<'a, 'p: 'a> Env<'a, 'p> {
     }
 }
 
-fn role_oid(objects: &Objects, role: &Datum) -> Result<u32> {
+pub(super) fn role_oid(objects: &Objects, role: &Datum) -> Result<u32> {
     match role {
         Datum::Text(_) => Ok(objects.named_role(text(role))?.0.oid),
         _ => Ok(oid(role)),
@@ -134,7 +134,7 @@ fn role_oid(objects: &Objects, role: &Datum) -> Result<u32> {
 }
 
 /// The items of a list such as `SELECT, UPDATE WITH GRANT OPTION`, each with whether it asks for the option.
-fn asked(list: &Datum) -> Vec<(String, bool)> {
+pub(super) fn asked(list: &Datum) -> Vec<(String, bool)> {
     let list = text(list).to_ascii_lowercase();
     let item = |item: &str| {
         let plain = [" with grant option", " with admin option"]
@@ -145,7 +145,7 @@ fn asked(list: &Datum) -> Vec<(String, bool)> {
     list.split(',').map(str::trim).map(item).collect()
 }
 
-fn unrecognized(name: &str) -> Error {
+pub(super) fn unrecognized(name: &str) -> Error {
     let message = format!("unrecognized privilege type: \"{name}\"");
     Error::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
@@ -207,7 +207,7 @@ fn rights_on(
 }
 
 /// The arguments are a role, which is optional, an object and a list of privileges. One of them suffices.
-fn has_privilege(env: &mut Env<'_, '_>, kind: Securable, a: &[Datum]) -> Result<Datum> {
+pub(super) fn has_privilege(env: &mut Env<'_, '_>, kind: Securable, a: &[Datum]) -> Result<Datum> {
     let objects = env.objects()?;
     let (role, a) = match a {
         [role, rest @ ..] if rest.len() == 2 && text(role) == "public" => (EVERYONE, rest),

@@ -1,13 +1,13 @@
 //! The functions that give the names and definitions of objects. In their bodies, `a` holds the arguments.
 
-use aurora_datum::{Array, Datum, Error, Modifier, Result, SqlState, Type, quoted};
+use aurora_datum::{Array, Datum, Error, Modifier, Result, SqlState, Type};
 
 use super::call::{Scalar, flag, integer, oid, optional, text};
-use crate::catalog::{ObjectBody, TemporarySchema, missing, no_relation};
+use crate::catalog::{ObjectBody, TemporarySchema, no_relation};
 use crate::error::fail;
 use crate::execute::env::Env;
-use crate::syntax::{ObjectKind, parse_type, split_names, type_of, unparenthesized};
-use crate::system::{constraint_definition, descriptions, index_definition};
+use crate::syntax::{parse_type, split_names, type_of, unparenthesized};
+use crate::system::{Directory, constraint_definition, descriptions, index_definition};
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
@@ -27,15 +27,6 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         Err(_) if flag(a.get(1)) == Some(true) => Ok(Datum::Null),
         value => value.map(Datum::text),
     }),
-    ("regclass(text) regclass stable", |env, a| by_name(env, &a[0], Type::RegClass)),
-    ("regtype(text) regtype stable", |env, a| by_name(env, &a[0], Type::RegType)),
-    ("regnamespace(text) regnamespace stable", |env, a| by_name(env, &a[0], Type::RegNamespace)),
-    ("regclass(oid) regclass stable", |env, a| by_oid(env, oid(&a[0]), Type::RegClass)),
-    ("regtype(oid) regtype stable", |env, a| by_oid(env, oid(&a[0]), Type::RegType)),
-    ("regnamespace(oid) regnamespace stable", |env, a| by_oid(env, oid(&a[0]), Type::RegNamespace)),
-    ("to_regclass(text) regclass stable", |env, a| or_null(by_name(env, &a[0], Type::RegClass))),
-    ("to_regtype(text) regtype stable", |env, a| or_null(by_name(env, &a[0], Type::RegType))),
-    ("to_regnamespace(text) regnamespace stable", |env, a| or_null(by_name(env, &a[0], Type::RegNamespace))),
     ("format_type(oid, int4) text stable nulls", format_type),
     ("pg_table_is_visible(oid) bool stable", |env, a| {
         let directory = env.directory()?;
@@ -43,7 +34,8 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     }),
     ("pg_type_is_visible(oid) bool stable", |env, a| {
         let directory = env.directory()?;
-        Ok(directory.type_with(oid(&a[0])).map_or(Datum::Null, |ty| Datum::Bool(directory.is_type_visible(ty))))
+        let is_visible = directory.type_with(oid(&a[0])).map(|ty| directory.is_type_visible(ty));
+        Ok(is_visible.or_else(|| directory.is_listed_type_visible(oid(&a[0]))).map_or(Datum::Null, Datum::Bool))
     }),
     // All of these are in `pg_catalog`, which is always searched.
     ("pg_collation_is_visible pg_opclass_is_visible pg_opfamily_is_visible pg_operator_is_visible pg_conversion_is_visible(oid) bool stable", |_, _| Ok(Datum::Bool(true))),
@@ -70,43 +62,22 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         let directory = env.directory()?;
         Ok(optional(directory.relation(oid(&a[0])).and_then(|view| directory.rule_definition(view))))
     }),
-    ("pg_get_viewdef(text, bool?) text stable", |env, a| by_name(env, &a[0], Type::RegClass).and_then(|view| view_definition(env, &view))),
+    ("pg_get_viewdef(text, bool?) text stable", |env, a| relation_oid(env, text(&a[0])).and_then(|view| view_definition(env, &Datum::Int(view.into())))),
     ("pg_get_serial_sequence(text, text) text stable", serial_sequence),
     ("obj_description(oid, name?) text stable", |env, a| description(env, &a[0], a.get(1).map(text), 0)),
     ("shobj_description(oid, name) text stable", |env, a| description(env, &a[0], Some(text(&a[1])), 0)),
     ("col_description(oid, int4) text stable", |env, a| description(env, &a[0], Some("pg_class"), integer(&a[1]))),
 ];
 
-fn or_null(found: Result<Datum>) -> Result<Datum> {
-    match found.as_ref().map_err(Error::state) {
-        Err(
-            SqlState::UNDEFINED_TABLE | SqlState::UNDEFINED_OBJECT | SqlState::INVALID_SCHEMA_NAME,
-        ) => Ok(Datum::Null),
-        _ => found,
-    }
-}
-
-fn by_oid(env: &mut Env<'_, '_>, oid: u32, ty: Type) -> Result<Datum> {
-    let name = match ty {
-        _ if oid == 0 => Some("-".to_owned()),
-        Type::RegClass => Some(env.directory()?.relation_text(oid)),
-        Type::RegType => {
-            let directory = env.directory()?;
-            directory.type_with(oid).map(|ty| match ty.as_enum() {
-                Some(_) => directory.type_text(ty, Modifier::None),
-                None => ty.to_string(),
-            })
+/// The name of any type, without a modifier.
+pub(super) fn type_text(directory: &Directory, oid: u32) -> Option<String> {
+    match directory.type_with(oid) {
+        Some(ty) if Type::with_oid(oid).is_some() && ty.extension().is_none() => {
+            Some(ty.to_string())
         }
-        _ => env
-            .directory()?
-            .schemas()
-            .find(|(own, _)| *own == oid)
-            .map(|(_, name)| quoted(name)),
-    };
-    Ok(Datum::label(
-        oid.into(),
-        name.unwrap_or_else(|| oid.to_string()),
-    ))
+        Some(ty) => Some(directory.type_text(ty, Modifier::None)),
+        None => directory.listed_type_text(oid),
+    }
 }
 
 /// The OID of the relation with a name, or that is written as a number.
@@ -134,7 +105,7 @@ pub(super) fn relation_oid(env: &mut Env<'_, '_>, name: &str) -> Result<u32> {
         .ok_or_else(|| no_relation(&parts.join(".")))
 }
 
-fn parts_of(name: &str) -> Result<Vec<String>> {
+pub(super) fn parts_of(name: &str) -> Result<Vec<String>> {
     let invalid = || {
         Error::new(
             SqlState::INVALID_NAME,
@@ -146,29 +117,25 @@ fn parts_of(name: &str) -> Result<Vec<String>> {
         .ok_or_else(invalid)
 }
 
-fn by_name(env: &mut Env<'_, '_>, name: &Datum, ty: Type) -> Result<Datum> {
-    let name = text(name);
-    let oid = match (name.parse(), ty) {
-        (Ok(oid), _) => oid,
-        (_, Type::RegClass) => relation_oid(env, name)?,
-        (_, Type::RegType) => {
-            let (objects, path) = (env.objects()?, &env.run.settings.path);
-            let defined = |parts: &[String]| {
-                Ok(objects
-                    .find_type(path, parts)?
-                    .and_then(|object| object.as_type()))
-            };
-            type_of(&parse_type(name)?, &defined)?.0.oid()
-        }
-        _ => {
-            let (parts, directory) = (parts_of(name)?, env.directory()?);
-            let found = directory.schemas().find(|(_, own)| parts == [*own]);
-            found
-                .ok_or_else(|| missing(ObjectKind::Schema, &parts.join(".")))?
-                .0
-        }
+pub(super) fn type_oid(env: &mut Env<'_, '_>, name: &str) -> Result<u32> {
+    let (objects, path) = (env.objects()?, &env.run.settings.path);
+    let defined = |parts: &[String]| {
+        Ok(objects
+            .find_type(path, parts)?
+            .and_then(|object| object.as_type()))
     };
-    by_oid(env, oid, ty)
+    let error = match parse_type(name).and_then(|written| type_of(&written, &defined)) {
+        Ok((ty, _)) => return Ok(ty.oid()),
+        Err(error) => error,
+    };
+    let element = name.trim_end_matches("[]");
+    match parts_of(element) {
+        Ok(parts) => env
+            .directory()?
+            .find_listed_type(&parts, element != name)?
+            .ok_or(error),
+        Err(_) => Err(error),
+    }
 }
 
 fn format_type(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
@@ -178,7 +145,9 @@ fn format_type(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     let directory = env.directory()?;
     Ok(Datum::text(match directory.type_with(oid(&a[0])) {
         None if oid(&a[0]) == 0 => "-".to_owned(),
-        None => "???".to_owned(),
+        None => directory
+            .listed_type_text(oid(&a[0]))
+            .unwrap_or_else(|| "???".to_owned()),
         Some(ty) if a[1].is_null() && ty.as_enum().is_none() => ty.to_string(),
         Some(ty) => directory.type_text(ty, Modifier::from_code(ty, integer(&a[1]))),
     }))

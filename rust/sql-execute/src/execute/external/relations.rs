@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Function, Result, RowIter};
 
-use super::{call, procedures, sequences};
+use super::{call, monitoring, procedures, sequences};
 use crate::error::OrSql;
 use crate::execute::env::Env;
 use crate::plan::{Expr, Lookup, LookupTest};
@@ -50,6 +50,11 @@ pub(in crate::execute) fn look_up<'p>(
         return all(env, number, &[]);
     };
     let directory = env.directory()?;
+    if function.name == "pg_type"
+        && let Some(rows) = system::find_types(&directory, number, column, &sought)?
+    {
+        return Ok(owned(rows));
+    }
     let inventory = &directory.inventory;
     let lookups = env.caches.catalog.lookups.entry(number).or_default();
     *lookups += sought.weight(inventory);
@@ -102,6 +107,21 @@ fn computed(env: &mut Env<'_, '_>, number: usize, directory: &Directory) -> Resu
                 )
             }
             "pg_sequences" => sequences::add_last_values(env, directory, rows)?,
+            "pg_class" => monitoring::add_pages(env, directory, rows)?,
+            "pg_locks" => *rows = monitoring::lock_rows(env, directory)?,
+            "pg_stat_activity" => {
+                *rows = system::activity_rows(directory, &*monitoring::waits(env)?)
+            }
+            "pg_stat_replication" => *rows = monitoring::replica_rows(env)?,
+            "pg_stat_all_tables" | "pg_stat_user_tables" => {
+                let env = &*env;
+                *rows = system::table_usage(directory, &|table| monitoring::live_rows(env, table))?;
+            }
+            "pg_aggregate" => rows.extend(procedures::aggregate_rows(directory)),
+            "routines" | "parameters" | "routine_privileges" | "role_routine_grants" => {
+                let all = procedures::installed(directory);
+                rows.extend(all.flat_map(|of| system::routine_rows(directory, relation, of)));
+            }
             _ => {}
         }
         Ok(())

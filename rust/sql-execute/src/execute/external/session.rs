@@ -105,10 +105,7 @@ fn set_config(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
 
 fn signal(env: &Env<'_, '_>, id: &Datum, signal: Signal) -> Result<Datum> {
     let (settings, id) = (&env.run.settings, integer(id));
-    let all = settings
-        .activities
-        .as_ref()
-        .map_or_else(Vec::new, |all| all.list());
+    let all = settings.connections();
     let Some(target) = all.iter().find(|activity| i64::from(activity.id) == id) else {
         settings.notify(
             "WARNING",
@@ -136,7 +133,13 @@ pub(super) fn sleep(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         Instant::now(),
         Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX),
     );
-    env.waiter.finish(env.waiter.block(|interrupt| {
+    let show = |is_sleeping| {
+        if let Some(activity) = env.run.settings.activity() {
+            activity.progress.lock().is_sleeping = is_sleeping;
+        }
+    };
+    show(true);
+    let slept = env.waiter.block(|interrupt| {
         while let Some(left) = length.checked_sub(start.elapsed()) {
             if interrupt() {
                 return Err(aurora_runtime::Error::Interrupted);
@@ -144,7 +147,9 @@ pub(super) fn sleep(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
             std::thread::sleep(left.min(STEP));
         }
         Ok(Datum::text(""))
-    }))
+    });
+    show(false);
+    env.waiter.finish(slept)
 }
 
 fn name_of(env: &Env<'_, '_>, key: &[Datum]) -> String {

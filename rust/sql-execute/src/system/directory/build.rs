@@ -104,6 +104,7 @@ impl Family {
         builder.add_serial();
         builder.add_indexes();
         builder.add_rules();
+        builder.family.array_type = Some(builder.oid("array", ""));
         builder.family.with_keys(None)
     }
 

@@ -12,12 +12,17 @@ use crate::catalog::{
 };
 use crate::syntax::relation_oids;
 
+/// From the OID of a view to that of its array type, as from an enum's to its array type's.
+const ARRAY_TYPE_OFFSET: u32 = 1 << 27;
+
 pub struct Family {
     /// Its place in a list: its [`Origin`], then a table's stable id or an object's OID.
     pub(super) rank: (Origin, u64),
     /// The relation itself, then a table's sequence and indexes.
     pub(in crate::system) relations: Vec<Relation>,
     pub(in crate::system) constraints: Vec<Constraint>,
+    /// The OID of the type of arrays of its rows, if it is a table or a view.
+    pub(in crate::system) array_type: Option<u32>,
     pub(super) claims: Vec<Claim>,
     /// The hashes of the keys under which it is found.
     pub(super) keys: Vec<u64>,
@@ -88,6 +93,7 @@ impl Family {
             rank,
             relations: Vec::new(),
             constraints: Vec::new(),
+            array_type: None,
             claims: Vec::new(),
             keys: Vec::new(),
         }
@@ -149,6 +155,11 @@ impl Family {
             {
                 add(Key::Mentions(oid));
             }
+        }
+        if let RelationKind::View(_) | RelationKind::BuiltIn = self.head().kind {
+            let array = self.head().oid + ARRAY_TYPE_OFFSET;
+            self.array_type = Some(array);
+            add(Key::Oid(array));
         }
         for claim in &self.claims {
             add(Key::Oid(claim.hashed));

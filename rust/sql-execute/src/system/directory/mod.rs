@@ -19,7 +19,7 @@ mod row_expressions;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use aurora_datum::{Result, Type};
+use aurora_datum::{Datum, Result, Type};
 use aurora_engine::Table;
 
 pub use entries::{
@@ -64,6 +64,22 @@ impl Directory {
 
     pub fn database(&self) -> &str {
         &self.settings.path.database
+    }
+
+    pub(super) fn database_oid(&self, name: &str) -> Option<u32> {
+        let mut all = self.objects.databases();
+        all.find(|of| of.name.database == name).map(|of| of.oid)
+    }
+
+    /// The name of the schema whose OID a row of the catalog has.
+    pub fn schema_name(&self, oid: &Datum) -> Option<&str> {
+        let mut all = self.schemas();
+        all.find(|of| Datum::Int(of.0.into()) == *oid)
+            .map(|of| of.1)
+    }
+
+    pub fn searches(&self, schema: &str) -> bool {
+        self.searched.iter().any(|searched| searched == schema)
     }
 
     /// The same directory, whose lists have only these families.

@@ -290,6 +290,8 @@ impl Ddl<'_> {
             // The client may still give up after an end marker.
             io::copy(&mut input, &mut io::sink()).map_err(|error| io_error(error, path))?;
         }
+        self.settings
+            .count(table.table(), crate::client::Event::Insert, count);
         let written = match self.is_alone && self.settings.bulk_copy {
             true => rows.finish_before_commit(),
             false => rows.finish(),

@@ -1,0 +1,61 @@
+//! `pg_lsn`, a position in the log.
+
+use crate::builtins::aggregate::basic::{greatest, least};
+use crate::error::{Error, Result};
+use crate::function::{aggregate, scalar};
+use crate::time::Context;
+use crate::types::Type;
+use crate::types::custom::CustomType;
+use crate::value::Datum;
+use crate::value::custom::CustomValue;
+
+#[rustfmt::skip]
+pub(super) static PG_LSN: CustomType = CustomType {
+    length: 8,
+    alignment: "d",
+    storage: "p",
+    receive: |_, input, _| Ok(Datum::custom(LogPosition(u64::from_be_bytes(input.take()?)))),
+    functions: &[
+        scalar("- pg_wal_lsn_diff(pg_lsn, pg_lsn) numeric", |c, a| Datum::parse(c, &(number(&a[0]) - number(&a[1])).to_string(), Type::Numeric)),
+        aggregate("min(pg_lsn) pg_lsn", least),
+        aggregate("max(pg_lsn) pg_lsn", greatest),
+    ],
+    ..CustomType::new(["_pg_lsn", "pg_lsn"], [3220, 3221], ("pg_lsn_", [3229, 3230, 3238, 3239]), parse)
+};
+
+/// A value of `pg_lsn`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct LogPosition(pub u64);
+
+fn number(value: &Datum) -> i128 {
+    value.get::<LogPosition>().0.into()
+}
+
+fn parse(_: &Context, text: &str, ty: Type) -> Result<Datum> {
+    let half = |digits: &str| {
+        let is_valid = digits.len() <= 8 && !digits.starts_with('+');
+        u64::from_str_radix(digits, 16).ok().filter(|_| is_valid)
+    };
+    text.split_once('/')
+        .and_then(|(high, low)| Some(Datum::custom(LogPosition(half(high)? << 32 | half(low)?))))
+        .ok_or_else(|| Error::invalid_input(ty, text))
+}
+
+impl CustomValue for LogPosition {
+    fn ty(&self) -> Type {
+        PG_LSN.ty()
+    }
+
+    fn text(&self, _: &Context) -> Result<String> {
+        Ok(format!("{:X}/{:X}", self.0 >> 32, self.0 as u32))
+    }
+
+    fn send(&self, _: &Context, out: &mut Vec<u8>) -> Result<()> {
+        self.sort_key(out)
+    }
+
+    fn sort_key(&self, out: &mut Vec<u8>) -> Result<()> {
+        out.extend(self.0.to_be_bytes());
+        Ok(())
+    }
+}

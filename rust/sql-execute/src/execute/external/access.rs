@@ -1,0 +1,177 @@
+//! The privileges on objects that have no grants of their own, and the items of access lists.
+
+use aurora_datum::{Datum, Error, Result, SqlState, Type};
+
+use super::call::{Scalar, Set, integer, oid, text};
+use super::object_names::{convert, name_of};
+use super::privileges::{asked, has_privilege, role_oid, unrecognized};
+use crate::catalog::EVERYONE;
+use crate::error::fail;
+use crate::execute::env::Env;
+use crate::syntax::{Privileges, Securable};
+use crate::system::{Rows, select};
+
+/// Each function may have a role before its other parameters, and takes an object's name or its OID.
+macro_rules! inquiries {
+    ($($name:literal $more:literal $body:expr;)*) => { &[$(
+        (concat!($name, "(T, ", $more, ") bool stable for text oid"), $body),
+        (concat!($name, "(name, T, ", $more, ") bool stable for text oid"), $body),
+        (concat!($name, "(oid, T, ", $more, ") bool stable for text oid"), $body),
+    )*] };
+}
+
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = inquiries! {
+    "has_any_column_privilege" "text" on_any_column;
+    "has_column_privilege" "text, text" on_column;
+    "has_column_privilege" "int2, text" on_column;
+    "has_function_privilege" "text" |env, a| on_named(env, a, Type::RegProcedure, "execute");
+    "has_type_privilege" "text" |env, a| on_named(env, a, Type::RegType, "usage");
+    "has_language_privilege" "text" |env, a| on_listed(env, a, ["pg_language", "lanname"], "usage");
+    "has_tablespace_privilege" "text" |env, a| on_listed(env, a, ["pg_tablespace", "spcname"], "create");
+    "has_server_privilege" "text" |env, a| on_listed(env, a, ["pg_foreign_server", "srvname"], "usage");
+    "has_foreign_data_wrapper_privilege" "text" |env, a| on_listed(env, a, ["pg_foreign_data_wrapper", "fdwname"], "usage");
+};
+
+pub(super) const SETS: &[(&str, Set)] = &[(
+    "aclexplode(text[]) grantor:oid grantee:oid privilege_type:text is_grantable:bool stable",
+    explode,
+)];
+
+/// A column has the privileges of its table.
+fn on_any_column(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    for (name, _) in asked(&a[a.len() - 1]) {
+        if !Privileges::named(&name).is_some_and(|one| one.intersects(Privileges::ON_COLUMNS)) {
+            return Err(unrecognized(&name));
+        }
+    }
+    has_privilege(env, Securable::Table, a)
+}
+
+fn on_column(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let mut others = a.to_vec();
+    let column = others.remove(a.len() - 2);
+    let (table, d) = (
+        convert(env, &a[a.len() - 3], Type::RegClass)?,
+        env.directory()?,
+    );
+    let Some(table) = d.relation(oid(&table)) else {
+        return Ok(Datum::Null);
+    };
+    match column {
+        Datum::Text(_) if table.attributes.iter().all(|of| of.name != text(&column)) => {
+            let message = format!(
+                "column \"{}\" of relation \"{}\" does not exist",
+                text(&column),
+                table.name.name
+            );
+            fail(SqlState::UNDEFINED_COLUMN, message)
+        }
+        Datum::Int(_) if table.attribute(integer(&column) as usize).is_none() => Ok(Datum::Null),
+        _ => on_any_column(env, &others),
+    }
+}
+
+/// Whether a role has the one privilege of an object. Everyone has it unless it is CREATE, and the owner may pass it on.
+fn holds(env: &mut Env<'_, '_>, a: &[Datum], object: u32, privilege: &str) -> Result<Datum> {
+    let d = env.directory()?;
+    let role = match a {
+        [role, _, _] if text(role) == "public" => EVERYONE,
+        [role, _, _] => role_oid(&d.objects, role)?,
+        _ => env.run.settings.identity.current().oid,
+    };
+    let mut holds = d.objects.has_privileges_of(role, d.owner(object));
+    for (name, is_option) in asked(&a[a.len() - 1]) {
+        if name != privilege {
+            return Err(unrecognized(&name));
+        }
+        holds |= !is_option && privilege != "create";
+    }
+    Ok(Datum::Bool(holds))
+}
+
+fn on_named(env: &mut Env<'_, '_>, a: &[Datum], ty: Type, privilege: &str) -> Result<Datum> {
+    let object = oid(&convert(env, &a[a.len() - 2], ty)?);
+    match name_of(env, object, ty)? {
+        Some(_) if object != 0 => holds(env, a, object, privilege),
+        _ => Ok(Datum::Null),
+    }
+}
+
+fn on_listed(
+    env: &mut Env<'_, '_>,
+    a: &[Datum],
+    [relation, name]: [&str; 2],
+    privilege: &str,
+) -> Result<Datum> {
+    let (object, all) = (
+        &a[a.len() - 2],
+        select(&*env.directory()?, relation, ["oid", name]),
+    );
+    let is_name = matches!(object, Datum::Text(_));
+    match all.iter().find(|row| row[usize::from(is_name)] == *object) {
+        Some([found, _]) => holds(env, a, oid(found), privilege),
+        None if is_name => {
+            let kind = relation.trim_start_matches("pg_").replace('_', " ");
+            fail(
+                SqlState::UNDEFINED_OBJECT,
+                format!("{kind} \"{}\" does not exist", text(object)),
+            )
+        }
+        None => Ok(Datum::Null),
+    }
+}
+
+/// A row for each privilege in each `grantee=letters/grantor`.
+fn explode(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Rows> {
+    /// Each of the 14 privileges with a star.
+    const LETTERS_MAX: usize = 28;
+    let (objects, mut rows) = (env.objects()?, Rows::new());
+    let role = |written: &str| -> Result<Datum> {
+        let quoted = written
+            .strip_prefix('"')
+            .and_then(|rest| rest.strip_suffix('"'));
+        let oid = match quoted.unwrap_or(written) {
+            "" => EVERYONE,
+            name => objects.named_role(&name.replace("\"\"", "\""))?.0.oid,
+        };
+        Ok(Datum::Int(oid.into()))
+    };
+    let Datum::Array(items) = &a[0] else {
+        return Ok(rows);
+    };
+    for item in items.items().iter().map(text) {
+        env.tick()?;
+        let invalid = || {
+            Error::new(
+                SqlState::INVALID_TEXT_REPRESENTATION,
+                format!("invalid item of an access list: \"{item:.200}\""),
+            )
+        };
+        let mut is_quoted = false;
+        let parts = item.splitn(3, |next: char| {
+            is_quoted ^= next == '"';
+            !is_quoted && matches!(next, '=' | '/')
+        });
+        let [grantee, letters, grantor] =
+            <[&str; 3]>::try_from(Vec::from_iter(parts)).map_err(|_| invalid())?;
+        for (at, letter) in letters.char_indices().filter(|of| of.1 != '*') {
+            let name = match letter {
+                _ if at >= LETTERS_MAX => return Err(invalid()),
+                'X' => "EXECUTE".to_owned(),
+                's' => "SET".to_owned(),
+                'A' => "ALTER SYSTEM".to_owned(),
+                _ => Privileges::with_letter(letter)
+                    .ok_or_else(invalid)?
+                    .keywords(),
+            };
+            let is_grantable = Datum::Bool(letters[at + 1..].starts_with('*'));
+            rows.push(vec![
+                role(grantor)?,
+                role(grantee)?,
+                Datum::text(name),
+                is_grantable,
+            ]);
+        }
+    }
+    Ok(rows)
+}

@@ -1,0 +1,206 @@
+//! What an operator asks about the instance: locks, counters, replicas and addresses.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use aurora_datum::custom::{INET, LogPosition};
+use aurora_datum::{Array, Context, Datum, Error, Result, SqlState, Type};
+use aurora_engine::{Isolation, Table};
+use aurora_session::admin;
+use rustc_hash::FxHashSet;
+
+use super::call::{Scalar, integer, oid};
+use super::cluster::ask;
+use crate::catalog::Catalog;
+use crate::client::{Activity, Counted, is_standby, lock_key};
+use crate::error::OrSql;
+use crate::execute::env::Env;
+use crate::system::{self, Directory, Locks, RelationKind, Rows};
+
+/// The unit of `relpages`, which tools multiply by PostgreSQL's block size.
+const BLOCK_BYTES: u64 = 8192;
+
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    ("pg_blocking_pids(int4) int4[] volatile", |env, a| {
+        let waits = waits(env)?;
+        let blockers: Vec<Datum> = waits.blockers(integer(&a[0]) as i32).map(|pid| Datum::Int(pid.into())).collect();
+        Ok(Array::new(blockers).into())
+    }),
+    // No transaction waits for a snapshot, and no statistics are buffered or cached.
+    ("pg_safe_snapshot_blocking_pids(int4) int4[] volatile", |_, _| Ok(Array::new(Vec::new()).into())),
+    ("pg_stat_clear_snapshot pg_stat_force_next_flush() text volatile", |_, _| Ok(Datum::text(""))),
+    ("pg_stat_reset() text volatile", |env, _| reset(env, None)),
+    ("pg_stat_reset_single_table_counters(oid) text volatile", |env, a| reset(env, Some(oid(&a[0])))),
+    ("pg_stat_get_live_tuples(oid) int8 stable", |env, a| {
+        let directory = env.directory()?;
+        let Some(RelationKind::Table(table)) = directory.relation(oid(&a[0])).map(|of| &of.kind) else { return Ok(Datum::Int(0)) };
+        Ok(Datum::Int(live_rows(env, table)?.unwrap_or(0).cast_signed()))
+    }),
+    ("pg_stat_get_dead_tuples(oid) int8 stable", |_, _| Ok(Datum::Int(0))),
+    ("inet_client_addr() inet stable", |env, _| Ok(of_connection(env, |of| Some(inet(of.peer))))),
+    ("inet_client_port() int4 stable", |env, _| Ok(of_connection(env, |of| Some(Datum::Int(of.peer.port().into()))))),
+    ("inet_server_addr() inet stable", |env, _| Ok(of_connection(env, |of| Some(inet(of.transport.get()?.server))))),
+    ("inet_server_port() int4 stable", |env, _| Ok(of_connection(env, |of| Some(Datum::Int(of.transport.get()?.server.port().into()))))),
+    ("pg_postmaster_start_time pg_conf_load_time() timestamptz stable",
+        |env, _| Ok(env.run.settings.activities.as_ref().map_or(Datum::Null, |all| Datum::TimestampTz(all.started_us)))),
+    ("pg_current_wal_lsn pg_current_wal_insert_lsn pg_current_wal_flush_lsn() pg_lsn volatile", |env, _| match is_replica(env)? {
+        true => Err(Error::new(SqlState("55000"), "recovery is in progress").with_hint("call pg_last_wal_replay_lsn() on a replica")),
+        false => newest_lsn(env),
+    }),
+    ("pg_last_wal_replay_lsn pg_last_wal_receive_lsn() pg_lsn volatile", |env, _| if is_replica(env)? { newest_lsn(env) } else { Ok(Datum::Null) }),
+];
+
+/// The host of an address as a value of `inet`.
+fn inet(address: SocketAddr) -> Datum {
+    let text = address.ip().to_canonical().to_string();
+    Datum::parse(&Context::default(), &text, INET.ty()).unwrap_or_default()
+}
+
+fn of_connection(env: &Env<'_, '_>, read: fn(&Activity) -> Option<Datum>) -> Datum {
+    let activity = env.run.settings.activity();
+    activity.and_then(read).unwrap_or_default()
+}
+
+fn is_replica(env: &Env<'_, '_>) -> Result<bool> {
+    Ok(is_standby(
+        env.run.transaction()?.database().cluster().or_sql()?,
+    ))
+}
+
+fn newest_lsn(env: &Env<'_, '_>) -> Result<Datum> {
+    let lsn = env.step(|engine, _| Ok(engine.readable()))?;
+    Ok(Datum::custom(LogPosition(lsn.0)))
+}
+
+/// The holders of the locks with these names, and all waiters.
+fn locks_on(env: &Env<'_, '_>, tables: Vec<String>) -> Result<Locks> {
+    // A replica's sessions take no locks, and it must answer while there is no writer.
+    if is_replica(env)? {
+        return Ok(Locks::default());
+    }
+    let activities = env.run.settings.activities.as_ref();
+    Ok(Locks {
+        entries: ask(env, admin::LockEntries { tables })?,
+        connections: activities.map(|all| all.transactions()).unwrap_or_default(),
+    })
+}
+
+/// The waits for locks. A statement asks once, so that its rows agree with each other.
+pub(super) fn waits(env: &mut Env<'_, '_>) -> Result<Arc<Locks>> {
+    if let Some(waits) = &env.caches.catalog.waits {
+        return Ok(waits.clone());
+    }
+    let waits = Arc::new(locks_on(env, Vec::new())?);
+    Ok(env.caches.catalog.waits.insert(waits).clone())
+}
+
+pub(super) fn lock_rows(env: &Env<'_, '_>, directory: &Directory) -> Result<Rows> {
+    let tables = env.catalog()?.tables()?;
+    let mut names: Vec<String> = tables.iter().map(|table| table.name.clone()).collect();
+    if let Some(all) = &env.run.settings.activities {
+        names.extend(
+            all.claims
+                .names()
+                .into_iter()
+                .filter(|name| lock_key(name).is_some()),
+        );
+    }
+    Ok(locks_on(env, names)?.rows(directory))
+}
+
+/// `None` if the tree cannot be read at the newest state, as when this transaction has created it.
+fn unless_unreadable<T>(read: Result<T>) -> Result<Option<T>> {
+    match read {
+        Err(error) if error.state() == SqlState::QUERY_CANCELED => Err(error),
+        read => Ok(read.ok()),
+    }
+}
+
+/// An estimate from a few pages of the table's tree.
+pub(super) fn live_rows(env: &Env<'_, '_>, table: &Table) -> Result<Option<u64>> {
+    let db = env.run.transaction()?.database();
+    let rows = db.step(env.waiter, |engine| engine.estimate_rows(table, &[], None));
+    Ok(unless_unreadable(env.waiter.finish(rows))?.map(|rows| rows.round() as u64))
+}
+
+/// Sets `relpages` in the rows of `pg_class`. As in PostgreSQL, a table has none until it is analyzed.
+pub(super) fn add_pages(env: &Env<'_, '_>, directory: &Directory, rows: &mut Rows) -> Result<()> {
+    let [pages, tuples] = ["relpages", "reltuples"].map(|name| system::position("pg_class", name));
+    for row in rows {
+        if matches!(row[tuples], Datum::Float4(count) if count > 0.0)
+            && let Some(relation) = directory.relation(oid(&row[0]))
+        {
+            let bytes = super::introspection::bytes_of(env, directory, relation, |own, _| own);
+            let blocks = unless_unreadable(bytes)?.unwrap_or(0) / BLOCK_BYTES;
+            row[pages] = Datum::Int(blocks.cast_signed().clamp(1, i32::MAX.into()));
+        }
+    }
+    Ok(())
+}
+
+/// The rows of `pg_stat_replication`.
+pub(super) fn replica_rows(env: &Env<'_, '_>) -> Result<Rows> {
+    let mut rows = Rows::new();
+    if is_replica(env)? {
+        return Ok(rows);
+    }
+    for of in ask(env, admin::Status {})?.instances {
+        if of.role != "writer" {
+            let lag = format!("{:.3} milliseconds", of.lag_ms);
+            rows.push(vec![
+                Datum::text(of.name),
+                Datum::text("streaming"),
+                Datum::custom(LogPosition(of.readable.0)),
+                Datum::parse(&Context::default(), &lag, Type::Interval)?,
+                Datum::text("async"),
+            ]);
+        }
+    }
+    Ok(rows)
+}
+
+fn with_indexes(table: &Table) -> impl Iterator<Item = Counted> {
+    Counted::indexes(table).chain([Counted::table(table)])
+}
+
+/// Resets the counts of one table or index, or else of the session's database.
+fn reset(env: &mut Env<'_, '_>, relation: Option<u32>) -> Result<Datum> {
+    env.require_superuser("resetting statistics")?;
+    let (directory, mut gone) = (env.directory()?, FxHashSet::default());
+    if let Some(oid) = relation {
+        gone.extend(directory.counted(oid));
+    } else {
+        gone.insert(Counted::database(directory.database()));
+        gone.extend(
+            directory
+                .relations()
+                .filter_map(|of| directory.counted(of.oid)),
+        );
+    }
+    if let Some(counters) = env.run.settings.counters() {
+        counters.retain(&|of| !gone.contains(of));
+    }
+    Ok(Datum::text(""))
+}
+
+impl<'a, 'p: 'a> Env<'a, 'p> {
+    /// Forgets the counts of dropped objects now and then. Only a statement that sees the newest catalog can.
+    #[inline]
+    pub(in crate::execute) fn prune_counters(&mut self) -> Result<()> {
+        let run = self.run;
+        if let Some(counters) = run.settings.counters().filter(|of| of.needs_pruning())
+            && run.txn.is_some()
+            && run.settings.read_at.is_empty()
+            && run.settings.modes.isolation == Isolation::ReadCommitted
+        {
+            let (tables, objects) = (self.catalog()?.tables()?, self.objects()?);
+            let databases = objects
+                .databases()
+                .map(|of| Counted::database(&of.name.database));
+            let tables = tables.iter().flat_map(|table| with_indexes(table));
+            counters.prune(&tables.chain(databases).collect());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,89 @@
+//! The properties of relations, indexes and types. In the bodies, `a` holds the arguments.
+
+use aurora_datum::{Datum, Modifier, Result, Type};
+
+use super::call::{Scalar, integer, oid, text};
+use super::object_names::convert;
+use super::reflection::type_text;
+use crate::execute::env::Env;
+use crate::system::{BTREE, Relation, RelationKind, digits};
+
+/// The bits for UPDATE, INSERT and DELETE.
+const ALL_CHANGES: i64 = 0b11100;
+
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    ("pg_relation_is_updatable(regclass, bool) int4 stable", |env, a| of_relation(env, a, &|of| Datum::Int(if is_table(of) { ALL_CHANGES } else { 0 }))),
+    ("pg_column_is_updatable(regclass, int2, bool) bool stable", |env, a| of_relation(env, a, &|of| Datum::Bool(is_table(of) && integer(&a[1]) > 0))),
+    ("pg_relation_filenode(regclass) oid stable", |env, a| of_relation(env, a, &|of| match of.letter() {
+        "r" | "i" | "S" => Datum::Int(of.oid.into()),
+        _ => Datum::Null,
+    })),
+    ("pg_get_replica_identity_index(regclass) regclass stable", |env, a| {
+        let family = env.directory()?.about(oid(&a[0]));
+        let is_key = |of: &&Relation| matches!(&of.kind, RelationKind::Index(index) if index.is_primary && index.table == oid(&a[0]));
+        let key = family.relations().find(is_key).map_or(Datum::Null, |of| Datum::Int(of.oid.into()));
+        convert(env, &key, Type::RegClass)
+    }),
+    // No table has row security.
+    ("row_security_active(T) bool stable for text oid", |env, a| convert(env, &a[0], Type::RegClass).map(|_| Datum::Bool(false))),
+    ("pg_indexam_has_property(oid, text) bool stable", |_, a| Ok(match oid(&a[0]) {
+        BTREE => property(&a[1], &[("can_order can_unique can_multi_col can_include", true), ("can_exclude", false)]),
+        _ => Datum::Null,
+    })),
+    ("pg_index_has_property(regclass, text) bool stable", |env, a| of_relation(env, a, &|of| match of.kind {
+        RelationKind::Index(_) => property(&a[1], &[("clusterable index_scan bitmap_scan backward_scan", true)]),
+        _ => Datum::Null,
+    })),
+    ("pg_index_column_has_property(regclass, int4, text) bool stable", |env, a| of_relation(env, a, &|of| {
+        let RelationKind::Index(index) = &of.kind else { return Datum::Null };
+        index.parts.get((integer(&a[1]) - 1) as usize).map_or(Datum::Null, |part| property(&a[2], &[
+            ("asc", !part.descending), ("desc", part.descending), ("nulls_first", part.nulls_first), ("nulls_last", !part.nulls_first),
+            ("orderable returnable search_array search_nulls", true), ("distance_orderable", false),
+        ]))
+    })),
+    ("oidvectortypes(oidvector) text stable", |env, a| {
+        let (d, mut names) = (env.directory()?, Vec::new());
+        for number in text(&a[0]).split_whitespace() {
+            env.tick()?;
+            names.push(number.parse().ok().and_then(|oid| type_text(&d, oid)).unwrap_or_else(|| "???".to_owned()));
+        }
+        Ok(Datum::text(names.join(", ")))
+    }),
+    ("_pg_char_max_length(oid, int4) int4 stable", |_, a| Ok(of_type(a, |_, modifier| match modifier {
+        Modifier::Length(length) => Some(length.cast_signed()),
+        _ => None,
+    }))),
+    ("_pg_numeric_precision(oid, int4) int4 stable", |_, a| Ok(of_type(a, |ty, modifier| digits(ty, modifier)[0]))),
+    ("_pg_numeric_precision_radix(oid, int4) int4 stable", |_, a| Ok(of_type(a, |ty, modifier| digits(ty, modifier)[1]))),
+    ("_pg_numeric_scale(oid, int4) int4 stable", |_, a| Ok(of_type(a, |ty, modifier| digits(ty, modifier)[2]))),
+];
+
+fn is_table(of: &Relation) -> bool {
+    matches!(of.kind, RelationKind::Table(_))
+}
+
+fn of_relation(
+    env: &mut Env<'_, '_>,
+    a: &[Datum],
+    read: &dyn Fn(&Relation) -> Datum,
+) -> Result<Datum> {
+    Ok(env
+        .directory()?
+        .relation(oid(&a[0]))
+        .map_or(Datum::Null, read))
+}
+
+/// The arguments are the OID of a type and the code of its modifier.
+fn of_type(a: &[Datum], read: fn(Type, Modifier) -> Option<i32>) -> Datum {
+    let ty = Type::with_oid(oid(&a[0])).filter(|ty| ty.element().is_none());
+    let found = ty.and_then(|ty| read(ty, Modifier::from_code(ty, integer(&a[1]))));
+    found.map_or(Datum::Null, |number| Datum::Int(number.into()))
+}
+
+/// The value that is listed with a name; null for an unknown one.
+fn property(name: &Datum, values: &[(&str, bool)]) -> Datum {
+    let is_asked = |known: &str| known.eq_ignore_ascii_case(text(name));
+    let found = values.iter().find(|of| of.0.split(' ').any(is_asked));
+    found.map_or(Datum::Null, |of| Datum::Bool(of.1))
+}

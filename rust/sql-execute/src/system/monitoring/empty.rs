@@ -1,0 +1,87 @@
+//! The relations about PostgreSQL's own files, memory, replication and progress reports.
+
+use crate::system::directory::FIRST_VIEW;
+use crate::system::rows::{Declaration, empty};
+
+const FIRST: u32 = FIRST_VIEW + 200;
+
+#[rustfmt::skip]
+pub(super) const RELATIONS: &[Declaration] = &[
+    empty(FIRST, "pg_backend_memory_contexts",
+        "name:text ident:text parent:text level:int4 total_bytes:int8 total_nblocks:int8 free_bytes:int8 \
+         free_chunks:int8 used_bytes:int8"),
+    empty(FIRST + 1, "pg_config",
+        "name:text setting:text"),
+    empty(FIRST + 2, "pg_file_settings",
+        "sourcefile:text sourceline:int4 seqno:int4 name:text setting:text applied:bool error:text"),
+    empty(FIRST + 3, "pg_hba_file_rules",
+        "line_number:int4 type:text database:text[] user_name:text[] address:text netmask:text auth_method:text \
+         options:text[] error:text"),
+    empty(FIRST + 4, "pg_ident_file_mappings",
+        "line_number:int4 map_name:text sys_name:text pg_username:text error:text"),
+    empty(FIRST + 5, "pg_prepared_xacts",
+        "transaction:xid gid:text prepared:timestamptz owner:name database:name"),
+    empty(FIRST + 6, "pg_replication_origin_status",
+        "local_id:oid external_id:text remote_lsn:pg_lsn local_lsn:pg_lsn"),
+    empty(FIRST + 7, "pg_replication_slots",
+        "slot_name:name plugin:name slot_type:text datoid:oid database:name temporary:bool active:bool active_pid:int4 \
+         xmin:xid catalog_xmin:xid restart_lsn:pg_lsn confirmed_flush_lsn:pg_lsn wal_status:text safe_wal_size:int8 \
+         two_phase:bool"),
+    empty(FIRST + 8, "pg_shmem_allocations",
+        "name:text off:int8 size:int8 allocated_size:int8"),
+    empty(FIRST + 9, "pg_stat_progress_analyze",
+        "pid:int4 datid:oid datname:name relid:oid phase:text sample_blks_total:int8 sample_blks_scanned:int8 \
+         ext_stats_total:int8 ext_stats_computed:int8 child_tables_total:int8 child_tables_done:int8 \
+         current_child_table_relid:oid"),
+    empty(FIRST + 10, "pg_stat_progress_basebackup",
+        "pid:int4 phase:text backup_total:int8 backup_streamed:int8 tablespaces_total:int8 tablespaces_streamed:int8"),
+    empty(FIRST + 11, "pg_stat_progress_cluster",
+        "pid:int4 datid:oid datname:name relid:oid command:text phase:text cluster_index_relid:oid \
+         heap_tuples_scanned:int8 heap_tuples_written:int8 heap_blks_total:int8 heap_blks_scanned:int8 \
+         index_rebuild_count:int8"),
+    empty(FIRST + 12, "pg_stat_progress_copy",
+        "pid:int4 datid:oid datname:name relid:oid command:text type:text bytes_processed:int8 bytes_total:int8 \
+         tuples_processed:int8 tuples_excluded:int8"),
+    empty(FIRST + 13, "pg_stat_progress_create_index",
+        "pid:int4 datid:oid datname:name relid:oid index_relid:oid command:text phase:text lockers_total:int8 \
+         lockers_done:int8 current_locker_pid:int8 blocks_total:int8 blocks_done:int8 tuples_total:int8 \
+         tuples_done:int8 partitions_total:int8 partitions_done:int8"),
+    empty(FIRST + 14, "pg_stat_progress_vacuum",
+        "pid:int4 datid:oid datname:name relid:oid phase:text heap_blks_total:int8 heap_blks_scanned:int8 \
+         heap_blks_vacuumed:int8 index_vacuum_count:int8 max_dead_tuples:int8 num_dead_tuples:int8"),
+    empty(FIRST + 15, "pg_stat_replication_slots",
+        "slot_name:text spill_txns:int8 spill_count:int8 spill_bytes:int8 stream_txns:int8 stream_count:int8 \
+         stream_bytes:int8 total_txns:int8 total_bytes:int8 stats_reset:timestamptz"),
+    empty(FIRST + 16, "pg_stat_slru",
+        "name:text blks_zeroed:int8 blks_hit:int8 blks_read:int8 blks_written:int8 blks_exists:int8 flushes:int8 \
+         truncates:int8 stats_reset:timestamptz"),
+    empty(FIRST + 17, "pg_stat_subscription",
+        "subid:oid subname:name pid:int4 relid:oid received_lsn:pg_lsn last_msg_send_time:timestamptz \
+         last_msg_receipt_time:timestamptz latest_end_lsn:pg_lsn latest_end_time:timestamptz"),
+    empty(FIRST + 18, "pg_stat_subscription_stats",
+        "subid:oid subname:name apply_error_count:int8 sync_error_count:int8 stats_reset:timestamptz"),
+    empty(FIRST + 19, "pg_stat_user_functions",
+        "funcid:oid schemaname:name funcname:name calls:int8 total_time:float8 self_time:float8"),
+    empty(FIRST + 20, "pg_stat_wal_receiver",
+        "pid:int4 status:text receive_start_lsn:pg_lsn receive_start_tli:int4 written_lsn:pg_lsn flushed_lsn:pg_lsn \
+         received_tli:int4 last_msg_send_time:timestamptz last_msg_receipt_time:timestamptz latest_end_lsn:pg_lsn \
+         latest_end_time:timestamptz slot_name:text sender_host:text sender_port:int4 conninfo:text"),
+    empty(FIRST + 21, "pg_stat_xact_user_functions",
+        "funcid:oid schemaname:name funcname:name calls:int8 total_time:float8 self_time:float8"),
+    empty(FIRST + 22, "pg_stats_ext",
+        "schemaname:name tablename:name statistics_schemaname:name statistics_name:name statistics_owner:name \
+         attnames:name[] exprs:text[] kinds:\"char\"[] inherited:bool n_distinct:text dependencies:text \
+         most_common_vals:text[] most_common_val_nulls:bool[] most_common_freqs:float8[] \
+         most_common_base_freqs:float8[]"),
+    empty(FIRST + 23, "pg_stats_ext_exprs",
+        "schemaname:name tablename:name statistics_schemaname:name statistics_name:name statistics_owner:name expr:text \
+         inherited:bool null_frac:float4 avg_width:int4 n_distinct:float4 most_common_vals:text[] \
+         most_common_freqs:float4[] histogram_bounds:text[] correlation:float4 most_common_elems:text[] \
+         most_common_elem_freqs:float4[] elem_count_histogram:float4[]"),
+    empty(6000, "pg_replication_origin",
+        "roident:oid roname:text"),
+    empty(3429, "pg_statistic_ext_data",
+        "stxoid:oid stxdinherit:bool stxdndistinct:text stxddependencies:text stxdmcv:text stxdexpr:text[]"),
+    empty(6102, "pg_subscription_rel",
+        "srsubid:oid srrelid:oid srsubstate:\"char\" srsublsn:pg_lsn"),
+];

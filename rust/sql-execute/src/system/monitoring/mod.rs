@@ -1,0 +1,25 @@
+//! The views that show what the instance is doing. A column that is not measured here is null.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `empty` | the views about parts of PostgreSQL that do not exist here |
+//! | `locks` | who holds a lock, and who waits for whom |
+//! | `sessions` | connections, prepared statements and replicas |
+//! | `tables` | the use of tables, indexes and databases, and the results of ANALYZE |
+
+mod empty;
+mod locks;
+mod sessions;
+mod tables;
+
+pub use locks::Locks;
+pub use tables::table_usage;
+
+use super::rows::Declaration;
+
+pub(super) const RELATIONS: [&[Declaration]; 4] = [
+    locks::RELATIONS,
+    sessions::RELATIONS,
+    tables::RELATIONS,
+    empty::RELATIONS,
+];

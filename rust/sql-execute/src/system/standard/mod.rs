@@ -1,0 +1,24 @@
+//! The views of `information_schema` other than those about tables, columns and constraints.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `empty` | the views without rows |
+//! | `privileges` | roles and grants |
+//! | `routines` | functions and their parameters |
+//! | `usage` | which object uses which, character sets and collations |
+
+mod empty;
+mod privileges;
+mod routines;
+mod usage;
+
+pub use routines::routine_rows;
+
+use super::rows::Declaration;
+
+pub(super) const RELATIONS: [&[Declaration]; 4] = [
+    privileges::RELATIONS,
+    routines::RELATIONS,
+    usage::RELATIONS,
+    empty::RELATIONS,
+];
