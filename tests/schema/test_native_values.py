@@ -14,6 +14,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import col
+from aurora_engine.exceptions import InvalidValue, ValueOutOfRange
 
 
 class State(enum.Enum):
@@ -65,7 +66,7 @@ def db():
 @pytest.fixture
 def jobs(db):
     table = db.create_table("jobs", Job)
-    db.insert(table, JOB)
+    db.insert_many(table, [JOB])
     return table
 
 
@@ -86,13 +87,13 @@ def test_lists_of_other_types(db):
         State.NEW, [State.DONE], [date(2024, 2, 29)], [datetime(2024, 1, 2, 3)], [Decimal("1.50")],
         [[0.1, 2.0], [3.0, 4.0]], [IPv4Network("10.0.0.0/8")], [{"a": [1]}, "b"],
     )  # fmt: skip
-    db.insert(table, row)
+    db.insert_many(table, [row])
     assert db.get(table, State.NEW) == row
 
 
 def test_a_model_has_native_values(db):
     table, task = db.create_table("tasks", Task, key="id"), Task(id=1, tags=["a"], state=State.DONE)
-    db.insert(table, task)
+    db.insert_many(table, [task])
     assert db.get(table, 1) == task
 
 
@@ -103,8 +104,8 @@ def test_sql_sees_their_types(db, jobs):
 
 
 def test_filters_and_updates(db, jobs):
-    assert db.scan(jobs).filter((col("state") == State.DONE) & (col("host") == JOB.host)).count() == 1
-    db.update(jobs, 1, tags=["z"], state=State.NEW)
+    assert list(db.scan(jobs).filter((col("state") == State.DONE) & (col("host") == JOB.host))) == [JOB]
+    db.run(lambda tx: tx.update(jobs, 1, tags=["z"], state=State.NEW))
     assert db.get(jobs, 1) == au.replace(JOB, tags=["z"], state=State.NEW)
 
 
@@ -121,7 +122,7 @@ def test_a_handle_without_the_class_writes_them_and_reads_text(db):
      ("state", "lost"), ("level", 3), ("host", "10.0.0")],
 )  # fmt: skip
 def test_a_wrong_value_names_its_column(db, jobs, column, value):
-    with pytest.raises(au.InvalidValue) as caught:
+    with pytest.raises(InvalidValue) as caught:
         db.insert_many(jobs, [au.replace(JOB, id=2, **{column: value})])
     assert caught.value.column == column
     assert db.get(jobs, 2) is None
@@ -129,7 +130,7 @@ def test_a_wrong_value_names_its_column(db, jobs, column, value):
 
 def test_a_stored_value_that_the_enum_lacks_is_an_error(db, jobs):
     db.sql("UPDATE jobs SET state = 'lost'")
-    with pytest.raises(au.ValueOutOfRange, match="without the class"):
+    with pytest.raises(ValueOutOfRange, match="without the class"):
         db.get(jobs, 1)
 
 

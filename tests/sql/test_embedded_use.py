@@ -34,7 +34,7 @@ def test_a_result_becomes_a_frame(db):
 def test_the_row_that_names_the_columns_is_a_tuple_to_all_others(db):
     (row,) = db.sql("SELECT 3 AS age, 4 AS id")
     assert (repr(row), type(pickle.loads(pickle.dumps(row)))) == ("(3, 4)", tuple)
-    db.insert(db.table("pets"), row)
+    db.insert_many(db.table("pets"), [row])
     assert db.get(db.table("pets"), 3).age == 4
 
 

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use aurora_datum::Type;
 use aurora_engine::{Alter, SchemaChange, Table, TableSpec, check_new_name};
 use aurora_session::Error;
-use aurora_sql::FullName;
+use aurora_sql::{FullName, declared_type};
 use pyo3::prelude::*;
 use pyo3::types::{PyString, PyType};
 
@@ -66,6 +67,7 @@ pub fn create_table(
         let txn = &core.txn;
         with_host(py, |host| aurora_sql::claim_table(txn, host, full_name))?;
     }
+    allow_declared_types(py, &scope, &spec)?;
     let branch = scope.db.cluster(py)?.engine().branch();
     let table =
         match scope.editor(py) {
@@ -85,6 +87,22 @@ pub fn create_table(
         branch,
     )?;
     Ok(handle.opened_in(scope.txn.as_ref().map(|core| &core.txn)))
+}
+
+/// Raises the volume's feature level if a column has a type that earlier releases do not know.
+fn allow_declared_types(py: Python<'_>, scope: &Scope, spec: &TableSpec) -> PyResult<()> {
+    let mut types = spec
+        .declarations
+        .iter()
+        .filter_map(|(_, declared)| declared_type(&declared.sql_type));
+    if !types.any(|(ty, _)| matches!(ty.scalar(), Type::Custom(_))) {
+        return Ok(());
+    }
+    match scope.editor(py) {
+        Some(editor) => editor.allow_format_10(),
+        None => scope.db.allow_format_10(Gil(py)),
+    }
+    .or_raise(py)
 }
 
 /// The columns and the hidden key of a table without a primary key.
