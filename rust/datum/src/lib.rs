@@ -28,6 +28,7 @@
 //! | `identifier` | quotes around names |
 //! | `types` | types, enums and modifiers |
 //! | `scanner` | a cursor over text, for the input functions |
+//! | `encoding` | the encodings of clients and files |
 //! | `style` | the settings that decide the text of values |
 //! | `float` | text and range checks of floating-point numbers |
 //! | `numeric` | decimal numbers of arbitrary precision |
@@ -49,6 +50,7 @@
 mod builtins;
 mod cast;
 pub mod custom;
+mod encoding;
 mod error;
 mod extension;
 mod float;
@@ -74,6 +76,7 @@ pub use builtins::{built_in_functions, overloads};
 pub use cast::convert::cast;
 pub use cast::modifier::apply_modifier;
 pub use cast::rules::{Coercion, cast_is_immutable, coercion, common_type, comparison_type};
+pub use encoding::{Encoding, decode_text};
 pub use error::{Error, Field, Result, SqlState};
 pub use extension::Extension;
 pub use function::{Accumulator, Body, Function, RowIter, Volatility};
@@ -88,8 +91,8 @@ pub use time::zone::{Zone, ZoneState};
 pub use time::{Context, Warnings};
 pub use types::custom::CustomType;
 pub use types::enums::{EnumType, Label};
+pub use types::interval_fields::IntervalFields;
 pub use types::{Modifier, Type, format_type};
 pub use value::array::Array;
-pub use value::binary::decode_text;
 pub use value::custom::{Custom, CustomValue};
 pub use value::{Datum, Record};

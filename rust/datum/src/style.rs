@@ -1,5 +1,7 @@
 //! The settings that decide the text of values. Stored text and index keys always have the default styles.
 
+use crate::encoding::Encoding;
+
 /// The first part of `DateStyle`: how dates and timestamps are written.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub enum DateFormat {
@@ -53,6 +55,8 @@ pub struct Styles {
     pub escapes_bytes: bool,
     /// How many of a float's 6 or 15 reliable digits are dropped. `None` writes the fewest digits that are exact.
     pub float_digits_dropped: Option<u8>,
+    /// The encoding of the text that a client sends and receives.
+    pub encoding: Encoding,
 }
 
 impl Styles {

@@ -1,5 +1,6 @@
 //! Functions on `bytea`: parts, encodings and digests.
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 use base64::Engine;
@@ -8,6 +9,7 @@ use md5::{Digest, Md5};
 use ring::digest;
 
 use super::strings::{overlay_ranges, substring_range};
+use crate::encoding::Encoding;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
 use crate::interrupt::{Pieces, byte_pieces, paced};
@@ -81,17 +83,29 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("encode(bytea, text) text", encode),
     scalar("decode(text, text) bytea", decode),
     scalar("convert_to(text, text) bytea", |_, a| {
-        check_utf8(a[1].str()).and_then(|()| concat(&[a[0].bytes()]))
+        encoded(a[0].str(), &a[1])
     }),
     scalar("convert_from(bytea, text) text", |_, a| {
-        check_utf8(a[1].str())?;
-        let text = std::str::from_utf8(a[0].bytes())
-            .ok()
-            .filter(|text| !text.contains('\0'));
-        text.map(Datum::text).ok_or_else(|| {
-            SqlState::CHARACTER_NOT_IN_REPERTOIRE
-                .error("invalid byte sequence for encoding \"UTF8\"")
-        })
+        Ok(Datum::text(&*decoded(a)?))
+    }),
+    scalar("convert(bytea, text, text) bytea", |_, a| {
+        encoded(&decoded(a)?, &a[2])
+    }),
+    scalar("length(bytea, text) int4", |_, a| {
+        Ok(Datum::Int(decoded(a)?.chars().count() as i64))
+    }),
+    scalar("pg_client_encoding() name stable", |c, _| {
+        Ok(Datum::text(c.styles.encoding.name()))
+    }),
+    scalar("pg_encoding_to_char(int4) name", |_, a| {
+        Ok(Datum::text(
+            Encoding::name_of(a[0].int()).unwrap_or_default(),
+        ))
+    }),
+    scalar("pg_char_to_encoding(text) int4", |_, a| {
+        Ok(Datum::Int(
+            Encoding::number_of(a[0].str()).map_or(-1, i64::from),
+        ))
     }),
 ];
 
@@ -211,9 +225,14 @@ pub(super) fn without_space(text: &str) -> Result<String> {
         .collect()
 }
 
-fn check_utf8(encoding: &str) -> Result<()> {
-    match encoding.to_ascii_lowercase().as_str() {
-        "utf8" | "utf-8" | "unicode" => Ok(()),
-        _ => Err(Error::unsupported(format!("the encoding \"{encoding}\""))),
-    }
+/// The text of the first argument, in the encoding that the second names.
+fn decoded(a: &[Datum]) -> Result<Cow<'_, str>> {
+    Encoding::named(a[1].str())?.decode(a[0].bytes())
+}
+
+fn encoded(text: &str, encoding: &Datum) -> Result<Datum> {
+    check_size(text.len())?;
+    let mut bytes = Vec::new();
+    Encoding::named(encoding.str())?.encode(text, &mut bytes)?;
+    Ok(Datum::Bytes(bytes.into()))
 }

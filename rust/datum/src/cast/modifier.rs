@@ -33,6 +33,14 @@ pub fn apply_modifier(value: Datum, modifier: Modifier, coercion: Coercion) -> R
         (Datum::TimestampTz(us), Modifier::Precision(digits)) => {
             Datum::TimestampTz(round_timestamp(*us, digits)?)
         }
+        (Datum::Interval(interval), Modifier::Fields(fields, digits)) => {
+            let precision = digits.map_or(Modifier::None, Modifier::Precision);
+            apply_modifier(
+                Datum::Interval(fields.truncate(*interval)),
+                precision,
+                coercion,
+            )?
+        }
         (Datum::Interval(interval), Modifier::Precision(digits)) => {
             let (months, days, micros) = interval.wide();
             Datum::Interval(Interval::checked(months, days, round(micros, digits))?)

@@ -8,10 +8,23 @@ use crate::error::{Result, SqlState};
 use crate::scanner::{Scanner, all_digits, split_sign};
 use crate::style::IntervalStyle;
 use crate::types::Type;
+use crate::types::interval_fields::IntervalFields;
 
 impl Interval {
     pub(crate) fn parse(text: &str, style: IntervalStyle) -> Result<Interval> {
-        let mut sum = Sum::default();
+        Interval::parse_fields(text, style, IntervalFields::default())
+    }
+
+    /// Reads an interval that is restricted to some fields.
+    pub fn parse_fields(
+        text: &str,
+        style: IntervalStyle,
+        fields: IntervalFields,
+    ) -> Result<Interval> {
+        let mut sum = Sum {
+            fields,
+            ..Sum::default()
+        };
         let outcome = match text.strip_prefix('P') {
             Some(rest) => sum.read_iso(rest),
             None => sum.read_words(text, style),
@@ -21,7 +34,8 @@ impl Interval {
                 sum.years as i64 * 12 + sum.months as i64,
                 sum.days as i64,
                 sum.micros,
-            ),
+            )
+            .map(|value| fields.truncate(value)),
             Err(Fault::Range) => Err(SqlState::INTERVAL_FIELD_OVERFLOW
                 .error(format!("interval field value out of range: \"{text}\""))),
             Err(fault) => Err(fault.error(Type::Interval, text)),
@@ -31,6 +45,7 @@ impl Interval {
 
 #[derive(Default)]
 struct Sum {
+    fields: IntervalFields,
     years: i128,
     months: i128,
     days: i128,
@@ -137,7 +152,12 @@ impl Sum {
 
     fn add_clock(&mut self, token: &str) -> Parsed<()> {
         let (negative, digits) = split_sign(token);
-        let [hours, minutes, seconds, fraction] = clock_fields(digits)?;
+        let [hours, minutes, seconds, fraction] = match self.fields.name() {
+            "minute to second" if digits.split([':', '.']).count() == 2 => {
+                clock_fields(&format!("0:{digits}"))
+            }
+            _ => clock_fields(digits),
+        }?;
         let micros = i128::from(hours) * i128::from(HOUR_US)
             + i128::from(minutes * MINUTE_US + seconds * SECOND_US + fraction);
         self.micros += if negative { -micros } else { micros };
@@ -152,7 +172,7 @@ impl Sum {
 
     /// Reads from the right, because a unit follows its number.
     fn read_words(&mut self, text: &str, style: IntervalStyle) -> Parsed<()> {
-        let (mut unit, mut is_ago) = (Unit::Second, false);
+        let (mut unit, mut is_ago) = (self.fields.last(), false);
         let mut tokens = tokens(text)?;
         if let (IntervalStyle::SqlStandard, [first, rest @ ..]) = (style, &mut tokens[..])
             && first.starts_with('-')
@@ -267,5 +287,37 @@ impl Sum {
             self.add(value, unit)?;
         }
         Ok(())
+    }
+}
+
+impl IntervalFields {
+    /// The unit of a bare number.
+    fn last(self) -> Unit {
+        self.name()
+            .rsplit(' ')
+            .next()
+            .and_then(Unit::named)
+            .unwrap_or(Unit::Second)
+    }
+
+    /// Drops what is smaller than the last field. Larger fields always stay.
+    pub(crate) fn truncate(self, value: Interval) -> Interval {
+        let Interval { months, micros, .. } = value;
+        match (self.last(), self.last().micros()) {
+            (Unit::Second, _) => value,
+            (Unit::Day, _) => Interval { micros: 0, ..value },
+            (_, Some(length)) => Interval {
+                micros: micros - micros % length,
+                ..value
+            },
+            (last, None) => Interval {
+                months: if last == Unit::Year {
+                    months - months % 12
+                } else {
+                    months
+                },
+                ..Interval::default()
+            },
+        }
     }
 }

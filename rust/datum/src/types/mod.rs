@@ -2,6 +2,7 @@
 
 pub(crate) mod custom;
 pub(crate) mod enums;
+pub(crate) mod interval_fields;
 
 use std::fmt::{self, Display};
 
@@ -9,6 +10,7 @@ use crate::error::{Error, Result, SqlState};
 use crate::identifier::quoted;
 use custom::CustomType;
 use enums::{ARRAY_OID_OFFSET, EnumType};
+use interval_fields::IntervalFields;
 
 /// A SQL type.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -467,6 +469,8 @@ pub enum Modifier {
     },
     /// The number of fractional digits of a second.
     Precision(u8),
+    /// The fields of an interval, and the fractional digits of its seconds.
+    Fields(IntervalFields, Option<u8>),
 }
 
 impl Modifier {
@@ -480,6 +484,9 @@ impl Modifier {
                 (i32::from(precision) << 16 | i32::from(scale) & 0x7ff) + 4
             }
             Modifier::Precision(digits) => digits.into(),
+            Modifier::Fields(fields, digits) => {
+                (fields.bits() as i32) << 16 | digits.map_or(0xffff, i32::from)
+            }
         }
     }
 
@@ -488,6 +495,7 @@ impl Modifier {
         let arguments = match ty.element().unwrap_or(ty) {
             Type::Varchar | Type::Char => vec![code - 4],
             Type::Numeric => vec![(code - 4) >> 16, (((code - 4) & 0x7ff) ^ 0x400) - 0x400],
+            Type::Interval if code > 0xffff => vec![code >> 16, code & 0xffff],
             _ => vec![code],
         };
         Modifier::new(ty, &arguments).unwrap_or_default()
@@ -529,6 +537,15 @@ impl Modifier {
                 precision: within("precision", precision, 1, 1000)? as u16,
                 scale: within("scale", arguments.get(1).copied().unwrap_or(0), -1000, 1000)? as i16,
             }),
+            // The bits of the fields come first, and 0xffff stands for all digits.
+            (Type::Interval, &[bits, digits]) => match IntervalFields::with_bits(bits) {
+                Some(fields) if fields == IntervalFields::default() => Modifier::new(ty, &[digits]),
+                Some(fields) => Ok(Modifier::Fields(
+                    fields,
+                    (digits != 0xffff).then_some(digits.clamp(0, 6) as u8),
+                )),
+                None => Err(Error::invalid_parameter("invalid type modifier")),
+            },
             (_, &[digits]) if has_seconds => {
                 Ok(Modifier::Precision(
                     within("precision", digits.min(6), 0, 6)? as u8,
@@ -558,6 +575,8 @@ pub fn format_type(ty: Type, modifier: Modifier) -> String {
         Modifier::Length(length) | Modifier::Bits(length) => format!("({length})"),
         Modifier::Numeric { precision, scale } => format!("({precision},{scale})"),
         Modifier::Precision(digits) => format!("({digits})"),
+        Modifier::Fields(fields, None) => format!(" {}", fields.name()),
+        Modifier::Fields(fields, Some(digits)) => format!(" {}({digits})", fields.name()),
     };
     let at = name.find(" with").or(name.find('[')).unwrap_or(name.len());
     name.insert_str(at, &arguments);

@@ -24,15 +24,6 @@ const SIGNS: [(u16, &str); 5] = [
     (0, ""),
 ];
 
-/// Text as a client sends it.
-pub fn decode_text(bytes: &[u8]) -> Result<&str> {
-    let text = str::from_utf8(bytes).ok().filter(|_| !bytes.contains(&0));
-    text.ok_or_else(|| {
-        SqlState::CHARACTER_NOT_IN_REPERTOIRE
-            .error("the text is not valid UTF-8, or has a zero byte; convert it to UTF-8")
-    })
-}
-
 fn invalid(ty: Type) -> Error {
     SqlState::INVALID_BINARY_REPRESENTATION
         .error(format!("incorrect binary data format for type {ty}"))
@@ -185,7 +176,7 @@ impl Datum {
             Type::Bytea => return Ok(Datum::Bytes(bytes.into())),
             Type::Letter if bytes == [0] => return Ok(Datum::text("")),
             Type::Jsonb if input.take()? != [JSONB_VERSION] => return Err(invalid(ty)),
-            _ => return Datum::parse(context, decode_text(input.0)?, ty),
+            _ => return Datum::parse(context, &context.styles.encoding.decode(input.0)?, ty),
         };
         if input.0.is_empty() {
             Ok(value)
@@ -206,7 +197,7 @@ impl Datum {
         match (self, binary) {
             (Datum::Null, _) => return Ok(()),
             (_, Some(ty)) => self.write_binary(ty, context, out)?,
-            (_, None) => self.write_text(context, out),
+            (_, None) => self.write_text(context, out)?,
         }
         let length = i32::try_from(out.len() - start - 4).map_err(|_| {
             SqlState::PROGRAM_LIMIT_EXCEEDED.error("a value of 2 GB or more cannot be sent")
@@ -215,12 +206,11 @@ impl Datum {
         Ok(())
     }
 
-    fn write_text(&self, context: &Context, out: &mut Vec<u8>) {
+    fn write_text(&self, context: &Context, out: &mut Vec<u8>) -> Result<()> {
+        let encoding = context.styles.encoding;
         match self {
-            Datum::Text(text) | Datum::Char(text) | Datum::Json(text) => {
-                out.extend_from_slice(text.as_bytes())
-            }
-            _ => out.extend_from_slice(self.to_text(context).unwrap_or_default().as_bytes()),
+            Datum::Text(text) | Datum::Char(text) | Datum::Json(text) => encoding.encode(text, out),
+            _ => encoding.encode(&self.to_text(context).unwrap_or_default(), out),
         }
     }
 
@@ -295,7 +285,7 @@ impl Datum {
             }
             _ => {
                 out.extend(matches!(self, Datum::Jsonb(_)).then_some(JSONB_VERSION));
-                self.write_text(context, out);
+                self.write_text(context, out)?;
             }
         }
         Ok(())

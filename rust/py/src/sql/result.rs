@@ -133,6 +133,7 @@ impl SqlResult {
                 Modifier::None => (None, None, None),
                 Modifier::Length(length) | Modifier::Bits(length) => (Some(length), None, None),
                 Modifier::Numeric { precision, scale } => (None, Some(precision), Some(scale)),
+                Modifier::Fields(_, digits) => (None, digits.map(Into::into), None),
                 Modifier::Precision(digits) => (None, Some(digits.into()), None),
             };
             (

@@ -12,7 +12,7 @@ use bytes::BytesMut;
 use pgwire::messages::PgWireFrontendMessage as Request;
 use pgwire::messages::extendedquery::{Bind, Execute};
 
-use super::incoming::decode;
+use super::incoming::{decode, transcoded};
 use super::login::log_in;
 use super::outgoing::Bare;
 use super::peer::Peer;
@@ -89,8 +89,16 @@ impl Connection<'_> {
             read => Ok(read),
         };
         let frame = self.peer.await_request(self.session.idle_timeout(), read)?;
-        let message = "terminating connection due to idle-in-transaction timeout";
-        frame.ok_or_else(|| Error::new(SqlState("25P03"), message))
+        frame.ok_or_else(|| {
+            let (state, limit) = match self.session.status() {
+                TransactionStatus::Idle => ("57P05", "idle-session"),
+                _ => ("25P03", "idle-in-transaction"),
+            };
+            Error::new(
+                SqlState(state),
+                format!("terminating connection due to {limit} timeout"),
+            )
+        })
     }
 
     fn handle(&mut self, frame: BytesMut) -> Result<()> {
@@ -99,7 +107,7 @@ impl Connection<'_> {
         }
         aurora_memory::reserve(MESSAGE_COPIES * frame.len())?;
         let name = |name: &Option<String>| name.clone().unwrap_or_default();
-        match decode(frame)? {
+        match decode(transcoded(frame, self.session.encoding())?)? {
             Request::Query(query) => self.query(&query.query)?,
             Request::Parse(parse) => {
                 self.peer.begin_statement(&parse.query);
@@ -227,6 +235,7 @@ impl Connection<'_> {
         let result = conversation::timed(self.place, self.peer, text, || {
             run(&mut self.session, self.peer)
         });
+        self.peer.out().encoding = self.session.encoding();
         for notice in self.session.take_notices() {
             self.peer
                 .out()
@@ -246,6 +255,7 @@ impl Connection<'_> {
 
     fn ready(&mut self) -> Result<()> {
         self.offset = 0;
+        self.peer.out().encoding = self.session.encoding();
         for (name, value) in self.session.await_client()? {
             self.peer.out().setting(name, &value);
         }

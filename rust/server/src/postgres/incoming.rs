@@ -1,6 +1,6 @@
 //! A client's messages.
 
-use aurora_datum::{Result, decode_text};
+use aurora_datum::{Encoding, Result, decode_text};
 use bytes::BytesMut;
 use pgwire::messages::{DecodeContext, PgWireFrontendMessage, ProtocolVersion};
 
@@ -46,19 +46,45 @@ pub(crate) fn word(bytes: &[u8], offset: usize) -> Option<u32> {
     Some(u32::from_be_bytes(*bytes.get(offset..)?.first_chunk()?))
 }
 
+/// A message with its names and its statement in UTF-8. The session decodes the values of parameters.
+pub(crate) fn transcoded(frame: BytesMut, encoding: Encoding) -> Result<BytesMut> {
+    let (start, strings) = match frame[0] {
+        _ if encoding.is_utf8() => return Ok(frame),
+        b'D' | b'C' if frame.len() > 5 => (6, 1),
+        kind => (5, leading_strings(kind)),
+    };
+    let (mut message, mut rest) = (BytesMut::from(&frame[..start]), &frame[start..]);
+    for _ in 0..strings {
+        message.extend_from_slice(encoding.decode(take_string(&mut rest)?)?.as_bytes());
+        message.extend_from_slice(&[0]);
+    }
+    message.extend_from_slice(rest);
+    let length = message.len() as u32 - 1;
+    message[1..5].copy_from_slice(&length.to_be_bytes());
+    Ok(message)
+}
+
+fn leading_strings(kind: u8) -> usize {
+    match kind {
+        b'Q' | b'E' => 1,
+        b'P' | b'B' => 2,
+        _ => 0,
+    }
+}
+
+fn take_string<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8]> {
+    let text = std::ffi::CStr::from_bytes_until_nul(rest)
+        .map_err(|_| violation("a string in the message has no end"))?;
+    *rest = &rest[text.count_bytes() + 1..];
+    Ok(text.to_bytes())
+}
+
 /// Decodes a whole message.
 pub(crate) fn decode(mut frame: BytesMut) -> Result<PgWireFrontendMessage> {
     // The decoder would replace invalid bytes, and take a text without its end for an empty one.
     let (kind, mut rest) = (frame[0], &frame[5..]);
-    let strings = match kind {
-        b'Q' | b'E' => 1,
-        b'P' | b'B' => 2,
-        _ => 0,
-    };
-    for _ in 0..strings {
-        let text = std::ffi::CStr::from_bytes_until_nul(rest)
-            .map_err(|_| violation("a string in the message has no end"))?;
-        rest = &rest[decode_text(text.to_bytes())?.len() + 1..];
+    for _ in 0..leading_strings(kind) {
+        decode_text(take_string(&mut rest)?)?;
     }
     if kind == b'Q' && !rest.is_empty() {
         return Err(violation("the statement contains a zero byte; remove it"));

@@ -51,14 +51,26 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
     place.log_in()?;
     let mut session = Session::login(server.database.clone(), &database, &user, peer).map_err(
         |error| match error.state() {
-            state @ SqlState::INVALID_CATALOG_NAME => Error::new(
-                state,
-                format!("{error}; the first database is \"{DEFAULT_DATABASE}\""),
-            ),
+            SqlState::INVALID_CATALOG_NAME => {
+                error.with_hint(format!("the first database is \"{DEFAULT_DATABASE}\""))
+            }
             _ => error,
         },
     )?;
     peer.socket.borrow().publish_transport();
+    session.show_as(
+        "max_connections",
+        &server.config.max_connections.to_string(),
+    )?;
+    session.show_as("port", &peer.socket.borrow().port().to_string())?;
+    session.show_as(
+        "ssl",
+        if server.config.tls.is_some() {
+            "on"
+        } else {
+            "off"
+        },
+    )?;
     session.attach(&peer.activity, &settings(parameters)?, peer)?;
     peer.out().key(peer.activity.id, place.secret);
     place.log(
@@ -222,6 +234,7 @@ fn settings(mut parameters: BTreeMap<String, String>) -> Result<Vec<(String, Str
     );
     while let Some(word) = words.next() {
         let assignment = match word.strip_prefix("-c").or(word.strip_prefix("--")) {
+            None if word == "-e" => "datestyle=dmy".to_owned(),
             Some("") => words.next().unwrap_or_default(),
             rest => rest.unwrap_or_default().to_owned(),
         };

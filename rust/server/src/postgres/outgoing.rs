@@ -1,6 +1,6 @@
 //! The server's messages. They are written straight into the send buffer, so that a row costs no allocation.
 
-use aurora_datum::{Context, Datum, Error, Field, Result, SqlState, Type};
+use aurora_datum::{Context, Datum, Encoding, Error, Field, Result, SqlState, Type};
 use aurora_sql::{OutputColumn, RESULT_CHANGED, TransactionStatus};
 use bytes::BufMut;
 
@@ -28,29 +28,33 @@ pub(crate) enum Authentication {
 
 /// The messages that were not sent yet.
 #[derive(Default)]
-pub(crate) struct Outgoing(Vec<u8>);
+pub(crate) struct Outgoing {
+    bytes: Vec<u8>,
+    /// The encoding of names and messages.
+    pub encoding: Encoding,
+}
 
-fn put_text(out: &mut Vec<u8>, text: &str) {
+fn put_text(out: &mut Vec<u8>, encoding: Encoding, text: &str) {
     text.split('\0')
-        .for_each(|part| out.put_slice(part.as_bytes()));
+        .for_each(|part| encoding.encode_lossy(part, out));
     out.push(0);
 }
 
 impl AsMut<Vec<u8>> for Outgoing {
     fn as_mut(&mut self) -> &mut Vec<u8> {
-        &mut self.0
+        &mut self.bytes
     }
 }
 
 impl Outgoing {
     #[inline]
     fn message<T>(&mut self, kind: u8, body: impl FnOnce(&mut Vec<u8>) -> T) -> T {
-        self.0.push(kind);
-        let start = self.0.len();
-        self.0.put_u32(0);
-        let result = body(&mut self.0);
-        let length = (self.0.len() - start) as u32;
-        self.0[start..][..4].copy_from_slice(&length.to_be_bytes());
+        self.bytes.push(kind);
+        let start = self.bytes.len();
+        self.bytes.put_u32(0);
+        let result = body(&mut self.bytes);
+        let length = (self.bytes.len() - start) as u32;
+        self.bytes[start..][..4].copy_from_slice(&length.to_be_bytes());
         result
     }
 
@@ -61,17 +65,17 @@ impl Outgoing {
         kind: u8,
         body: impl FnOnce(&mut Vec<u8>) -> Result<()>,
     ) -> Result<()> {
-        let start = self.0.len();
+        let start = self.bytes.len();
         let written =
             self.message(kind, body)
-                .and_then(|()| match i32::try_from(self.0.len() - start) {
+                .and_then(|()| match i32::try_from(self.bytes.len() - start) {
                     Ok(_) => Ok(()),
                     Err(_) => Err(Error::new(
                         SqlState::PROGRAM_LIMIT_EXCEEDED,
                         "a row of 2 GB or more cannot be sent",
                     )),
                 });
-        written.inspect_err(|_| self.0.truncate(start))
+        written.inspect_err(|_| self.bytes.truncate(start))
     }
 
     pub fn bare(&mut self, kind: Bare) {
@@ -87,10 +91,13 @@ impl Outgoing {
 
     /// Tells a client of a later version to use this one, and which of its options are unknown.
     pub fn negotiate(&mut self, version: u32, options: &[&String]) {
+        let encoding = self.encoding;
         self.message(b'v', |out| {
             out.put_u32(version);
             out.put_u32(options.len() as u32);
-            options.iter().for_each(|option| put_text(out, option));
+            options
+                .iter()
+                .for_each(|option| put_text(out, encoding, option));
         });
     }
 
@@ -102,8 +109,11 @@ impl Outgoing {
     }
 
     pub fn setting(&mut self, name: &str, value: &str) {
+        let encoding = self.encoding;
         self.message(b'S', |out| {
-            [name, value].iter().for_each(|text| put_text(out, text))
+            [name, value]
+                .iter()
+                .for_each(|text| put_text(out, encoding, text))
         });
     }
 
@@ -120,7 +130,7 @@ impl Outgoing {
     pub fn complete(&mut self, tag: &str) {
         match tag {
             "" => self.bare(Bare::EmptyQuery),
-            _ => self.message(b'C', |out| put_text(out, tag)),
+            _ => self.message(b'C', |out| put_text(out, Encoding::UTF8, tag)),
         }
     }
 
@@ -135,10 +145,11 @@ impl Outgoing {
         let Some(columns) = columns else {
             return self.bare(Bare::NoData);
         };
+        let encoding = self.encoding;
         self.message(b'T', |out| {
             out.put_u16(columns.len() as u16);
             for (index, column) in columns.iter().enumerate() {
-                put_text(out, &column.name);
+                put_text(out, encoding, &column.name);
                 let base = column.base.unwrap_or_default();
                 out.put_u32(base.relation);
                 out.put_u16(base.number);
@@ -215,6 +226,7 @@ impl Outgoing {
             (b'V', Some(severity)),
             (b'C', Some(state.0)),
         ];
+        let encoding = self.encoding;
         self.message(kind, |out| {
             for (code, text) in head
                 .iter()
@@ -222,7 +234,7 @@ impl Outgoing {
                 .filter_map(|(code, text)| Some((*code, (*text)?)))
             {
                 out.push(code);
-                put_text(out, text);
+                put_text(out, encoding, text);
             }
             out.push(0);
         });

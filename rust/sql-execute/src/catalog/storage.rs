@@ -1,6 +1,8 @@
 //! Which type of the engine stores each SQL type.
 
-use aurora_datum::{EnumType, Error, Modifier, Result, SqlState, Type, format_type};
+use aurora_datum::{
+    EnumType, Error, IntervalFields, Modifier, Result, SqlState, Type, format_type,
+};
 use aurora_page::DataType;
 
 /// The engine's type for a SQL type. What the engine has no type for is stored in PostgreSQL's text form.
@@ -95,7 +97,22 @@ pub fn declared_type(text: &str) -> Option<(Type, Modifier)> {
         }
         None => (element.to_owned(), Vec::new()),
     };
-    let ty = Type::named_anywhere(&name).or_else(|| Type::named(name.trim_matches('"')))?;
+    let (name, arguments): (&str, Vec<i64>) = match name
+        .strip_prefix("interval ")
+        .and_then(IntervalFields::named)
+    {
+        Some(fields) => (
+            "interval",
+            [fields.bits()]
+                .into_iter()
+                .chain(arguments)
+                .chain([0xffff])
+                .take(2)
+                .collect(),
+        ),
+        None => (&name, arguments),
+    };
+    let ty = Type::named_anywhere(name).or_else(|| Type::named(name.trim_matches('"')))?;
     let ty = if element == text { ty } else { ty.array()? };
     Some((ty, Modifier::new(ty, &arguments).ok()?))
 }

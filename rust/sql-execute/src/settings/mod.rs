@@ -1,8 +1,9 @@
 //! Session variables: what `SET` changes and `SHOW` reports.
 
+mod assign;
+mod definitions;
 mod monitoring;
 mod mysql;
-mod names;
 mod values;
 
 use std::collections::BTreeMap;
@@ -13,16 +14,24 @@ use aurora_datum::{Error, Result, SqlState, Styles, Zone};
 use aurora_engine::Isolation;
 use aurora_runtime::PqMode;
 
+pub use definitions::{Definition, IDENTITY, canonical_name};
 pub use mysql::{
     LoggedSettings, MYSQL_VERSION, MySqlSettings, SystemVariable, TableLock, unsigned,
 };
-pub use names::{IDENTITY, canonical_name};
-pub use values::in_unit;
 
 use crate::catalog::{AccessPaths, Identity, SearchPath};
 use crate::client::{Activities, Notice, SessionState};
-use names::{FIXED, SEVERITIES, WITHOUT_EFFECT, check_fixed, names, severity_rank};
-use values::{BYTES, MILLISECONDS, format_quantity, parse_boolean, parse_quantity};
+
+/// The values of `client_min_messages`, least severe first.
+const SEVERITIES: [&str; 10] = [
+    "debug5", "debug4", "debug3", "debug2", "debug1", "log", "info", "notice", "warning", "error",
+];
+
+fn severity_rank(severity: &str) -> Option<usize> {
+    SEVERITIES
+        .iter()
+        .position(|known| known.eq_ignore_ascii_case(severity))
+}
 
 /// The most bytes of the names and values of an application's own settings.
 const CUSTOM_BYTES_MAX: usize = 1 << 20;
@@ -56,14 +65,21 @@ pub struct Settings {
     pub read_at: String,
     /// Only a session has it. Its copies of the settings share it, so no rollback takes it back.
     pub session: Option<Arc<SessionState>>,
+    /// The settings with which the session began, to which `RESET` returns.
+    pub initial: Option<Arc<Settings>>,
     /// The connections to the database.
     pub activities: Option<Arc<Activities>>,
     pub idle_in_transaction_timeout: Option<Duration>,
+    pub idle_session_timeout: Option<Duration>,
+    /// Whether `session_replication_role` is `replica`.
+    pub has_replica_role: bool,
+    /// Whether the current user was a superuser when the session became it. It is only shown, and permits nothing.
+    pub shows_superuser: bool,
     /// Whether the session is at a replica.
     pub is_standby: bool,
     /// The index of `client_min_messages` among the severities.
     pub least_severity: usize,
-    /// The settings without effect that were set, and those of the application, whose names have a dot.
+    /// The text of each setting that was set and that no other field shows. An application's own have a dot in their names.
     pub others: Arc<BTreeMap<String, String>>,
     pub mysql: MySqlSettings,
 }
@@ -77,6 +93,8 @@ pub struct Modes {
     /// MySQL's REPEATABLE READ: writes are at READ COMMITTED, and plain reads keep one snapshot.
     pub keeps_snapshot: bool,
     pub read_only: bool,
+    /// It changes nothing: a read-only transaction never has a serialization failure.
+    pub is_deferrable: bool,
 }
 
 static DEFAULT_PATH: LazyLock<Arc<SearchPath>> = LazyLock::new(Arc::default);
@@ -89,6 +107,7 @@ impl Default for Settings {
             is_uncommitted: false,
             keeps_snapshot: false,
             read_only: false,
+            is_deferrable: false,
         };
         Settings {
             zone: Zone::utc(),
@@ -107,8 +126,12 @@ impl Default for Settings {
             identity: Identity::default(),
             read_at: String::new(),
             session: None,
+            initial: None,
             activities: None,
             idle_in_transaction_timeout: None,
+            idle_session_timeout: None,
+            has_replica_role: false,
+            shows_superuser: true,
             is_standby: false,
             least_severity: severity_rank("notice").unwrap_or(0),
             others: NO_OTHERS.clone(),
@@ -172,180 +195,14 @@ impl Settings {
         }
     }
 
-    /// The value of a setting as text.
-    pub fn show(&self, name: &str) -> Result<String> {
-        if !self.others.is_empty()
-            && let Some(value) = self.others.get(&name.to_ascii_lowercase())
-        {
-            return Ok(value.clone());
-        }
-        let on_or_off = |is_on| if is_on { "on" } else { "off" };
-        let timeout = |limit: Option<Duration>| {
-            format_quantity(
-                limit.map_or(0, |limit| limit.as_millis() as u64),
-                MILLISECONDS,
-            )
-        };
-        let text = match canonical_name(name)? {
-            "statement_timeout" => return Ok(timeout(self.statement_timeout)),
-            "idle_in_transaction_session_timeout" => {
-                return Ok(timeout(self.idle_in_transaction_timeout));
-            }
-            "client_min_messages" => SEVERITIES[self.least_severity],
-            "in_hot_standby" => on_or_off(self.is_standby),
-            "lock_timeout" => return Ok(timeout(self.lock_timeout)),
-            "aurora_query_memory" => return Ok(format_quantity(self.memory_bytes as u64, BYTES)),
-            "TimeZone" => self.zone.name(),
-            "search_path" => &self.path.text,
-            "role" => self
-                .identity
-                .role
-                .as_ref()
-                .map_or("none", |role| &role.name),
-            "session_authorization" => self.identity.session_user(),
-            "aurora_read_at" => &self.read_at,
-            "application_name" => &self.application_name,
-            "aurora_bulk_copy" if self.bulk_copy => "on",
-            "aurora_bulk_copy" => "off",
-            "aurora_bulk_numbers" => on_or_off(self.bulk_numbers),
-            "aurora_access_paths" => match self.path.access_paths {
-                AccessPaths::Off => "off",
-                AccessPaths::On => "on",
-                AccessPaths::Force => "force",
-            },
-            "aurora_parallel_query" => match self.parallel_query {
-                None => "default",
-                Some(PqMode::Off) => "off",
-                Some(PqMode::Auto) => "on",
-                Some(PqMode::Force) => "force",
-            },
-            "default_transaction_isolation" => self.default_modes.level(),
-            "default_transaction_read_only" => on_or_off(self.default_modes.read_only),
-            "transaction_isolation" => self.modes.level(),
-            "transaction_read_only" => on_or_off(self.modes.read_only || self.is_standby),
-            name => {
-                let fixed = FIXED.map(|(name, only, _)| (name, only)).into_iter();
-                let mut defaults =
-                    fixed.chain(WITHOUT_EFFECT.map(|(name, values)| (name, values[0])));
-                defaults
-                    .find(|known| known.0 == name)
-                    .map_or("", |known| known.1)
-            }
-        };
-        Ok(text.to_owned())
+    /// Whether changes check foreign keys and run their actions.
+    #[inline]
+    pub fn checks_foreign_keys(&self) -> bool {
+        self.mysql.foreign_key_checks && !self.has_replica_role
     }
 
-    /// Every setting with its value, by name.
-    pub fn show_all(&self) -> Result<Vec<(&'static str, String)>> {
-        let mut names: Vec<_> = names().filter(|name| !IDENTITY.contains(name)).collect();
-        names.sort_by_key(|name| name.to_ascii_lowercase());
-        names
-            .into_iter()
-            .map(|name| Ok((name, self.show(name)?)))
-            .collect()
-    }
-
-    /// Changes a setting. `None` restores its default.
-    pub fn set(&mut self, name: &str, value: Option<&str>) -> Result<()> {
-        if name.contains('.') {
-            return self.set_other(&name.to_ascii_lowercase(), value.unwrap_or_default());
-        }
-        let name = canonical_name(name)?;
-        let Some(value) = value else {
-            return self.set(name, Some(&Settings::default().show(name)?));
-        };
-        let invalid = |expected: &str| {
-            let message =
-                format!("invalid value for parameter \"{name}\": \"{value}\"; expected {expected}");
-            Error::new(SqlState::INVALID_PARAMETER_VALUE, message)
-        };
-        let lower = value.to_ascii_lowercase();
-        let boolean = || parse_boolean(&lower).ok_or_else(|| invalid("on or off"));
-        let set_level = |modes: &mut Modes| {
-            modes
-                .set_level(&lower)
-                .ok_or_else(|| invalid("read committed, repeatable read or serializable"))
-        };
-        let timeout = || match parse_quantity(value, MILLISECONDS, 1) {
-            Some(ms) if ms <= i32::MAX as u64 => Ok((ms > 0).then(|| Duration::from_millis(ms))),
-            _ => Err(invalid(
-                "milliseconds or a duration such as '5s', up to 24 days",
-            )),
-        };
-        match name {
-            "TimeZone" => self.zone = Zone::named(value)?,
-            "search_path" => {
-                self.path = Arc::new(
-                    self.path
-                        .with_text(value)
-                        .ok_or_else(|| invalid("names of schemas, separated by commas"))?,
-                )
-            }
-            "aurora_read_at" => value.trim().clone_into(&mut self.read_at),
-            "application_name" => value.clone_into(&mut self.application_name),
-            "statement_timeout" => self.statement_timeout = timeout()?,
-            "lock_timeout" => self.lock_timeout = timeout()?,
-            "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout()?,
-            "client_min_messages" => {
-                self.least_severity =
-                    severity_rank(value).ok_or_else(|| invalid("log, notice, warning or error"))?;
-            }
-            "in_hot_standby" => {
-                let message = "parameter \"in_hot_standby\" cannot be changed";
-                return Err(Error::new(SqlState::CANT_CHANGE_RUNTIME_PARAM, message));
-            }
-            "aurora_query_memory" => {
-                let bytes =
-                    parse_quantity(value, BYTES, 1 << 10).filter(|bytes| *bytes >= 64 << 10);
-                let bytes =
-                    bytes.ok_or_else(|| invalid("a size such as '512MB', of at least 64kB"))?;
-                self.memory_bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
-                self.exceeds_budget = self.memory_bytes > aurora_memory::limit();
-            }
-            "aurora_bulk_copy" => {
-                self.bulk_copy = boolean()?;
-            }
-            "aurora_bulk_numbers" => self.bulk_numbers = boolean()?,
-            "aurora_access_paths" => {
-                Arc::make_mut(&mut self.path).access_paths = match parse_boolean(&lower) {
-                    Some(true) => AccessPaths::On,
-                    Some(false) => AccessPaths::Off,
-                    None if lower == "force" => AccessPaths::Force,
-                    None => return Err(invalid("off, on or force")),
-                };
-            }
-            "aurora_parallel_query" => {
-                self.parallel_query = match (lower.as_str(), parse_boolean(&lower)) {
-                    ("default", _) => None,
-                    ("force", _) => Some(PqMode::Force),
-                    ("auto", _) | (_, Some(true)) => Some(PqMode::Auto),
-                    (_, Some(false)) => Some(PqMode::Off),
-                    _ => return Err(invalid("off, on or force")),
-                };
-            }
-            "default_transaction_isolation" => set_level(&mut self.default_modes)?,
-            "default_transaction_read_only" => self.default_modes.read_only = boolean()?,
-            "transaction_isolation" => set_level(&mut self.modes)?,
-            "transaction_read_only" => self.modes.read_only = boolean()?,
-            _ if IDENTITY.contains(&name) => {
-                return Err(Error::unsupported(format!(
-                    "changing {name} other than with SET"
-                )));
-            }
-            _ => match WITHOUT_EFFECT.iter().find(|known| known.0 == name) {
-                Some((_, values)) => {
-                    let value = parse_boolean(&lower)
-                        .map_or(&*lower, |is_on| if is_on { "on" } else { "off" });
-                    let value = values.iter().find(|known| **known == value);
-                    self.set_other(name, value.ok_or_else(|| invalid(&values.join(" or ")))?)?;
-                }
-                None => check_fixed(name, value)?,
-            },
-        }
-        Ok(())
-    }
-
-    fn set_other(&mut self, name: &str, value: &str) -> Result<()> {
+    /// Keeps the text of a setting, without a check and without acting on it.
+    pub fn set_other(&mut self, name: &str, value: &str) -> Result<()> {
         let kept = self.others.iter().filter(|(known, _)| *known != name);
         let bytes: usize = kept.map(|(name, value)| name.len() + value.len()).sum();
         if bytes + name.len() + value.len() > CUSTOM_BYTES_MAX {

@@ -149,7 +149,9 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
     let (length, fraction) = match (ty, *modifier) {
         (Type::Varchar | Type::Char, Modifier::Length(length)) => (Some(length), None),
         (Type::Array(_), _) => (None, None),
-        (_, Modifier::Precision(digits)) => (None, Some(i32::from(digits))),
+        (_, Modifier::Precision(digits) | Modifier::Fields(_, Some(digits))) => {
+            (None, Some(i32::from(digits)))
+        }
         (Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval, _) => (None, Some(6)),
         _ => (None, (ty == Type::Date).then_some(0)),
     };

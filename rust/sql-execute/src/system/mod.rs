@@ -77,6 +77,7 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
         .chain(activity::RELATIONS)
         .chain(roles::RELATIONS)
         .chain(extensions::RELATIONS)
+        .chain(settings::RELATIONS)
         .chain(empty::RELATIONS)
         .map(|of| (PG_CATALOG, of));
     catalog.chain(

@@ -155,6 +155,7 @@ impl Binder<'_> {
         if self.is_mysql() {
             return self.mysql_store(value, column);
         }
+        let value = self.with_fields(value, column.ty, column.modifier)?;
         if coercion(value.ty, column.ty).is_none_or(|needed| needed > Coercion::Assignment) {
             let (name, ty) = (&column.name, column.ty);
             let message = format!(

@@ -2,7 +2,8 @@
 
 use aurora_datum::custom::BIT;
 use aurora_datum::{
-    Coercion, Context, Datum, Error, Interval, Modifier, Result, SqlState, Type, coercion,
+    Coercion, Context, Datum, Error, Interval, IntervalFields, Modifier, Result, SqlState, Type,
+    coercion,
 };
 use sqlparser::ast;
 
@@ -40,40 +41,6 @@ pub(super) fn number(text: &str) -> Result<Expr> {
 fn bit_string(base: char, digits: &str) -> Result<Expr> {
     let bits = Datum::parse(&Context::default(), &format!("{base}{digits}"), BIT.ty())?;
     Ok(Expr::constant(bits, BIT.ty()))
-}
-
-/// `INTERVAL '3' DAY`: a bare number counts the unit, and what is smaller than the unit is dropped.
-fn interval_in(unit: &ast::DateTimeField, text: &str) -> Result<Expr> {
-    use ast::DateTimeField as Unit;
-    let text = match text.trim().parse::<f64>() {
-        Ok(_) => format!("{text} {}", unit.to_string().to_lowercase()),
-        Err(_) => text.to_owned(),
-    };
-    let Datum::Interval(Interval {
-        months,
-        days,
-        micros,
-    }) = Datum::parse(&Context::default(), &text, Type::Interval)?
-    else {
-        return unsupported("this interval");
-    };
-    let (months, days, micros) = match unit {
-        Unit::Year => (months - months % 12, 0, 0),
-        Unit::Month => (months, 0, 0),
-        Unit::Day => (months, days, 0),
-        Unit::Hour => (months, days, micros - micros % 3_600_000_000),
-        Unit::Minute => (months, days, micros - micros % 60_000_000),
-        Unit::Second => (months, days, micros),
-        _ => return syntax_error(format!("{unit} is not a field of an interval")),
-    };
-    Ok(Expr::constant(
-        Datum::Interval(Interval {
-            months,
-            days,
-            micros,
-        }),
-        Type::Interval,
-    ))
 }
 
 impl Binder<'_> {
@@ -131,27 +98,53 @@ impl Binder<'_> {
     }
 
     pub(super) fn interval(&mut self, interval: &ast::Interval) -> Result<Expr> {
-        let ast::Interval {
-            value,
-            leading_field,
-            leading_precision: None,
-            last_field: None,
-            fractional_seconds_precision: None,
-        } = interval
-        else {
-            return unsupported("an interval with a precision or a range of fields");
+        let ends = [&interval.leading_field, &interval.last_field]
+            .into_iter()
+            .flatten();
+        let name = Vec::from_iter(ends.map(ToString::to_string)).join(" TO ");
+        let digits = interval
+            .fractional_seconds_precision
+            .or(interval.leading_precision);
+        let is_valid = interval.leading_precision.is_none() || name == "SECOND";
+        let Some(fields) = IntervalFields::named(&name).filter(|_| is_valid) else {
+            return syntax_error(format!("invalid fields of an interval: {name}"));
         };
-        let value = self.expr(value)?;
-        match (&value.kind, value.ty, leading_field) {
-            (ExprKind::Constant(Datum::Text(text)), Type::Unknown, Some(unit)) => {
-                interval_in(unit, text)
-            }
-            (ExprKind::Constant(Datum::Text(_)), Type::Unknown, None) => {
-                self.cast(value, Type::Interval)
+        let modifier = match name.is_empty() {
+            true => Modifier::None,
+            false => Modifier::Fields(fields, digits.map(|digits| digits.min(6) as u8)),
+        };
+        let value = self.expr(&interval.value)?;
+        match (&value.kind, value.ty) {
+            (ExprKind::Constant(Datum::Text(_)), Type::Unknown) => {
+                let value = self.with_fields(value, Type::Interval, modifier)?;
+                Ok(modified(
+                    self.cast(value, Type::Interval)?,
+                    modifier,
+                    Coercion::Explicit,
+                ))
             }
             _ => syntax_error(
                 "INTERVAL must be followed by a string: cast other values with ::interval",
             ),
+        }
+    }
+
+    /// Reads a literal for an interval type with fields, which give a bare number its unit. Any other value stays as it is.
+    pub(super) fn with_fields(&self, value: Expr, to: Type, modifier: Modifier) -> Result<Expr> {
+        match (&value.kind, value.ty, to, modifier) {
+            (
+                ExprKind::Constant(Datum::Text(text)),
+                Type::Unknown,
+                Type::Interval,
+                Modifier::Fields(fields, _),
+            ) => {
+                let read = |context: &Context| {
+                    Interval::parse_fields(text, context.styles.interval, fields)
+                        .map(Datum::Interval)
+                };
+                Ok(Expr::constant(self.read_styled(text, to, &read)?, to))
+            }
+            _ => Ok(value),
         }
     }
 
@@ -179,6 +172,7 @@ impl Binder<'_> {
         {
             return self.call("bit", vec![value, integer_constant(length.into())]);
         }
+        let value = self.with_fields(value, ty, modifier)?;
         Ok(modified(
             self.explicit_cast(value, ty)?,
             modifier,

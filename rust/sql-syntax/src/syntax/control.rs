@@ -1,6 +1,6 @@
 //! Statements that control transactions and session variables.
 
-use aurora_datum::{Result, quoted};
+use aurora_datum::{Interval, IntervalFields, IntervalStyle, Result, quoted};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::cursors::Named;
@@ -44,11 +44,12 @@ pub enum Control {
     Nothing(&'static str),
 }
 
-#[derive(Clone, Copy, Default, Debug)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct TransactionModes {
     /// The name of the isolation level.
     pub level: Option<&'static str>,
     pub read_only: Option<bool>,
+    pub is_deferrable: Option<bool>,
 }
 
 /// Parses a control statement. Returns `None` for any other kind.
@@ -125,48 +126,72 @@ impl Reader<'_> {
         let local = !begins_with(self.rest, "session authorization")
             && !self.take("session")
             && self.take("local");
-        self.refuse(&["transaction snapshot", "time zone interval"])?;
+        self.refuse(&["transaction snapshot"])?;
         if self.take("transaction") {
             return self.some_modes().map(Control::SetTransaction);
+        }
+        let (name, value) = self.assignment()?;
+        Ok(Control::Set { name, value, local })
+    }
+
+    /// What follows SET: the name of a setting, and its value unless that is DEFAULT.
+    pub(super) fn assignment(&mut self) -> Result<(String, Option<String>)> {
+        if self.take("time zone interval") {
+            return Ok(("timezone".to_owned(), Some(self.zone_interval()?)));
         }
         let forms = [
             ("time zone", "timezone"),
             ("names", "client_encoding"),
             ("schema", "search_path"),
             ("session authorization", "session_authorization"),
+            ("xml option", "xmloption"),
         ];
-        if let Some((_, name)) = forms.into_iter().find(|(words, _)| self.take(words)) {
-            let is_default = self.take("default") || self.take("local");
-            let value = (!is_default).then(|| self.value()).transpose()?;
-            return Ok(Control::Set {
-                name: name.to_owned(),
-                value,
-                local,
-            });
+        if let Some((words, name)) = forms.into_iter().find(|(words, _)| self.take(words)) {
+            let is_default = self.take("default")
+                || self.take("local")
+                || words == "names" && self.rest.is_empty();
+            let value = (!is_default).then(|| self.setting_item(name)).transpose()?;
+            return Ok((name.to_owned(), value));
         }
         let name = self.variable()?;
         if !self.take("to") && !self.take_token(&Token::Eq) && name != "role" {
             return Err(self.unexpected());
         }
         if self.take("default") {
-            return Ok(Control::Set {
-                name,
-                value: None,
-                local,
-            });
+            return Ok((name, None));
         }
-        let mut values = vec![self.value()?];
+        let mut values = vec![self.setting_item(&name)?];
         while self.take_token(&Token::Comma) {
-            values.push(self.value()?);
+            values.push(self.setting_item(&name)?);
         }
-        if name == "search_path" {
-            values = values.iter().map(|schema| quoted(schema)).collect();
-        }
-        Ok(Control::Set {
-            name,
-            value: Some(values.join(", ")),
-            local,
+        Ok((name, Some(values.join(", "))))
+    }
+
+    fn setting_item(&mut self, name: &str) -> Result<String> {
+        self.value().map(|item| {
+            if name == "search_path" {
+                quoted(&item)
+            } else {
+                item
+            }
         })
+    }
+
+    /// The offset after `TIME ZONE INTERVAL`, as a value of `TimeZone`.
+    fn zone_interval(&mut self) -> Result<String> {
+        if self.take_token(&Token::LParen) {
+            self.value()?;
+            self.expect(&Token::RParen)?;
+        }
+        let text = self.string()?;
+        let fields = ["hour to minute", "hour"]
+            .into_iter()
+            .find(|words| self.take(words));
+        let fields = fields.and_then(IntervalFields::named).unwrap_or_default();
+        Ok(format!(
+            "INTERVAL '{}'",
+            Interval::parse_fields(&text, IntervalStyle::default(), fields)?
+        ))
     }
 
     fn discard(&mut self) -> Result<Control> {
@@ -215,7 +240,6 @@ impl Reader<'_> {
         let mut modes = TransactionModes::default();
         let mut has_more = !self.rest.is_empty();
         while has_more {
-            self.refuse(&["deferrable"])?;
             if self.take("isolation level") {
                 modes.level = Some(
                     levels
@@ -227,7 +251,11 @@ impl Reader<'_> {
                 modes.read_only = Some(true);
             } else if self.take("read write") {
                 modes.read_only = Some(false);
-            } else if !self.take("not deferrable") {
+            } else if self.take("deferrable") {
+                modes.is_deferrable = Some(true);
+            } else if self.take("not deferrable") {
+                modes.is_deferrable = Some(false);
+            } else {
                 return Err(self.unexpected());
             }
             has_more = self.take_token(&Token::Comma) || !self.rest.is_empty();
@@ -246,7 +274,7 @@ impl Reader<'_> {
         self.name()
     }
 
-    fn variable(&mut self) -> Result<String> {
+    pub(super) fn variable(&mut self) -> Result<String> {
         let forms = [
             ("time zone", "timezone"),
             ("transaction isolation level", "transaction_isolation"),

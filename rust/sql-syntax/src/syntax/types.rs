@@ -1,7 +1,7 @@
 //! Names of types.
 
 use aurora_datum::custom::{BIT, VARBIT};
-use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use aurora_datum::{Error, IntervalFields, Modifier, Result, SqlState, Type};
 use sqlparser::ast::{
     self, ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, TimezoneInfo,
 };
@@ -88,7 +88,17 @@ fn type_with_arguments(data_type: &DataType, defined: Defined<'_>) -> Result<(Ty
             fields: None,
             precision,
         } => (Type::Interval, optional(precision)),
-        D::Interval { .. } => return Err(Error::unsupported("an interval type with fields")),
+        D::Interval {
+            fields: Some(fields),
+            precision,
+        } => {
+            let fields =
+                IntervalFields::named(&fields.to_string()).ok_or_else(|| invalid(data_type))?;
+            (
+                Type::Interval,
+                vec![fields.bits(), precision.as_ref().map_or(0xffff, number)],
+            )
+        }
         D::Custom(name, arguments) => {
             let argument = |argument: &ast::TypeModifier| match argument {
                 ast::TypeModifier::Number(digits, _) => {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_datum::Result;
+use aurora_datum::{Encoding, Result};
 use aurora_runtime::Connection;
 
 use super::connection::{Session, TransactionStatus};
@@ -12,7 +12,7 @@ use crate::error::OrSql;
 use crate::execute::Host;
 
 /// The settings whose changes a client is told of.
-const REPORTED: [&str; 12] = [
+const REPORTED: [&str; 13] = [
     "DateStyle",
     "IntervalStyle",
     "TimeZone",
@@ -21,6 +21,7 @@ const REPORTED: [&str; 12] = [
     "default_transaction_read_only",
     "in_hot_standby",
     "integer_datetimes",
+    "is_superuser",
     "server_encoding",
     "server_version",
     "session_authorization",
@@ -39,7 +40,7 @@ impl Session {
             self.assign(host, &name.to_ascii_lowercase(), Some(value.clone()), false)?;
         }
         self.refresh_role(host)?;
-        self.initial = Some(self.settings.clone());
+        self.keep_as_initial();
         {
             let mut progress = activity.progress.lock();
             let user = &self.settings.identity.login;
@@ -76,15 +77,6 @@ impl Session {
             return Ok(Vec::new());
         }
         let (reported, mut changed) = (self.reported.replace(self.settings.clone()), Vec::new());
-        if reported
-            .as_ref()
-            .is_none_or(|before| before.identity.current() != self.settings.identity.current())
-        {
-            changed.push((
-                "is_superuser",
-                if self.is_superuser() { "on" } else { "off" }.to_owned(),
-            ));
-        }
         for name in REPORTED {
             let value = self.settings.show(name)?;
             if reported
@@ -112,8 +104,20 @@ impl Session {
 
     /// How long the client may stay silent now.
     pub fn idle_timeout(&self) -> Option<Duration> {
-        self.settings
-            .idle_in_transaction_timeout
-            .filter(|_| self.is_in_block())
+        match self.is_in_block() {
+            true => self.settings.idle_in_transaction_timeout,
+            false => self.settings.idle_session_timeout,
+        }
+    }
+
+    /// The encoding of the client's text.
+    #[inline]
+    pub fn encoding(&self) -> Encoding {
+        self.settings.styles.encoding
+    }
+
+    /// Gives a setting that describes the server, such as `port`, the value that it shows.
+    pub fn show_as(&mut self, name: &str, value: &str) -> Result<()> {
+        Arc::make_mut(&mut self.settings).set_other(name, value)
     }
 }

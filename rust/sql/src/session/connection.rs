@@ -69,8 +69,7 @@ pub struct Session {
     pub autocommit: bool,
     pub(super) database: Arc<SqlDatabase>,
     pub(super) settings: Arc<Settings>,
-    /// The settings with which a client has connected, and those that it was last told of.
-    pub(super) initial: Option<Arc<Settings>>,
+    /// The settings that the client was last told of.
     pub(super) reported: Option<Arc<Settings>>,
     pub(super) state: Arc<SessionState>,
     /// Counts a client on the network among the connections of its instance.
@@ -97,7 +96,7 @@ impl Session {
         Session {
             autocommit: true,
             settings: Arc::new(settings),
-            initial: None,
+
             reported: None,
             state,
             counted: None,
@@ -277,8 +276,10 @@ impl Session {
         if self.status() != TransactionStatus::Failed {
             return Ok(());
         }
-        let message = "current transaction is aborted, so statements are refused; run ROLLBACK or ROLLBACK TO SAVEPOINT";
-        Err(Error::new(SqlState::IN_FAILED_SQL_TRANSACTION, message))
+        let message =
+            "current transaction is aborted, commands ignored until end of transaction block";
+        Err(Error::new(SqlState::IN_FAILED_SQL_TRANSACTION, message)
+            .with_hint("run ROLLBACK or ROLLBACK TO SAVEPOINT"))
     }
 
     /// Notices a promotion or a demotion of this instance, or of the whole cluster.

@@ -49,7 +49,7 @@ impl Session {
                     );
                 }
                 self.begin()?;
-                if modes.level.is_some() || modes.read_only.is_some() {
+                if modes != TransactionModes::default() {
                     self.set(true, |settings| apply(modes, &mut settings.modes))?;
                 }
                 if request.starts_with("START") {
@@ -105,6 +105,11 @@ impl Session {
                 "SET"
             }
             Control::Set { name, value, local } => {
+                if local && self.block.is_none() {
+                    let message = "SET LOCAL can only be used in transaction blocks";
+                    self.settings
+                        .notify("WARNING", SqlState::NO_ACTIVE_SQL_TRANSACTION, message);
+                }
                 self.assign(host, &name, value, local)?;
                 if request.starts_with("RESET") {
                     "RESET"
@@ -196,6 +201,7 @@ fn in_block<'a>(block: &'a mut Option<Block>, what: &str) -> Result<&'a mut Bloc
 )]
 fn apply(given: TransactionModes, modes: &mut Modes) -> Result<()> {
     given.level.and_then(|level| modes.set_level(level));
+    modes.is_deferrable = given.is_deferrable.unwrap_or(modes.is_deferrable);
     modes.read_only = given.read_only.unwrap_or(modes.read_only);
     Ok(())
 }

@@ -130,6 +130,9 @@ impl Session {
         identity.database = database.check_connect(&identity, name, host)?;
         let mut session = Session::connect(database, name, host)?;
         Arc::make_mut(&mut session.settings).set_identity(identity);
+        Arc::make_mut(&mut session.settings).shows_superuser = session
+            .database
+            .is_superuser(&session.settings.identity, host)?;
         Ok(session)
     }
 

@@ -18,7 +18,7 @@ use super::schema_change::change_schema;
 use crate::error::{OrSql, cluster_cause};
 use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
 use crate::schema;
-use crate::settings::{Modes, Settings, canonical_name};
+use crate::settings::{Definition, Modes, Settings, canonical_name};
 use crate::syntax::{Control, Dialect};
 
 impl SqlDatabase {
@@ -63,6 +63,7 @@ impl SqlDatabase {
                 isolation,
                 is_uncommitted: false,
                 keeps_snapshot: false,
+                is_deferrable: false,
                 read_only,
             },
             parallel_query: txn.parallel_query(),
@@ -266,7 +267,7 @@ impl SqlDatabase {
             }
             Ok(outcome)
         };
-        match !settings.mysql.foreign_key_checks && prepared.writes() {
+        match !settings.checks_foreign_keys() && prepared.writes() {
             true => schema::ignoring_foreign_keys(txn, Via(request.host), run),
             false => run(),
         }
@@ -346,10 +347,8 @@ pub(super) fn set_constraints(
 
 pub(super) fn show(name: &str, settings: &Settings) -> Result<Outcome> {
     if name.eq_ignore_ascii_case("all") {
-        let values = settings
-            .show_all()?
-            .into_iter()
-            .flat_map(|(name, value)| [name.to_owned(), value]);
+        let values =
+            Definition::listed().flat_map(|of| [of.name.to_owned(), settings.value_of(of)]);
         return Ok(Outcome::text(
             "SHOW",
             &["name", "setting"],

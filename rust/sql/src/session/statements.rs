@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{
-    Coercion, Context, Datum, Error, Result, SqlState, Type, cast, coercion, decode_text,
+    Coercion, Context, Datum, Encoding, Error, Result, SqlState, Type, cast, coercion,
 };
 use rustc_hash::FxHashMap;
 use sqlparser::ast;
@@ -67,12 +67,14 @@ impl PreparedStatement {
         let value = match (bytes, is_enum) {
             (None, _) => Datum::Null,
             (Some(bytes), false) if is_binary => Datum::from_binary(context, bytes, ty)?,
-            (Some(bytes), false) => Datum::parse(context, decode_text(bytes)?, ty)?,
+            (Some(bytes), false) => {
+                Datum::parse(context, &context.styles.encoding.decode(bytes)?, ty)?
+            }
             (Some(bytes), true) if is_binary && ty.element().is_some() => as_text(
                 &Datum::from_binary(context, bytes, Type::Array(&Type::Text))?,
                 context,
             ),
-            (Some(bytes), true) => Datum::text(decode_text(bytes)?),
+            (Some(bytes), true) => Datum::text(&*context.styles.encoding.decode(bytes)?),
         };
         Ok(Parameter { value, ty })
     }
@@ -421,7 +423,10 @@ impl Session {
             );
         };
         statement.check_count(row.len(), SqlState::SYNTAX_ERROR)?;
-        let context = outcome.context();
+        let mut context = outcome.context().clone();
+        // The arguments have been decoded with the statement.
+        context.styles.encoding = Encoding::UTF8;
+        let context = &context;
         let convert = |(index, (value, column)): (usize, (&Datum, &OutputColumn))| match statement
             .parameters[index]
         {

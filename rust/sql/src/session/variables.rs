@@ -8,7 +8,7 @@ use super::connection::Session;
 use crate::catalog::SearchPath;
 use crate::client::LastValues;
 use crate::execute::Host;
-use crate::settings::{IDENTITY, Settings};
+use crate::settings::{Definition, IDENTITY, Settings};
 
 impl Session {
     /// Changes a setting. Without a value, it returns to the one that the session began with.
@@ -19,10 +19,29 @@ impl Session {
         value: Option<String>,
         is_local: bool,
     ) -> Result<()> {
+        let initial = || self.settings.initial.as_ref()?.show(name).ok();
+        let value = value.or_else(|| initial().filter(|_| name != "session_authorization"));
+        if Definition::named(name).is_ok_and(Definition::needs_superuser)
+            && value != self.settings.show(name).ok()
+            && !self.is_superuser()
+        {
+            let message = format!("permission denied to set parameter \"{name}\"");
+            return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        }
+        self.assign_permitted(host, name, value, is_local)
+    }
+
+    /// Changes a setting, even one that only a superuser may change.
+    pub(super) fn assign_permitted(
+        &mut self,
+        host: &dyn Host,
+        name: &str,
+        value: Option<String>,
+        is_local: bool,
+    ) -> Result<()> {
         if IDENTITY.contains(&name) {
             return self.assume(host, (name, value.as_deref()), is_local);
         }
-        let value = value.or_else(|| self.initial.as_ref()?.show(name).ok());
         self.set(is_local, |settings| settings.set(name, value.as_deref()))?;
         if name == "aurora_read_at" && self.block.as_ref().is_none_or(|block| block.txn.is_none()) {
             // A snapshot may have been replaced, and a clone holds memory.
@@ -42,6 +61,7 @@ impl Session {
 
     pub(super) fn reset_all(&mut self) -> Result<()> {
         let initial = self
+            .settings
             .initial
             .as_ref()
             .unwrap_or(&self.database.defaults)
@@ -56,11 +76,22 @@ impl Session {
                 }),
                 session: settings.session.clone(),
                 is_standby: settings.is_standby,
+                shows_superuser: settings.shows_superuser,
+                initial: settings.initial.clone(),
                 ..Settings::clone(&initial)
             };
             settings.set_identity(identity);
             Ok(())
         })
+    }
+
+    /// Makes the present settings those to which `RESET` returns.
+    pub(super) fn keep_as_initial(&mut self) {
+        let initial = Settings {
+            initial: None,
+            ..Settings::clone(&self.settings)
+        };
+        Arc::make_mut(&mut self.settings).initial = Some(Arc::new(initial));
     }
 
     pub(super) fn discard_sequences(&self) {
@@ -81,6 +112,7 @@ impl Session {
         self.discard_sequences();
         self.discard_temporary(host)?;
         self.assume(host, ("session_authorization", None), false)?;
+        self.assign(host, "role", None, false)?;
         self.reset_all()
     }
 
@@ -102,6 +134,9 @@ impl Session {
                 txn.as_deref(),
                 host,
             )?);
+            settings.shows_superuser = database
+                .is_superuser(&settings.identity, host)
+                .unwrap_or(false);
             Ok(())
         })
     }

@@ -40,10 +40,6 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     // All of these are in `pg_catalog`, which is always searched.
     ("pg_collation_is_visible pg_opclass_is_visible pg_opfamily_is_visible pg_operator_is_visible pg_conversion_is_visible(oid) bool stable", |_, _| Ok(Datum::Bool(true))),
     ("pg_get_userbyid(oid) name stable", |env, a| Ok(Datum::text(env.directory()?.role_name(oid(&a[0]))))),
-    ("pg_encoding_to_char(int4) name stable", |_, a| match integer(&a[0]) {
-        6 => Ok(Datum::text("UTF8")),
-        _ => Err(Error::unsupported("an encoding other than UTF8")),
-    }),
     ("pg_get_expr(text, oid, bool?) text stable", |env, a| {
         let text = env.directory()?.readable(text(&a[0]));
         Ok(Datum::text(if flag(a.get(2)) == Some(true) { unparenthesized(&text) } else { text }))

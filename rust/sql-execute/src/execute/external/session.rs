@@ -12,7 +12,7 @@ use super::call::{Scalar, flag, integer, text};
 use crate::client::{Assignment, SessionState, Signal, is_standby, lock_name};
 use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
-use crate::settings::Settings;
+use crate::settings::{IDENTITY, Settings};
 
 const WARNING: SqlState = SqlState("01000");
 
@@ -89,9 +89,17 @@ fn set_config(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         text(&a[0]).to_ascii_lowercase(),
         (!a[1].is_null()).then(|| text(&a[1])),
     );
-    let mut changed = Settings::clone(&env.run.settings);
-    changed.set(&name, value)?;
-    let shown = changed.show(&name)?;
+    let settings = &env.run.settings;
+    let initial = || settings.initial.as_ref()?.show(&name).ok();
+    let shown = match value.map(str::to_owned).or_else(initial) {
+        // The session checks these when it takes the role.
+        role if IDENTITY.contains(&&*name) => role.unwrap_or_default(),
+        value => {
+            let mut changed = Settings::clone(settings);
+            changed.set(&name, value.as_deref())?;
+            changed.show(&name)?
+        }
+    };
     let is_local = flag(a.get(2)) == Some(true);
     let mut assignments = session(env, "set_config")?.assignments.lock();
     assignments.retain(|earlier| (&earlier.name, earlier.is_local) != (&name, is_local));

@@ -1,0 +1,198 @@
+//! Shows and changes settings by name.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_datum::{Encoding, Error, IntervalStyle, Result, SqlState, Zone};
+use aurora_runtime::PqMode;
+
+use super::definitions::{Definition, IDENTITY};
+use super::values::{format_date_style, format_number, on_or_off, parse_number, with_date_style};
+use super::{SEVERITIES, Settings, severity_rank};
+use crate::catalog::AccessPaths;
+use crate::error::fail;
+
+impl Settings {
+    /// The value of a setting as text.
+    pub fn show(&self, name: &str) -> Result<String> {
+        match Definition::named(name) {
+            Ok(definition) => Ok(self.value_of(definition)),
+            Err(unknown) => self.other(name).ok_or(unknown),
+        }
+    }
+
+    fn other(&self, name: &str) -> Option<String> {
+        self.others.get(&name.to_ascii_lowercase()).cloned()
+    }
+
+    pub fn value_of(&self, definition: &Definition) -> String {
+        let timeout = |limit: Option<Duration>| {
+            format_number(limit.unwrap_or_default().as_millis() as f64, "ms")
+        };
+        let text: &str = match definition.name {
+            "statement_timeout" => &timeout(self.statement_timeout),
+            "lock_timeout" => &timeout(self.lock_timeout),
+            "idle_in_transaction_session_timeout" => &timeout(self.idle_in_transaction_timeout),
+            "idle_session_timeout" => &timeout(self.idle_session_timeout),
+            "client_min_messages" => SEVERITIES[self.least_severity],
+            "client_encoding" => self.styles.encoding.name(),
+            "DateStyle" => &format_date_style(self.styles),
+            "TimeZone" => self.zone.name(),
+            "in_hot_standby" => on_or_off(self.is_standby),
+            "is_superuser" => on_or_off(self.shows_superuser),
+            "search_path" => &self.path.text,
+            "role" => self
+                .identity
+                .role
+                .as_ref()
+                .map_or("none", |role| &role.name),
+            "session_authorization" => self.identity.session_user(),
+            "application_name" => &self.application_name,
+            "aurora_query_memory" => &format_number(self.memory_bytes as f64, "B"),
+            "aurora_read_at" => &self.read_at,
+            "aurora_bulk_copy" => on_or_off(self.bulk_copy),
+            "aurora_bulk_numbers" => on_or_off(self.bulk_numbers),
+            "aurora_access_paths" => match self.path.access_paths {
+                AccessPaths::Off => "off",
+                AccessPaths::On => "on",
+                AccessPaths::Force => "force",
+            },
+            "aurora_parallel_query" => match self.parallel_query {
+                None => "default",
+                Some(PqMode::Off) => "off",
+                Some(PqMode::Auto) => "on",
+                Some(PqMode::Force) => "force",
+            },
+            "default_transaction_deferrable" => on_or_off(self.default_modes.is_deferrable),
+            "default_transaction_isolation" => self.default_modes.level(),
+            "default_transaction_read_only" => on_or_off(self.default_modes.read_only),
+            "transaction_deferrable" => on_or_off(self.modes.is_deferrable),
+            "transaction_isolation" => self.modes.level(),
+            "transaction_read_only" => on_or_off(self.modes.read_only || self.is_standby),
+            name => {
+                return self
+                    .other(name)
+                    .unwrap_or_else(|| definition.default_text());
+            }
+        };
+        text.to_owned()
+    }
+
+    /// Changes a setting. `None` restores its default.
+    pub fn set(&mut self, name: &str, value: Option<&str>) -> Result<()> {
+        if name.contains('.') {
+            check_custom_name(name)?;
+            return self.set_other(&name.to_ascii_lowercase(), value.unwrap_or_default());
+        }
+        let definition = Definition::named(name)?;
+        let value = match value {
+            Some(value) => definition.checked(value),
+            None => definition.checked(&Settings::default().value_of(definition)),
+        }?;
+        self.apply(definition, &value)?;
+        if self.path.styles != self.styles.for_input() {
+            Arc::make_mut(&mut self.path).styles = self.styles.for_input();
+        }
+        Ok(())
+    }
+
+    /// `value` has passed [`Definition::checked`].
+    fn apply(&mut self, definition: &Definition, value: &str) -> Result<()> {
+        let count = |unit| parse_number(value, unit).unwrap_or_default() as u64;
+        let timeout = || Some(Duration::from_millis(count("ms"))).filter(|limit| !limit.is_zero());
+        let invalid = |expected| definition.invalid(value, expected);
+        let is_on = value == "on";
+        match definition.name {
+            "TimeZone" => self.zone = Zone::named(value)?,
+            "DateStyle" => {
+                let styles = with_date_style(self.styles, value);
+                self.styles = styles
+                    .ok_or_else(|| invalid("ISO, SQL, Postgres or German, and MDY, DMY or YMD"))?;
+            }
+            "client_encoding" => self.styles.encoding = Encoding::named(value)?,
+            "search_path" => {
+                let path = self.path.with_text(value);
+                self.path =
+                    Arc::new(path.ok_or_else(|| invalid("names of schemas, separated by commas"))?);
+            }
+            "application_name" => value.clone_into(&mut self.application_name),
+            "statement_timeout" => self.statement_timeout = timeout(),
+            "lock_timeout" => self.lock_timeout = timeout(),
+            "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout(),
+            "idle_session_timeout" => self.idle_session_timeout = timeout(),
+            "client_min_messages" => self.least_severity = severity_rank(value).unwrap_or(0),
+            "aurora_read_at" => value.trim().clone_into(&mut self.read_at),
+            "aurora_query_memory" => {
+                self.memory_bytes = usize::try_from(count("B")).unwrap_or(usize::MAX);
+                self.exceeds_budget = self.memory_bytes > aurora_memory::limit();
+            }
+            "aurora_bulk_copy" => self.bulk_copy = is_on,
+            "aurora_bulk_numbers" => self.bulk_numbers = is_on,
+            "aurora_access_paths" => {
+                Arc::make_mut(&mut self.path).access_paths = match value {
+                    "off" => AccessPaths::Off,
+                    "force" => AccessPaths::Force,
+                    _ => AccessPaths::On,
+                };
+            }
+            "aurora_parallel_query" => {
+                self.parallel_query = match value {
+                    "off" => Some(PqMode::Off),
+                    "on" => Some(PqMode::Auto),
+                    "force" => Some(PqMode::Force),
+                    _ => None,
+                };
+            }
+            "default_transaction_deferrable" => self.default_modes.is_deferrable = is_on,
+            "default_transaction_isolation" => _ = self.default_modes.set_level(value),
+            "default_transaction_read_only" => self.default_modes.read_only = is_on,
+            "transaction_deferrable" => self.modes.is_deferrable = is_on,
+            "transaction_isolation" => _ = self.modes.set_level(value),
+            "transaction_read_only" => self.modes.read_only = is_on,
+            name @ ("in_hot_standby" | "is_superuser") => {
+                return fail(
+                    SqlState::CANT_CHANGE_RUNTIME_PARAM,
+                    format!("parameter \"{name}\" cannot be changed"),
+                );
+            }
+            name if IDENTITY.contains(&name) => {
+                return Err(Error::unsupported(format!("changing {name} here")));
+            }
+            name => self.apply_other(name, value)?,
+        }
+        Ok(())
+    }
+
+    /// Changes a setting that is shown from its text.
+    fn apply_other(&mut self, name: &str, value: &str) -> Result<()> {
+        match name {
+            "IntervalStyle" => {
+                self.styles.interval = match value {
+                    "postgres_verbose" => IntervalStyle::Verbose,
+                    "sql_standard" => IntervalStyle::SqlStandard,
+                    "iso_8601" => IntervalStyle::Iso8601,
+                    _ => IntervalStyle::Postgres,
+                };
+            }
+            "bytea_output" => self.styles.escapes_bytes = value == "escape",
+            "extra_float_digits" => {
+                let extra = value.parse::<i8>().ok();
+                self.styles.float_digits_dropped =
+                    extra.filter(|extra| *extra <= 0).map(i8::unsigned_abs);
+            }
+            "session_replication_role" => self.has_replica_role = value == "replica",
+            _ => {}
+        }
+        self.set_other(&name.to_ascii_lowercase(), value)
+    }
+}
+
+fn check_custom_name(name: &str) -> Result<()> {
+    match name.split('.').any(str::is_empty) {
+        true => fail(
+            SqlState::INVALID_NAME,
+            format!("invalid configuration parameter name \"{name}\""),
+        ),
+        false => Ok(()),
+    }
+}
