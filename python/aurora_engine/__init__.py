@@ -63,6 +63,7 @@ from aurora_engine._schema.types import (
 )
 from aurora_engine.aio import Aio
 from aurora_engine.aio.change_log import AsyncChangeStream
+from aurora_engine.aio.notifications import AsyncListener
 from aurora_engine.aio.reads import AsyncScan, AsyncView
 from aurora_engine.backup import (
     Backups,
@@ -96,6 +97,7 @@ from aurora_engine.exceptions import (
     UsageError,
 )
 from aurora_engine.history import Backtrack, BacktrackWindow, Change, Changes, Snapshot
+from aurora_engine.notifications import Listener, Notification
 from aurora_engine.replication.state import RegionReplica, ReplicationStatus
 from aurora_engine.server import Server
 from aurora_engine.status import Event, InstanceStatus, NodeStatus, Status
@@ -104,6 +106,7 @@ __all__ = [
     "Agg",
     "Aio",
     "AsyncChangeStream",
+    "AsyncListener",
     "AsyncSavepoint",
     "AsyncScan",
     "AsyncTransaction",
@@ -144,8 +147,10 @@ __all__ = [
     "Int64",
     "Isolation",
     "Json",
+    "Listener",
     "LoggedCommit",
     "NodeStatus",
+    "Notification",
     "OutcomeUnknown",
     "Partition",
     "Partitions",

@@ -939,6 +939,13 @@ class SqlSession:
         """Commits the open transaction, if any. A failed transaction is rolled back."""
     def rollback(self) -> None:
         """Rolls back the open transaction, if any."""
+    def notifications(self) -> list[tuple[str, str, int]]:
+        """Returns ``(channel, payload, pid)`` for each new notification on the channels of its ``LISTEN`` statements.
+
+        It does not wait for one, and returns none within a transaction. ``Cluster.listen`` waits.
+        """
+    def _arrived(self) -> list[tuple[str, str, int]]: ...
+    def _descriptor(self) -> int: ...
     def close(self) -> None:
         """Rolls back the open transaction and ends the session."""
     def __enter__(self) -> Self: ...

@@ -28,6 +28,7 @@ from aurora_engine._util.replay import replayable
 from aurora_engine._util.retry import RETRIES, check_retries
 from aurora_engine.aio._loop import sleep, to_thread
 from aurora_engine.aio.change_log import AsyncChangeStream
+from aurora_engine.aio.notifications import AsyncListener
 from aurora_engine.aio.reads import AsyncScan, AsyncView, in_thread, sql_in
 from aurora_engine.backup import RestorePlan
 from aurora_engine.endpoints import Endpoint, Failover
@@ -370,6 +371,10 @@ class Aio(_engine.Aio, Generic[C]):
     async def change_stream(self, after: int | None = None, **options: Any) -> AsyncChangeStream:
         """Opens ``Cluster.change_stream`` for ``async for``."""
         return AsyncChangeStream(await to_thread(self.cluster.change_stream, after, **options))
+
+    def listen(self, *channels: str, **options: Any) -> AsyncListener:
+        """``Cluster.listen`` for ``async for`` and ``async with``."""
+        return AsyncListener(lambda: self.cluster.listen(*channels, **options))
 
     async def preview_backtrack(self, to: Moment) -> dict[str, Changes]:
         """The awaitable form of ``Cluster.preview_backtrack``."""

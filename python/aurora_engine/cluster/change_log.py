@@ -1,4 +1,4 @@
-"""The methods of ``Cluster`` that control and read its change log."""
+"""The methods of ``Cluster`` that control and read its change log, and that listen for notifications."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import datetime as dt
 from aurora_engine import _engine
 from aurora_engine._util.arguments import check_number, invalid_option
 from aurora_engine.change_log import POSITION_MAX, ChangeLog, ChangeStream, change_log_of
+from aurora_engine.notifications import Listener
 
 RETENTION = dt.timedelta(days=1)
 RETENTION_MAX = dt.timedelta(days=90)
@@ -61,3 +62,16 @@ class ChangeLogging(_engine.Cluster):
             ChangeLogRewound: A backtrack has undone the commit at the position.
         """
         return ChangeStream(self, after, timeout)
+
+    def listen(
+        self, *channels: str, database: str | None = None, timeout: dt.timedelta | float | None = None
+    ) -> Listener:
+        """Returns an iterator over the notifications that any process of the cluster commits from now on.
+
+        Args:
+            channels: Their exact names. SQL turns an unquoted name into lower case.
+            database: The SQL database of the channels, if it is not the default one.
+            timeout: The iteration ends when nothing has arrived for this long, and can be continued later. By default
+                it waits until the listener is closed.
+        """
+        return Listener(self, channels, database, timeout)

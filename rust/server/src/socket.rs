@@ -2,6 +2,7 @@
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpStream};
+use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -193,6 +194,25 @@ impl Socket {
     pub fn is_readable(&self, limit: Duration) -> bool {
         self.tls.as_ref().is_some_and(|tls| !tls.wants_read())
             || self.tcp.poll(PollFlags::IN, limit)
+    }
+
+    /// Waits until the socket or another descriptor is readable. Returns false if it is the socket, or the time is up.
+    pub fn wait_for_other(&self, other: BorrowedFd<'_>) -> bool {
+        let has_input = self.tls.as_ref().is_some_and(|tls| !tls.wants_read());
+        let (Ok(left), false) = (self.tcp.time_left(), has_input || self.tcp.is_terminated())
+        else {
+            return false;
+        };
+        let mut both = [
+            PollFd::new(&*self.tcp.stream, PollFlags::IN),
+            PollFd::new(&other, PollFlags::IN),
+        ];
+        // After a signal, the caller finds nothing and waits again.
+        let _ = poll(
+            &mut both,
+            left.and_then(|left| Timespec::try_from(left).ok()).as_ref(),
+        );
+        both[0].revents().is_empty()
     }
 
     /// Reads at least one byte.

@@ -31,7 +31,9 @@ pub use catalog::mysql::{
     StoredColumn, collated_column, member_name, mysql_name, mysql_string, namespace_in,
 };
 pub use catalog::{DEFAULT_DATABASE, FullName, declared_type, kind_of_object};
-pub use client::{Activity, Client, Encryption, Notice, Signal, Transport, is_standby};
+pub use client::{
+    Activity, Client, Encryption, Notice, Notification, Signal, Transport, is_standby,
+};
 pub use error::{OrSql, mysql_code};
 pub use execute::Host;
 pub use password::{MySqlVerifier, Verifier};

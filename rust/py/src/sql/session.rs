@@ -1,5 +1,7 @@
 //! Runs SQL statements: by themselves, in a transaction, or in a session.
 
+use std::os::fd::AsRawFd;
+
 use aurora_datum::{Error, SqlState};
 use aurora_sql::{Dialect, Outcome, Request, Session, TransactionStatus};
 use parking_lot::Mutex;
@@ -142,6 +144,14 @@ fn open<'a>(py: Python<'_>, session: &'a mut Option<Session>) -> PyResult<&'a mu
     session.as_mut().ok_or_else(|| raise_sql(py, closed()))
 }
 
+fn arrived(session: &Session) -> aurora_datum::Result<Vec<(String, String, i32)>> {
+    let taken = session.take_notifications()?;
+    Ok(taken
+        .iter()
+        .map(|of| (of.channel.clone(), of.payload.clone(), of.sender))
+        .collect())
+}
+
 #[pymethods]
 impl SqlSession {
     /// Runs one statement.
@@ -166,6 +176,28 @@ impl SqlSession {
     /// Rolls the open transaction back, if any.
     fn rollback(&self, py: Python<'_>) -> PyResult<()> {
         open(py, &mut lock(py, &self.0)).map(Session::rollback)
+    }
+
+    /// The channel, the payload and the sender of each notification since the last call.
+    fn notifications(&self, py: Python<'_>) -> PyResult<Vec<(String, String, i32)>> {
+        let mut session = lock(py, &self.0);
+        let session = open(py, &mut session)?;
+        with_host(py, move |host| {
+            session.receive_notifications(host);
+            arrived(session)
+        })
+    }
+
+    /// Those that have arrived already. It never waits for storage.
+    fn _arrived(&self, py: Python<'_>) -> PyResult<Vec<(String, String, i32)>> {
+        arrived(open(py, &mut lock(py, &self.0))?).map_err(|error| raise_sql(py, error))
+    }
+
+    /// A descriptor that is readable when notifications have arrived, or -1 if none can.
+    fn _descriptor(&self, py: Python<'_>) -> PyResult<i32> {
+        Ok(open(py, &mut lock(py, &self.0))?
+            .notification_descriptor()
+            .map_or(-1, |fd| fd.as_raw_fd()))
     }
 
     /// Rolls the open transaction back and ends the session.

@@ -28,6 +28,7 @@ pub(crate) fn serve(stream: Arc<TcpStream>, place: Place) {
             peer,
             place,
             skips_to_sync: false,
+            is_ready: false,
             offset: 0,
         };
         let ended = connection.run();
@@ -45,6 +46,8 @@ struct Connection<'a> {
     place: &'a Place,
     /// Set after an error in the extended protocol.
     skips_to_sync: bool,
+    /// Whether the client has the answer to all that it has sent.
+    is_ready: bool,
     /// The characters before the running statement in its Query message.
     offset: usize,
 }
@@ -71,6 +74,7 @@ impl Connection<'_> {
                     )));
                 }
             }
+            self.is_ready = false;
             let is_last = matches!(kind, b'Q' | b'S' | b'F');
             if let Err(error) = frame.and_then(|frame| self.handle(frame)) {
                 self.fail(error)?;
@@ -84,7 +88,10 @@ impl Connection<'_> {
 
     /// The type of the next message, and the message unless it does not fit in memory.
     fn next_frame(&mut self) -> Result<(u8, Result<BytesMut>)> {
-        let read = || match (self.peer.peek()?, self.peer.frame()) {
+        let read = || match (
+            self.relay_while_idle().and_then(|()| self.peer.peek())?,
+            self.peer.frame(),
+        ) {
             (_, Err(error)) if !is_shortage(&error) => Err(error),
             read => Ok(read),
         };
@@ -99,6 +106,29 @@ impl Connection<'_> {
                 format!("terminating connection due to {limit} timeout"),
             )
         })
+    }
+
+    /// Sends notifications as they arrive, until the client sends something.
+    fn relay_while_idle(&self) -> Result<()> {
+        while let Some(arrivals) = self.session.notification_descriptor()
+            && self.is_ready
+            && self.peer.incoming.borrow().is_empty()
+            && self.peer.socket.borrow().wait_for_other(arrivals)
+        {
+            self.send_notifications()?;
+            self.peer.flush()?;
+        }
+        Ok(())
+    }
+
+    fn send_notifications(&self) -> Result<()> {
+        self.session
+            .take_notifications()?
+            .iter()
+            .try_for_each(|notification| {
+                self.peer.out().notification(notification);
+                self.peer.flush_if_full()
+            })
     }
 
     fn handle(&mut self, frame: BytesMut) -> Result<()> {
@@ -259,6 +289,9 @@ impl Connection<'_> {
         for (name, value) in self.session.await_client()? {
             self.peer.out().setting(name, &value);
         }
+        self.session.receive_notifications(self.peer);
+        self.send_notifications()?;
+        self.is_ready = true;
         self.peer.out().ready(self.session.status());
         self.peer.end_answer()
     }

@@ -1,7 +1,7 @@
 //! The server's messages. They are written straight into the send buffer, so that a row costs no allocation.
 
 use aurora_datum::{Context, Datum, Encoding, Error, Field, Result, SqlState, Type};
-use aurora_sql::{OutputColumn, RESULT_CHANGED, TransactionStatus};
+use aurora_sql::{Notification, OutputColumn, RESULT_CHANGED, TransactionStatus};
 use bytes::BufMut;
 
 /// The messages without a body, by their type.
@@ -114,6 +114,15 @@ impl Outgoing {
             [name, value]
                 .iter()
                 .for_each(|text| put_text(out, encoding, text))
+        });
+    }
+
+    pub fn notification(&mut self, notification: &Notification) {
+        let encoding = self.encoding;
+        self.message(b'A', |out| {
+            out.put_i32(notification.sender);
+            put_text(out, encoding, &notification.channel);
+            put_text(out, encoding, &notification.payload);
         });
     }
 

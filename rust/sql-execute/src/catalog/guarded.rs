@@ -89,6 +89,8 @@ impl Need {
 #[derive(Clone, Default, Debug)]
 pub struct Needs {
     pub privileges: Vec<Need>,
+    /// Whether it calls `pg_notify`, which needs a place for its notifications.
+    pub outbox: bool,
     /// For each read of the password verifiers, the view that reads them, if any.
     pub password_reads: Vec<Option<u32>>,
     /// The roles in the state for which the plan is valid.

@@ -6,13 +6,17 @@
 //! | `counters` | the scans and writes of each table |
 //! | `claims` | finds deadlocks among advisory locks |
 //! | `advisory` | advisory locks |
+//! | `outbox` | notifications that wait for their commit |
+//! | `exports` | exported snapshots |
 //! | `mysql` | warnings, user variables and `LAST_INSERT_ID` |
 
 mod activity;
 mod advisory;
 mod claims;
 mod counters;
+mod exports;
 mod mysql;
+mod outbox;
 
 use std::sync::{Arc, OnceLock};
 
@@ -25,7 +29,9 @@ pub use activity::{Activities, Activity, Encryption, Signal, Transport, without_
 pub use advisory::{AdvisoryLocks, lock_key, lock_name};
 pub use claims::Claims;
 pub use counters::{Counted, Counters, Event, Totals};
+pub use exports::Export;
 pub use mysql::{Checkpoint, MySqlState};
+pub use outbox::{CHANNEL_BYTES_MAX, ChannelRequest, Notification, Outbox};
 
 use crate::plan::OutputColumn;
 
@@ -125,6 +131,11 @@ pub struct SessionState {
     pub advisory_locks: Mutex<AdvisoryLocks>,
     /// The prepared statements that have a name.
     pub prepared: Mutex<FxHashMap<String, ListedStatement>>,
+    pub outbox: Mutex<Outbox>,
+    /// The channels that it listens to.
+    pub channels: Mutex<Vec<String>>,
+    /// The snapshots that its transaction has exported.
+    pub exports: Mutex<Vec<Arc<Export>>>,
     pub last_values: Mutex<LastValues>,
     /// The cursors that DECLARE has made, by name. An entry is dead once its cursor is closed.
     pub cursors: Mutex<FxHashMap<String, std::sync::Weak<CurrentRows>>>,

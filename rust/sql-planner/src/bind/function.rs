@@ -191,7 +191,8 @@ impl Binder<'_> {
         resolved: &Resolved,
         arguments: Vec<Expr>,
     ) -> Result<Vec<Expr>> {
-        self.writes |= matches!(resolved.function.name, "nextval" | "setval")
+        self.needs.outbox |= resolved.function.name == "pg_notify";
+        self.writes |= matches!(resolved.function.name, "pg_notify" | "nextval" | "setval")
             || resolved.function.name.contains("advisory_xact");
         arguments
             .into_iter()

@@ -34,6 +34,14 @@ pub enum Control {
         deferred: bool,
     },
     ResetAll,
+    SetSnapshot(String),
+    Listen(String),
+    /// Without a channel, all are meant.
+    Unlisten(Option<String>),
+    Notify {
+        channel: String,
+        payload: String,
+    },
     Show(String),
     Named(Named),
     MySql(Box<SessionStatement>),
@@ -106,14 +114,31 @@ impl Reader<'_> {
             } else if self.take("discard") {
                 self.discard()?
             } else if self.take("unlisten") {
-                if !self.take_token(&Token::Mul) {
-                    self.name()?;
-                }
-                Control::Nothing("UNLISTEN")
+                Control::Unlisten(
+                    (!self.take_token(&Token::Mul))
+                        .then(|| self.identifier())
+                        .transpose()?,
+                )
+            } else if self.take("listen") {
+                Control::Listen(self.identifier()?)
+            } else if self.take("notify") {
+                self.notify()?
             } else {
                 return Ok(self.named()?.map(Control::Named));
             },
         ))
+    }
+
+    fn notify(&mut self) -> Result<Control> {
+        let channel = self.identifier()?;
+        let payload = self
+            .take_token(&Token::Comma)
+            .then(|| self.string())
+            .transpose()?;
+        Ok(Control::Notify {
+            channel,
+            payload: payload.unwrap_or_default(),
+        })
     }
 
     fn set(&mut self) -> Result<Control> {
@@ -126,7 +151,9 @@ impl Reader<'_> {
         let local = !begins_with(self.rest, "session authorization")
             && !self.take("session")
             && self.take("local");
-        self.refuse(&["transaction snapshot"])?;
+        if self.take("transaction snapshot") {
+            return self.string().map(Control::SetSnapshot);
+        }
         if self.take("transaction") {
             return self.some_modes().map(Control::SetTransaction);
         }

@@ -11,8 +11,8 @@ const PARSED: &str = "select insert update delete with values table explain crea
     copy lock merge";
 
 /// The first words of PostgreSQL's other statements.
-const REFUSED: &str = "call do import listen load \
-    notify reassign refresh security";
+const REFUSED: &str = "call do import load \
+    reassign refresh security";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
 const REFUSED_OBJECTS: &str = "access aggregate cast collation conversion default domain event \

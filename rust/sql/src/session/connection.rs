@@ -15,6 +15,7 @@ use aurora_session::{Engine, Transaction};
 
 use super::database::SqlDatabase;
 use super::mysql::MySqlParts;
+use super::notifications::Listener;
 use super::outcome::Outcome;
 use super::planning::{Command, Data};
 use super::portals::Portals;
@@ -58,6 +59,7 @@ pub(super) struct Mark {
     pub name: String,
     /// `None` until the transaction begins.
     pub savepoint: Option<Savepoint>,
+    pub outbox_position: usize,
     pub first_portal: u64,
     pub settings: Arc<Settings>,
     pub after_commit: Arc<Settings>,
@@ -81,6 +83,7 @@ pub struct Session {
     pub(super) past: Option<(String, Arc<SqlDatabase>)>,
     pub(super) mysql: MySqlParts,
     pub(super) temporary: Option<Temporary>,
+    pub(super) listener: Option<Listener>,
     /// Whether the cluster was read-only, and at which LSN.
     follows: (Lsn, bool),
 }
@@ -107,6 +110,7 @@ impl Session {
             past: None,
             mysql: MySqlParts::default(),
             temporary: None,
+            listener: None,
             follows: (Lsn::NONE, false),
         }
     }
@@ -188,6 +192,7 @@ impl Session {
         if outcome.is_err() {
             self.fail();
         } else if self.block.is_none() {
+            self.state.exports.lock().clear();
             self.state.advisory_locks.lock().end_transaction();
         }
         outcome
@@ -237,12 +242,11 @@ impl Session {
         };
         let (txn, settings) = (block.txn.clone(), block.after_commit.clone());
         self.detach_cursors(host)?;
-        if let Some(txn) = txn {
+        if txn.is_some() {
             self.settings.apply_memory_limit();
             self.expose_temporary();
-            self.database
-                .commit_with_actions(&txn, host, &self.settings)?;
         }
+        self.commit_with_outbox(txn.as_ref(), host)?;
         self.block = None;
         self.restore(settings);
         self.settings.count_transaction(true);
@@ -256,6 +260,8 @@ impl Session {
             self.restore(block.after_rollback);
             self.settings.count_transaction(false);
         }
+        self.state.outbox.lock().take();
+        self.state.exports.lock().clear();
         self.portals.end_transaction();
         self.state.advisory_locks.lock().end_transaction();
     }

@@ -3,12 +3,15 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::Isolation;
 
 use super::connection::{Block, Mark, Session};
+use super::notifications::{channel_of, notify};
 use super::outcome::Outcome;
 use super::request::Request;
 use super::running::{set_constraints, show};
-use crate::error::OrSql;
+use crate::client::{ChannelRequest, Export};
+use crate::error::{OrSql, fail};
 use crate::execute::{Host, Via};
 use crate::settings::Modes;
 use crate::syntax::{Control, TransactionModes};
@@ -21,6 +24,19 @@ impl Session {
             Control::Named(statement) => return self.named(request, statement),
             Control::MySql(statement) => return self.control_mysql(request, &statement),
             Control::Nothing(tag) => tag,
+            Control::Listen(name) => self
+                .request_channel(ChannelRequest::Listen(channel_of(&name)), host)
+                .map(|()| "LISTEN")?,
+            Control::Unlisten(name) => self
+                .request_channel(
+                    ChannelRequest::Unlisten(name.as_deref().map(channel_of)),
+                    host,
+                )
+                .map(|()| "UNLISTEN")?,
+            Control::Notify { channel, payload } => {
+                return notify(host, &channel, payload, |query| self.dispatch(query));
+            }
+            Control::SetSnapshot(name) => self.import_snapshot(host, &name).map(|()| "SET")?,
             Control::DiscardAll => self.discard_all(host).map(|()| "DISCARD ALL")?,
             Control::DiscardTemporary => self.discard_temporary(host).map(|()| "DISCARD TEMP")?,
             Control::DiscardSequences => {
@@ -72,6 +88,7 @@ impl Session {
                 block.marks.push(Mark {
                     name,
                     savepoint,
+                    outbox_position: self.state.outbox.lock().position(),
                     first_portal: self.portals.next,
                     settings,
                     after_commit,
@@ -122,6 +139,35 @@ impl Session {
         Ok(Outcome::command(tag))
     }
 
+    /// Runs `SET TRANSACTION SNAPSHOT`. The transaction is then read-only: the engine may no longer know what has been
+    /// written since the snapshot, and so could miss a conflict.
+    fn import_snapshot(&mut self, host: &dyn Host, name: &str) -> Result<()> {
+        if self
+            .block
+            .as_ref()
+            .is_some_and(|block| block.txn.is_some() || !block.marks.is_empty())
+        {
+            return fail(
+                SqlState::ACTIVE_SQL_TRANSACTION,
+                "SET TRANSACTION SNAPSHOT must be called before any query",
+            );
+        }
+        if self.block.is_none() || self.settings.modes.isolation == Isolation::ReadCommitted {
+            return fail(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ",
+            );
+        }
+        if !self.settings.read_at.is_empty() {
+            return Err(Error::unsupported(
+                "SET TRANSACTION SNAPSHOT with aurora_read_at",
+            ));
+        }
+        Arc::make_mut(&mut self.settings).modes.read_only = true;
+        let (txn, _) = self.transaction(host)?;
+        Export::import(name, &txn, Via(host), &self.settings.path.database)
+    }
+
     /// Runs `COMMIT` or `ROLLBACK`, and returns its tag.
     fn end(&mut self, host: &dyn Host, commits: bool, chain: bool) -> Result<&'static str> {
         let modes = self.settings.modes;
@@ -150,6 +196,7 @@ impl Session {
         block.marks.truncate(index + 1);
         let mark = &block.marks[index];
         self.portals.close_from(mark.first_portal);
+        self.state.outbox.lock().rollback_to(mark.outbox_position);
         if let (Some(txn), Some(savepoint)) = (&block.txn, mark.savepoint) {
             txn.rollback_to(Via(host), savepoint).or_sql()?;
         }

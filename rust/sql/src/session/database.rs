@@ -10,6 +10,7 @@ use aurora_session::{Database, Options, Transaction, admin};
 use parking_lot::Mutex;
 
 use super::cache::PlanCache;
+use super::notifications::SharedRelay;
 use crate::bind::Namespace;
 use crate::catalog::mysql::Collation;
 use crate::catalog::{EngineCatalog, Identity, SearchPath};
@@ -31,6 +32,7 @@ pub struct SqlDatabase {
     #[expect(clippy::option_option, reason = "the three cases are described above")]
     pub(super) past: Option<Option<Lsn>>,
     pub(super) samples: SampleCache,
+    pub(super) relay: SharedRelay,
     pub(super) claims: Arc<Claims>,
     pub(super) defaults: Arc<Settings>,
     /// The same for a statement in MySQL's dialect that has no session.
@@ -53,6 +55,7 @@ impl SqlDatabase {
             temporary_plans: Mutex::default(),
             past: None,
             samples: SampleCache::new(),
+            relay: SharedRelay::default(),
             claims,
             mysql_defaults: Arc::new(Settings {
                 modes: defaults.modes,

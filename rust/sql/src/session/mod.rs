@@ -20,6 +20,7 @@
 //! | `statements`, `cursor`, `portals`, `locked_rows` | prepared statements and cursors |
 //! | `temporary` | the schema of temporary objects |
 //! | `client` | what a server needs besides |
+//! | `notifications` | `LISTEN` and `NOTIFY` |
 //! | `login` | the role that a session acts as |
 //! | `mysql` | what a session of MySQL does differently |
 //! | `redact`, `violation` | keeps unreadable values out of errors, and names their constraints |
@@ -34,6 +35,7 @@ mod explain;
 mod locked_rows;
 mod login;
 mod mysql;
+mod notifications;
 mod outcome;
 mod planning;
 mod portals;

@@ -9,6 +9,7 @@ use aurora_session::{Options, Transaction};
 
 use super::database::{SqlDatabase, read_only};
 use super::locked_rows::{self, LockedRows};
+use super::notifications::{notify, take_requests, with_own_outbox};
 use super::outcome::Outcome;
 use super::planning::{Command, Data};
 use super::prepared::Prepared;
@@ -28,6 +29,9 @@ impl SqlDatabase {
         Timed::starting(request.host, None).watch(|| {
             match self.command(request, &defaults.path)? {
                 Command::Empty => Ok(Outcome::command("")),
+                Command::Control(Control::Notify { channel, payload }) => {
+                    notify(request.host, &channel, payload, |query| self.run(query))
+                }
                 Command::Control(control) => without_session(&control, defaults),
                 Command::SchemaChange(tree) => self.autocommit_schema(request, &tree, defaults),
                 Command::Data(data) => self.autocommit(request, data, defaults),
@@ -79,6 +83,11 @@ impl SqlDatabase {
             Command::Empty => return Ok(Outcome::command("")),
             Command::Control(Control::SetConstraints { names, deferred }) => {
                 return set_constraints(txn, request.host, names.as_deref(), deferred);
+            }
+            Command::Control(Control::Notify { channel, payload }) => {
+                return notify(request.host, &channel, payload, |query| {
+                    self.run_in(txn, transaction_us, database, query)
+                });
             }
             Command::Control(control) => return without_session(&control, &settings),
             command => command,
@@ -244,8 +253,10 @@ impl SqlDatabase {
             }
             return Ok(outcome);
         }
-        let outcome = self.run_whole(request, &prepared, &txn, settings, context)?;
-        self.commit_with_actions(&txn, request.host, settings)?;
+        let outcome = self.run_whole(request, &prepared, &txn, settings, context);
+        // A failed attempt must leave none of its notifications to the next.
+        let (requests, outcome) = (take_requests(settings), outcome?);
+        self.commit_with(&requests, &txn, settings, request.host)?;
         Ok(outcome)
     }
 
@@ -259,6 +270,11 @@ impl SqlDatabase {
         settings: &Arc<Settings>,
         context: Context,
     ) -> Result<Outcome> {
+        if prepared.statement.needs.outbox && settings.session.is_none() {
+            return with_own_outbox(txn, settings, request.host, &|own| {
+                self.run_whole(request, prepared, txn, own, context.clone())
+            });
+        }
         let run = || {
             let mut outcome = self.start(request, prepared, txn, settings, context)?;
             match request.reading == Reading::Whenever || prepared.writes() {
@@ -347,11 +363,19 @@ pub(super) fn set_constraints(
 
 pub(super) fn show(name: &str, settings: &Settings) -> Result<Outcome> {
     if name.eq_ignore_ascii_case("all") {
-        let values =
-            Definition::listed().flat_map(|of| [of.name.to_owned(), settings.value_of(of)]);
+        // Programs in the process make a dictionary of the rows, so they get no descriptions.
+        let width = if settings.identity.is_remote() { 3 } else { 2 };
+        let row = |of: &Definition| {
+            [
+                of.name.to_owned(),
+                settings.value_of(of),
+                of.description.to_owned(),
+            ]
+        };
+        let values = Definition::listed().flat_map(|of| row(of).into_iter().take(width));
         return Ok(Outcome::text(
             "SHOW",
-            &["name", "setting"],
+            &["name", "setting", "description"][..width],
             values.collect(),
         ));
     }
@@ -364,7 +388,7 @@ pub(super) fn show(name: &str, settings: &Settings) -> Result<Outcome> {
 
 fn without_session(control: &Control, settings: &Settings) -> Result<Outcome> {
     let Control::Show(name) = control else {
-        let message = "transaction control, SET, cursors and PREPARE need a session; run the statement on db.sql_session()";
+        let message = "transaction control, SET, LISTEN, cursors and PREPARE need a session; run the statement on db.sql_session()";
         return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     };
     show(name, settings)

@@ -9,6 +9,7 @@ use aurora_session::Transaction;
 use sqlparser::ast;
 
 use super::database::{SqlDatabase, read_only};
+use super::notifications::take_requests;
 use super::outcome::Outcome;
 use super::request::{Request, Tree, command_name};
 use super::retry::retrying;
@@ -82,8 +83,9 @@ impl SqlDatabase {
                 self.begin(request.host, &own, own.modes.read_only)?,
                 self.context(settings, None)?,
             );
-            let outcome = change_schema(request, tree, (&txn, true), settings, &context)?;
-            self.commit_with_actions(&txn, request.host, settings)?;
+            let outcome = change_schema(request, tree, (&txn, true), settings, &context);
+            let (requests, outcome) = (take_requests(settings), outcome?);
+            self.commit_with(&requests, &txn, settings, request.host)?;
             if let SchemaChange::Fault(statement) = tree {
                 schema::inject_fault(txn.database(), Via(request.host), settings, statement)?;
             }

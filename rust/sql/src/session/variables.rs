@@ -6,7 +6,7 @@ use aurora_datum::{Error, Result, SqlState};
 
 use super::connection::Session;
 use crate::catalog::SearchPath;
-use crate::client::LastValues;
+use crate::client::{ChannelRequest, LastValues};
 use crate::execute::Host;
 use crate::settings::{Definition, IDENTITY, Settings};
 
@@ -111,6 +111,7 @@ impl Session {
         self.state.advisory_locks.lock().unlock_all();
         self.discard_sequences();
         self.discard_temporary(host)?;
+        self.request_channel(ChannelRequest::Unlisten(None), host)?;
         self.assume(host, ("session_authorization", None), false)?;
         self.assign(host, "role", None, false)?;
         self.reset_all()

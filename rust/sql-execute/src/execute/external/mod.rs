@@ -61,10 +61,11 @@ const SCALARS: [&[(&str, Scalar)]; 14] = [
     access::FUNCTIONS,
     monitoring::FUNCTIONS,
 ];
-const SETS: [&[(&str, Set)]; 5] = [
+const SETS: [&[(&str, Set)]; 6] = [
     access::SETS,
     addresses::SETS,
     introspection::SETS,
+    session::SETS,
     sequences::SETS,
     cluster::SETS,
 ];

@@ -8,8 +8,10 @@ use aurora_engine::LockMode::{self, Exclusive, Share};
 use aurora_engine::LockWaiting::{self, NoWait, Wait};
 use aurora_session::{Engine, Waiter};
 
-use super::call::{Scalar, flag, integer, text};
-use crate::client::{Assignment, SessionState, Signal, is_standby, lock_name};
+use super::call::{Scalar, Set, flag, integer, text};
+use crate::client::{
+    Assignment, ChannelRequest, Export, Notification, SessionState, Signal, is_standby, lock_name,
+};
 use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
 use crate::settings::{IDENTITY, Settings};
@@ -24,6 +26,10 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_backend_pid() int4 stable", connection_id),
     ("pg_cancel_backend(int4) bool volatile", |env, a| signal(env, &a[0], Signal::Cancel)),
     ("pg_terminate_backend(int4) bool volatile", |env, a| signal(env, &a[0], Signal::Terminate)),
+    ("pg_notify(text, text) text volatile nulls", notify),
+    // The queue drops what is old, so it never fills up.
+    ("pg_notification_queue_usage() float8 volatile", |_, _| Ok(Datum::Float8(0.0))),
+    ("pg_export_snapshot() text volatile", export_snapshot),
     ("pg_sleep(float8) text volatile", sleep),
     ("pg_advisory_lock(int8) text volatile", |env, a| lock(env, a, (Exclusive, Wait))),
     ("pg_advisory_lock(int4, int4) text volatile", |env, a| lock(env, a, (Exclusive, Wait))),
@@ -51,6 +57,19 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     }),
 ];
 
+pub(super) const SETS: &[(&str, Set)] = &[(
+    "pg_listening_channels() pg_listening_channels:text stable",
+    |env, _| {
+        let channels = env
+            .run
+            .settings
+            .session
+            .iter()
+            .flat_map(|of| of.channels.lock().clone());
+        Ok(channels.map(|name| vec![Datum::text(name)]).collect())
+    },
+)];
+
 #[expect(clippy::unnecessary_wraps, reason = "it is the body of a function")]
 pub(super) fn connection_id(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
     let session = env.run.settings.session.as_ref();
@@ -68,6 +87,35 @@ pub(super) fn session<'p>(env: &Env<'_, 'p>, what: &str) -> Result<&'p Arc<Sessi
             format!("{what} needs a session; run the statement on db.sql_session()"),
         ),
     }
+}
+
+fn notify(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let notification = Notification {
+        channel: text(&a[0]).to_owned(),
+        payload: text(&a[1]).to_owned(),
+        sender: integer(&connection_id(env, &[])?) as i32,
+    };
+    let mut outbox = session(env, "pg_notify in this statement")?.outbox.lock();
+    outbox
+        .push(ChannelRequest::Notify(notification))
+        .map(|()| Datum::text(""))
+}
+
+fn export_snapshot(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
+    let settings = &env.run.settings;
+    if !settings.read_at.is_empty() {
+        return fail(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "a snapshot of the past cannot be exported; set aurora_read_at in each session",
+        );
+    }
+    let export = Export::of(env.run.transaction()?, env.waiter, &settings.path.database)?;
+    let name = Datum::text(export.name.as_str());
+    session(env, "pg_export_snapshot")?
+        .exports
+        .lock()
+        .push(export);
+    Ok(name)
 }
 
 fn is_in_recovery(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
