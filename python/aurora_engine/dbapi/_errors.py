@@ -65,4 +65,6 @@ def translated(error: AuroraError) -> Error:
         return kind(error.message)
     kind_of_state = InterfaceError if error.sqlstate == "08003" else _BY_CLASS.get(error.sqlstate[:2], OperationalError)
     message = error.message.replace(NUMBERED_PARAMETERS, "write parameters as %s or %(name)s")
-    return kind_of_state(message, sqlstate=error.sqlstate, position=error.details.get("position"))
+    return kind_of_state(
+        message, sqlstate=error.sqlstate, position=error.details.get("position"), diagnostics=error.diagnostics
+    )

@@ -165,12 +165,14 @@ pub fn raise_session(py: Python<'_>, error: Error) -> PyErr {
 #[cold]
 pub fn raise_sql(py: Python<'_>, mut error: aurora_datum::Error) -> PyErr {
     let (sqlstate, position) = (error.state().0, error.position());
+    let diagnostics = diagnostics(&error);
     let cause = error.take_cause().and_then(|cause| cause.downcast().ok());
     let Some(cause) = cause else {
         let raised = Raise::new(py, "SqlError", error.to_string());
         return raised
             .with("sqlstate", sqlstate)
             .with("position", position)
+            .with("diagnostics", diagnostics)
             .err();
     };
     let raised = raise_session(py, *cause);
@@ -179,8 +181,31 @@ pub fn raise_sql(py: Python<'_>, mut error: aurora_datum::Error) -> PyErr {
     if let Ok(details) = value.getattr("details") {
         let _ = details.set_item("sqlstate", sqlstate);
         let _ = value.setattr("sqlstate", sqlstate);
+        let _ = details.set_item("diagnostics", &diagnostics);
+        let _ = value.setattr("diagnostics", diagnostics);
     }
     raised
+}
+
+/// The fields of an error, under the names that psycopg gives them.
+fn diagnostics(error: &aurora_datum::Error) -> std::collections::BTreeMap<&'static str, String> {
+    use aurora_datum::Field;
+    let name = |field| match field {
+        Field::Message => "message_primary",
+        Field::Detail => "message_detail",
+        Field::Hint => "message_hint",
+        Field::Context => "context",
+        Field::Schema => "schema_name",
+        Field::Table => "table_name",
+        Field::Column => "column_name",
+        Field::DataType => "datatype_name",
+        Field::Constraint => "constraint_name",
+    };
+    error
+        .fields()
+        .chain([(Field::Message, error.message())])
+        .map(|(field, text)| (name(field), text.to_owned()))
+        .collect()
 }
 
 /// The exception for a table that does not exist.

@@ -494,11 +494,11 @@ pub fn missing(kind: ObjectKind, name: &str) -> Error {
 
 /// The error for a role that has none of these privileges.
 pub fn denied(on: &dyn std::fmt::Display, any_of: Privileges) -> Error {
-    let message = format!(
-        "permission denied for {on}; its owner can grant {}",
-        any_of.keywords()
-    );
-    Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+    Error::new(
+        SqlState::INSUFFICIENT_PRIVILEGE,
+        format!("permission denied for {on}"),
+    )
+    .with_hint(format!("its owner can grant {}", any_of.keywords()))
 }
 
 pub fn no_relation(name: &str) -> Error {

@@ -2,14 +2,16 @@
 //!
 //! SQL checks foreign keys and deferrable unique indexes at the end of a statement, so each write postpones them.
 
-use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_datum::{Datum, Error, Result, SqlState, truncated};
 use aurora_engine::{Check, SHORT_RANGE_ROWS_MAX, Txn};
 use aurora_page::{KeyBuf, Value};
-use aurora_session::Engine;
+use aurora_session::{Engine, LongValues};
 
 use super::env::Env;
-use crate::catalog::SqlTable;
+use crate::catalog::{Authority, Guarded, SqlTable};
 use crate::client::Event;
+use crate::syntax::Privileges;
+use crate::system::{check_violation, not_null_violation};
 
 pub(super) enum Write {
     Insert(Vec<Value>),
@@ -21,13 +23,41 @@ pub(super) enum Write {
 pub fn stored_value(table: &SqlTable, position: usize, datum: &Datum) -> Result<Value> {
     let column = &table.columns[position];
     if datum.is_null() && !column.nullable {
-        let (column, table) = (&column.name, table.name());
-        let message = format!(
-            "null value in column \"{column}\" of relation \"{table}\" violates not-null constraint"
-        );
-        return Err(Error::new(SqlState::NOT_NULL_VIOLATION, message));
+        return Err(not_null_violation(table.name(), &column.name));
     }
     column.to_value(datum)
+}
+
+/// Shows the row that violates a constraint, if the session may read its table.
+#[cold]
+pub(super) fn with_failing_row(
+    error: Error,
+    env: &Env<'_, '_>,
+    table: &SqlTable,
+    row: Option<Vec<Datum>>,
+) -> Error {
+    const VALUE_BYTES_MAX: usize = 64;
+    let may_read = env.run.transaction().and_then(|txn| {
+        Authority::of(&env.run.settings.identity, txn, env.waiter, None)?
+            .require(Guarded::Table(table.table().clone()), Privileges::SELECT)
+    });
+    let (Some(row), Ok(())) = (row, may_read) else {
+        return error;
+    };
+    let visible = table
+        .columns
+        .iter()
+        .zip(row)
+        .filter(|(column, _)| !column.hidden);
+    let texts = Vec::from_iter(
+        visible.map(|(_, value)| match value.to_text(&env.run.context) {
+            Some(text) if text.len() > VALUE_BYTES_MAX => {
+                format!("{}...", truncated(&text, VALUE_BYTES_MAX))
+            }
+            text => text.unwrap_or_else(|| "null".to_owned()),
+        }),
+    );
+    error.with_detail(format!("Failing row contains ({}).", texts.join(", ")))
 }
 
 /// Fills in a null in the auto-increment column, or moves the sequence past its value.
@@ -64,7 +94,41 @@ pub(super) fn end_numbering(env: &Env<'_, '_>, table: &SqlTable, rows: Option<u6
 
 impl Write {
     pub fn apply(&self, env: &Env<'_, '_>, table: &SqlTable) -> Result<()> {
-        self.apply_with(env, table, true).map(drop)
+        self.apply_with(env, table, true)
+            .map(drop)
+            .map_err(|error| match error.state() {
+                SqlState::CHECK_VIOLATION => {
+                    with_failing_row(error, env, table, self.new_row(env, table))
+                }
+                _ => error,
+            })
+    }
+
+    /// The row as the write would leave it.
+    fn new_row(&self, env: &Env<'_, '_>, table: &SqlTable) -> Option<Vec<Datum>> {
+        let values = match self {
+            Write::Insert(row) => row.clone(),
+            Write::Update(key, changes) => {
+                let mut long = LongValues::default();
+                let read = |engine: &Engine, txn: &mut Txn| {
+                    let row = engine.get(txn, table.table(), key)?;
+                    row.map(|row| long.row(engine, txn.snapshot(), table.table(), &row))
+                        .transpose()
+                };
+                let mut row = env.step(read).ok()??;
+                for (position, value) in changes {
+                    row[usize::from(*position)] = value.clone();
+                }
+                row
+            }
+            Write::Delete(_) => return None,
+        };
+        table
+            .columns
+            .iter()
+            .zip(&values)
+            .map(|(column, value)| column.to_datum(value.as_ref()).ok())
+            .collect()
     }
 
     /// Unless it `postpones` them, all constraints are checked at once. Returns whether the row was there.
@@ -113,12 +177,7 @@ pub(super) fn check_row(table: &SqlTable, row: &[Value]) -> Result<()> {
     let Some(check) = table.table().checks.iter().find(is_violated) else {
         return Ok(());
     };
-    let message = format!(
-        "new row for relation \"{}\" violates check constraint \"{}\"",
-        table.name(),
-        check.name
-    );
-    Err(Error::new(SqlState::CHECK_VIOLATION, message))
+    Err(check_violation(table.name(), &check.name))
 }
 
 /// Applies the last writes of a statement, and checks the constraints that waited for its end.

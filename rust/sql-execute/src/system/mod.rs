@@ -41,6 +41,7 @@ mod shared;
 mod standard;
 mod types;
 mod view_text;
+mod violations;
 
 use std::sync::{Arc, LazyLock};
 
@@ -63,6 +64,7 @@ pub use row_types::find_types;
 pub use rows::Rows;
 pub use shared::has_passwords;
 pub use standard::routine_rows;
+pub use violations::{HIDDEN, about_table, check_violation, in_postgres_words, not_null_violation};
 
 use crate::catalog::{INFORMATION_SCHEMA, PG_CATALOG};
 use directory::BuiltIn;

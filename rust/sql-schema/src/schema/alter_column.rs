@@ -1,6 +1,6 @@
 //! The actions of ALTER TABLE on columns. Each changes only the definition if it can, and rewrites the table otherwise.
 
-use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type};
 use aurora_engine::{Alter, EngineError, NewRule, SchemaChange, Table};
 use aurora_page::{Value, widens};
 use sqlparser::ast::{self, AlterColumnOperation as Action};
@@ -65,12 +65,12 @@ impl Alteration<'_> {
         match self.apply(SchemaChange::AddRule(NewRule::NotNull { column })) {
             Err(error) if error.state() == SqlState::NOT_NULL_VIOLATION => {
                 let table = short_name(self.table.name());
-                fail(
-                    error.state(),
-                    format!(
-                        "column \"{name}\" of relation \"{table}\" contains null values; {remedy}"
-                    ),
-                )
+                let message =
+                    format!("column \"{name}\" of relation \"{table}\" contains null values");
+                let error = Error::new(error.state(), message)
+                    .with(Field::Column, name)
+                    .with_hint(remedy);
+                Err(crate::system::about_table(error, self.table.name()))
             }
             applied => applied,
         }

@@ -11,8 +11,7 @@ use crate::catalog::{Catalog, EngineCatalog, Rights, present_objects};
 use crate::error::{OrSql, cluster_cause};
 use crate::execute::{Host, Via};
 use crate::syntax::{Privileges, Securable};
-
-const HIDDEN: &str = "(hidden)";
+use crate::system::HIDDEN;
 
 impl Session {
     #[cold]

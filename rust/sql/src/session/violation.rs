@@ -1,6 +1,6 @@
 //! Completes the error of a statement or a commit for the session's client.
 
-use aurora_datum::{Error, Field};
+use aurora_datum::Error;
 use aurora_engine::EngineError;
 use aurora_runtime::Error as ClusterError;
 
@@ -9,25 +9,21 @@ use crate::catalog::mysql::{PRIMARY, member_name};
 use crate::catalog::{Catalog, EngineCatalog};
 use crate::error::cluster_cause;
 use crate::execute::{Host, Via};
+use crate::system::{Directory, in_postgres_words};
 
 impl Session {
-    /// Names the violated constraint, and hides the values that the session may not read.
+    /// Words a violation as the session's dialect does, and hides the values that the session may not read.
     #[cold]
     pub(super) fn report(&self, error: Error, host: &dyn Host) -> Error {
-        let constraint = match cluster_cause(&error) {
-            Some(ClusterError::Engine(cause)) => self.violated_constraint(cause, host),
+        let error = self.redact(error, host);
+        if self.settings.is_mysql() {
+            return self.duplicate_entry(&error, host).unwrap_or(error);
+        }
+        let cause = match cluster_cause(&error) {
+            Some(ClusterError::Engine(cause)) => cause.clone(),
             _ => return error,
         };
-        let error = self.redact(error, host);
-        let reworded = self
-            .settings
-            .is_mysql()
-            .then(|| self.duplicate_entry(&error, host));
-        let error = reworded.flatten().unwrap_or(error);
-        match constraint {
-            Some(name) => error.with(Field::Constraint, name),
-            None => error,
-        }
+        in_postgres_words(error, &cause, &|| self.directory_for_errors(host))
     }
 
     /// A duplicate key in MySQL's words. Applications read the name of the key from them.
@@ -55,37 +51,13 @@ impl Session {
         Some(Error::new(error.state(), message))
     }
 
-    fn violated_constraint(&self, error: &EngineError, host: &dyn Host) -> Option<String> {
-        use EngineError as E;
-        match error {
-            E::DuplicateKey {
-                index: Some(constraint),
-                ..
-            }
-            | E::CheckViolation { constraint, .. }
-            | E::ParentMissing { constraint, .. }
-            | E::ParentReferenced { constraint, .. } => Some(constraint.clone()),
-            E::DuplicateKey { table, .. }
-            | E::LoadDuplicate { table, .. }
-            | E::LoadRepeat { table, .. } => self.key_name(table, host),
-            E::RowBreaks { source, .. } | E::LoadRow { source, .. } => {
-                self.violated_constraint(source, host)
-            }
-            _ => None,
-        }
-    }
-
-    /// The engine's errors do not name a primary key. The table may be one that the open block has created.
-    fn key_name(&self, table: &str, host: &dyn Host) -> Option<String> {
-        let waiter = Via(host);
-        let catalog = (self.block.as_ref())
-            .and_then(|block| EngineCatalog::of(block.txn.as_ref()?, waiter).ok())
-            .unwrap_or(EngineCatalog {
-                db: &self.database.db,
-                waiter,
-                at: None,
-                txn: None,
-            });
-        Some(catalog.table(table).ok()??.key_name.clone())
+    /// The table of an error may be one that the open block has created.
+    fn directory_for_errors(&self, host: &dyn Host) -> Option<Directory> {
+        let seen_by = |txn| {
+            let catalog = EngineCatalog::seen_by(&self.database.db, txn, Via(host)).ok()?;
+            Directory::new(&catalog, &self.settings).ok()
+        };
+        let txn = self.block.as_ref().and_then(|block| block.txn.as_deref());
+        seen_by(txn).or_else(|| seen_by(None))
     }
 }
