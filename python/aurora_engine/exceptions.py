@@ -29,7 +29,7 @@ class AuroraError(Exception):
     sqlstate: str | None
     """PostgreSQL's five-character error code, if the error came from a SQL statement."""
     diagnostics: dict[str, str] | None
-    """The fields that a client of PostgreSQL would get for a statement of a SQL session, such as ``constraint_name``."""
+    """PostgreSQL's error fields for a statement of a SQL session, such as ``constraint_name``."""
 
     def __init__(self, message: str, **details: Any) -> None:
         super().__init__(_shortened(message))

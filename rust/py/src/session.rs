@@ -181,6 +181,10 @@ pub fn raise_sql(py: Python<'_>, mut error: aurora_datum::Error) -> PyErr {
     if let Ok(details) = value.getattr("details") {
         let _ = details.set_item("sqlstate", sqlstate);
         let _ = value.setattr("sqlstate", sqlstate);
+        if error.field(aurora_datum::Field::Context).is_some() {
+            // This text also has the line of a COPY.
+            let _ = value.setattr("args", (error.to_string(),));
+        }
         let _ = details.set_item("diagnostics", &diagnostics);
         let _ = value.setattr("diagnostics", diagnostics);
     }

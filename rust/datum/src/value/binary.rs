@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use super::Datum;
 use super::array::{Array, check_dimension_count};
+use crate::encoding::decode_text;
 use crate::error::{Error, Result, SqlState};
 use crate::numeric::Numeric;
 use crate::time::Context;

@@ -65,19 +65,30 @@ fn number(
 }
 
 impl<W: Waiter> SchemaEditor<'_, W> {
-    /// Inserts rows, which may refer to each other.
-    fn insert_all(self, table: &Arc<Table>, rows: &[Vec<Value>]) -> Result<()> {
+    /// Inserts rows, which may refer to each other. If it `blames` rows, an error has the position of the one that was refused.
+    fn insert_all(self, table: &Arc<Table>, rows: &[Vec<Value>], blames: bool) -> Result<()> {
         if rows.is_empty() {
             return Ok(());
         }
-        for batch in rows.chunks(BATCH_ROWS) {
+        for (first, batch) in (0..).step_by(BATCH_ROWS).zip(rows.chunks(BATCH_ROWS)) {
             if batch.len() > 1 && self.insert_batch(table, batch)? {
                 continue;
             }
-            for row in batch {
+            for (position, row) in (first..).zip(batch) {
                 self.scan(|engine, txn| {
                     txn.defer_until_statement_ends();
-                    engine.insert(txn, table, row.clone())
+                    engine
+                        .insert(txn, table, row.clone())
+                        .map_err(|stop| match stop {
+                            Stop::Failed(
+                                error @ (EngineError::DuplicateKey { .. }
+                                | EngineError::CheckViolation { .. }),
+                            ) if blames => Stop::Failed(EngineError::LoadRow {
+                                row: position,
+                                source: Box::new(error),
+                            }),
+                            other => other,
+                        })
                 })?;
             }
         }
@@ -269,7 +280,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             table =
                 (self.editor).step(|engine, txn| engine.continue_counter(txn, name, replaced))?;
         }
-        self.editor.insert_all(&table, &self.rows)?;
+        self.editor.insert_all(&table, &self.rows, false)?;
         Ok(table)
     }
 }
@@ -282,6 +293,7 @@ pub struct Appender<'t, W> {
     bytes: usize,
     numbered: u64,
     bulk_numbers: bool,
+    blames_rows: bool,
     builder: Option<TableBuilder<'t, W>>,
 }
 
@@ -294,8 +306,14 @@ impl<'t, W: Waiter> Appender<'t, W> {
             bytes: 0,
             numbered: 0,
             bulk_numbers: true,
+            blames_rows: false,
             builder: None,
         }
+    }
+
+    /// Has a violation name the position of its row also among few rows, as it does in a load.
+    pub fn blame_rows(&mut self) {
+        self.blames_rows = true;
     }
 
     /// Sets whether many rows reserve long ranges of auto-increment values, which a crash would skip.
@@ -410,7 +428,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
             ..
         } = self;
         let Some(mut builder) = builder else {
-            return editor.insert_all(&table, &rows);
+            return editor.insert_all(&table, &rows, self.blames_rows);
         };
         let newest = editor.existing(&table.name)?;
         // The scratch table was made before the lock.

@@ -2,6 +2,7 @@
 
 mod calls;
 mod control;
+mod copy;
 mod cursors;
 mod dialect;
 mod extensions;
@@ -29,6 +30,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use control::{Control, TransactionModes};
+pub use copy::{CopyArgument, CopyClauses, copy_clauses};
 pub use cursors::{CursorOptions, Direction, Named};
 pub use extensions::with_function_names;
 pub use faults::{FaultStatement, Simulated};

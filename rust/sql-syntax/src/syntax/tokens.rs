@@ -221,7 +221,7 @@ fn respell_explain_options(tokens: &mut [TokenWithSpan]) {
 pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     tokens = super::queries::respell(tokens);
     respell_fetch(&mut tokens);
-    respell_copy_options(&mut tokens);
+    super::copy::split_off_clauses(&mut tokens);
     respell_explain_options(&mut tokens);
     super::calls::respell(&mut tokens);
     let replacement = |tokens: &[TokenWithSpan], index: usize| -> Option<(usize, Vec<Token>)> {
@@ -336,35 +336,5 @@ fn respell_fetch(tokens: &mut Vec<TokenWithSpan>) {
             }
             _ => {}
         }
-    }
-}
-
-/// The parser takes a format only as a word, and a switch only as TRUE or FALSE.
-fn respell_copy_options(tokens: &mut [TokenWithSpan]) {
-    if !begins_with(tokens, "copy") {
-        return;
-    }
-    let is_target = |pair: &[TokenWithSpan]| {
-        is_among(&pair[0], "from to")
-            && (is_among(&pair[1], "stdin stdout")
-                || matches!(pair[1].token, Token::SingleQuotedString(_)))
-    };
-    for at in tokens
-        .windows(2)
-        .rposition(is_target)
-        .map_or(tokens.len(), |at| at + 2)..tokens.len()
-    {
-        let value = match &tokens[at].token {
-            Token::SingleQuotedString(text) | Token::Number(text, _) => text.to_ascii_lowercase(),
-            Token::Word(word) => word.value.to_ascii_lowercase(),
-            _ => continue,
-        };
-        let is_switch = is_among(&tokens[at - 1], "freeze header");
-        tokens[at].token = match value.as_str() {
-            "on" | "1" | "true" if is_switch => Token::make_keyword("TRUE"),
-            "off" | "0" | "false" if is_switch => Token::make_keyword("FALSE"),
-            _ if is_word(&tokens[at - 1], "format") => Token::make_word(&value, None),
-            _ => continue,
-        };
     }
 }

@@ -1,9 +1,9 @@
 //! COPY's text and CSV formats.
 
-use std::io::{BufRead, Read};
+use std::io::BufRead;
 use std::ops::Range;
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Encoding, Error, Result, SqlState};
 
 pub(super) const BAD_FORMAT: SqlState = SqlState("22P04");
 
@@ -22,6 +22,7 @@ pub(super) struct Format {
     pub null: String,
     /// The quote and the escape character; `None` for the text format.
     pub csv: Option<(u8, u8)>,
+    pub encoding: Encoding,
 }
 
 /// Whether CSV's null marker counts in a column without quotes, and within them.
@@ -88,6 +89,24 @@ fn add_field(fields: &mut Vec<Option<Range<usize>>>, field: Option<Range<usize>>
     }
 }
 
+fn remove_byte_order_mark(line: &mut Vec<u8>, encoding: Encoding) -> Result<()> {
+    let (actual, remedy) = match line[..] {
+        [0xef, 0xbb, 0xbf, ..] if encoding.is_utf8() => {
+            line.drain(..3);
+            return Ok(());
+        }
+        [0xef, 0xbb, 0xbf, ..] => ("UTF-8", "add ENCODING 'UTF8'"),
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, 1.., 0, ..] | [1.., 0, 1.., 0, ..]
+            if encoding.is_utf8() || line.contains(&0) =>
+        {
+            ("UTF-16", "save it as UTF-8")
+        }
+        _ => return Ok(()),
+    };
+    let message = format!("the data is in {actual}, and not in {}", encoding.name());
+    Err(Error::new(SqlState::CHARACTER_NOT_IN_REPERTOIRE, message).with_hint(remedy))
+}
+
 /// Reads the records of a file.
 pub(super) struct Records<'a, R> {
     pub format: &'a Format,
@@ -95,47 +114,69 @@ pub(super) struct Records<'a, R> {
     pub path: &'a str,
     /// The number of the last line that was read.
     pub line: u64,
+    /// The last byte of the first record: a newline, or the carriage return with which some programs end their lines.
+    pub ending: Option<u8>,
 }
 
 impl<R: BufRead> Records<'_, R> {
     /// Appends the next line with its ending. Returns false at the end of the file.
     fn read_line(&mut self, into: &mut Vec<u8>) -> Result<bool> {
-        let room = RECORD_BYTES_MAX.saturating_sub(into.len());
-        let mut read = 0;
-        while read < room {
-            let piece = (&mut self.input)
-                .take((room - read).min(PIECE_BYTES) as u64)
-                .read_until(b'\n', into)
-                .map_err(|error| io_error(error, self.path))?;
-            read += piece;
+        let start = into.len();
+        while self
+            .read_piece(into)
+            .map_err(|error| io_error(error, self.path))?
+            && into.len() < RECORD_BYTES_MAX
+        {
             aurora_memory::reserve(RECORD_COPIES * into.len())?;
-            if piece == 0 || into.ends_with(b"\n") {
-                break;
-            }
         }
-        if read == room {
+        if into.len() >= RECORD_BYTES_MAX {
             return Err(Error::new(
                 SqlState::PROGRAM_LIMIT_EXCEEDED,
                 "a row exceeds 256 MiB; check the line endings and the quotes",
             ));
         }
-        if self.line == 0 && into.starts_with("\u{feff}".as_bytes()) {
-            into.drain(..3);
+        if into.len() == start {
+            return Ok(false);
         }
-        self.line += u64::from(read > 0);
-        Ok(read > 0)
+        self.line += 1;
+        let encoding = self.format.encoding;
+        if self.line == 1 {
+            remove_byte_order_mark(into, encoding)?;
+        }
+        if !encoding.is_utf8() && !into[start..].is_ascii() {
+            // A delimiter or a backslash may be the second byte of a character, but a line ending may not.
+            let line = into.split_off(start);
+            into.extend_from_slice(encoding.decode(&line)?.as_bytes());
+        }
+        Ok(true)
+    }
+
+    /// Appends a part of a line. Returns whether the line goes on.
+    fn read_piece(&mut self, into: &mut Vec<u8>) -> std::io::Result<bool> {
+        let buffer = self.input.fill_buf()?;
+        let piece = &buffer[..buffer.len().min(PIECE_BYTES)];
+        let end = memchr::memchr2(b'\n', self.ending.unwrap_or(b'\r'), piece);
+        let length = end.map_or(piece.len(), |at| at + 1);
+        into.extend_from_slice(&piece[..length]);
+        self.input.consume(length);
+        if end.is_some() && into.ends_with(b"\r") && self.input.fill_buf()?.starts_with(b"\n") {
+            into.push(b'\n');
+            self.input.consume(1);
+        }
+        Ok(end.is_none() && length > 0)
     }
 
     /// Reads the next record. Returns false at the end.
     pub fn next(&mut self, rules: &[NullRule], record: &mut Record) -> Result<bool> {
         record.clear();
         if !self.read_line(&mut record.bytes)?
-            || matches!(&record.bytes[..], b"\\." | b"\\.\n" | b"\\.\r\n")
+            || matches!(&record.bytes[..], b"\\." | b"\\.\n" | b"\\.\r\n" | b"\\.\r")
         {
             return Ok(false);
         }
         let escape = self.format.csv.map_or(b'\\', |(quote, _)| quote);
-        match memchr::memchr2(escape, b'\r', &record.bytes).is_some() {
+        match self.ending != Some(b'\n') || memchr::memchr2(escape, b'\r', &record.bytes).is_some()
+        {
             true => self.unescape(rules, record),
             false => self.split(rules, record),
         }
@@ -176,7 +217,18 @@ impl<R: BufRead> Records<'_, R> {
                 .extend_from_slice(field.as_deref().unwrap_or_default());
             add_field(&mut record.fields, field.map(|_| start..record.bytes.len()))?;
             match &bytes[at..] {
-                [] | b"\n" | b"\r\n" => return Ok(()),
+                [] => return Ok(()),
+                [last @ (b'\n' | b'\r')] | [b'\r', last @ b'\n']
+                    if *self.ending.get_or_insert(*last) == *last =>
+                {
+                    return Ok(());
+                }
+                b"\n" | b"\r\n" => {
+                    return Err(Error::new(
+                        BAD_FORMAT,
+                        "a newline is in the data, whose first line ends with a carriage return; quote or escape it",
+                    ));
+                }
                 [b'\r', ..] => {
                     return Err(Error::new(
                         BAD_FORMAT,
@@ -264,7 +316,7 @@ impl<R: BufRead> Records<'_, R> {
                 );
                 *at = first + digits.len();
             }
-            if next == b'\n' {
+            if matches!(next, b'\n' | b'\r') && *at == bytes.len() {
                 self.read_line(bytes)?;
             }
         }
@@ -273,8 +325,12 @@ impl<R: BufRead> Records<'_, R> {
 }
 
 impl Format {
-    /// Appends a record. Each field comes with whether CSV must quote it.
-    pub fn write(&self, fields: impl Iterator<Item = (Field, bool)>, out: &mut Vec<u8>) {
+    /// Writes a record into an empty buffer. Each field comes with whether CSV must quote it.
+    pub fn write(
+        &self,
+        fields: impl Iterator<Item = (Field, bool)>,
+        out: &mut Vec<u8>,
+    ) -> Result<()> {
         for (position, (field, always_quoted)) in fields.enumerate() {
             out.extend((position > 0).then_some(self.delimiter));
             match (field, self.csv) {
@@ -292,6 +348,12 @@ impl Format {
             }
         }
         out.push(b'\n');
+        match self.encoding.is_utf8() || out.is_ascii() {
+            true => Ok(()),
+            false => self
+                .encoding
+                .encode(&String::from_utf8_lossy(&std::mem::take(out)), out),
+        }
     }
 
     fn write_csv(

@@ -2,30 +2,32 @@
 
 mod binary;
 mod ends;
+mod faults;
 mod format;
 mod options;
 
 use std::io::{self, BufRead};
 
 use aurora_datum::{
-    Coercion, Context, Datum, Error, Modifier, Result, SqlState, Type, apply_modifier, decode_text,
+    Coercion, Context, Datum, Modifier, Result, SqlState, Type, apply_modifier, decode_text,
 };
 use aurora_engine::{LockMode, LockWaiting, Txn};
 use aurora_page::{DataType, Value};
 use aurora_session::{Engine, Waiter};
 use sqlparser::ast::{self, CopySource};
 
-use super::Ddl;
+use super::{Ddl, ignoring_foreign_keys};
 use crate::bind::bind_default;
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
 use crate::error::{OrSql, fail};
 use crate::execute::stored_value;
-use crate::plan::Expr;
-use crate::syntax::{self, Parsed, parse_expr};
+use crate::plan::{Expr, ExprKind};
+use crate::syntax::{self, Parsed, copy_clauses, parse_expr, refuse};
 use binary::Tuples;
 use ends::End;
-use format::{BAD_FORMAT, NullRule, Record, Records, io_error};
-use options::Options;
+use faults::Lines;
+use format::{NullRule, Record, Records, io_error};
+use options::{Header, Options};
 
 /// Rows between two checks for an interrupt.
 const CHECK_ROWS: u64 = 256;
@@ -53,6 +55,7 @@ impl<'a> Reader<'a> {
                 input,
                 path,
                 line: 0,
+                ending: None,
             }),
         })
     }
@@ -79,17 +82,19 @@ impl Ddl<'_> {
     /// Returns the number of rows.
     pub(super) fn copy(&self, tree: &ast::Statement) -> Result<u64> {
         let ast::Statement::Copy {
-            source,
-            to,
-            target,
-            options,
-            legacy_options,
-            payload: _,
+            source, to, target, ..
         } = tree
         else {
             unreachable!("the caller has matched it");
         };
-        let options = Options::new(options, legacy_options, *to)?;
+        let clauses = copy_clauses(self.text)?;
+        if *to && clauses.condition.is_some() {
+            return fail(
+                SqlState::SYNTAX_ERROR,
+                "WHERE clause not allowed with COPY TO; copy a query",
+            );
+        }
+        let options = Options::new(clauses.options, *to, self.context.styles.encoding)?;
         let end = End::of(target, self.client)?;
         match source {
             CopySource::Query(query) => self.copy_to(query, end, &options),
@@ -133,7 +138,12 @@ impl Ddl<'_> {
                     self.check_copy(tree)?;
                 }
                 let table = self.table(&name)?;
-                let copied = self.copy_from(&table, columns, end, &options);
+                let copy =
+                    || self.copy_from(&table, columns, end, &options, clauses.condition.as_ref());
+                let copied = match self.settings.checks_foreign_keys() {
+                    true => copy(),
+                    false => ignoring_foreign_keys(self.txn, self.waiter, copy),
+                };
                 (self.db()).return_surplus_numbers(self.waiter, table.table().id);
                 copied
             }
@@ -144,17 +154,17 @@ impl Ddl<'_> {
         let statement = self.plan_query(query)?;
         let columns = statement.columns.clone().unwrap_or_default();
         let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
-        let quoted = chosen(&options.force_quote, &names)?;
+        let quoted = options.chosen("force_quote", &names)?;
         let rows = self.start_query(statement)?;
         let (mut output, mut record) = (end.output(names.len(), options.is_binary)?, Vec::new());
         if options.is_binary {
             // Clients expect it in the message of the first row.
             record.extend(binary::HEADER);
-        } else if options.has_header {
+        } else if options.header != Header::Absent {
             options.format.write(
                 names.into_iter().map(|name| (Some(name), false)),
                 &mut record,
-            );
+            )?;
             output.write(&mut record)?;
         }
         let count = self.each_row(rows, |row| {
@@ -164,7 +174,7 @@ impl Ddl<'_> {
                 let fields = row.iter().map(|datum| datum.to_text(self.context));
                 options
                     .format
-                    .write(fields.zip(quoted.iter().copied()), &mut record);
+                    .write(fields.zip(quoted.iter().copied()), &mut record)?;
             }
             output.write(&mut record)
         })?;
@@ -181,6 +191,7 @@ impl Ddl<'_> {
         listed: &[ast::Ident],
         end: End<'_>,
         options: &Options,
+        condition: Option<&ast::Expr>,
     ) -> Result<u64> {
         let positions = match listed {
             [] => (0..table.columns.len())
@@ -192,11 +203,12 @@ impl Ddl<'_> {
             .iter()
             .map(|position| table.columns[*position].name.clone())
             .collect();
-        let counts_bare = chosen(&options.force_not_null, &names)?
+        let counts_bare = options
+            .chosen("force_not_null", &names)?
             .into_iter()
             .map(|is_forced| !is_forced);
         let rules: Vec<_> = counts_bare
-            .zip(chosen(&options.force_null, &names)?)
+            .zip(options.chosen("force_null", &names)?)
             .collect();
         let (mut sources, mut slots) = (Vec::new(), 0);
         for (position, column) in table.columns.iter().enumerate() {
@@ -219,28 +231,55 @@ impl Ddl<'_> {
                 },
             );
         }
+        let condition = condition
+            .map(|tree| self.copy_condition(tree, table, &sources))
+            .transpose()?;
+        let slots = condition.as_ref().map_or(slots, |of| of.1.max(slots));
         let (mut input, path) = (
             end.input(self.waiter, names.len(), options.is_binary)?,
             end.name(),
         );
         let mut records = Reader::new(&mut *input, path, options)?;
-        let (mut rows, mut count) = (self.edit().append(table.table().clone()), 0);
+        let (mut rows, mut lines, mut count) = (
+            self.edit().append(table.table().clone()),
+            Lines::default(),
+            0,
+        );
+        rows.blame_rows();
         rows.set_bulk_numbers(self.settings.bulk_numbers);
         let read = self.evaluating(slots, |evaluate| {
             let mut record = Record::default();
-            if options.has_header {
+            if options.header != Header::Absent {
                 records.next(&[], &mut record)?;
             }
+            if options.header == Header::Matching {
+                faults::match_header(&record, &names)?;
+            }
             while records.next(&rules, &mut record)? {
+                count += 1;
+                if count % CHECK_ROWS == 0 {
+                    self.waiter.check_interrupt().or_sql()?;
+                }
                 if record.fields.len() != names.len() {
-                    return fail(
-                        BAD_FORMAT,
-                        format!(
-                            "expected {}, got {}",
-                            aurora_runtime::plural(names.len(), "field"),
-                            record.fields.len()
-                        ),
-                    );
+                    return Err(faults::wrong_width(&record, &names, options));
+                }
+                if let Some((condition, _)) = &condition {
+                    // A row that is left out need not satisfy the constraints.
+                    let values =
+                        sources
+                            .iter()
+                            .zip(&table.columns)
+                            .map(|(source, column)| match source {
+                                Source::Field(field) => {
+                                    self.read_field(record.field(*field), column, options.is_binary)
+                                }
+                                Source::Default(expr) if !expr.is_volatile() => evaluate(expr, &[]),
+                                _ => Ok(Datum::Null),
+                            });
+                    let values = values.collect::<Result<Vec<_>>>()?;
+                    if !matches!(evaluate(condition, &values)?, Datum::Bool(true)) {
+                        continue;
+                    }
                 }
                 // One check of the encoding serves all fields.
                 let text = (!options.is_binary)
@@ -270,21 +309,23 @@ impl Ddl<'_> {
                         Source::Number => Value::Null,
                     });
                 }
+                lines.add_row(records.line());
                 rows.push(row).or_sql()?;
-                count += 1;
-                if count % CHECK_ROWS == 0 {
-                    self.waiter.check_interrupt().or_sql()?;
-                }
             }
             Ok(())
         });
-        // An error with a cause comes from the engine or the caller, and not from a line.
-        read.map_err(|error| match std::error::Error::source(&error) {
-            Some(_) => error,
-            None => Error::new(
-                error.state(),
-                format!("{path}, line {}: {error}", records.line()),
-            ),
+        let last_line = records.line();
+        let placed = |error, line: Option<u64>| match line {
+            Some(line) => faults::at_line(error, path, table.short_name(), line),
+            None => error,
+        };
+        // An error with a cause comes from the engine or the caller, and not from the last line.
+        read.map_err(|error| {
+            let line = match std::error::Error::source(&error) {
+                Some(_) => lines.blamed(&error),
+                None => Some(last_line),
+            };
+            placed(error, line)
         })?;
         if let End::Client(_) = end {
             // The client may still give up after an end marker.
@@ -296,7 +337,29 @@ impl Ddl<'_> {
             true => rows.finish_before_commit(),
             false => rows.finish(),
         };
-        written.or_sql().map(|()| count)
+        written.or_sql().map(|()| lines.row_count).map_err(|error| {
+            let line = lines.blamed(&error);
+            placed(error, line)
+        })
+    }
+
+    /// Binds the condition after WHERE. Returns it with the number of its slots.
+    fn copy_condition(
+        &self,
+        tree: &ast::Expr,
+        table: &SqlTable,
+        sources: &[Source],
+    ) -> Result<(Expr, usize)> {
+        let (condition, slots) = self.bind_on_row(tree, table.name(), &table.columns, true)?;
+        let is_computed_later = |slot: usize| match sources.get(slot) {
+            None | Some(Source::Field(_)) => false,
+            Some(Source::Default(expr)) => expr.is_volatile(),
+            Some(_) => true,
+        };
+        let reads_one = condition
+            .contains(&|part| matches!(part.kind, ExprKind::Slot(slot) if is_computed_later(slot)));
+        refuse(&[(reads_one, "a condition of COPY on a generated value")])?;
+        Ok((condition, slots))
     }
 
     fn read_field(
@@ -315,10 +378,10 @@ impl Ddl<'_> {
         let value =
             value.and_then(|value| apply_modifier(value, column.modifier, Coercion::Assignment));
         value.map_err(|error| {
-            Error::new(
-                error.state(),
-                format!("column \"{}\": {error}", column.name),
-            )
+            let text = field
+                .filter(|_| !is_binary)
+                .and_then(|bytes| decode_text(bytes).ok());
+            faults::in_field(error, &column.name, text)
         })
     }
 }
@@ -346,15 +409,4 @@ fn plain_value(text: &str, column: &SqlColumn, context: &Context) -> Option<Valu
     };
     let datum = is_exact.then(|| Datum::parse(context, text, column.ty))?;
     crate::catalog::key_value(column.stored, &datum.ok()?)
-}
-
-/// For each column, whether an option lists it.
-fn chosen(listed: &[String], names: &[String]) -> Result<Vec<bool>> {
-    match listed.iter().find(|name| !names.contains(name)) {
-        Some(name) => fail(
-            SqlState::UNDEFINED_COLUMN,
-            format!("column \"{name}\" is not among those that are copied"),
-        ),
-        None => Ok(names.iter().map(|name| listed.contains(name)).collect()),
-    }
 }

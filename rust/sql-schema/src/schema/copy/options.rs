@@ -1,170 +1,196 @@
-//! The options of COPY, in its present and its older syntax.
+//! The options of COPY.
 
-use aurora_datum::{Error, Result, SqlState};
-use sqlparser::ast::{
-    self, CopyLegacyCsvOption as LegacyCsv, CopyLegacyOption as Legacy, CopyOption,
-};
+use aurora_datum::{Encoding, Error, Result, SqlState};
 
 use super::format::Format;
 use crate::error::fail;
-use crate::syntax::{name_of, refuse};
+use crate::syntax::{CopyArgument, refuse};
+
+const NAMES: &str = "format freeze delimiter null header quote escape force_quote force_not_null force_null encoding";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Header {
+    Absent,
+    Present,
+    /// It must have the names of the columns.
+    Matching,
+}
 
 pub(super) struct Options {
     pub format: Format,
     /// If set, `format` does not apply.
     pub is_binary: bool,
-    pub has_header: bool,
-    /// Names of columns.
-    pub force_quote: Vec<String>,
-    pub force_not_null: Vec<String>,
-    pub force_null: Vec<String>,
+    pub header: Header,
+    given: Given,
 }
 
-fn modern(legacy: &Legacy) -> Result<Vec<CopyOption>> {
-    let of_csv = |option: &LegacyCsv| match option.clone() {
-        LegacyCsv::Header => CopyOption::Header(true),
-        LegacyCsv::Quote(quote) => CopyOption::Quote(quote),
-        LegacyCsv::Escape(escape) => CopyOption::Escape(escape),
-        LegacyCsv::ForceQuote(columns) => CopyOption::ForceQuote(columns),
-        LegacyCsv::ForceNotNull(columns) => CopyOption::ForceNotNull(columns),
-    };
-    Ok(match legacy {
-        Legacy::Binary => vec![CopyOption::Format("binary".into())],
-        Legacy::Header => vec![CopyOption::Header(true)],
-        Legacy::Delimiter(delimiter) => vec![CopyOption::Delimiter(*delimiter)],
-        Legacy::Null(null) => vec![CopyOption::Null(null.clone())],
-        Legacy::Csv(options) => options
-            .iter()
-            .map(of_csv)
-            .chain([CopyOption::Format("csv".into())])
-            .collect(),
-        other => {
-            return fail(
-                SqlState::SYNTAX_ERROR,
-                format!("COPY has no option {other}"),
-            );
-        }
-    })
-}
+struct Given(Vec<(String, CopyArgument)>);
 
-fn byte(sign: Option<char>, default: u8) -> Result<u8> {
-    match sign {
-        None => Ok(default),
-        Some('\n' | '\r') => fail(
-            SqlState::INVALID_PARAMETER_VALUE,
-            "a line ending cannot be COPY's delimiter or quote",
-        ),
-        Some(sign) if sign.is_ascii() => Ok(sign as u8),
-        Some(_) => Err(Error::unsupported(
-            "a delimiter or quote of more than one byte",
-        )),
+impl Given {
+    fn get(&self, name: &str) -> Option<&CopyArgument> {
+        self.0.iter().find(|of| of.0 == name).map(|of| &of.1)
     }
-}
 
-impl Options {
-    pub fn new(options: &[CopyOption], legacy: &[Legacy], writes_file: bool) -> Result<Options> {
-        let options = [
-            options.to_vec(),
-            legacy
-                .iter()
-                .map(modern)
-                .collect::<Result<Vec<_>>>()?
-                .concat(),
-        ]
-        .concat();
-        let (mut is_csv, mut is_binary, mut has_header, mut null) = (false, false, false, None);
-        let (mut delimiter, mut quote, mut escape) = (None, None, None);
-        let (mut force_quote, mut force_not_null, mut force_null) = Default::default();
-        let names = |columns: &[ast::Ident]| columns.iter().map(name_of).collect::<Vec<_>>();
-        for (position, option) in options.iter().enumerate() {
-            if options[..position]
-                .iter()
-                .any(|other| std::mem::discriminant(other) == std::mem::discriminant(option))
-            {
-                return fail(
-                    SqlState::SYNTAX_ERROR,
-                    format!("COPY option {option} is repeated"),
-                );
-            }
-            match option {
-                CopyOption::Format(name) => match name_of(name).as_str() {
-                    "csv" => is_csv = true,
-                    "text" => {}
-                    "binary" => is_binary = true,
-                    other => {
-                        return fail(
-                            SqlState::INVALID_PARAMETER_VALUE,
-                            format!("COPY has no format \"{other}\"; use text, csv or binary"),
-                        );
-                    }
-                },
-                // No row ever needs to be frozen.
-                CopyOption::Freeze(_) => {}
-                CopyOption::Delimiter(sign) => delimiter = Some(*sign),
-                CopyOption::Null(text) => null = Some(text.clone()),
-                CopyOption::Header(is_there) => has_header = *is_there,
-                CopyOption::Quote(sign) => quote = Some(*sign),
-                CopyOption::Escape(sign) => escape = Some(*sign),
-                CopyOption::ForceQuote(columns) => force_quote = names(columns),
-                CopyOption::ForceNotNull(columns) => force_not_null = names(columns),
-                CopyOption::ForceNull(columns) => force_null = names(columns),
-                CopyOption::Encoding(name) => {
-                    refuse(&[(
-                        !matches!(name.to_ascii_lowercase().as_str(), "utf8" | "utf-8"),
-                        "an encoding other than UTF8",
-                    )])?;
-                }
-            }
-        }
-        if is_binary && (has_header || delimiter.is_some() || null.is_some()) {
-            return fail(
+    fn has_any(&self, names: &str) -> bool {
+        names.split(' ').any(|name| self.get(name).is_some())
+    }
+
+    fn text(&self, name: &str) -> Result<Option<&str>> {
+        match self.get(name) {
+            None => Ok(None),
+            Some(CopyArgument::Text(text)) => Ok(Some(text)),
+            Some(_) => fail(
                 SqlState::SYNTAX_ERROR,
-                "COPY's binary format has no header, delimiter or null marker",
-            );
+                format!("{name} requires a parameter"),
+            ),
         }
-        let forces_nulls = !force_not_null.is_empty() || !force_null.is_empty();
-        refuse(&[
-            (
-                !is_csv && (quote.or(escape).is_some() || forces_nulls || !force_quote.is_empty()),
-                "this option outside of the CSV format",
+    }
+
+    fn switch(&self, name: &str) -> Result<bool> {
+        if let Some(CopyArgument::None) = self.get(name) {
+            return Ok(true);
+        }
+        match self.text(name)?.map(str::to_ascii_lowercase).as_deref() {
+            Some("true" | "on" | "1") => Ok(true),
+            Some("false" | "off" | "0") | None => Ok(false),
+            _ => fail(
+                SqlState::SYNTAX_ERROR,
+                format!("{name} requires a Boolean value"),
             ),
-            (
-                if writes_file {
-                    forces_nulls
-                } else {
-                    !force_quote.is_empty()
-                },
-                "this option in this direction of COPY",
+        }
+    }
+
+    fn byte(&self, name: &str, default: u8) -> Result<u8> {
+        match self.text(name)?.map(str::as_bytes) {
+            None => Ok(default),
+            Some(b"\n" | b"\r") => fail(
+                SqlState::INVALID_PARAMETER_VALUE,
+                "a line ending cannot be COPY's delimiter or quote",
             ),
-        ])?;
-        let quote = byte(quote, b'"')?;
-        let format = Format {
-            delimiter: byte(delimiter, if is_csv { b',' } else { b'\t' })?,
-            null: null.unwrap_or_else(|| if is_csv { "" } else { "\\N" }.to_owned()),
-            csv: is_csv.then_some((quote, byte(escape, quote)?)),
-        };
+            Some(&[byte]) => Ok(byte),
+            Some(_) => {
+                let message = format!("COPY {name} must be a single one-byte character");
+                Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+                    .with_hint("write a tab as E'\\t'"))
+            }
+        }
+    }
+
+    fn format(&self, is_csv: bool, encoding: Encoding) -> Result<Format> {
+        let quote = self.byte("quote", b'"')?;
+        let delimiter = self.byte("delimiter", if is_csv { b',' } else { b'\t' })?;
+        let null = self
+            .text("null")?
+            .unwrap_or(if is_csv { "" } else { "\\N" });
         let is_ambiguous = match is_csv {
-            true => format.delimiter == quote || format.null.bytes().any(|sign| sign == quote),
-            false => matches!(format.delimiter, b'\\' | b'.' | b'a'..=b'z' | b'0'..=b'9'),
+            true => delimiter == quote || null.as_bytes().contains(&quote),
+            false => matches!(delimiter, b'\\' | b'.' | b'a'..=b'z' | b'0'..=b'9'),
         };
-        if is_ambiguous
-            || format
-                .null
-                .bytes()
-                .any(|sign| [format.delimiter, b'\n', b'\r'].contains(&sign))
-        {
+        if is_ambiguous || null.contains([delimiter.into(), '\n', '\r']) {
             return fail(
                 SqlState::INVALID_PARAMETER_VALUE,
                 "COPY's delimiter, quote and null marker could be mistaken for each other or for an escape; choose others",
             );
         }
-        Ok(Options {
-            format,
-            is_binary,
-            has_header,
-            force_quote,
-            force_not_null,
-            force_null,
+        Ok(Format {
+            delimiter,
+            null: null.to_owned(),
+            csv: is_csv.then_some((quote, self.byte("escape", quote)?)),
+            encoding: self
+                .text("encoding")?
+                .map_or(Ok(encoding), Encoding::named)?,
         })
+    }
+}
+
+impl Options {
+    /// `encoding` is that of the client.
+    pub fn new(
+        options: Vec<(String, CopyArgument)>,
+        writes_file: bool,
+        encoding: Encoding,
+    ) -> Result<Options> {
+        for (position, (name, _)) in options.iter().enumerate() {
+            if !NAMES.split(' ').any(|known| known == name) {
+                return fail(
+                    SqlState::SYNTAX_ERROR,
+                    format!("option \"{name}\" not recognized"),
+                );
+            }
+            if options[..position].iter().any(|other| other.0 == *name) {
+                return fail(
+                    SqlState::SYNTAX_ERROR,
+                    format!("COPY option {name} is repeated"),
+                );
+            }
+        }
+        let given = Given(options);
+        // No row ever needs to be frozen.
+        given.switch("freeze")?;
+        let (is_csv, is_binary) =
+            match &*given.text("format")?.unwrap_or("text").to_ascii_lowercase() {
+                name @ ("text" | "csv" | "binary") => (name == "csv", name == "binary"),
+                other => {
+                    return fail(
+                        SqlState::INVALID_PARAMETER_VALUE,
+                        format!("COPY has no format \"{other}\"; use text, csv or binary"),
+                    );
+                }
+            };
+        let header = match given.get("header") {
+            Some(CopyArgument::Text(word)) if word.eq_ignore_ascii_case("match") => {
+                Header::Matching
+            }
+            _ if given.switch("header")? => Header::Present,
+            _ => Header::Absent,
+        };
+        if is_binary && (header != Header::Absent || given.has_any("delimiter null")) {
+            return fail(
+                SqlState::SYNTAX_ERROR,
+                "COPY's binary format has no header, delimiter or null marker",
+            );
+        }
+        let is_for_other_direction = match writes_file {
+            true => header == Header::Matching || given.has_any("force_null force_not_null"),
+            false => given.has_any("force_quote"),
+        };
+        refuse(&[
+            (
+                !is_csv && given.has_any("quote escape force_quote force_null force_not_null"),
+                "this option outside of the CSV format",
+            ),
+            (
+                is_for_other_direction,
+                "this option in this direction of COPY",
+            ),
+        ])?;
+        Ok(Options {
+            format: given.format(is_csv, encoding)?,
+            is_binary,
+            header,
+            given,
+        })
+    }
+
+    /// For each column, whether an option lists it.
+    pub fn chosen(&self, option: &str, names: &[String]) -> Result<Vec<bool>> {
+        let listed: &[String] = match self.given.get(option) {
+            None => &[],
+            Some(CopyArgument::Columns(listed)) => listed,
+            Some(CopyArgument::AllColumns) => names,
+            Some(_) => {
+                return fail(
+                    SqlState::INVALID_PARAMETER_VALUE,
+                    format!("argument to option \"{option}\" must be a list of column names"),
+                );
+            }
+        };
+        match listed.iter().find(|name| !names.contains(name)) {
+            Some(name) => fail(
+                SqlState::UNDEFINED_COLUMN,
+                format!("column \"{name}\" is not among those that are copied"),
+            ),
+            None => Ok(names.iter().map(|name| listed.contains(name)).collect()),
+        }
     }
 }
