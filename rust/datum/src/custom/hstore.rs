@@ -9,6 +9,7 @@ use crate::builtins::json_access::keys;
 use crate::builtins::json_build::alternating;
 use crate::builtins::strings::replaced;
 use crate::cast::rules::Coercion::Explicit;
+use crate::encoding::decode_text;
 use crate::error::{Result, SqlState, check_size};
 use crate::function::{Declaration, rows, scalar, set};
 use crate::interrupt::spend;
@@ -21,7 +22,7 @@ use crate::types::Type;
 use crate::types::custom::{Cast, CustomType};
 use crate::value::Datum::{self, Bool};
 use crate::value::array::{Array, Dimension};
-use crate::value::binary::{Input, decode_text};
+use crate::value::binary::Input;
 use crate::value::custom::CustomValue;
 
 pub(crate) static HSTORE: CustomType = CustomType {

@@ -123,6 +123,7 @@ impl SqlSession {
             }
             (None, None) => Session::new(db.sql.clone()),
         };
+        with_host(py, |host| session.apply_stored_settings(host))?;
         session.autocommit = autocommit;
         Ok(SqlSession(Mutex::new(Some(session)), dialect))
     }

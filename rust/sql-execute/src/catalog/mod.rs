@@ -2,6 +2,7 @@
 
 mod authority;
 mod column;
+mod config;
 mod extensions;
 mod guarded;
 mod identity;
@@ -30,6 +31,7 @@ use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
 pub use authority::{Authority, living_role, present_objects};
 pub use column::{ColumnDefault, SqlColumn, key_value, visible_column};
+pub use config::{Config, DefaultPrivileges, StoredSetting};
 pub use guarded::{Guarded, Need, Needs};
 pub use identity::Identity;
 pub use members::{

@@ -11,6 +11,7 @@ use aurora_engine::{INTERNAL_PREFIX, INTERNAL_TEMPORARY_PREFIX};
 use aurora_page::Value;
 use serde::{Deserialize, Serialize};
 
+use super::config::Config;
 use super::multimap::{Multimap, hash_of};
 use super::mysql::{Collation, MySqlType};
 use super::names::{
@@ -34,6 +35,8 @@ pub struct Object {
     pub body: ObjectBody,
     #[serde(default, skip_serializing_if = "Rights::is_default")]
     pub rights: Rights,
+    #[serde(default, skip_serializing_if = "Config::is_default")]
+    pub config: Config,
     /// Of a database: the default for the tables that MySQL's dialect creates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub collation: Option<Collation>,
@@ -139,7 +142,7 @@ impl Object {
         }
     }
 
-    /// Which privileges it has. Nothing can be granted on a role, nor on a type.
+    /// Which privileges it has. Nothing can be granted on a role.
     pub fn securable(&self) -> Securable {
         match self.body {
             ObjectBody::Database => Securable::Database,
@@ -233,6 +236,7 @@ static INITIAL: LazyLock<Arc<Objects>> = LazyLock::new(|| {
         comment: None,
         body,
         rights: Rights::default(),
+        config: Config::default(),
         collation: None,
     };
     Arc::new(Objects::new(vec![
@@ -252,6 +256,7 @@ static MAINTENANCE: LazyLock<Arc<Object>> = LazyLock::new(|| {
         comment: None,
         body: ObjectBody::Database,
         rights: Rights::default(),
+        config: Config::default(),
         collation: None,
     })
 });
@@ -266,6 +271,7 @@ impl Objects {
             comment: None,
             body: ObjectBody::Role(Role::admin()),
             rights: Rights::default(),
+            config: Config::default(),
             collation: None,
         };
         for object in [admin].into_iter().chain(objects) {

@@ -158,6 +158,18 @@ impl Rights {
         Ok(())
     }
 
+    /// Revokes all that was granted to a role, and what that has passed on.
+    pub fn revoke_all(&mut self, kind: Securable, role: u32) {
+        if let Some(grants) = &self.grants {
+            let mut kept = self.backed(
+                kind,
+                &Vec::from_iter(grants.iter().copied().filter(|of| of.grantee != role)),
+            );
+            kept.retain(|grant| !grant.privileges.is_empty());
+            self.grants = Some(kept);
+        }
+    }
+
     /// The part of each grant that a chain of options connects to the owner.
     fn backed(&self, kind: Securable, grants: &[Grant]) -> Vec<Grant> {
         let mut known = Rights {

@@ -19,7 +19,7 @@ pub use mysql::{
     LoggedSettings, MYSQL_VERSION, MySqlSettings, SystemVariable, TableLock, unsigned,
 };
 
-use crate::catalog::{AccessPaths, Identity, SearchPath};
+use crate::catalog::{Identity, SearchPath};
 use crate::client::{Activities, Notice, SessionState};
 
 /// The values of `client_min_messages`, least severe first.

@@ -12,8 +12,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(2607, "pg_conversion",
         "oid:oid conname:name connamespace:oid conowner:oid conforencoding:int4 contoencoding:int4 conproc:regproc \
          condefault:bool"),
-    empty(2964, "pg_db_role_setting", "setdatabase:oid setrole:oid setconfig:text[]"),
-    empty(826, "pg_default_acl", "oid:oid defaclrole:oid defaclnamespace:oid defaclobjtype:\"char\" defaclacl:text[]"),
     empty(3466, "pg_event_trigger",
         "oid:oid evtname:name evtevent:name evtowner:oid evtfoid:oid evtenabled:\"char\" evttags:text[]"),
     empty(2328, "pg_foreign_data_wrapper",

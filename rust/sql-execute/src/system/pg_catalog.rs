@@ -111,7 +111,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          datconnlimit:int4 datfrozenxid:xid datminmxid:xid dattablespace:oid datcollate:text datctype:text daticulocale:text \
          datcollversion:text datacl:text[]",
         |d| d.objects.databases()
-            .map(|of| row![of.oid, of.name.database, of.rights.owner, UTF8, "c", false, true, -1, Xid::FROZEN, Xid::FROZEN, DEFAULT_TABLESPACE, "C", "C", (), (), d.acl(of.oid)]).collect()),
+            .map(|of| row![of.oid, of.name.database, of.rights.owner, UTF8, "c", false, !of.config.refuses_connections, super::roles::connection_limit(of), Xid::FROZEN, Xid::FROZEN, DEFAULT_TABLESPACE, "C", "C", (), (), d.acl(of.oid)]).collect()),
     relation(2601, "pg_am", "oid:oid amname:name amhandler:regproc amtype:\"char\"",
         |_| vec![row![HEAP, "heap", handler("heap_tableam_handler"), "t"], row![BTREE, "btree", handler("bthandler"), "i"]]),
     relation(3456, "pg_collation",

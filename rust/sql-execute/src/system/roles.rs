@@ -11,7 +11,6 @@ use crate::syntax::{Privileges, Securable};
 /// Only superusers may read this relation.
 pub const PASSWORDS: &str = "pg_authid";
 const HIDDEN_PASSWORD: &str = "********";
-const NO_CONNECTION_LIMIT: i32 = -1;
 
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
@@ -19,23 +18,64 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "oid:oid rolname:name rolsuper:bool rolinherit:bool rolcreaterole:bool rolcreatedb:bool rolcanlogin:bool \
          rolreplication:bool rolbypassrls:bool rolconnlimit:int4 rolpassword:text rolvaliduntil:timestamptz",
         |d| d.objects.roles().map(|(of, role)| [
-            row![of.oid], attributes(of, role), row![false, NO_CONNECTION_LIMIT, role.password.clone().map(String::from), ()],
+            row![of.oid], attributes(of, role), row![false, connection_limit(of), role.password.clone().map(String::from), expiry(of)],
         ].concat()).collect()),
+    relation(2964, "pg_db_role_setting", "setdatabase:oid setrole:oid setconfig:text[]", |d| {
+        let holders = d.objects.non_relations().filter(|of| !of.config.settings.is_empty());
+        holders.flat_map(|of| d.objects.roles().map(|(role, _)| role.oid).chain([EVERYONE]).filter_map(move |role| {
+            Some(row![if of.as_role().is_some() { 0 } else { of.oid }, role, settings(of, role)?])
+        })).collect()
+    }),
+    relation(826, "pg_default_acl", "oid:oid defaclrole:oid defaclnamespace:oid defaclobjtype:\"char\" defaclacl:text[]", |d| {
+        let holders = d.objects.non_relations().filter(|of| of.name.database == d.database());
+        holders.flat_map(|holder| holder.config.default_privileges.iter().map(move |of| row![
+            of.oid, of.rights.owner, if holder.name.schema.is_empty() { 0 } else { holder.oid }, kind_letter(of.kind), d.acl_of(of.rights.clone()),
+        ])).collect()
+    }),
     relation(1261, "pg_auth_members", "roleid:oid member:oid grantor:oid admin_option:bool",
         |d| d.objects.roles().flat_map(|(of, role)| role.member_of.iter().map(|m| row![m.role, of.oid, m.grantor, m.is_admin])).collect()),
     relation(FIRST_VIEW, "pg_roles",
         "rolname:name rolsuper:bool rolinherit:bool rolcreaterole:bool rolcreatedb:bool rolcanlogin:bool rolreplication:bool \
          rolconnlimit:int4 rolpassword:text rolvaliduntil:timestamptz rolbypassrls:bool rolconfig:text[] oid:oid",
         |d| d.objects.roles().map(|(of, role)| [
-            attributes(of, role), row![NO_CONNECTION_LIMIT, HIDDEN_PASSWORD, (), false, (), of.oid],
+            attributes(of, role), row![connection_limit(of), HIDDEN_PASSWORD, expiry(of), false, settings(of, of.oid), of.oid],
         ].concat()).collect()),
     relation(FIRST_VIEW + 400, "pg_user",
         "usename:name usesysid:oid usecreatedb:bool usesuper:bool userepl:bool usebypassrls:bool passwd:text \
          valuntil:timestamptz useconfig:text[]",
         |d| d.objects.roles().filter(|(_, role)| role.can_log_in).map(|(of, role)| row![
-            of.name.name, of.oid, role.creates_databases, role.is_superuser, false, false, HIDDEN_PASSWORD, (), (),
+            of.name.name, of.oid, role.creates_databases, role.is_superuser, false, false, HIDDEN_PASSWORD, expiry(of), settings(of, of.oid),
         ]).collect()),
 ];
+
+pub(super) fn connection_limit(of: &Object) -> i64 {
+    of.config.connection_limit.map_or(-1, i64::from)
+}
+
+fn expiry(role: &Object) -> Option<Datum> {
+    role.config.valid_until_us.map(Datum::TimestampTz)
+}
+
+/// The settings that a role or a database has for a role, as `name=value`.
+fn settings(holder: &Object, role: u32) -> Option<Datum> {
+    let items = Vec::from_iter(
+        holder
+            .config
+            .settings_for(role)
+            .map(|of| Datum::text(format!("{}={}", of.name, of.value))),
+    );
+    (!items.is_empty()).then(|| Array::new(items).into())
+}
+
+fn kind_letter(kind: Securable) -> &'static str {
+    match kind {
+        Securable::Table => "r",
+        Securable::Sequence => "S",
+        Securable::Function => "f",
+        Securable::Type => "T",
+        Securable::Schema | Securable::Database => "n",
+    }
+}
 
 /// The columns from `rolname` to `rolreplication`.
 fn attributes(of: &Object, role: &Role) -> Vec<Datum> {
@@ -90,6 +130,10 @@ impl Directory {
 
     /// The grants on any object, as `grantee=letters/grantor`. `None` stands for the defaults.
     pub(super) fn acl(&self, oid: u32) -> Option<Datum> {
+        self.acl_of(self.guarded(oid)?.rights())
+    }
+
+    fn acl_of(&self, rights: Rights) -> Option<Datum> {
         let item = |grant: Grant| {
             let (grantee, grantor) = (
                 self.grantee_name(grant.grantee),
@@ -100,7 +144,7 @@ impl Directory {
                 grant.privileges.letters(grant.options)
             ))
         };
-        let grants = self.guarded(oid)?.rights().grants?;
+        let grants = rights.grants?;
         Some(Array::new(grants.into_iter().map(item).collect()).into())
     }
 

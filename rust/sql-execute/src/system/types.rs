@@ -92,7 +92,7 @@ pub(super) fn types(d: &Directory) -> Rows {
         row![
             ty.oid(), ty.name(), d.schema_oid(&d.type_name(ty)), d.owner(ty.element().unwrap_or(ty).oid()), ty.length(), is_by_value(ty), kind, ty.category_letter(),
             ty.is_preferred() || ty == Type::Oid, true, ",", 0, subscript_handler(ty), element.map_or(0, Type::oid), array.map_or(0, Type::oid),
-            input, output, receive, send, modifier_in, modifier_out, analyze, alignment(ty), storage(ty), false, 0, -1, 0, collation(ty), (), (), (),
+            input, output, receive, send, modifier_in, modifier_out, analyze, alignment(ty), storage(ty), false, 0, -1, 0, collation(ty), (), (), d.objects.get(ty.oid()).and_then(|of| d.acl(of.oid)),
         ]
     };
     d.types().map(entry).collect()

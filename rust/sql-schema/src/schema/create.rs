@@ -39,7 +39,7 @@ impl Ddl<'_> {
             return Ok(tag.to_owned());
         }
         names.claim_relation(short_name(&name))?;
-        names.notes = self.owner_notes()?;
+        names.notes = self.owner_notes(&name)?;
         if let Some(action) = create.on_commit {
             self.note_commit_action(&full, action, &mut names.notes)?;
         }

@@ -15,7 +15,7 @@ use crate::catalog::{
 };
 use crate::error::fail;
 use crate::execute::Via;
-use crate::syntax::{ObjectKind, Privileges};
+use crate::syntax::{ObjectKind, Privileges, Securable};
 
 impl<'a> Ddl<'a> {
     pub(super) fn authority(&self) -> Result<Authority<'a, Via<'a>>> {
@@ -101,8 +101,11 @@ impl<'a> Ddl<'a> {
     }
 
     /// The same as notes for the definition of a new table.
-    pub(super) fn owner_notes(&self) -> Result<Annotations> {
-        let text = self.new_rights()?.note();
+    pub(super) fn owner_notes(&self, stored: &str) -> Result<Annotations> {
+        let owner = self.new_rights()?.owner;
+        let text = self
+            .first_rights(owner, Securable::Table, &FullName::of_stored(stored))?
+            .note();
         Ok(text
             .map(|text| ((Subject::Table, note::RIGHTS.to_owned()), text))
             .into_iter()

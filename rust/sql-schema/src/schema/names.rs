@@ -78,6 +78,13 @@ impl<'a> Names<'a> {
     /// Names the sequence of a new serial or identity column, which has this id.
     pub fn claim_sequence(&mut self, (id, column): (u16, &str), is_identity: bool) -> Result<()> {
         let name = self.claim(None, &[column], "seq")?;
+        let rights = self.ddl.first_serial_rights(&self.stored)?;
+        self.notes.extend(rights.map(|text| {
+            (
+                (Subject::Column(id), note::SEQUENCE_RIGHTS.to_owned()),
+                text,
+            )
+        }));
         self.notes
             .insert((Subject::Column(id), note::SEQUENCE.to_owned()), name);
         self.notes.extend(is_identity.then(|| {
@@ -270,7 +277,7 @@ impl<'a> Ddl<'a> {
         syntax::type_of(
             data_type,
             &|parts| match self.objects()?.find_type(self.path(), parts)? {
-                Some(object) => Ok(self.share_object(object)?.as_type()),
+                Some(object) => Ok(self.share_type(object)?.as_type()),
                 None => Ok(None),
             },
         )

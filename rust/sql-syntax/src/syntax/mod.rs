@@ -17,6 +17,7 @@ mod objects;
 mod privileges;
 pub mod queries;
 mod reader;
+mod role_defaults;
 mod roles;
 mod script;
 mod stored;
@@ -42,7 +43,10 @@ pub use object_tree::{Creation, ObjectAction, ObjectKind, ObjectStatement, Part,
 pub use objects::parse_sequence_options;
 pub use privileges::{Privileges, Securable};
 pub use queries::query_text;
-pub use roles::{GrantTarget, Granting, RoleName, RoleOptions, RoleStatement, may_hold_password};
+pub use roles::{
+    DatabaseLimits, GrantTarget, Granting, RoleName, RoleOptions, RoleStatement, SettingChange,
+    may_hold_password,
+};
 pub use script::{first_word, highest_placeholder, split, statements};
 pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,

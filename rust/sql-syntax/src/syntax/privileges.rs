@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct Privileges(u16);
 
 /// In the order in which PostgreSQL shows them.
-const NAMED: [(Privileges, char, &str); 11] = [
+const NAMED: [(Privileges, char, &str); 12] = [
     (Privileges::INSERT, 'a', "insert"),
     (Privileges::SELECT, 'r', "select"),
     (Privileges::UPDATE, 'w', "update"),
@@ -18,6 +18,7 @@ const NAMED: [(Privileges, char, &str); 11] = [
     (Privileges::TRUNCATE, 'D', "truncate"),
     (Privileges::REFERENCES, 'x', "references"),
     (Privileges::TRIGGER, 't', "trigger"),
+    (Privileges::EXECUTE, 'X', "execute"),
     (Privileges::USAGE, 'U', "usage"),
     (Privileges::CREATE, 'C', "create"),
     (Privileges::TEMPORARY, 'T', "temporary"),
@@ -37,6 +38,7 @@ impl Privileges {
     pub const CREATE: Privileges = Privileges(1 << 8);
     pub const TEMPORARY: Privileges = Privileges(1 << 9);
     pub const CONNECT: Privileges = Privileges(1 << 10);
+    pub const EXECUTE: Privileges = Privileges(1 << 11);
 
     /// Those of a table that also apply to its columns.
     pub const ON_COLUMNS: Privileges =
@@ -123,13 +125,15 @@ impl From<String> for Privileges {
 }
 
 /// A kind of object, as far as privileges go. A view counts as a table.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Securable {
     Database,
     Schema,
     Table,
     Sequence,
     Type,
+    /// Only default privileges can be about one, because all functions are built in.
+    Function,
 }
 
 impl Securable {
@@ -150,6 +154,7 @@ impl Securable {
             }
             Securable::Sequence => P::SELECT | P::UPDATE | P::USAGE,
             Securable::Type => P::USAGE,
+            Securable::Function => P::EXECUTE,
         }
     }
 
@@ -158,6 +163,7 @@ impl Securable {
         match self {
             Securable::Database => Privileges::TEMPORARY | Privileges::CONNECT,
             Securable::Type => Privileges::USAGE,
+            Securable::Function => Privileges::EXECUTE,
             _ => Privileges::NONE,
         }
     }

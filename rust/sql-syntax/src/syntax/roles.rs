@@ -31,6 +31,38 @@ pub enum RoleStatement {
     Membership(Vec<RoleName>, Granting),
     /// GRANT or REVOKE of privileges. `None` stands for ALL.
     Privileges(Option<Privileges>, GrantTarget, Granting),
+    /// ALTER DEFAULT PRIVILEGES for these creators. The target names schemas, or none for the whole database.
+    DefaultPrivileges(Vec<RoleName>, Option<Privileges>, GrantTarget, Granting),
+    /// ALTER ROLE with SET or RESET. `Public` stands for ALL.
+    Setting {
+        role: RoleName,
+        database: Option<String>,
+        change: SettingChange,
+    },
+    DatabaseSetting(String, SettingChange),
+    DatabaseLimits(String, DatabaseLimits),
+    ReassignOwned(Vec<RoleName>, RoleName),
+    DropOwned {
+        roles: Vec<RoleName>,
+        cascade: bool,
+    },
+}
+
+/// The options of a database that limit connections, as far as they are given.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct DatabaseLimits {
+    /// The inner `None` stands for no limit.
+    pub connection_limit: Option<Option<u32>>,
+    pub allows_connections: Option<bool>,
+}
+
+/// A change of the settings with which sessions begin.
+#[derive(Debug)]
+pub enum SettingChange {
+    /// Without a value, the setting is removed.
+    Set(String, Option<String>),
+    FromCurrent(String),
+    ResetAll,
 }
 
 /// The options that are given.
@@ -43,6 +75,9 @@ pub struct RoleOptions {
     pub can_log_in: Option<bool>,
     /// The inner `None` stands for PASSWORD NULL.
     pub password: Option<Option<Verifier>>,
+    /// The inner `None` stands for no limit.
+    pub connection_limit: Option<Option<u32>>,
+    pub valid_until: Option<String>,
     pub member_of: Option<Vec<RoleName>>,
     pub members: Option<Vec<RoleName>>,
     pub admins: Option<Vec<RoleName>>,
@@ -71,7 +106,15 @@ impl RoleStatement {
     pub fn tag(&self) -> &'static str {
         match self {
             RoleStatement::Create(..) => "CREATE ROLE",
-            RoleStatement::Alter(..) | RoleStatement::Rename(..) => "ALTER ROLE",
+            RoleStatement::Alter(..)
+            | RoleStatement::Setting { .. }
+            | RoleStatement::Rename(..) => "ALTER ROLE",
+            RoleStatement::DatabaseSetting(..) | RoleStatement::DatabaseLimits(..) => {
+                "ALTER DATABASE"
+            }
+            RoleStatement::DefaultPrivileges(..) => "ALTER DEFAULT PRIVILEGES",
+            RoleStatement::ReassignOwned(..) => "REASSIGN OWNED",
+            RoleStatement::DropOwned { .. } => "DROP OWNED",
             RoleStatement::Drop { .. } => "DROP ROLE",
             RoleStatement::Membership(_, how) if how.is_revoke => "REVOKE ROLE",
             RoleStatement::Membership(..) => "GRANT ROLE",
@@ -117,11 +160,11 @@ impl Reader<'_> {
             "drop user mapping",
         ])?;
         let is_user = self.take("create user");
-        let statement = if is_user || self.take("create role") {
+        let statement = if is_user || self.take("create role") || self.take("create group") {
             self.create_role(is_user).map_err(without_token)?
         } else if self.take("alter role") || self.take("alter user") {
             self.alter_role().map_err(without_token)?
-        } else if self.take("drop role") || self.take("drop user") {
+        } else if self.take("drop role") || self.take("drop user") || self.take("drop group") {
             RoleStatement::Drop {
                 is_optional: self.take("if exists"),
                 names: self.comma_separated(Self::identifier)?,
@@ -130,8 +173,19 @@ impl Reader<'_> {
             self.grant(false)?
         } else if self.take("revoke") {
             self.grant(true)?
+        } else if self.take("alter default privileges") {
+            self.default_privileges()?
+        } else if self.take("reassign owned by") {
+            let roles = self.comma_separated(Self::role_name)?;
+            self.expect_word("to")?;
+            RoleStatement::ReassignOwned(roles, self.role_name()?)
+        } else if self.take("drop owned by") {
+            RoleStatement::DropOwned {
+                roles: self.comma_separated(Self::role_name)?,
+                cascade: !self.take("restrict") && self.take("cascade"),
+            }
         } else {
-            return Ok(None);
+            return self.database_setting();
         };
         Ok(Some(statement))
     }
@@ -168,11 +222,21 @@ impl Reader<'_> {
 
     fn alter_role(&mut self) -> Result<RoleStatement> {
         let name = (!self.take("all")).then(|| self.role_name()).transpose()?;
-        let is_setting = ["set", "reset", "in database"]
-            .iter()
-            .any(|words| begins_with(self.rest, words));
-        match name.filter(|_| !is_setting) {
-            None => Err(Error::unsupported("a setting for a role")),
+        let database = self
+            .take("in database")
+            .then(|| self.identifier())
+            .transpose()?;
+        if name != Some(RoleName::Public)
+            && let Some(change) = self.setting_change()?
+        {
+            return Ok(RoleStatement::Setting {
+                role: name.unwrap_or(RoleName::Public),
+                database,
+                change,
+            });
+        }
+        match name.filter(|_| database.is_none()) {
+            None => Err(self.unexpected()),
             Some(RoleName::Named(name)) if self.take("rename to") => {
                 Ok(RoleStatement::Rename(name, self.identifier()?))
             }
@@ -230,14 +294,14 @@ impl Reader<'_> {
                 .replace(Verifier::of_clause(&text)?)
                 .is_none());
         }
-        // These are accepted only with the value that every role has.
-        for (words, only) in [("connection limit", "-1"), ("valid until", "infinity")] {
-            if self.take(words) {
-                return match self.value()? == only {
-                    true => Ok(true),
-                    false => Err(Error::unsupported(words.to_ascii_uppercase())),
-                };
-            }
+        if self.take("connection limit") {
+            return Ok(options
+                .connection_limit
+                .replace(self.connection_limit()?)
+                .is_none());
+        }
+        if self.take("valid until") {
+            return Ok(options.valid_until.replace(self.string()?).is_none());
         }
         self.refuse(&[
             "replication",
@@ -257,22 +321,7 @@ impl Reader<'_> {
             "admin option"
         };
         let is_only_option = is_revoke && self.take(&format!("{option} for"));
-        let granting = |reader: &mut Self| {
-            reader.expect_word(if is_revoke { "from" } else { "to" })?;
-            let grantees = reader.comma_separated(|reader| {
-                reader.take("group");
-                reader.role_name()
-            })?;
-            let is_option = is_only_option || !is_revoke && reader.take(&format!("with {option}"));
-            reader.refuse(&["granted by"])?;
-            let cascade = is_revoke && !reader.take("restrict") && reader.take("cascade");
-            Ok::<_, Error>(Granting {
-                is_revoke,
-                grantees,
-                is_option,
-                cascade,
-            })
-        };
+        let granting = |reader: &mut Self| reader.granting(is_revoke, option, is_only_option);
         if is_on_object {
             let (privileges, target) = (self.privileges()?, self.grant_target()?);
             return Ok(RoleStatement::Privileges(
@@ -285,7 +334,30 @@ impl Reader<'_> {
         Ok(RoleStatement::Membership(roles, granting(self)?))
     }
 
-    fn privileges(&mut self) -> Result<Option<Privileges>> {
+    /// What follows the roles or the objects of a GRANT or a REVOKE.
+    pub(super) fn granting(
+        &mut self,
+        is_revoke: bool,
+        option: &str,
+        is_only_option: bool,
+    ) -> Result<Granting> {
+        self.expect_word(if is_revoke { "from" } else { "to" })?;
+        let grantees = self.comma_separated(|reader| {
+            reader.take("group");
+            reader.role_name()
+        })?;
+        let is_option = is_only_option || !is_revoke && self.take(&format!("with {option}"));
+        self.refuse(&["granted by"])?;
+        let cascade = is_revoke && !self.take("restrict") && self.take("cascade");
+        Ok(Granting {
+            is_revoke,
+            grantees,
+            is_option,
+            cascade,
+        })
+    }
+
+    pub(super) fn privileges(&mut self) -> Result<Option<Privileges>> {
         let is_all = self.take("all privileges") || self.take("all");
         let names = match is_all {
             true => Vec::new(),
@@ -299,9 +371,6 @@ impl Reader<'_> {
             "function",
             "procedure",
             "routine",
-            "all functions",
-            "all procedures",
-            "all routines",
             "large object",
             "foreign",
         ])?;
@@ -326,11 +395,16 @@ impl Reader<'_> {
                 .iter()
                 .any(|word| begins_with(&self.rest[1..], word));
         if !is_name {
-            self.refuse(&["type", "domain", "language", "parameter", "tablespace"])?;
+            self.refuse(&["language", "parameter", "tablespace"])?;
         }
         let forms = [
             ("all tables in schema", Securable::Table, true),
             ("all sequences in schema", Securable::Sequence, true),
+            ("all functions in schema", Securable::Function, true),
+            ("all procedures in schema", Securable::Function, true),
+            ("all routines in schema", Securable::Function, true),
+            ("type", Securable::Type, false),
+            ("domain", Securable::Type, false),
             ("database", Securable::Database, false),
             ("schema", Securable::Schema, false),
             ("sequence", Securable::Sequence, false),

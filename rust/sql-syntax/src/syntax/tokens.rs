@@ -11,12 +11,11 @@ const PARSED: &str = "select insert update delete with values table explain crea
     copy lock merge";
 
 /// The first words of PostgreSQL's other statements.
-const REFUSED: &str = "call do import load \
-    reassign refresh security";
+const REFUSED: &str = "call do import load refresh security";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
 const REFUSED_OBJECTS: &str = "access aggregate cast collation conversion default domain event \
-    foreign function group language large materialized operator owned policy procedure publication routine rule \
+    foreign function group language large materialized operator policy procedure publication routine rule \
     server statistics subscription system tablespace text transform trigger";
 
 /// The words that may stand between CREATE and the kind of object.

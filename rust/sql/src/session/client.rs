@@ -36,6 +36,8 @@ impl Session {
         settings: &[(String, String)],
         host: &dyn Host,
     ) -> Result<()> {
+        self.state.activity.get_or_init(|| activity.clone());
+        self.apply_stored_settings(host)?;
         for (name, value) in settings {
             self.assign(host, &name.to_ascii_lowercase(), Some(value.clone()), false)?;
         }
@@ -50,12 +52,12 @@ impl Session {
         }
         let instance = self.database.db.cluster().or_sql()?.engine();
         self.counted = Some(Connection::open(&instance));
-        self.state.activity.get_or_init(|| activity.clone());
+
         self.settings
             .activities
             .iter()
             .for_each(|all| all.add(activity));
-        Ok(())
+        self.check_connection_limits(host)
     }
 
     /// Records that the session waits for its client. Returns the settings that the client has not been told of.

@@ -14,10 +14,15 @@ use crate::password::Verifier;
 use crate::syntax::{Privileges, Securable};
 
 impl SqlDatabase {
-    /// What is stored of a role's password. `None` if there is no such role, or if it has no password.
+    /// What is stored of a role's password. `None` if there is no such role, or if it has no password that is valid.
     pub fn verifier(&self, user: &str, host: &dyn Host) -> Result<Option<Verifier>> {
         let objects = present_objects(&self.db, None, Via(host))?;
-        Ok(objects.named_role(user).ok().and_then(|(_, role)| {
+        let now_us = self.now_us()?;
+        let valid = objects
+            .named_role(user)
+            .ok()
+            .filter(|(of, _)| of.config.valid_until_us.is_none_or(|end| now_us <= end));
+        Ok(valid.and_then(|(_, role)| {
             Some(Verifier {
                 mysql: role.mysql_password.clone(),
                 ..role.password.clone()?
@@ -59,6 +64,12 @@ impl SqlDatabase {
         let Some(found) = objects.named(&FullName::new(name, "", "")) else {
             return Ok(None);
         };
+        if found.config.refuses_connections {
+            return fail(
+                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                format!("database \"{name}\" is not currently accepting connections"),
+            );
+        }
         let on = (Securable::Database, &found.rights);
         match objects.allows(identity.current().oid, on, Privileges::CONNECT) {
             true => Ok(Some(found.oid)),
@@ -134,6 +145,73 @@ impl Session {
             .database
             .is_superuser(&session.settings.identity, host)?;
         Ok(session)
+    }
+
+    /// Takes the settings of `ALTER ROLE` and `ALTER DATABASE`. One that is no longer valid only gives a warning.
+    pub fn apply_stored_settings(&mut self, host: &dyn Host) -> Result<()> {
+        if self.settings.is_mysql() {
+            return Ok(());
+        }
+        let (objects, before) = (
+            present_objects(&self.database.db, None, Via(host))?,
+            self.settings.clone(),
+        );
+        for setting in objects.session_settings(&before.path.database, before.identity.login.oid) {
+            if let Err(error) =
+                self.assign_permitted(host, &setting.name, Some(setting.value.clone()), false)
+            {
+                self.settings
+                    .notify("WARNING", error.state(), error.to_string());
+            }
+        }
+        self.keep_as_initial();
+        Ok(())
+    }
+
+    /// Refuses a connection beyond the limit of its role or its database. It is already listed, so of two that arrive together,
+    /// at least one counts the other.
+    pub(super) fn check_connection_limits(&self, host: &dyn Host) -> Result<()> {
+        let (role, database) = (
+            self.settings.identity.login.oid,
+            &self.settings.path.database,
+        );
+        let objects = present_objects(&self.database.db, None, Via(host))?;
+        for holder in [objects.get(role), objects.schema(database, "")]
+            .into_iter()
+            .flatten()
+        {
+            let Some(limit) = holder
+                .config
+                .connection_limit
+                .filter(|_| !objects.is_superuser(role))
+            else {
+                continue;
+            };
+            let connections = self
+                .settings
+                .activities
+                .iter()
+                .flat_map(|all| all.list())
+                .filter(|of| {
+                    let progress = of.progress.lock();
+                    if holder.oid == role {
+                        progress.user_oid == role
+                    } else {
+                        progress.database == *database
+                    }
+                });
+            if connections.count() > limit as usize {
+                return fail(
+                    SqlState::TOO_MANY_CONNECTIONS,
+                    format!(
+                        "too many connections for {} \"{}\"",
+                        holder.kind(),
+                        holder.name.last()
+                    ),
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Whether the current user is a superuser now. False if the catalog cannot be read.

@@ -96,7 +96,10 @@ fn remove_byte_order_mark(line: &mut Vec<u8>, encoding: Encoding) -> Result<()> 
             return Ok(());
         }
         [0xef, 0xbb, 0xbf, ..] => ("UTF-8", "add ENCODING 'UTF8'"),
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, 1.., 0, ..] | [1.., 0, 1.., 0, ..]
+        [0xff, 0xfe, ..]
+        | [0xfe, 0xff, ..]
+        | [0, 1..=255, 0, ..]
+        | [1..=255, 0, 1..=255, 0, ..]
             if encoding.is_utf8() || line.contains(&0) =>
         {
             ("UTF-16", "save it as UTF-8")

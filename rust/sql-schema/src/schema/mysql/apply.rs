@@ -114,7 +114,9 @@ impl Ddl<'_> {
         design.complete()?;
         self.check_constraint_names(&design)?;
         let mut members = self.members_for(&mut design, None)?;
-        members.notes.extend(self.owner_notes()?);
+        members
+            .notes
+            .extend(self.owner_notes(&design.name.stored())?);
         let (stored, (spec, _)) = (design.name.stored(), design.spec(members)?);
         let table = self.edit().new_table(&stored, spec).or_sql()?;
         let is_numbered = design.columns.iter().any(Column::is_auto);

@@ -1,6 +1,9 @@
 //! GRANT and REVOKE of privileges, and OWNER TO.
 
-use aurora_datum::{Error, Result, SqlState};
+use std::fmt::Display;
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState, Type};
 use aurora_engine::Subject;
 
 use super::find::{Found, Wanted};
@@ -8,11 +11,46 @@ use super::roles::INVALID_GRANT;
 use super::sequences::is_owned_by;
 use crate::catalog::{
     EVERYONE, FullName, Grant, Guarded, Object, ObjectBody, PUBLIC, Rights, Serial, User,
-    column_subject, denied, note,
+    column_subject, denied, is_system_schema, note,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
 use crate::syntax::{GrantTarget, Granting, ObjectKind, Privileges, RoleName, Securable};
+
+/// The privileges that a statement lists, or else all that such an object has.
+pub(super) fn applicable(
+    listed: Option<Privileges>,
+    kind: Securable,
+    on: &dyn Display,
+) -> Result<Privileges> {
+    let wanted = listed.unwrap_or(kind.privileges());
+    match wanted - kind.privileges() {
+        Privileges::NONE => Ok(wanted),
+        invalid => fail(
+            INVALID_GRANT,
+            format!("invalid privilege type {} for {on}", invalid.keywords()),
+        ),
+    }
+}
+
+/// Grants or revokes. `grant` has all its privileges as options too.
+pub(super) fn apply(
+    how: &Granting,
+    mut grant: Grant,
+    kind: Securable,
+    rights: &mut Rights,
+) -> Result<()> {
+    match (how.is_revoke, how.is_option) {
+        (true, true) => grant.privileges = Privileges::NONE,
+        (false, false) => grant.options = Privileges::NONE,
+        _ => {}
+    }
+    if how.is_revoke {
+        return rights.revoke(kind, grant, how.cascade);
+    }
+    rights.grant(kind, grant);
+    Ok(())
+}
 
 impl Ddl<'_> {
     pub(in crate::schema) fn change_privileges(
@@ -21,24 +59,21 @@ impl Ddl<'_> {
         target: &GrantTarget,
         how: &Granting,
     ) -> Result<()> {
-        let grantee = |name: &RoleName| match name {
-            RoleName::Public if how.is_option && !how.is_revoke => fail(
-                INVALID_GRANT,
-                "a grant option cannot be given to PUBLIC; name a role",
-            ),
-            RoleName::Public => Ok(EVERYONE),
-            name => self.hold_role(&self.user(name)?),
-        };
-        let grantees = how
-            .grantees
-            .iter()
-            .map(grantee)
-            .collect::<Result<Vec<_>>>()?;
+        let grantees = self.grantees(how)?;
         let kind = match target.kind {
+            Securable::Function => return self.change_function_privileges(listed, target, how),
             Securable::Database => ObjectKind::Database,
             Securable::Schema => ObjectKind::Schema,
             Securable::Sequence => ObjectKind::Sequence,
-            Securable::Type => ObjectKind::Type,
+            Securable::Type
+                if target
+                    .names
+                    .iter()
+                    .any(|name| matches!(&name[..], [name] if Type::named(name).is_some())) =>
+            {
+                return Err(Error::unsupported("a privilege on a built-in type"));
+            }
+            Securable::Type => self.allow_format_10().map(|()| ObjectKind::Type)?,
             Securable::Table => ObjectKind::Table,
         };
         for name in self.target_names(target)? {
@@ -53,13 +88,7 @@ impl Ddl<'_> {
                 continue;
             };
             let (on, (grantor, privileges)) = (found.guarded(), self.grantor(&found, listed)?);
-            let (mut rights, only) = (on.rights(), |is_meant| {
-                if is_meant {
-                    privileges
-                } else {
-                    Privileges::NONE
-                }
-            });
+            let mut rights = on.rights();
             for &grantee in &grantees {
                 let grant = Grant {
                     grantee,
@@ -68,27 +97,48 @@ impl Ddl<'_> {
                     options: privileges,
                     since_us: Some(self.context.statement_us),
                 };
-                match how.is_revoke {
-                    true => rights.revoke(
-                        on.kind(),
-                        Grant {
-                            privileges: only(!how.is_option),
-                            ..grant
-                        },
-                        how.cascade,
-                    )?,
-                    false => rights.grant(
-                        on.kind(),
-                        Grant {
-                            options: only(how.is_option),
-                            ..grant
-                        },
-                    ),
-                }
+                apply(how, grant, on.kind(), &mut rights)?;
             }
             self.store_rights(&on, rights)?;
         }
         Ok(())
+    }
+
+    pub(super) fn grantees(&self, how: &Granting) -> Result<Vec<u32>> {
+        let grantee = |name: &RoleName| match name {
+            RoleName::Public if how.is_option && !how.is_revoke => fail(
+                INVALID_GRANT,
+                "a grant option cannot be given to PUBLIC; name a role",
+            ),
+            RoleName::Public => Ok(EVERYONE),
+            name => self.hold_role(&self.user(name)?),
+        };
+        how.grantees.iter().map(grantee).collect()
+    }
+
+    /// All functions are built in, and everyone may call them. So there is nothing to store.
+    fn change_function_privileges(
+        &self,
+        listed: Option<Privileges>,
+        target: &GrantTarget,
+        how: &Granting,
+    ) -> Result<()> {
+        applicable(listed, Securable::Function, &"a function")?;
+        for schema in target.names.iter().flatten() {
+            if !is_system_schema(schema) {
+                self.container(&self.path().name(schema, ""))?;
+            } else if how.is_revoke {
+                return Err(Error::unsupported("revoking a built-in function"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that a new column may have a type, and keeps that from changing.
+    pub(in crate::schema) fn share_type(&self, ty: &Arc<Object>) -> Result<Arc<Object>> {
+        self.authority()?
+            .require(Guarded::Object(ty.clone()), Privileges::USAGE)?;
+        self.share_object(ty)
     }
 
     fn target_names(&self, target: &GrantTarget) -> Result<Vec<Vec<String>>> {
@@ -118,14 +168,7 @@ impl Ddl<'_> {
             );
         }
         let (on, authority) = (found.guarded(), self.authority()?);
-        let (rights, wanted) = (on.rights(), listed.unwrap_or(on.kind().privileges()));
-        let invalid = wanted - on.kind().privileges();
-        if !invalid.is_empty() {
-            return fail(
-                INVALID_GRANT,
-                format!("invalid privilege type {} for {on}", invalid.keywords()),
-            );
-        }
+        let (rights, wanted) = (on.rights(), applicable(listed, on.kind(), &on)?);
         if authority.owns(&on)? {
             return Ok((rights.owner, wanted));
         }
@@ -220,7 +263,7 @@ impl Ddl<'_> {
     }
 
     /// Giving an object away must not achieve what creating it could not.
-    fn check_new_owner(&self, on: &Guarded, owner: &User) -> Result<()> {
+    pub(super) fn check_new_owner(&self, on: &Guarded, owner: &User) -> Result<()> {
         let authority = self.authority()?;
         authority.require_member(owner)?;
         match on.kind() {

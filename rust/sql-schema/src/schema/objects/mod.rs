@@ -4,12 +4,14 @@
 //! after another. One that only builds on an object, such as a table in a schema, takes a shared lock on that object.
 
 mod comment;
+mod config;
 mod dependents;
 mod enums;
 mod extensions;
 mod find;
 mod grants;
 mod identity;
+mod owned;
 mod rename;
 mod roles;
 mod sequences;

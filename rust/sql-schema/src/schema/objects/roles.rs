@@ -30,6 +30,24 @@ impl Ddl<'_> {
             RoleStatement::Privileges(privileges, target, how) => {
                 self.change_privileges(*privileges, target, how)
             }
+            RoleStatement::DefaultPrivileges(creators, privileges, target, how) => {
+                creators.iter().try_for_each(|creator| {
+                    self.change_default_privileges(creator, *privileges, target, how)
+                })
+            }
+            RoleStatement::Setting {
+                role,
+                database,
+                change,
+            } => self.change_setting(role, database.as_deref(), change),
+            RoleStatement::DatabaseSetting(name, change) => {
+                self.change_setting(&RoleName::Public, Some(name.as_str()), change)
+            }
+            RoleStatement::DatabaseLimits(name, limits) => {
+                self.alter_database_limits(name, *limits)
+            }
+            RoleStatement::ReassignOwned(roles, to) => self.reassign_owned(roles, to),
+            RoleStatement::DropOwned { roles, cascade } => self.drop_owned(roles, *cascade),
         }
     }
 
@@ -113,6 +131,7 @@ impl Ddl<'_> {
         self.create_owned(self.claim_role(name)?, Rights::default(), |_| {
             Ok(ObjectBody::Role(role))
         })?;
+        self.limit_logins(name, options)?;
         let own = RoleName::Named(name.to_owned());
         let grant = |role: &RoleName, grantees: Vec<RoleName>, is_option| {
             self.change_members(
@@ -149,7 +168,10 @@ impl Ddl<'_> {
             inherits,
             can_log_in,
         ];
-        let is_only_password = password.is_some() && attributes.iter().all(|given| given.is_none());
+        let is_only_password = password.is_some()
+            && options.connection_limit.is_none()
+            && options.valid_until.is_none()
+            && attributes.iter().all(|given| given.is_none());
         let (object, old) = self.lock_role(name, |object| match is_superuser {
             Some(_) => self.require_superuser("SUPERUSER and NOSUPERUSER"),
             None if is_only_password && object.oid == self.authority()?.role => {
@@ -161,7 +183,8 @@ impl Ddl<'_> {
         if object.oid == ADMIN && !(role.is_superuser && role.can_log_in) {
             return built_in("demoted");
         }
-        self.store_role(&object, role)
+        self.store_role(&object, role)?;
+        self.limit_logins(name, options)
     }
 
     /// Every role may change its password, but must not keep the lock on all objects for as long as it likes.
@@ -215,12 +238,11 @@ impl Ddl<'_> {
         // This waits for the transactions that are giving it a table or a privilege.
         self.edit().lock(&internal_name(object.oid)).or_sql()?;
         let objects = self.objects()?;
-        let tables = self
-            .tables()?
-            .into_iter()
-            .flat_map(|table| [Guarded::Table(table.clone()), Guarded::Serial(table)]);
-        let mut all = tables.chain(objects.all().cloned().map(Guarded::Object));
-        if let Some(held) = all.find(|of| of.rights().mentions(object.oid)) {
+        let is_held = |of: &Guarded| {
+            of.rights().mentions(object.oid)
+                || matches!(of, Guarded::Object(of) if of.config.default_privileges.iter().any(|of| of.rights.mentions(object.oid)))
+        };
+        if let Some(held) = self.all_guarded()?.into_iter().find(is_held) {
             let message = format!(
                 "role \"{name}\" cannot be dropped, because it owns or has privileges on {held} in database {}; \
                  change the owner, or revoke them",

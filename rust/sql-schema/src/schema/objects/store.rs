@@ -8,13 +8,13 @@ use aurora_page::Value;
 use aurora_session::Engine;
 
 use crate::catalog::{
-    ADMIN, CHANGES_NOTE, Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody,
-    Objects, Rights, SqlColumn, TemporarySchema, changes_with, internal_name, missing,
+    ADMIN, CHANGES_NOTE, Catalog, ColumnDefault, Config, FullName, OBJECTS_TABLE, Object,
+    ObjectBody, Objects, Rights, SqlColumn, TemporarySchema, changes_with, internal_name, missing,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::create::spec_of_columns;
-use crate::syntax::Securable;
+use crate::syntax::{ObjectKind, Securable};
 
 /// PostgreSQL's first OID of an object that is not built in.
 const FIRST_OID: i64 = 16_384;
@@ -127,17 +127,28 @@ impl Ddl<'_> {
     ) -> Result<()> {
         check_length(name.last())?;
         let oid = self.new_oid(&name)?;
-        self.store(&Object {
+        let mut object = Object {
             oid,
             name,
             comment: None,
             body: body(oid)?,
             rights,
+            config: Config::default(),
             collation: None,
-        })
+        };
+        if object.rights.grants.is_none()
+            && matches!(
+                object.kind(),
+                ObjectKind::Schema | ObjectKind::View | ObjectKind::Sequence | ObjectKind::Type
+            )
+        {
+            object.rights =
+                self.first_rights(object.rights.owner, object.securable(), &object.name)?;
+        }
+        self.store(&object)
     }
 
-    fn new_oid(&self, name: &FullName) -> Result<u32> {
+    pub(super) fn new_oid(&self, name: &FullName) -> Result<u32> {
         if let Some(schema) = self.temporary_schema_of(name) {
             let objects = self.objects()?;
             let message = "the session has too many temporary views and sequences; drop some";

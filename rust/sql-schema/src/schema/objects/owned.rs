@@ -1,0 +1,154 @@
+//! REASSIGN OWNED and DROP OWNED. They act on the objects of the session's database, and on all databases as such.
+
+use aurora_datum::{Result, SqlState};
+
+use super::dependents::Item;
+use crate::catalog::{ADMIN, Guarded, PUBLIC, Rights, Serial, USER};
+use crate::error::fail;
+use crate::schema::Ddl;
+use crate::syntax::{RoleName, Securable};
+
+impl Ddl<'_> {
+    /// Everything that has an owner, in all databases.
+    pub(super) fn all_guarded(&self) -> Result<Vec<Guarded>> {
+        let mut all = Vec::new();
+        for table in self.tables()? {
+            all.push(Guarded::Table(table.clone()));
+            all.extend(
+                Serial::of(&table)
+                    .is_some()
+                    .then(|| Guarded::Serial(table.clone())),
+            );
+        }
+        all.extend(self.objects()?.all().cloned().map(Guarded::Object));
+        Ok(all)
+    }
+
+    /// The OID of a role whose privileges the session must have.
+    fn acting_for(&self, name: &RoleName) -> Result<u32> {
+        let role = self.user(name)?;
+        match self
+            .objects()?
+            .has_privileges_of(self.authority()?.role, role.oid)
+        {
+            true => self.hold_role(&role),
+            false => fail(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                format!(
+                    "permission denied for the objects of role \"{}\"",
+                    role.name
+                ),
+            ),
+        }
+    }
+
+    fn former_owners(&self, names: &[RoleName]) -> Result<Vec<u32>> {
+        self.check_may_hold_objects()?;
+        let roles = names
+            .iter()
+            .map(|name| self.acting_for(name))
+            .collect::<Result<Vec<_>>>()?;
+        match roles.contains(&ADMIN) {
+            true => fail(
+                SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+                format!("the objects of role \"{USER}\" are required by the database system"),
+            ),
+            false => Ok(roles),
+        }
+    }
+
+    /// Locks and returns what has such rights.
+    fn lock_with_rights(&self, is_wanted: impl Fn(&Rights) -> bool) -> Result<Vec<Guarded>> {
+        let is_meant = |of: &Guarded| {
+            (of.kind() == Securable::Database || of.schema().database == self.path().database)
+                && is_wanted(&of.rights())
+        };
+        let find = || {
+            self.all_guarded()
+                .map(|all| all.into_iter().filter(is_meant))
+        };
+        self.lock_objects()?;
+        self.lock_found(|| {
+            Ok(Vec::from_iter(find()?.filter_map(|of| match of {
+                Guarded::Table(table) | Guarded::Serial(table) => Some(table),
+                Guarded::Object(_) => None,
+            })))
+        })?;
+        Ok(find()?.collect())
+    }
+
+    pub(super) fn reassign_owned(&self, roles: &[RoleName], to: &RoleName) -> Result<()> {
+        let (old, new, objects) = (
+            self.former_owners(roles)?,
+            self.acting_for(to)?,
+            self.lock_objects()?,
+        );
+        for owned in self.lock_with_rights(|rights| old.contains(&rights.owner))? {
+            if matches!(owned.kind(), Securable::Database | Securable::Schema) {
+                self.check_new_owner(&owned, &self.user(to)?)?;
+            }
+            // Schema `public` belongs to whoever owns its database.
+            let public = objects
+                .schema(&owned.schema().database, PUBLIC)
+                .filter(|of| {
+                    owned.kind() == Securable::Database && of.rights.owner == owned.rights().owner
+                });
+            for on in public
+                .cloned()
+                .map(Guarded::Object)
+                .into_iter()
+                .chain([owned])
+            {
+                self.store_rights(&on, on.rights().transferred(new))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn drop_owned(&self, roles: &[RoleName], cascade: bool) -> Result<()> {
+        let (roles, mut items) = (self.former_owners(roles)?, Vec::new());
+        let database_owner = self
+            .container(&self.path().name("", ""))
+            .map_or(ADMIN, |of| of.rights().owner);
+        for on in self.lock_with_rights(|rights| roles.iter().any(|role| rights.mentions(*role)))? {
+            let mut rights = on.rights();
+            match (&on, on.kind()) {
+                _ if !roles.contains(&rights.owner) => {
+                    roles
+                        .iter()
+                        .for_each(|role| rights.revoke_all(on.kind(), *role));
+                    // As in PostgreSQL, only the grantor's side can take a privilege back.
+                    if self.authority()?.owns(&on)? {
+                        self.store_rights(&on, rights)?;
+                    }
+                }
+                (Guarded::Serial(_), _) | (_, Securable::Database) => {}
+                (_, Securable::Schema)
+                    if on.schema().schema == PUBLIC && rights.owner == database_owner => {}
+                (Guarded::Table(table), _) => items.push(Item::Table(table.name.clone())),
+                (Guarded::Object(object), _) => items.push(Item::Object(object.oid)),
+            }
+        }
+        self.drop_items(&items, cascade)?;
+        self.drop_default_privileges(&roles)
+    }
+
+    fn drop_default_privileges(&self, roles: &[u32]) -> Result<()> {
+        let objects = self.objects()?;
+        let holders = objects
+            .non_relations()
+            .filter(|of| of.name.database == self.path().database);
+        for holder in holders.filter(|of| !of.config.default_privileges.is_empty()) {
+            self.change_config(&holder.name, |config| {
+                config.default_privileges.retain_mut(|of| {
+                    roles
+                        .iter()
+                        .for_each(|role| of.rights.revoke_all(of.kind, *role));
+                    !roles.contains(&of.rights.owner) && of.has_effect_in(&holder.name.schema)
+                });
+                Ok(())
+            })?;
+        }
+        Ok(())
+    }
+}
