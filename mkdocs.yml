@@ -49,6 +49,7 @@ nav:
       - how-to/backup-and-restore.md
       - how-to/time-travel.md
       - how-to/change-data-capture.md
+      - how-to/notifications.md
       - how-to/disaster-recovery.md
       - how-to/operate-nodes.md
       - how-to/run-on-several-machines.md
@@ -62,6 +63,8 @@ nav:
       - reference/expressions.md
       - reference/sql.md
       - reference/explain.md
+      - reference/settings.md
+      - reference/copy.md
       - reference/server.md
       - reference/mysql.md
       - reference/s3.md

@@ -36,13 +36,50 @@ WITH_DETAIL = [
 WITHOUT_DETAIL = [
     "CREATE UNIQUE INDEX one ON parent (n)",
     "ALTER TABLE parent ADD CHECK (n > 5)",
-    "ALTER TABLE parent ADD FOREIGN KEY (\"Name\") REFERENCES tag",
+    'ALTER TABLE parent ADD FOREIGN KEY ("Name") REFERENCES tag',
     "ALTER TABLE parent ALTER day SET NOT NULL",
-    "TABLE nothing", "TABLE app.nothing", "DROP TABLE nothing", "ALTER TABLE nothing ADD x int", "DROP INDEX nothing", "DROP DATABASE nothing", "DROP SCHEMA nothing", "DROP TYPE nothing", "DROP ROLE nothing",
-    "SELECT nothing FROM parent", "SELECT p.nothing FROM parent p", "SELECT q.id FROM parent", "SELECT id FROM parent a, parent b", "SELECT nothing(1)", "SELECT 1 + true", "SELECT id FROM parent WHERE id = 'a'::text", "SELECT n, count(*) FROM parent",
-    "INSERT INTO parent (nothing) VALUES (1)", "UPDATE parent SET nothing = 1", "UPDATE parent SET n = true", "ALTER TABLE parent DROP nothing", "ALTER TABLE parent DROP CONSTRAINT nothing", "ALTER TABLE parent RENAME nothing TO x", "CREATE INDEX ON parent (nothing)",
-    "CREATE TABLE parent (a int)", "CREATE INDEX lowered ON parent (n)", "CREATE SCHEMA app", "CREATE DATABASE shop", "CREATE ROLE clerk", "CREATE TYPE e AS ENUM (); CREATE TYPE e AS ENUM ()", "CREATE SEQUENCE parent", "ALTER TABLE parent ADD n int", "ALTER TABLE parent ADD CONSTRAINT parent_n_check CHECK (true)",
-    "INSERT INTO parent (id, n) VALUES (1, 1) ON CONFLICT (n) DO NOTHING", "INSERT INTO tag VALUES ('far too long')", "INSERT INTO tag VALUES ('b', 1000)", "SELECT 'x'::uuid", "DROP TABLE parent", "TRUNCATE parent", "BEGIN READ ONLY; DELETE FROM child", "SAVEPOINT s", "SET nothing = 1",
+    "TABLE nothing",
+    "TABLE app.nothing",
+    "DROP TABLE nothing",
+    "ALTER TABLE nothing ADD x int",
+    "DROP INDEX nothing",
+    "DROP DATABASE nothing",
+    "DROP SCHEMA nothing",
+    "DROP TYPE nothing",
+    "DROP ROLE nothing",
+    "SELECT nothing FROM parent",
+    "SELECT p.nothing FROM parent p",
+    "SELECT q.id FROM parent",
+    "SELECT id FROM parent a, parent b",
+    "SELECT nothing(1)",
+    "SELECT 1 + true",
+    "SELECT id FROM parent WHERE id = 'a'::text",
+    "SELECT n, count(*) FROM parent",
+    "INSERT INTO parent (nothing) VALUES (1)",
+    "UPDATE parent SET nothing = 1",
+    "UPDATE parent SET n = true",
+    "ALTER TABLE parent DROP nothing",
+    "ALTER TABLE parent DROP CONSTRAINT nothing",
+    "ALTER TABLE parent RENAME nothing TO x",
+    "CREATE INDEX ON parent (nothing)",
+    "CREATE TABLE parent (a int)",
+    "CREATE INDEX lowered ON parent (n)",
+    "CREATE SCHEMA app",
+    "CREATE DATABASE shop",
+    "CREATE ROLE clerk",
+    "CREATE TYPE e AS ENUM (); CREATE TYPE e AS ENUM ()",
+    "CREATE SEQUENCE parent",
+    "ALTER TABLE parent ADD n int",
+    "ALTER TABLE parent ADD CONSTRAINT parent_n_check CHECK (true)",
+    "INSERT INTO parent (id, n) VALUES (1, 1) ON CONFLICT (n) DO NOTHING",
+    "INSERT INTO tag VALUES ('far too long')",
+    "INSERT INTO tag VALUES ('b', 1000)",
+    "SELECT 'x'::uuid",
+    "DROP TABLE parent",
+    "TRUNCATE parent",
+    "BEGIN READ ONLY; DELETE FROM child",
+    "SAVEPOINT s",
+    "SET nothing = 1",
 ]
 
 
@@ -83,7 +120,12 @@ def test_copy_names_the_line(urls, data):
 
 def test_no_field_shows_a_row_that_the_role_may_not_read(urls):
     start = "GRANT ALL ON SCHEMA app TO clerk; GRANT UPDATE, DELETE ON parent TO clerk; SET ROLE clerk; "
-    changes = ["UPDATE parent SET n = 0", "UPDATE parent SET n = NULL", "UPDATE parent SET \"Name\" = 'ann'", "DELETE FROM parent"]
+    changes = [
+        "UPDATE parent SET n = 0",
+        "UPDATE parent SET n = NULL",
+        "UPDATE parent SET \"Name\" = 'ann'",
+        "DELETE FROM parent",
+    ]
     details = [fields(urls[0], ["message_detail"], start + change)["message_detail"] for change in changes]
     assert details == [None, None, None, 'Key is still referenced from table "child".']
 

@@ -133,3 +133,26 @@ def test_the_rules_of_a_typed_table_keep_their_meaning_in_postgresql(twins, move
     for values, answer in answers.items():
         statement = f'INSERT INTO "bank.accounts" ("Email", branch, balance) VALUES ({values})'
         assert twins.query(ours, statement) == twins.query(theirs, statement) == answer, values
+
+
+def test_several_jobs_share_a_snapshot(twins, move):
+    copy = move(twins.ours, "ours", "directory", "--jobs=3", "--serializable-deferrable")
+    assert dump_of(twins, copy) == dump_of(twins, twins.ours)
+
+
+def test_settings_limits_and_default_privileges_are_dumped(twins):
+    script = """
+        CREATE TYPE mood AS ENUM ('ok');
+        GRANT USAGE ON TYPE mood TO clerk;
+        ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON TABLES TO clerk;
+        ALTER DEFAULT PRIVILEGES FOR ROLE clerk REVOKE ALL ON FUNCTIONS FROM PUBLIC;
+        ALTER DATABASE configured CONNECTION LIMIT 9;
+        ALTER DATABASE configured SET search_path = public, "A b";
+        ALTER ROLE clerk IN DATABASE configured SET DateStyle = German;
+    """
+    found = []
+    for side in ("ours", "theirs"):
+        url = twins.new_database(side, "configured")
+        twins.psql(url, "--command", script)
+        found.append(re.findall(r"(?m)^(?:ALTER|GRANT|REVOKE) .*", twins.run("pg_dump", url, "--create")))
+    assert found[0] == found[1]

@@ -26,7 +26,14 @@ def test_a_setting_that_would_change_results_is_refused(connection, setting):
         connection.execute(f"SET {setting}")
 
 
-@pytest.mark.parametrize("definition", ["VIEW v AS SELECT date '{}'", "TABLE t (d date CHECK (d > '{}'))", "TABLE t (n int DEFAULT current_date - '{}'::date)"])
+@pytest.mark.parametrize(
+    "definition",
+    [
+        "VIEW v AS SELECT date '{}'",
+        "TABLE t (d date CHECK (d > '{}'))",
+        "TABLE t (n int DEFAULT current_date - '{}'::date)",
+    ],
+)
 def test_a_definition_cannot_depend_on_the_date_style(connection, definition):
     connection.execute("SET DateStyle = DMY")
     with pytest.raises(psycopg.errors.FeatureNotSupported, match="DateStyle"):

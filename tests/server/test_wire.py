@@ -96,7 +96,7 @@ def test_a_broken_frame_ends_the_connection(wire, data):
         (startup(user="nobody"), "FATAL 28000"),
         (startup(database="nope"), "FATAL 3D000"),
         (startup(replication="database"), "FATAL 0A000"),
-        (startup(client_encoding="LATIN1"), "FATAL 0A000"),
+        (startup(client_encoding="JOHAB"), "FATAL 0A000"),
     ],
 )
 def test_a_bad_start_is_refused(served_module, data, answer):

@@ -45,7 +45,9 @@ def test_columns_that_are_left_out_get_their_defaults(db, tmp_path):
     assert rows(db) == [(1, "none", [7]), (2, "none", [8])]
 
 
-@pytest.mark.parametrize("text", [b"1,x\r\n2,y\r\n", b"1,x\n2,y", b"1,x\n2,y\n\\.\n"])
+@pytest.mark.parametrize(
+    "text", [b"1,x\r\n2,y\r\n", b"1,x\r2,y\r", b"\xef\xbb\xbf1,x\r2,y", b"1,x\n2,y", b"1,x\n2,y\n\\.\n"]
+)
 def test_line_ends(db, tmp_path, text):
     (tmp_path / "t").write_bytes(text)
     db.sql(f"COPY t (id, s) FROM '{tmp_path}/t' CSV")
@@ -174,3 +176,45 @@ def test_a_new_primary_key_sorts_rows_that_only_begin_in_order(cluster_dir, shar
         db.sql("ALTER TABLE late ADD PRIMARY KEY (id)")
         assert db.sql("SELECT count(*), min(id) FROM late").to_list() == [(ordered + MANY, -MANY)]
     assert au.verify(cluster_dir).ok
+
+
+def test_a_file_from_a_spreadsheet(db, tmp_path):
+    (tmp_path / "t").write_bytes('name;day\r"Zoë\n€";01.02.2024\rsum;\r'.encode("cp1252"))
+    with db.sql_session() as session:
+        session.sql("CREATE TABLE visit (name text, day date NOT NULL)")
+        session.sql("SET DateStyle = DMY")
+        options = "FORMAT csv, DELIMITER ';', ENCODING 'windows-1252'"
+        assert (
+            session.sql(f"COPY visit FROM '{tmp_path}/t' ({options}, HEADER MATCH) WHERE name <> 'sum'").status
+            == "COPY 1"
+        )
+        session.sql(f"COPY visit TO '{tmp_path}/t' ({options}, FORCE_QUOTE *)")
+    assert (tmp_path / "t").read_bytes() == '"Zoë\n€";"2024-02-01"\n'.encode("cp1252")
+
+
+@pytest.mark.parametrize(
+    ("data", "options", "message"),
+    [
+        (b"id,s\n", "", "add HEADER"),
+        (b"s,id\n", ", HEADER MATCH", 'field 1: got "s", expected "id"'),
+        (b"1;x\n", "", "DELIMITER ';'"),
+        (b"1,\xe9\n", "", "ENCODING"),
+        ("1,x\n".encode("utf-16"), "", "UTF-16"),
+        (b"1,x\n\n", "", "line 2.*empty line"),
+        (b"1,x\r2,y\n", "", "line 2: a newline"),
+    ],
+)
+def test_an_error_names_the_cause(db, tmp_path, data, options, message):
+    (tmp_path / "t").write_bytes(data)
+    with pytest.raises(au.SqlError, match=message):
+        db.sql(f"COPY t (id, s) FROM '{tmp_path}/t' (FORMAT csv{options})")
+
+
+@pytest.mark.parametrize("count", [3, 1500, 17_000])
+@pytest.mark.parametrize("repeated", ["2,new", "-1,2"])
+def test_a_duplicate_key_names_its_line(db, tmp_path, count, repeated):
+    db.sql("CREATE UNIQUE INDEX ON t (s)")
+    lines = ['0,"two', 'lines"', *(f"{n},{n}" for n in range(1, count + 1)), repeated, "-2,last"]
+    (tmp_path / "t").write_text("\n".join(lines))
+    with pytest.raises(au.DuplicateKey, match=f"line {count + 3}: "):
+        db.sql(f"COPY t (id, s) FROM '{tmp_path}/t' CSV")

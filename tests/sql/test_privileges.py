@@ -102,14 +102,10 @@ def test_no_error_quotes_a_password(db, statement):
 def test_what_is_not_enforced_is_refused(db):
     statements = [
         "CREATE ROLE x REPLICATION",
-        "CREATE ROLE x CONNECTION LIMIT 5",
-        "CREATE ROLE x VALID UNTIL '2030-01-01'",
         f"CREATE ROLE x PASSWORD 'md5{'0' * 32}'",
-        "ALTER ROLE ann SET search_path = x",
         "GRANT SELECT (n) ON t TO ann",
         "GRANT EXECUTE ON FUNCTION now TO ann",
         "GRANT USAGE ON TYPE text TO ann",
-        "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO ann",
     ]
     assert {statement: state(db, statement) for statement in statements} == dict.fromkeys(statements, "0A000")
 

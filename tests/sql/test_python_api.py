@@ -254,7 +254,7 @@ def test_time_limits_end_waits_and_closing_releases_locks(db):
 def test_settings_are_checked_and_applied(module_db):
     with module_db.sql_session() as session:
         session.sql("SET client_encoding = 'utf8'")
-        assert sqlstate(session, "SET client_encoding = 'latin1'") == "0A000"
+        assert sqlstate(session, "SET client_encoding = 'johab'") == "0A000"
         assert sqlstate(session, "SET server_version = '9'") == "55P02"
         session.sql("SET aurora_query_memory = '1MB'")
         assert dict(session.sql("SHOW ALL").to_list())["aurora_query_memory"] == "1MB"

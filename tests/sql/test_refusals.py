@@ -31,7 +31,6 @@ REFUSED = [
     "CREATE TYPE pair AS (a int, b int)",
     "CREATE SCHEMA s CREATE TABLE u ()",
     "CREATE DATABASE d TEMPLATE aurora",
-    "ALTER DATABASE aurora SET lock_timeout = 1",
     "COMMENT ON FUNCTION now IS 'x'",
     "CREATE TABLE u (r regclass)",
     "COPY t TO STDOUT",

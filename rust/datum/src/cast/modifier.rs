@@ -1,7 +1,7 @@
 //! Fits values to the length or precision of their type.
 
 use super::rules::Coercion;
-use crate::error::{Result, SqlState};
+use crate::error::{Field, Result, SqlState};
 use crate::numeric::Numeric;
 use crate::time::calendar::{Civil, DAY_US, checked_timestamp, is_finite};
 use crate::time::interval::Interval;
@@ -83,8 +83,7 @@ fn fit_numeric(number: &Numeric, precision: i64, scale: i64) -> Result<Numeric> 
     }
     Err(SqlState::NUMERIC_VALUE_OUT_OF_RANGE.error(format!(
         "numeric field overflow: numeric({precision},{scale}) holds absolute values below 10^{}",
-        precision - scale
-    )))
+        precision - scale )).with(Field::Message, "numeric field overflow").with_detail(format!("A field with precision {precision}, scale {scale} must round to an absolute value less than 10^{}.", precision - scale)))
 }
 
 /// Rounds microseconds to `digits` fractional digits of a second, with ties away from zero.

@@ -105,7 +105,7 @@ impl Write {
     }
 
     /// The row as the write would leave it.
-    fn new_row(&self, env: &Env<'_, '_>, table: &SqlTable) -> Option<Vec<Datum>> {
+    pub fn new_row(&self, env: &Env<'_, '_>, table: &SqlTable) -> Option<Vec<Datum>> {
         let values = match self {
             Write::Insert(row) => row.clone(),
             Write::Update(key, changes) => {

@@ -136,6 +136,18 @@ macro_rules! traversal {
     };
 }
 
+impl ChangeKind {
+    /// The first word of its statement.
+    pub fn verb(&self) -> &'static str {
+        match self {
+            ChangeKind::Insert { .. } => "INSERT",
+            ChangeKind::Update { .. } => "UPDATE",
+            ChangeKind::Delete { .. } => "DELETE",
+            ChangeKind::Merge { .. } => "MERGE",
+        }
+    }
+}
+
 impl Change {
     traversal!(exprs, iter);
     traversal!(exprs_mut, iter_mut, mut);

@@ -25,7 +25,7 @@ pub(super) fn column_position(table: &SqlTable, name: &str) -> Result<usize> {
             SqlState::UNDEFINED_COLUMN,
             format!(
                 "column \"{name}\" of relation \"{}\" does not exist",
-                table.name()
+                table.short_name()
             ),
         )
     })

@@ -1,7 +1,8 @@
 //! Casts, the types of literals and parameters, and constant folding.
 
 use aurora_datum::{
-    Coercion, Context, Datum, Modifier, Result, SqlState, Type, Volatility, coercion, common_type,
+    Coercion, Context, Datum, Error, Field, Modifier, Result, SqlState, Type, Volatility, coercion,
+    common_type,
 };
 use sqlparser::ast;
 
@@ -159,10 +160,13 @@ impl Binder<'_> {
         if coercion(value.ty, column.ty).is_none_or(|needed| needed > Coercion::Assignment) {
             let (name, ty) = (&column.name, column.ty);
             let message = format!(
-                "column \"{name}\" is of type {ty} but expression is of type {}: cast it",
+                "column \"{name}\" is of type {ty} but expression is of type {}",
                 value.ty
             );
-            return fail(SqlState::DATATYPE_MISMATCH, message);
+            return Err(
+                Error::new(SqlState::DATATYPE_MISMATCH, format!("{message}: cast it"))
+                    .with(Field::Message, message),
+            );
         }
         Ok(modified(
             self.cast(value, column.ty)?,

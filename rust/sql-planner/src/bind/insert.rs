@@ -139,7 +139,7 @@ fn conflict_keys(
             if keys.is_empty() {
                 return fail(
                     SqlState::INVALID_COLUMN_REFERENCE,
-                    "there is no unique constraint matching the ON CONFLICT specification",
+                    "there is no unique or exclusion constraint matching the ON CONFLICT specification",
                 );
             }
         }

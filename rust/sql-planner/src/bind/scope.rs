@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::bind::locks::Derived;
@@ -381,7 +381,14 @@ impl Binder<'_> {
         let path: Vec<String> = path.iter().map(name_of).collect();
         let undefined = || {
             let message = format!("column \"{}\" does not exist", path.join("."));
-            Error::new(SqlState::UNDEFINED_COLUMN, message)
+            let error = Error::new(SqlState::UNDEFINED_COLUMN, message);
+            match path.len() {
+                1 => error,
+                _ => error.with(
+                    Field::Message,
+                    format!("column {} does not exist", path.join(".")),
+                ),
+            }
         };
         let (name, table) = path.split_last().ok_or_else(undefined)?;
         if !table.is_empty() {

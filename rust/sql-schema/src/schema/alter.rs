@@ -10,7 +10,7 @@ use super::Ddl;
 use super::columns::is_identity;
 use super::constraints::{Constraint, Kind, Target, timing};
 use super::create::second_primary_key;
-use super::names::{check_new_column, index_specs};
+use super::names::index_specs;
 use super::objects::{Found, Item};
 use super::rewrite::Rewrite;
 use crate::catalog::{
@@ -183,7 +183,7 @@ impl Alteration<'_> {
                 if *if_exists && visible_column(&self.table.columns, &name_of(name)).is_none() {
                     return Ok(());
                 }
-                self.ddl.position(&self.table.columns, name)?;
+                self.position_of(name)?;
                 self.ddl.drop_items(
                     &[Item::Column(self.table.name().to_owned(), name_of(name))],
                     cascades(drop_behavior),
@@ -213,7 +213,7 @@ impl Alteration<'_> {
             } => {
                 self.ddl.position(&self.table.columns, old_column_name)?;
                 let to = self.ddl.new_name(new_column_name)?;
-                check_new_column(&self.table.columns, &to)?;
+                self.check_new_name(&to)?;
                 self.alter(Alter::RenameColumn {
                     name: name_of(old_column_name),
                     to,
@@ -225,7 +225,7 @@ impl Alteration<'_> {
 
     /// Looks after what depends on a column, and then alters it.
     fn act_on_column(&mut self, name: &ast::Ident, op: &AlterColumnOperation) -> Result<()> {
-        let position = self.ddl.position(&self.table.columns, name)?;
+        let position = self.position_of(name)?;
         let is_identity = self.table.columns[position].generated.is_some()
             || Serial::of(self.table.table())
                 .is_some_and(|serial| serial.is_identity && serial.position == position);

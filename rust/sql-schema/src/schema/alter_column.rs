@@ -22,7 +22,7 @@ use crate::syntax::{name_of, parse_expr, refuse};
 impl Alteration<'_> {
     pub fn add_column(&mut self, def: &ast::ColumnDef, clauses: &Clauses) -> Result<()> {
         let new = self.ddl.new_column(def)?;
-        check_new_column(&self.table.columns, &new.column.name)?;
+        self.check_new_name(&new.column.name)?;
         check_width(self.table.columns.len() + 1)?;
         let is_added = match self.ddl.initial_value(&new.column)? {
             Some(initial) => self.add_in_place(&new.column, initial)?,
@@ -60,6 +60,30 @@ impl Alteration<'_> {
         Ok(true)
     }
 
+    pub fn position_of(&self, column: &ast::Ident) -> Result<usize> {
+        self.ddl
+            .position(&self.table.columns, column)
+            .map_err(|error| self.about_column(error, &name_of(column), "does not exist"))
+    }
+
+    pub fn check_new_name(&self, column: &str) -> Result<()> {
+        check_new_column(&self.table.columns, column).map_err(|error| {
+            match visible_column(&self.table.columns, column) {
+                Some(_) => self.about_column(error, column, "already exists"),
+                None => error,
+            }
+        })
+    }
+
+    /// Migration tools look for PostgreSQL's wording, which names the table.
+    fn about_column(&self, error: Error, column: &str, fault: &str) -> Error {
+        let table = self.table.short_name();
+        error.with(
+            Field::Message,
+            format!("column \"{column}\" of relation \"{table}\" {fault}"),
+        )
+    }
+
     pub fn forbid_null(&mut self, name: &str, remedy: &str) -> Result<()> {
         let column = name.to_owned();
         match self.apply(SchemaChange::AddRule(NewRule::NotNull { column })) {
@@ -77,7 +101,7 @@ impl Alteration<'_> {
     }
 
     pub fn alter_column(&mut self, ident: &ast::Ident, action: &Action) -> Result<()> {
-        let position = self.ddl.position(&self.table.columns, ident)?;
+        let position = self.position_of(ident)?;
         let column = self.table.columns[position].clone();
         match action {
             Action::SetNotNull if column.nullable => {
@@ -199,7 +223,7 @@ impl Alteration<'_> {
         if if_exists && visible_column(&self.table.columns, &name_of(ident)).is_none() {
             return Ok(());
         }
-        let position = self.ddl.position(&self.table.columns, ident)?;
+        let position = self.position_of(ident)?;
         let table = self.table.table().clone();
         let keys = table
             .references

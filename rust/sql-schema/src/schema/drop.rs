@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::{SchemaChange, Table};
 use sqlparser::ast;
 
 use super::objects::is_owned_by;
 use super::{Ddl, reject};
-use crate::catalog::Serial;
-use crate::error::{OrSql, fail};
+use crate::catalog::{Serial, short_name};
+use crate::error::OrSql;
 use crate::syntax::Privileges;
 
 impl Ddl<'_> {
@@ -17,7 +17,7 @@ impl Ddl<'_> {
     pub(super) fn drop_tables(&self, tables: &[Arc<Table>], cascade: bool) -> Result<()> {
         let is_dropped = |child: &Table| tables.iter().any(|table| table.name == child.name);
         for table in tables {
-            let what = format!("table \"{}\"", table.name);
+            let what = format!("table \"{}\"", short_name(&table.name));
             self.drop_dependent_keys((table, &what), cascade, |child, _| !is_dropped(child))?;
             self.drop_dependent_keys((table, &what), true, |child, _| child.name != table.name)?;
         }
@@ -72,7 +72,13 @@ impl Ddl<'_> {
                 let message = format!(
                     "cannot truncate table \"{parent}\", because table \"{child}\" references it; truncate both, or use CASCADE"
                 );
-                return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
+                let (parent, child) = (short_name(parent), short_name(child));
+                return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+                    .with(
+                        Field::Message,
+                        "cannot truncate a table referenced in a foreign key constraint",
+                    )
+                    .with_detail(format!("Table \"{child}\" references \"{parent}\".")));
             }
             let child = self.lock_checked(child, check)?;
             tables.push(child.table().clone());

@@ -10,6 +10,7 @@ use sqlparser::ast::{self, ReferentialAction};
 use super::Ddl;
 use super::constraints::{Constraint, Target, check_indexable};
 use super::names::{Names, index_specs};
+use super::objects::still_needed;
 use crate::catalog::{ColumnDefault, SqlColumn, has_key};
 use crate::error::fail;
 use crate::syntax::{Privileges, refuse};
@@ -122,10 +123,10 @@ impl Ddl<'_> {
             let keys = child.table().definition.references.iter();
             for key in keys.filter(|key| key.parent == parent.name && depends(child.table(), key)) {
                 if !cascade {
-                    let message = format!(
-                        "cannot drop {what}, because table \"{name}\" references it; use CASCADE to drop the foreign key too"
-                    );
-                    return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
+                    let message =
+                        format!("cannot drop {what}, because table \"{name}\" references it");
+                    return Err(still_needed(what, message)
+                        .with_hint("use CASCADE to drop the foreign key too"));
                 }
                 self.change(name, SchemaChange::DropConstraint(key.name.clone()))?;
             }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::Isolation;
 
 use super::connection::{Block, Mark, Session};
@@ -238,7 +238,10 @@ fn in_block<'a>(block: &'a mut Option<Block>, what: &str) -> Result<&'a mut Bloc
         .ok_or_else(|| {
             let message =
                 format!("{what} can only be used in a transaction block; run BEGIN first");
-            Error::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
+            Error::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message).with(
+                Field::Message,
+                format!("{what} can only be used in transaction blocks"),
+            )
         })
 }
 

@@ -170,9 +170,7 @@ impl Outcome {
                 Action::Query(_) => "SELECT",
                 Action::Change(change) => match change.kind {
                     ChangeKind::Insert { .. } => "INSERT 0",
-                    ChangeKind::Update { .. } => "UPDATE",
-                    ChangeKind::Delete { .. } => "DELETE",
-                    ChangeKind::Merge { .. } => "MERGE",
+                    _ => change.kind.verb(),
                 },
             },
         };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Context, Error, Result, SqlState};
+use aurora_datum::{Context, Error, Field, Result, SqlState};
 use aurora_engine::{Attempt, EngineError, Isolation};
 use aurora_runtime::Error as ClusterError;
 use aurora_session::{Options, Transaction};
@@ -18,6 +18,7 @@ use super::retry::{RETRIES_MAX, retrying};
 use super::schema_change::change_schema;
 use crate::error::{OrSql, cluster_cause};
 use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
+use crate::plan::Action;
 use crate::schema;
 use crate::settings::{Definition, Modes, Settings, canonical_name};
 use crate::syntax::{Control, Dialect};
@@ -299,9 +300,13 @@ impl SqlDatabase {
     ) -> Result<Outcome> {
         if prepared.writes() {
             if settings.modes.read_only || self.past.is_some() {
-                return Err(read_only(
-                    "a statement that changes or locks rows or sequences",
-                ));
+                let error = read_only("a statement that changes or locks rows or sequences");
+                return Err(match &prepared.statement.action {
+                    Action::Change(change) => {
+                        error.with(Field::Message, read_only(change.kind.verb()).message())
+                    }
+                    Action::Query(_) => error,
+                });
             }
             self.db.cluster().or_sql()?.check_writable().or_sql()?;
             settings.apply_memory_limit();

@@ -18,7 +18,7 @@ use super::env::{Env, Run};
 use super::lock::{key_in_slots, lock_row, lock_row_known_at, still_passes};
 use super::operator::Node;
 use super::rows::{Reservation, Rows, bytes_of, is_identical, restore};
-use super::write::{Write, apply_all, check_row, number_row, stored_value};
+use super::write::{Write, apply_all, check_row, number_row, stored_value, with_failing_row};
 use crate::catalog::{SqlColumn, SqlTable};
 use crate::error::OrSql;
 use crate::plan::{
@@ -361,15 +361,29 @@ impl<'p> Changer<'p> {
         assignments: &'p [(usize, Expr)],
         values: Vec<Datum>,
     ) -> Result<Write> {
-        let mut changes = Vec::with_capacity(values.len());
+        let (mut changes, mut violation) = (Vec::with_capacity(values.len()), None);
         for ((position, _), datum) in assignments.iter().zip(values) {
-            changes.push((
-                *position as u16,
-                stored_value(self.table, *position, &datum)?,
-            ));
+            let value = match stored_value(self.table, *position, &datum) {
+                // The error shows the whole new row.
+                Err(error) if datum.is_null() => {
+                    violation.get_or_insert(error);
+                    Value::Null
+                }
+                value => value?,
+            };
+            changes.push((*position as u16, value));
             env.slots[self.slots[*position]] = datum;
         }
-        Ok(Write::Update(key, changes))
+        let write = Write::Update(key, changes);
+        match violation {
+            Some(error) => Err(with_failing_row(
+                error,
+                env,
+                self.table,
+                write.new_row(env, self.table),
+            )),
+            None => Ok(write),
+        }
     }
 
     fn insert(
@@ -435,7 +449,12 @@ impl<'p> Changer<'p> {
         if let Some(position) = generated {
             new[position] = self.table.columns[position].to_datum(row[position].as_ref())?;
         }
-        checked.map(|()| (new, row))
+        match checked {
+            Err(error) if Error::state(&error) == SqlState::NOT_NULL_VIOLATION => {
+                Err(with_failing_row(error, env, self.table, Some(new)))
+            }
+            checked => checked.map(|()| (new, row)),
+        }
     }
 
     fn upsert(

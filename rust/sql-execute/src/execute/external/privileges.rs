@@ -157,6 +157,9 @@ fn rights_on(
     object: &Datum,
 ) -> Result<Option<(Securable, Rights)>> {
     let (directory, is_name) = (env.directory()?, matches!(object, Datum::Text(_)));
+    if kind == Securable::Type {
+        return Ok(directory.guarded(oid(object)).map(|of| (kind, of.rights())));
+    }
     if let Securable::Table | Securable::Sequence = kind {
         let oid = if is_name {
             relation_oid(env, text(object))?

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Result, SqlState};
+use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::Table;
 
 use super::find::{Found, Wanted};
@@ -239,6 +239,17 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
     (Vec::new(), others)
 }
 
+/// The error for something that cannot be dropped without CASCADE. `reason` names what depends on it.
+pub(in crate::schema) fn still_needed(what: &str, reason: String) -> Error {
+    let message = format!(
+        "cannot drop {} because other objects depend on it",
+        what.replace('"', "")
+    );
+    Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, reason.clone())
+        .with(Field::Message, message)
+        .with_detail(reason)
+}
+
 /// Whether a view, a sequence or a default depends on an item.
 pub(in crate::schema) fn has_dependents(directory: &Directory, item: &Item) -> bool {
     let (owned, others) = dependents(directory, item);
@@ -408,12 +419,8 @@ impl Ddl<'_> {
             .find(|(_, other)| !all.iter().any(|item| other.is_part_of(item)))
         {
             let (item, other) = (all[*item].describe(&directory), other.describe(&directory));
-            return fail(
-                SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
-                format!(
-                    "cannot drop {item}, because {other} depends on it; use CASCADE to drop that too"
-                ),
-            );
+            let message = format!("cannot drop {item}, because {other} depends on it");
+            return Err(still_needed(&item, message).with_hint("use CASCADE to drop that too"));
         }
         all.sort();
         all.dedup();

@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Result, SqlState};
 use aurora_session::Waiter;
 
-pub(super) use dependents::{Item, has_dependents};
+pub(super) use dependents::{Item, has_dependents, still_needed};
 pub(super) use find::Found;
 pub(super) use sequences::{is_owned_by, no_column};
 
