@@ -30,6 +30,7 @@
 //! | `scanner` | a cursor over text, for the input functions |
 //! | `encoding` | the encodings of clients and files |
 //! | `style` | the settings that decide the text of values |
+//! | `seeded` | the random numbers after `setseed` |
 //! | `float` | text and range checks of floating-point numbers |
 //! | `numeric` | decimal numbers of arbitrary precision |
 //! | `time` | the calendar, time zones, intervals, and their text |
@@ -65,6 +66,7 @@ mod numeric;
 mod pattern;
 mod resolve;
 mod scanner;
+mod seeded;
 mod style;
 mod template;
 mod time;
@@ -85,6 +87,7 @@ pub use implied::{Implied, row_id};
 pub use json::jsonb::{Jsonb, Node as JsonbNode};
 pub use numeric::Numeric;
 pub use resolve::{Resolved, resolve_among, resolve_function, resolve_operator};
+pub use seeded::SeededRandom;
 pub use style::{DateFormat, DateOrder, IntervalStyle, Styles};
 pub use time::interval::Interval;
 pub use time::zone::{Zone, ZoneState};

@@ -82,7 +82,7 @@ pub fn overloads(name: &str) -> &'static [Function] {
 
 /// Whether PostgreSQL has a function or an operator of this name, which is missing here.
 pub(crate) fn is_unsupported(name: &str) -> bool {
-    const NAMES: &str = "@@ armor dearmor decrypt decrypt_iv encrypt encrypt_iv setseed to_ascii";
+    const NAMES: &str = "@@ armor dearmor decrypt decrypt_iv encrypt encrypt_iv to_ascii";
     const PREFIXES: &str = "json_populate_ jsonb_populate_ json_to_ jsonb_to_ pgp_ to_ts ts_";
     NAMES.split(' ').any(|known| known == name)
         || PREFIXES.split(' ').any(|prefix| name.starts_with(prefix))

@@ -20,6 +20,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::error::{Error, Result};
+use crate::seeded::SeededRandom;
 use crate::style::Styles;
 use zone::Zone;
 
@@ -36,6 +37,8 @@ pub struct Context {
     pub statement_us: i64,
     /// Where the faults go that MySQL forgives in a query. Without it, they are errors.
     pub warnings: Option<Warnings>,
+    /// The session's generator for `setseed`.
+    pub random: Option<Arc<SeededRandom>>,
 }
 
 /// Takes the warnings of a statement.

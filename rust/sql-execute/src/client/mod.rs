@@ -20,7 +20,7 @@ mod outbox;
 
 use std::sync::{Arc, OnceLock};
 
-use aurora_datum::{Context, Datum, Result, SqlState, Type};
+use aurora_datum::{Context, Datum, Result, SeededRandom, SqlState, Type};
 use aurora_session::Backend;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -139,6 +139,7 @@ pub struct SessionState {
     pub last_values: Mutex<LastValues>,
     /// The cursors that DECLARE has made, by name. An entry is dead once its cursor is closed.
     pub cursors: Mutex<FxHashMap<String, std::sync::Weak<CurrentRows>>>,
+    pub random: Arc<SeededRandom>,
     pub mysql: Mutex<MySqlState>,
     notices: Mutex<Vec<Notice>>,
 }

@@ -5,6 +5,7 @@ use aurora_datum::{Body, Result, SqlState, Type};
 use crate::bind::compare::check_comparable;
 use crate::bind::function::{Call, resolve};
 use crate::bind::group::Groups;
+use crate::bind::hypothetical::HYPOTHETICAL;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, unsupported};
 use crate::error::fail;
@@ -33,7 +34,7 @@ impl Binder<'_> {
         }
     }
 
-    fn check_no_calls(&self, read: &SlotSet) -> Result<()> {
+    pub(super) fn check_no_calls(&self, read: &SlotSet) -> Result<()> {
         let level = &self.level;
         if level.has_aggregate_in(read) {
             return fail(
@@ -123,8 +124,10 @@ impl Binder<'_> {
         match (ORDERED_SET.contains(&name), call.within_group.is_empty()) {
             (true, false) => arguments.extend(order.iter().map(|key| key.value.clone())),
             (false, true) if !arguments.is_empty() || call.is_star() => {}
-            (false, false) if crate::bind::window::window_function(name).is_some() => {
-                return unsupported("a hypothetical-set aggregate");
+            (false, false)
+                if HYPOTHETICAL.contains(&name) && !call.distinct && call.order.is_empty() =>
+            {
+                return self.hypothetical(name, arguments, &order, filter);
             }
             _ => {
                 return fail(

@@ -263,6 +263,7 @@ impl Binder<'_> {
                     },
                 )?
             }
+            ("enum_range", [_, _]) => return self.enum_range(arguments),
             ("row", _) => record(arguments.to_vec()),
             ("grouping", [_, ..]) => self.grouping(arguments)?,
             ("pg_typeof", [value]) => Expr::constant(
@@ -339,6 +340,26 @@ impl Binder<'_> {
             },
             _ => return Ok(None),
         }))
+    }
+
+    /// The labels from one value of an enum to another. Null stands for either end.
+    fn enum_range(&mut self, ends: &[Expr]) -> Result<Option<Expr>> {
+        let (ends, ty) = self.unify(ends.to_vec(), "enum_range")?;
+        let Some(all) = self.construct("enum_range", &ends[..1])? else {
+            return Ok(None);
+        };
+        let mut operands = vec![all.clone()];
+        for (end, default) in ends.into_iter().zip([1, i32::MAX]) {
+            let position = self.call("array_position", vec![all.clone(), end])?;
+            operands.push(Expr::new(
+                ExprKind::Coalesce(vec![position, integer_constant(default.into())]),
+                Type::Int4,
+            ));
+        }
+        Ok(Some(Expr::new(
+            ExprKind::Slice(operands, vec![(true, true)]),
+            array_of(ty)?,
+        )))
     }
 
     /// The value of a keyword that the parser takes for a column.

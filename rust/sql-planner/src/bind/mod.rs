@@ -16,6 +16,7 @@ mod flat;
 mod from;
 mod function;
 mod group;
+mod hypothetical;
 mod insert;
 mod json_record;
 mod literal;

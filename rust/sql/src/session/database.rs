@@ -147,6 +147,7 @@ impl SqlDatabase {
         let statement_us = self.now_us()?;
         let transaction_us = transaction_us.unwrap_or(statement_us);
         Ok(Context {
+            random: settings.session.as_ref().map(|of| of.random.clone()),
             zone: settings.zone.clone(),
             styles: settings.styles,
             transaction_us,

@@ -75,3 +75,12 @@ SELECT id, sum(n) OVER w, avg(i) OVER w, string_agg(t, '') OVER w, jsonb_agg(i) 
 | 2 | 3.75 | 1.5000000000000000 | ba | [1, 2]
 | 3 | 2.75 | 3.3333333333333333 | baB | [1, 2, 7]
 | 4 | 2.75 | 3.3333333333333333 | baB | [1, 2, 7, null]
+
+-- The rank that a further row would have.
+SELECT rank(2) WITHIN GROUP (ORDER BY a), dense_rank(2, 'b') WITHIN GROUP (ORDER BY a, b DESC), percent_rank(1.5) WITHIN GROUP (ORDER BY a DESC),
+  cume_dist(NULL) WITHIN GROUP (ORDER BY a NULLS FIRST), percent_rank(1) WITHIN GROUP (ORDER BY a) FILTER (WHERE false)
+  FROM (VALUES (1, 'a'), (1, 'a'), (2, NULL), (2, 'b'), (NULL, 'c')) v (a, b);
+: rank bigint | dense_rank bigint | percent_rank double precision | cume_dist double precision | percent_rank double precision
+| 3 | 3 | 0.6 | 0.3333333333333333 | 0
+SELECT rank(1, 2) WITHIN GROUP (ORDER BY a) FROM (VALUES (1)) v (a);
+! 42883

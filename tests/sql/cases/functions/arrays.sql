@@ -82,3 +82,9 @@ SELECT generate_subscripts('[0:1]={a,b}'::text[], 1), generate_subscripts(ARRAY[
 SELECT ARRAY[1.5, 2.5]::int[], '[0:0]={1}'::int[]::text[], ARRAY['abc']::varchar(2)[], ARRAY['1']::text[]::int[], ARRAY[1]::text;
 : array integer[] | text text[] | array character varying[] | array integer[] | array text
 | {2,3} | [0:0]={1} | {ab} | {1} | {1}
+
+CREATE TYPE grade AS ENUM ('a', 'b', 'c');
+= CREATE TYPE
+SELECT enum_range('b'::grade, NULL)::text, enum_range(NULL, 'b'::grade)::text, enum_range('c'::grade, 'a')::text;
+: enum_range text | enum_range text | enum_range text
+| {b,c} | {a,b} | {}

@@ -1,21 +1,43 @@
 -- Named arguments.
 SELECT make_date(day => 3, year => 2024, month := 2), make_time(1, sec => 3, min => 2), make_interval(1, mins => 2);
+: make_date date | make_time time without time zone | make_interval interval
+| 2024-02-03 | 01:02:03 | 1 year 00:02:00
 SELECT jsonb_set('{}', '{a}', '1', create_if_missing => false), jsonb_set_lax('{"a": 1}', '{a}', NULL, null_value_treatment => 'delete_key');
+: jsonb_set jsonb | jsonb_set_lax jsonb
+| {} | {}
 SELECT * FROM jsonb_each(from_json => '{"a": 1}');
+: key text | value jsonb
+| a | 1
 SELECT make_date(year => 1, 2, 3);
+! 42601
 SELECT make_date(year => 1, year => 2);
+! 42601
 SELECT make_date(1, 2, year => 3);
+! 42883
 SELECT make_date(1, day => 3);
+! 42883
 SELECT lower(x => 'a');
+! 42883
 
 -- VARIADIC.
 SELECT concat(VARIADIC a), concat_ws('-', VARIADIC a), num_nulls(VARIADIC a), jsonb_build_array(VARIADIC a), format('x', VARIADIC a)
   FROM (VALUES (ARRAY[1, NULL, 3]), ('{}'), (NULL)) v (a);
+: concat text | concat_ws text | num_nulls integer | jsonb_build_array jsonb | format text
+| 13 | 1-3 | 1 | [1, null, 3] | x
+| "" | "" | 0 | [] | x
+| NULL | NULL | NULL | NULL | x
 SELECT json_build_object(VARIADIC '{{a,1},{b,2}}'::text[]), jsonb_extract_path_text('{"a": [5]}', VARIADIC '{a,0}');
+: json_build_object json | jsonb_extract_path_text text
+| {"a" : "1", "b" : "2"} | 5
 SELECT concat(VARIADIC 1);
+! 42804
 SELECT concat(VARIADIC ARRAY[1], 2);
+! 42601
 
 -- Calls with keywords, also as a view stores them.
 CREATE VIEW v AS SELECT format('%s%s', VARIADIC ARRAY[1, 2]), substring('abcd' SIMILAR 'a#"b_#"%' ESCAPE '#'), substring('abcd' FOR 2 FROM 3) AS tail,
   trim(LEADING FROM ' a '), overlay('abc', 'x', 2), normalize(U&'\FB01', NFKC), U&'e\0301' IS NORMALIZED, 'é' IS NOT NFD NORMALIZED AS composed;
+= CREATE VIEW
 SELECT * FROM v;
+: format text | substring text | tail text | ltrim text | overlay text | normalize text | is_normalized boolean | composed boolean
+| 12 | bc | cd | "a " | axc | fi | f | t

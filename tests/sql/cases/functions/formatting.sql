@@ -86,9 +86,31 @@ SELECT to_char(timestamptz '2024-07-01 12:00Z', 'HH24:MI TZ tz OF TZH:TZM'), to_
 
 SELECT t, f, to_number(t, f) FROM (VALUES ('1,234.567', '9G999D99'), ('$ 12.50', 'L999.99'), ('12-', '99S'), ('<7>', '9PR'), ('3.1-', '9.9MI'),
   ('-42', '999'), ('12345', '99'), ('21st', '99th'), ('1234', '99V99'), ('no 5', '"no"9'), ('1', '')) v (t, f);
+: t text | f text | to_number numeric
+| 1,234.567 | 9G999D99 | 1234.56
+| $ 12.50 | L999.99 | 12.50
+| 12- | 99S | -12
+| <7> | 9PR | -7
+| 3.1- | 9.9MI | -3.1
+| -42 | 999 | -42
+| 12345 | 99 | 12
+| 21st | 99th | 21
+| 1234 | 99V99 | 12.3400000000000000
+| no 5 | "\"no\"9" | 5
+| 1 | "" | NULL
 SELECT to_number('abc', '999');
+! 22P02
 SELECT n, to_char(n, '9.99EEEE'), to_char(n::float8, '9.9EEEE'), to_char(n, 'RN'), to_char(n, 'FMrn'), to_char(n, '9999V99'), to_char(n, 'L9999')
   FROM unnest(ARRAY[0, 1994, -0.00456, 9.999]) n;
+: n numeric | to_char text | to_char text | to_char text | to_char text | to_char text | to_char text
+| 0 | " 0.00e+00" | " 0.0e+00" | ############### | ############### | "      0" | "     0"
+| 1994 | " 1.99e+03" | " 2.0e+03" | "        MCMXCIV" | mcmxciv | " 199400" | "  1994"
+| -0.00456 | -4.56e-03 | -4.6e-03 | ############### | ############### | "      0" | "     0"
+| 9.999 | " 10.00e+00" | " 1.0e+01" | "              X" | x | "   1000" | "    10"
 SELECT to_char(1, '9V9.9');
+! 42601
 SELECT to_char(1, 'FM9EEEE');
+! 42601
 SELECT to_date('21 07', 'CC YY'), to_date('20', 'CC'), to_date('2 BC', 'CC BC'), to_date('2,024 10', 'Y,YYY WW'), to_date('2024 3 2', 'YYYY MM W');
+: to_date date | to_date date | to_date date | to_date date | to_date date
+| 2007-01-01 | 1901-01-01 | 0200-01-01 BC | 2024-03-04 | 2024-03-08

@@ -61,5 +61,18 @@ SELECT bool_and(r >= 0 AND r < 1), count(DISTINCT r), count(DISTINCT u), min(sub
 | t | 20 | 20 | 4
 
 SELECT sind(30), sind(-210), cosd(60), cosd(270), tand(135), tand(90), cotd(45), asind(-0.5), acosd(-0.5), atand(1), atan2d(-1, 0);
+: sind double precision | sind double precision | cosd double precision | cosd double precision | tand double precision | tand double precision | cotd double precision | asind double precision | acosd double precision | atand double precision | atan2d double precision
+| 0.5 | 0.5 | 0.5 | 0 | -1 | Infinity | 1 | -30 | 120 | 45 | -90
 SELECT sind('infinity');
+! 22003
 SELECT asind(2);
+! 22003
+SELECT setseed(-0.25)::text, random();
+: setseed text | random double precision
+| "" | 0.5553213340039351
+SELECT random() FROM generate_series(1, 2);
+: random double precision
+| 0.25148985326005135
+| 0.7088686957046861
+SELECT setseed(2);
+! 22023

@@ -88,11 +88,37 @@ SELECT * FROM regexp_split_to_table('a1b22c', '\d+');
 -- Back-references and look-around.
 SELECT p, regexp_match('xaab abab Hello hello 1234567', p) FROM unnest(ARRAY['(.)\1', '(a|ab)\1+', '(?i)\m(\w+) \1\M', '(z)?\1', '(a*)*b\1 ',
   '\w+(?= H)', '(?<=\s)\w+?b', '(?<!x|a)a.', '(?<=H.*)h(?!(x))(.)', '(?=a(?<! a))(a|aa|aab)', '\101|\141[[.b.]]']) p;
+: p text | regexp_match text[]
+| (.)\1 | {a}
+| "(a|ab)\\1+" | {a}
+| (?i)\m(\w+) \1\M | {Hello}
+| (z)?\1 | NULL
+| "(a*)*b\\1 " | {""}
+| \w+(?= H) | {abab}
+| (?<=\s)\w+?b | {ab}
+| "(?<!x|a)a." | {ab}
+| (?<=H.*)h(?!(x))(.) | {e}
+| "(?=a(?<! a))(a|aa|aab)" | {aab}
+| "\\101|\\141[[.b.]]" | {ab}
 SELECT regexp_replace('1234567', '(?<=\d)(?=(\d{3})+$)', ',', 'g'), regexp_split_to_array('oneTwoéThree', '(?=[A-Z])');
+: regexp_replace text | regexp_split_to_array text[]
+| 1,234,567 | {one,Twoé,Three}
 SELECT p ~ '^(?=.*\d)(?=.*[a-z]).{4,}$' FROM unnest(ARRAY['ab1', 'abcd', 'abc1']) p;
+: ?column? boolean
+| f
+| f
+| t
 SELECT repeat('a', 60) ~ '^(?!b)(a*)*b';
+: ?column? boolean
+| f
 SELECT 'a' ~ '(a)\2';
+! 2201B
 SELECT 'a' ~ '(a\1)';
+! 2201B
 SELECT 'a' ~ '(a)(?=\1)';
+! 2201B
 SELECT 'a' ~ '(?=a)*';
+! 2201B
 SELECT 'a%'::bytea LIKE 'a#%'::bytea ESCAPE '#'::bytea;
+: ?column? boolean
+| t

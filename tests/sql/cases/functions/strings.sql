@@ -111,6 +111,12 @@ SELECT CHAR 'long', CHARACTER(2) 'long', 'long'::char;
 | long | lo | l
 
 SELECT unistr('\0061\+01F600\u00e9\\\D83D\DE00'), parse_ident(' A . "b ""c" '), parse_ident('f(int)', false), 'B' ~<~ 'a';
+: unistr text | parse_ident text[] | parse_ident text[] | ?column? boolean
+| a😀é\😀 | {a,"b \"c"} | {f} | t
 SELECT sha224('a'), set_bit('\x0000'::bytea, 9, 1);
+: sha224 bytea | set_bit bytea
+| \xabd37534c7d9a2efb9465de931cd7055ffdb8879563ae98078d6d6d5 | \x0002
 SELECT unistr('\D83D');
+! 42601
 SELECT parse_ident('a.');
+! 22023
