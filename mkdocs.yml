@@ -62,6 +62,8 @@ nav:
       - reference/files.md
       - reference/expressions.md
       - reference/sql.md
+      - reference/sql-functions.md
+      - reference/extensions.md
       - reference/explain.md
       - reference/settings.md
       - reference/copy.md

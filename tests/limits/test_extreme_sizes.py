@@ -40,6 +40,8 @@ TEXTS = [
     "[" * TEXT_BYTES,
     "%1$s" * (TEXT_BYTES // 4),
     "$" + "**[*]" * 40,
+    "$2a$31$" + "a" * 22,
+    "$1$a",
     "",
 ]
 JSONS = [
@@ -72,6 +74,9 @@ VALUES: dict[str, list[Any]] = {
     "timestamp with time zone": ["4714-11-25 BC", "294246-12-31"],
     "interval": ["1 us", "2147483647 mons 2147483647 days"],
     "uuid": ["f" * 32],
+    "citext": TEXTS[:4],
+    "hstore": [",".join(f"{n}=>{n}" for n in range(ITEMS)), f"a=>{TEXTS[0]},b=>{TEXTS[4]}"],
+    "jsonpath": ["$" + ".**" * 40, "$.** < $.**", "-" * 19_000 + "$", "$" + " * $" * 9000, "$.**.datetime()"],
     "text[]": [[str(n) for n in range(ITEMS)], ["0"] * ITEMS, ["a" * TEXT_BYTES] * 2],
     "integer[]": [[2147483647], [3000, 3000], list(range(ITEMS))],
     "double precision[]": [[0.5] * ITEMS],
@@ -110,7 +115,7 @@ class Call:
 
 def form_of(name: str, count: int) -> str:
     arguments = ["{}"] * count
-    if not name[0].isalpha():
+    if not name.isidentifier():
         return f" {name} ".join(arguments) if count == 2 else f"{name} {{}}"
     if name in ("mode", "percentile_cont", "percentile_disc"):
         return f"{name}({', '.join(arguments[1:])}) WITHIN GROUP (ORDER BY {{}})"
@@ -181,12 +186,15 @@ def faults_of(call: Call, session: au.SqlSession) -> Iterator[str]:
         states.add(state)
         if (seconds := time.process_time() - started) > CPU_SECONDS_MAX or state == "XX000":
             yield f"{text} with {picks}: {state} after {seconds:.1f} s"
-    if states <= NOT_CALLED:
+    # Some types report invalid text as a syntax error.
+    if states <= NOT_CALLED and "::" not in call.form:
         yield f"{text} does not reach the function: {states}"
 
 
 def check(first: int, step: int) -> None:
     with au.open(memory=True) as db:
+        for (name,) in db.sql("SELECT name FROM pg_available_extensions").to_text():
+            db.sql(f'CREATE EXTENSION IF NOT EXISTS "{name}"')
         sessions = {dialect: db.sql_session(dialect=dialect) for dialect in ("postgresql", "mysql")}
         sessions["postgresql"].sql(f"SET statement_timeout = {TIMEOUT_MS}")
         sessions["mysql"].sql(f"SET max_execution_time = {TIMEOUT_MS}")

@@ -76,6 +76,23 @@ def test_a_dump_restores_here_too(twins, move):
     assert dump_of(twins, move(twins.ours, "ours", "plain", "--inserts")) == dump_of(twins, twins.ours)
 
 
+def test_extensions_move_in_both_directions(twins, move):
+    script = """
+        CREATE SCHEMA ext; SET search_path = public, ext;
+        CREATE EXTENSION citext; CREATE EXTENSION hstore SCHEMA ext; CREATE EXTENSION "uuid-ossp" SCHEMA ext;
+        CREATE TABLE t (id uuid DEFAULT uuid_generate_v4(), email citext UNIQUE, tags hstore DEFAULT 'a=>1',
+            CHECK (email LIKE 'a%' AND email <> 'ab' AND tags ? 'a'));
+        CREATE INDEX ON t ((tags -> 'a'));
+        CREATE VIEW v AS SELECT akeys(tags || 'b=>2'::hstore), strpos(email, 'N') FROM t WHERE email = 'ANN';
+        INSERT INTO t (id, email) VALUES (uuid_nil(), 'Ann');
+    """
+    ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
+    for url in (ours, theirs):
+        twins.psql(url, "--command", script)
+    for source in (ours, move(theirs, "ours")):
+        assert dump_of(twins, move(source, "theirs")) == dump_of(twins, theirs)
+
+
 def test_one_table_can_be_chosen(twins, move):
     ours, theirs = (move(source, "theirs", "plain", "--table=log") for source in (twins.ours, twins.theirs))
     assert twins.query(ours, "SELECT note FROM log") == [("two\nlines",)]

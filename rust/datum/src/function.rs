@@ -12,6 +12,9 @@
 //! - `for int4 int8` at the end declares one function for each type, which replaces `T`.
 
 use std::fmt;
+use std::sync::LazyLock;
+
+use rustc_hash::FxHashMap;
 
 use crate::error::Result;
 use crate::time::Context;
@@ -310,6 +313,15 @@ fn parameter_parts(word: &str) -> (&str, &str, Option<&str>) {
 }
 
 fn exact(name: &str) -> Type {
+    // The first statement of a process looks up thousands of names, and `Type::named` compares them one by one.
+    static COMMON: LazyLock<FxHashMap<&str, Type>> = LazyLock::new(|| {
+        Type::built_in()
+            .filter_map(|ty| Some((ty.name(), Type::named(ty.name())?)))
+            .collect()
+    });
+    if let Some(ty) = COMMON.get(name) {
+        return *ty;
+    }
     let ty = name.strip_suffix("[]").map_or_else(
         || Type::named_anywhere(name),
         |element| Type::named_anywhere(element)?.array(),

@@ -14,6 +14,7 @@ use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
 use crate::interrupt::{Pieces, byte_pieces, paced};
 use crate::time::Context;
+use crate::types::Type;
 use crate::value::Datum;
 use crate::value::bytes::{from_escaped, from_hex, to_escaped, to_hex, with_hex};
 
@@ -80,6 +81,12 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("sha256(bytea) bytea", |_, a| sha(a, &digest::SHA256)),
     scalar("sha384(bytea) bytea", |_, a| sha(a, &digest::SHA384)),
     scalar("sha512(bytea) bytea", |_, a| sha(a, &digest::SHA512)),
+    scalar("int2send(int2) bytea", |c, a| send(c, a, Type::Int2)),
+    scalar("int4send(int4) bytea", |c, a| send(c, a, Type::Int4)),
+    scalar("int8send(int8) bytea", |c, a| send(c, a, Type::Int8)),
+    scalar("float4send(float4) bytea", |c, a| send(c, a, Type::Float4)),
+    scalar("float8send(float8) bytea", |c, a| send(c, a, Type::Float8)),
+    scalar("uuid_send(uuid) bytea", |c, a| send(c, a, Type::Uuid)),
     scalar("encode(bytea, text) text", encode),
     scalar("decode(text, text) bytea", decode),
     scalar("convert_to(text, text) bytea", |_, a| {
@@ -112,6 +119,13 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
 fn concat(parts: &[&[u8]]) -> Result<Datum> {
     check_size(parts.iter().map(|part| part.len()).sum())?;
     Ok(Datum::Bytes(parts.concat().into()))
+}
+
+/// The binary form of a value, from which applications build their own identifiers.
+fn send(context: &Context, a: &[Datum], ty: Type) -> Result<Datum> {
+    let mut bytes = Vec::new();
+    a[0].write_binary(ty, context, &mut bytes)
+        .map(|()| Datum::Bytes(bytes.into()))
 }
 
 fn slice(value: &Datum, range: Range<usize>) -> &[u8] {

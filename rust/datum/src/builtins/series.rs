@@ -30,7 +30,8 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             series(
                 a,
                 step.cmp(&Numeric::ZERO),
-                Box::new(move |value| Ok(Some(Datum::Numeric(value.numeric().add(&step)?)))),
+                // A sum that overflows is beyond any stop.
+                Box::new(move |value| Ok(value.numeric().add(&step).ok().map(Datum::Numeric))),
             )
         },
     ),

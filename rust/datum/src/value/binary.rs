@@ -215,7 +215,12 @@ impl Datum {
         }
     }
 
-    fn write_binary(&self, ty: Type, context: &Context, out: &mut Vec<u8>) -> Result<()> {
+    pub(crate) fn write_binary(
+        &self,
+        ty: Type,
+        context: &Context,
+        out: &mut Vec<u8>,
+    ) -> Result<()> {
         match self {
             Datum::Bool(value) => out.push((*value).into()),
             Datum::Int(value) => {

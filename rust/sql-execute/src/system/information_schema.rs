@@ -143,7 +143,7 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
     let ty = d.type_with(ty.oid()).unwrap_or(*ty);
     let data_type = match ty {
         Type::Array(_) => "ARRAY".to_owned(),
-        Type::Enum(_) => "USER-DEFINED".to_owned(),
+        _ if d.type_name(ty).schema != crate::catalog::PG_CATALOG => "USER-DEFINED".to_owned(),
         _ => ty.to_string(),
     };
     let (length, fraction) = match (ty, *modifier) {

@@ -184,6 +184,8 @@ impl Reader<'_> {
                     Restriction::StartsWith(start_of_like(&both[1])),
                 );
             }
+            // The patterns of `citext` ignore case.
+            _ if text.ty.extension().is_some() => {}
             ("~~" | "like" | "mysql__like", _) => {
                 self.push(text, Restriction::StartsWith(start_of_like(pattern)))
             }

@@ -39,7 +39,8 @@ SELECT crypt('pw', h) = h, crypt('other', h) = h FROM unnest(ARRAY[crypt('pw', g
 : ?column? boolean | ?column? boolean
 | t | f
 | t | f
-SELECT left(gen_salt('bf'), 7), length(gen_salt('bf')), length(gen_salt('md5', 5));
+SELECT left(gen_salt('bf'), 7), length(gen_salt('bf')), length(gen_salt('md5'));
+SELECT gen_salt('md5', 5);
 ! 22023
 SELECT gen_salt('bf', 3);
 ! 22023

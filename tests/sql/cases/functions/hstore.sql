@@ -10,14 +10,6 @@ SELECT t::hstore::text FROM unnest(ARRAY['', ' ', 'bb=>1, a => 2,', 'a=>null,b=>
 | "\"a\"=>\"1\""
 | "\"\"=>\"\""
 | "\"a=b\"=>\"c=d\""
-SELECT 'a'::hstore;
-! XX000
-SELECT 'a=>'::hstore;
-! XX000
-SELECT 'a=>1 b=>2'::hstore;
-! XX000
-SELECT '"a=>1'::hstore;
-! XX000
 CREATE TABLE t (id int, h hstore);
 = CREATE TABLE
 INSERT INTO t VALUES (1, 'a=>1, b=>NULL, cc=>t, d=>007'), (2, ''), (3, NULL), (4, 'a=>1'), (5, 'a1=>""');

@@ -120,3 +120,4 @@ SELECT unistr('\D83D');
 ! 42601
 SELECT parse_ident('a.');
 ! 22023
+SELECT int8send(-2), float4send(1.5), uuid_send('00010203-0405-0607-0809-0a0b0c0d0e0f');

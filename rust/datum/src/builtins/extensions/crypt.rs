@@ -36,10 +36,12 @@ pub(super) fn new_salt(algorithm: &str, count: i64) -> Result<String> {
     match algorithm.to_ascii_lowercase().as_str() {
         "bf" if count == 0 => Ok(bcrypt_setting(BCRYPT_DEFAULT_COST, &random)),
         "bf" if BCRYPT_COSTS.contains(&count) => Ok(bcrypt_setting(count, &random)),
-        "md5" => Ok(format!("$1${}", CRYPT_BASE64.encode(&random[..6]))),
-        "bf" => Err(
+        "md5" if matches!(count, 0 | MD5_ROUNDS) => {
+            Ok(format!("$1${}", CRYPT_BASE64.encode(&random[..6])))
+        }
+        "bf" | "md5" => Err(
             Error::invalid_parameter("gen_salt: Incorrect number of rounds")
-                .with_hint("use 4 to 31"),
+                .with_hint("use 4 to 31 for bf, and none for md5"),
         ),
         "des" | "xdes" => Err(unsupported_algorithm()),
         _ => Err(Error::invalid_parameter("gen_salt: Unknown salt algorithm").with_hint("use bf")),
