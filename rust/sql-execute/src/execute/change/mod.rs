@@ -20,6 +20,7 @@ use super::operator::Node;
 use super::rows::{Reservation, Rows, bytes_of, is_identical, restore};
 use super::write::{Write, apply_all, check_row, number_row, stored_value, with_failing_row};
 use crate::catalog::{SqlColumn, SqlTable};
+use crate::client::Event;
 use crate::error::OrSql;
 use crate::plan::{
     Change, ChangeKind, ConflictAction, Expr, OnConflict, Plan, Slot, Target, UniqueKey,
@@ -110,6 +111,7 @@ fn append<'p>(
         count += 1;
     }
     drop(source);
+    run.settings.count(table.table(), Event::Insert, count);
     waiter.finish(rows.finish()).map(|()| count)
 }
 

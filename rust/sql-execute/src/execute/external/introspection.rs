@@ -39,9 +39,6 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_get_triggerdef(oid, bool?) text stable", |_, _| Ok(Datum::Null)),
     ("pg_get_partkeydef pg_get_statisticsobjdef pg_get_statisticsobjdef_columns(oid) text stable", |_, _| Ok(Datum::Null)),
     ("pg_statistics_obj_is_visible pg_ts_config_is_visible pg_ts_dict_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
-    // There are no temporary schemas.
-    ("pg_my_temp_schema() oid stable", |_, _| Ok(Datum::Int(0))),
-    ("pg_is_other_temp_schema(oid) bool stable", |_, _| Ok(Datum::Bool(false))),
     // No function is written in SQL, and the built-in tablespaces have no location of their own.
     ("pg_get_function_sqlbody(oid) text stable", |_, _| Ok(Datum::Null)),
     ("pg_tablespace_location(oid) text stable", |_, _| Ok(Datum::text(""))),
