@@ -64,6 +64,7 @@ nav:
       - reference/sql.md
       - reference/sql-functions.md
       - reference/extensions.md
+      - reference/sql-changes.md
       - reference/explain.md
       - reference/settings.md
       - reference/copy.md

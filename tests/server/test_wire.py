@@ -32,6 +32,11 @@ def test_a_portal_is_read_in_parts_until_its_transaction_ends(wire):
     assert wire.ask(query("fetch all p")) == ["T", "D 3", "C FETCH 1", "Z T"]
 
 
+def test_a_binary_cursor_answers_a_simple_query_in_binary(wire):
+    wire.ask(query("begin; declare c binary cursor for select 1094861636"))
+    assert wire.ask(query("fetch c")) == ["T", "D ABCD", "C FETCH 1", "Z T"]
+
+
 def test_messages_are_skipped_from_an_error_to_the_next_sync(wire):
     good = [parse("select 1"), bind(), execute()]
     assert wire.ask(parse("selec"), *good, query("select 2"), SYNC) == ["ERROR 42601", "Z I"]

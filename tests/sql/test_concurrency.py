@@ -73,6 +73,75 @@ def in_all_workers(db: au.Cluster, work: Callable[[au.SqlSession], Any]) -> list
         return list(pool.map(run, range(WORKERS)))
 
 
+def test_all_parts_of_a_statement_keep_its_snapshot_across_a_wait(db, holder):
+    holder.sql("UPDATE accounts SET balance = 7 WHERE id > 1")
+    statement = """
+        WITH up AS (UPDATE accounts SET balance = balance + 1 WHERE id < 3 RETURNING id, balance)
+        SELECT id, balance, (SELECT balance FROM accounts WHERE id = up.id + 1) FROM up
+    """
+    assert run_across_commit(db, holder, statement) == [(1, 101, 100), (2, 8, 100)]
+
+
+def test_a_statement_that_starts_again_makes_its_other_changes_once(db, holder):
+    holder.sql("UPDATE accounts SET id = 4 WHERE id = 2")
+    statement = """
+        WITH up AS (UPDATE accounts SET balance = 0)
+        INSERT INTO accounts VALUES (9, 1) ON CONFLICT (id) DO UPDATE SET balance = 2
+    """
+    run_across_commit(db, holder, statement)
+    assert balances(db) == {1: 0, 3: 0, 4: 0, 9: 1}
+
+
+@pytest.mark.parametrize(
+    ("change", "after"),
+    [
+        ("UPDATE accounts SET balance = 50", {2: 51}),
+        ("UPDATE accounts SET balance = 0", {}),
+        ("UPDATE accounts SET name = 'other'", {2: 100, 9: 1}),
+        ("DELETE FROM accounts", {9: 1}),
+    ],
+)
+def test_merge_chooses_its_action_for_the_row_that_it_waited_for(db, holder, change, after):
+    holder.sql(f"{change} WHERE id = 2")
+    statement = """
+        MERGE INTO accounts USING (VALUES ('a'), ('b')) v (who) ON name = who
+        WHEN MATCHED AND balance = 0 THEN DELETE
+        WHEN MATCHED THEN UPDATE SET balance = balance + 1
+        WHEN NOT MATCHED THEN INSERT VALUES (9, 1, who)
+    """
+    run_across_commit(db, holder, statement)
+    assert balances(db) == {1: 101, 3: 100, **after}
+
+
+@pytest.mark.parametrize("statement", ["TABLE rich FOR UPDATE", "UPDATE rich SET id = id RETURNING *"])
+def test_a_view_is_computed_from_the_row_that_was_waited_for(db, holder, statement):
+    db.sql("CREATE VIEW rich AS SELECT id, 2 * balance AS twice FROM accounts WHERE balance > 50")
+    holder.sql("UPDATE accounts SET balance = 20 * id WHERE id > 1")
+    assert run_across_commit(db, holder, statement) == [(1, 200), (3, 120)]
+
+
+@pytest.mark.parametrize("shared", [False, True])
+def test_changes_within_with_hand_out_each_job_once(tmp_path, shared):
+    claim = """
+        WITH next AS (SELECT ctid FROM jobs WHERE tries = 0 ORDER BY id LIMIT 2 FOR UPDATE SKIP LOCKED),
+        taken AS (UPDATE jobs SET tries = tries + 1 FROM next WHERE jobs.ctid = next.ctid RETURNING id),
+        counted AS (
+            INSERT INTO totals SELECT 1, count(*) FROM taken ON CONFLICT (id) DO UPDATE SET n = totals.n + excluded.n
+        )
+        SELECT id FROM taken
+    """
+    count = 2 * WORKERS * ROUNDS
+    with au.open(tmp_path / "db", shared=shared) as db:
+        db.sql("CREATE TABLE jobs (id int PRIMARY KEY, tries int DEFAULT 0)")
+        db.sql("CREATE TABLE totals (id int PRIMARY KEY, n int)")
+        db.sql("INSERT INTO jobs SELECT generate_series(1, $1::int)", [count])
+        workers = in_all_workers(db, lambda session: list(iter(lambda: session.sql(claim).to_list(), [])))
+        batches = [batch for worker in workers for batch in worker]
+        assert max(map(len, batches)) == 2
+        assert sorted(job for batch in batches for (job,) in batch) == list(range(1, count + 1))
+        assert db.sql("SELECT n FROM totals").to_list() == [(count,)]
+
+
 def test_no_update_is_lost_at_read_committed(db):
     in_all_workers(
         db, lambda session: [session.sql("UPDATE accounts SET balance = balance + 1") for _ in range(ROUNDS)]

@@ -175,7 +175,8 @@ impl Numeric {
         matches!(self.0, Repr::Small(..) | Repr::Big(..))
     }
 
-    pub(crate) fn is_nan(&self) -> bool {
+    /// Whether it is NaN.
+    pub fn is_nan(&self) -> bool {
         matches!(self.0, Repr::NaN)
     }
 

@@ -81,6 +81,14 @@ pub enum CheckOption {
     Cascaded,
 }
 
+impl View {
+    /// The value of `pg_class.reloptions`.
+    pub fn options(&self) -> Option<aurora_datum::Datum> {
+        let option = format!("check_option={}", self.check_option?.name());
+        Some(aurora_datum::Array::new(vec![aurora_datum::Datum::text(option)]).into())
+    }
+}
+
 impl CheckOption {
     pub fn name(self) -> &'static str {
         match self {

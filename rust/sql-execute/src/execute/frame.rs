@@ -57,12 +57,21 @@ pub(super) fn offsets<'p>(env: &mut Env<'_, 'p>, frame: &'p Frame) -> Result<Off
     ])
 }
 
+fn is_nan(value: &Datum) -> bool {
+    match value {
+        Datum::Float4(value) => value.is_nan(),
+        Datum::Float8(value) => value.is_nan(),
+        Datum::Numeric(value) => value.is_nan(),
+        _ => false,
+    }
+}
+
 fn is_invalid_offset(offset: &Datum) -> bool {
     match offset {
         Datum::Int(value) => *value < 0,
         Datum::Float4(value) => *value < 0.0 || value.is_nan(),
         Datum::Float8(value) => *value < 0.0 || value.is_nan(),
-        Datum::Numeric(value) => *value < Numeric::new(0, 0),
+        Datum::Numeric(value) => *value < Numeric::new(0, 0) || is_nan(offset),
         Datum::Interval(value) => {
             *value
                 < Interval {
@@ -215,6 +224,14 @@ impl<'w, 'p> Partition<'w, 'p> {
                 }
         };
         Ok(match edge.filter(|edge| !has_wrapped(edge)) {
+            // Infinity less an infinite offset is no limit for any number.
+            Some(edge) if is_nan(&edge) && !is_nan(current) => {
+                self.first_row_not(|number| match value(number) {
+                    Datum::Null => key.nulls_first,
+                    other if is_nan(other) => key.descending,
+                    _ => side == Side::End,
+                })
+            }
             Some(edge) => self.first_row_not(|number| {
                 let ordering = Direction::of(key).compare(value(number), &edge);
                 ordering.is_lt() || ordering.is_eq() && side == Side::End

@@ -24,7 +24,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          reference_generation:varchar user_defined_type_catalog:name user_defined_type_schema:name \
          user_defined_type_name:name is_insertable_into:varchar is_typed:varchar commit_action:varchar",
         |d| d.relations().filter(|of| has_rows(of)).map(|of| of_relation(d, of, row![
-            if of.letter() == "r" { "BASE TABLE" } else { "VIEW" }, yes(is_stored(of)), yes(false),
+            if of.letter() == "r" { "BASE TABLE" } else { "VIEW" }, yes(is_writable(of)), yes(false),
         ])).collect())
         .filling("table_catalog table_schema table_name table_type is_insertable_into is_typed"),
     relation(FIRST + 2, "columns",
@@ -49,7 +49,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          is_updatable:varchar is_insertable_into:varchar is_trigger_updatable:varchar is_trigger_deletable:varchar \
          is_trigger_insertable_into:varchar",
         |d| d.relations().filter(|of| of.letter() == "v")
-            .map(|of| of_relation(d, of, row![d.view_definition(of), "NONE", "NO", "NO", "NO", "NO", "NO"])).collect()),
+            .map(|of| of_relation(d, of, row![d.view_definition(of), check_option(of), yes(is_writable(of)), yes(is_writable(of)), "NO", "NO", "NO"])).collect()),
     relation(FIRST + 4, "sequences",
         "sequence_catalog:name sequence_schema:name sequence_name:name data_type:varchar numeric_precision:int4 \
          numeric_precision_radix:int4 numeric_scale:int4 start_value:varchar minimum_value:varchar maximum_value:varchar \
@@ -114,6 +114,20 @@ pub(super) fn has_rows(relation: &Relation) -> bool {
 
 fn is_stored(relation: &Relation) -> bool {
     matches!(relation.kind, RelationKind::Table(_))
+}
+
+fn is_writable(relation: &Relation) -> bool {
+    is_stored(relation)
+        || relation
+            .as_view()
+            .is_some_and(|view| !view.writable.is_empty())
+}
+
+fn check_option(relation: &Relation) -> String {
+    let option = relation.as_view().and_then(|view| view.check_option);
+    option
+        .map_or("none", |option| option.name())
+        .to_ascii_uppercase()
 }
 
 /// The precision of a number, its radix and its scale.
@@ -192,7 +206,10 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
             sequence.map(|of| of.increment.to_string()),
             "NEVER",
             (),
-            yes(is_stored(of)),
+            yes(is_stored(of)
+                || of
+                    .as_view()
+                    .is_some_and(|view| view.writable.contains(&(number - 1)))),
             // A character of UTF-8 has up to four bytes.
             matches!(ty, Type::Text | Type::Varchar | Type::Char)
                 .then(|| length.map_or(1 << 30, |length| 4 * length)),

@@ -234,7 +234,7 @@ fn classes(d: &Directory) -> Rows {
             frozen,
             frozen,
             d.acl(of.oid),
-            (),
+            of.as_view().and_then(|view| view.options()),
             (),
         ]
     };

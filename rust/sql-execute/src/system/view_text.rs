@@ -9,7 +9,7 @@ use sqlparser::ast::{self, SelectItem};
 use super::directory::{Directory, Relation, RelationKind};
 use crate::catalog::{Use, Used, View};
 use crate::syntax::{
-    Mentions, name_of, name_parts, parse_query, with_from_items, with_large_stack,
+    Mentions, name_of, name_parts, parse_query, query_text, with_from_items, with_large_stack,
 };
 
 impl Directory {
@@ -130,7 +130,7 @@ fn with_output_names(view: &View, name: &str) -> Option<String> {
         name_items(&mut select.projection, &names, &view.uses, may_rename) == Some(names.len())
     });
     if is_named {
-        return Some(query.to_string());
+        return Some(query_text(&query));
     }
     let list = names.into_iter().map(quoted).collect::<Vec<_>>().join(", ");
     Some(format!(

@@ -162,7 +162,7 @@ impl Binder<'_> {
     pub(super) fn change(
         &mut self,
         target: Target,
-        source: Plan,
+        mut source: Plan,
         kind: ChangeKind,
         returning: Option<&[ast::SelectItem]>,
     ) -> Result<Bound> {
@@ -180,6 +180,7 @@ impl Binder<'_> {
         });
         let columns = returning.map(|_| columns.collect());
         let returning = outputs.into_iter().map(|output| output.value).collect();
+        self.add_presences(&mut source);
         let source = Query {
             plan: source,
             slots: Vec::new(),

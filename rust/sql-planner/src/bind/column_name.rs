@@ -27,6 +27,7 @@ pub(super) fn name_for(tree: &ast::Expr) -> Option<(String, bool)> {
     let name = match tree {
         Tree::Identifier(name) => name_of(name),
         Tree::CompoundIdentifier(path) => name_of(path.last()?),
+        Tree::QualifiedWildcard(table, _) => name_of(table.0.last()?.as_ident()?),
         Tree::CompoundFieldAccess { root, access_chain } => {
             let field = access_chain.iter().rev().find_map(|step| match step {
                 ast::AccessExpr::Dot(field) => Some(field),

@@ -173,12 +173,12 @@ impl Binder<'_> {
             }
         };
         let left_count = left.scope.relations.len();
-        for (position, relation) in scope.relations.iter_mut().enumerate() {
-            relation.is_optional |= if position < left_count {
-                keeps_right
-            } else {
-                keeps_left
-            };
+        let (ours, theirs) = scope.relations.split_at_mut(left_count);
+        if keeps_right {
+            self.make_optional(ours, &left.plan);
+        }
+        if keeps_left {
+            self.make_optional(theirs, &right.plan);
         }
         if let JoinConstraint::UsingAlias(names, alias) = constraint {
             let relations = vec![Relation::new(

@@ -375,7 +375,10 @@ impl Binder<'_> {
 
     fn set_call_in_output(&mut self, resolved: &Resolved, arguments: Vec<Expr>) -> Result<Expr> {
         let function = resolved.function;
-        if !matches!(self.level.clause, Clause::Output | Clause::GroupBy) {
+        if !matches!(
+            self.level.clause,
+            Clause::Output | Clause::GroupBy | Clause::InsertedRow
+        ) {
             return unsupported(format_args!(
                 "a set-returning function in {}",
                 self.level.clause.name()

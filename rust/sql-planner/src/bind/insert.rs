@@ -8,6 +8,7 @@ use crate::bind::change::{check_target_count, column_position, generated_always,
 use crate::bind::changing::{Part, listed_parts};
 use crate::bind::order::Tail;
 use crate::bind::scope::{Clause, Relation, Scope};
+use crate::bind::select::with_set_calls;
 use crate::bind::system_columns::is_absent;
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::bind::{Namespace, bind_on_row, unproven_parts};
@@ -299,7 +300,12 @@ impl Binder<'_> {
             let rows = self.rows_of(values)?;
             let width = rows.first().map_or(0, |row| row.content.len());
             check_width(width, columns.len(), is_listed)?;
-            return self.in_clause(Clause::Plain("VALUES"), |binder| {
+            let clause = if rows.len() == 1 {
+                Clause::InsertedRow
+            } else {
+                Clause::Plain("VALUES")
+            };
+            return self.in_clause(clause, |binder| {
                 binder.inserted_values(table, rows, &columns[..width])
             });
         }
@@ -344,7 +350,15 @@ impl Binder<'_> {
             slots.push(slot);
             values.push(Some(Expr::slot(slot, column.ty)));
         }
-        Ok((Plan::Values { rows, slots }, values))
+        let calls = std::mem::take(&mut self.level.set_calls);
+        if calls.is_empty() {
+            return Ok((Plan::Values { rows, slots }, values));
+        }
+        let computed = slots.into_iter().zip(rows.into_iter().flatten()).collect();
+        Ok((
+            with_set_calls(Plan::one_row(), calls, false).computing(computed),
+            values,
+        ))
     }
 
     fn on_conflict(&mut self, table: &SqlTable, clause: &ast::OnConflict) -> Result<OnConflict> {

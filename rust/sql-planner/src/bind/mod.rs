@@ -26,6 +26,7 @@ mod names;
 mod needs;
 mod order;
 mod partial_index;
+mod presence;
 mod query;
 mod rows_from;
 mod scope;
@@ -303,6 +304,11 @@ impl<'a> Binder<'a> {
 
     fn top_query(&mut self, query: &ast::Query) -> Result<Bound> {
         if let Some(change) = query::change_in(query)? {
+            if matches!(change, ast::Statement::Merge(_))
+                && query.with.as_ref().is_some_and(|with| with.recursive)
+            {
+                return syntax_error("WITH RECURSIVE is not supported for MERGE statement");
+            }
             return self.top_with(query.with.as_ref(), |binder| binder.statement(change));
         }
         let tail = order::Tail::of(query)?;

@@ -7,6 +7,7 @@ use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::bind::locks::Derived;
+use crate::bind::presence::Presence;
 use crate::bind::{Binder, mysql, unsupported};
 use crate::catalog::{FullName, SqlColumn, SqlTable, hashed_oid};
 use crate::error::fail;
@@ -68,6 +69,8 @@ pub(super) struct Relation {
     pub is_scalar: bool,
     /// Whether an outer join can replace its row by nulls.
     pub is_optional: bool,
+    /// If so and it is no table, what tells whether that has happened.
+    pub presence: Option<Rc<Presence>>,
     /// Its whole row as the catalog has it now, if an alias or a stored view knows the columns differently.
     pub own_row: Option<Expr>,
     /// Set for a view or a subquery in a query that locks rows.
@@ -93,6 +96,7 @@ impl Relation {
             origin: None,
             is_scalar: false,
             is_optional: false,
+            presence: None,
             own_row: None,
             derived: None,
             is_inserted: None,
@@ -114,7 +118,16 @@ impl Relation {
                 Ok(Expr::new(ExprKind::Case(cases), Type::Record))
             }
             (None, true) => {
-                unsupported("a whole row of a subquery on the nullable side of an outer join")
+                let Some(presence) = &self.presence else {
+                    return unsupported(
+                        "a row without columns on the nullable side of an outer join",
+                    );
+                };
+                let ty = record.ty;
+                Ok(Expr::new(
+                    ExprKind::Case(vec![presence.is_absent(), Expr::null(ty), record]),
+                    ty,
+                ))
             }
         }
     }
@@ -178,6 +191,8 @@ pub(super) enum Clause {
     #[default]
     Output,
     GroupBy,
+    /// The only row of an INSERT, which may have set-returning functions.
+    InsertedRow,
     Having,
     AggregateArgument,
     WindowArgument,
@@ -192,6 +207,7 @@ impl Clause {
             Clause::Output => "SELECT",
             Clause::GroupBy => "GROUP BY",
             Clause::Having => "HAVING",
+            Clause::InsertedRow => "VALUES",
             Clause::AggregateArgument => "the arguments of an aggregate",
             Clause::WindowArgument => "window definitions and arguments",
             Clause::Default => "DEFAULT expressions",
@@ -207,6 +223,7 @@ pub(super) struct Level {
     pub clause: Clause,
     /// Whether it has FOR UPDATE or FOR SHARE.
     pub is_locking: bool,
+    pub presences: Vec<Rc<Presence>>,
     pub aggregates: Vec<AggregateCall>,
     pub groupings: Vec<(Slot, Vec<Expr>)>,
     pub windows: Vec<Window>,

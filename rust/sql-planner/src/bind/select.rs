@@ -113,7 +113,7 @@ fn refuse_foreign_clauses(select: &ast::Select) -> Result<()> {
 }
 
 /// Joins each row with the rows of set-returning functions. One that reads another's result comes after it.
-fn with_set_calls(mut plan: Plan, mut calls: Vec<SetCall>, is_sorted: bool) -> Plan {
+pub(super) fn with_set_calls(mut plan: Plan, mut calls: Vec<SetCall>, is_sorted: bool) -> Plan {
     while !calls.is_empty() {
         let pending: SlotSet = calls.iter().flat_map(|call| call.slots.clone()).collect();
         let (ready, later) = calls.into_iter().partition(|call| {
@@ -181,6 +181,7 @@ impl Binder<'_> {
             .map(|having| self.condition(Clause::Having, having))
             .transpose()?;
         let arrangement = self.arrangement(select.distinct.as_ref(), tail, &mut outputs)?;
+        self.add_presences(&mut plan);
         let level = &self.level;
         let is_grouped = !(group_by.is_empty()
             && (having.is_none() || self.is_mysql())

@@ -64,6 +64,9 @@ impl Binder<'_> {
     fn test_of(&mut self, value: Expr, symbol: &str, rows: &Rows) -> Result<Expr> {
         let columns: Vec<Expr> = rows.columns.iter().map(Column::expr).collect();
         let other = match (&value.kind, &columns[..]) {
+            (ExprKind::Record(_, fields), [_]) if matches!(&fields[..], [only] if only.ty == Type::Record) => {
+                record(columns)
+            }
             (ExprKind::Record(..), [column]) if column.ty == Type::Record => column.clone(),
             (ExprKind::Record(..), _) => record(columns),
             (_, [column]) if self.dialect == Dialect::MySql => {

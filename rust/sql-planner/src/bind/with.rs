@@ -78,6 +78,13 @@ fn check_step(step: &Plan) -> Result<()> {
     place.map_or(Ok(()), invalid_recursion)
 }
 
+fn is_plain_term(term: &SetExpr) -> bool {
+    match term {
+        SetExpr::Query(inner) => inner.with.is_none() && is_plain_term(&inner.body),
+        other => !matches!(other, SetExpr::SetOperation { .. }),
+    }
+}
+
 /// Gives the first columns the names of an alias.
 pub(super) fn rename(columns: &mut [Column], alias: &ast::TableAlias) -> Result<()> {
     let ast::TableAlias {
@@ -273,6 +280,16 @@ impl Binder<'_> {
         };
         self.common_tables.truncate(own);
         if from.is_some() {
+            let has_plain_terms = match &*query.body {
+                SetExpr::SetOperation { left, right, .. } => {
+                    is_plain_term(left) && is_plain_term(right)
+                }
+                _ => true,
+            };
+            refuse(&[(
+                !has_plain_terms,
+                "SEARCH or CYCLE with WITH or a set operation in a side of the UNION",
+            )])?;
             self.add_traversal(&mut rows, &traversal)?;
         }
         rename(&mut rows.columns, alias)?;

@@ -82,11 +82,16 @@ impl ChangedView {
             .any(|column| read.contains(&column.slot))
     }
 
-    /// The positions in the table of the first columns, up to one that is computed.
+    /// The positions in the table of the first columns, up to one that is computed or repeated.
     pub fn leading_positions(&self) -> Vec<usize> {
+        let mut seen = std::collections::BTreeSet::new();
         self.columns
             .iter()
-            .map_while(|column| self.flat.position_of(column.slot))
+            .map_while(|column| {
+                self.flat
+                    .position_of(column.slot)
+                    .filter(|at| seen.insert(*at))
+            })
             .collect()
     }
 

@@ -102,6 +102,16 @@ impl Edits<'_> {
         }
     }
 
+    /// `t.*::text` becomes `(t.*)::text`.
+    pub(super) fn cast_of_row(&mut self, cast: usize) {
+        if cast >= 3
+            && (self.token(cast - 2), self.before(cast)) == (&Token::Period, &Token::Mul)
+            && self.is_name(cast - 3)
+        {
+            self.parenthesize(cast - 3..cast);
+        }
+    }
+
     /// `LIKE ALL (...)` becomes `~~ ALL (...)`.
     pub(super) fn like_all(&mut self, at: usize) {
         if !self.has_any(at + 1, &["all", "some"]) {

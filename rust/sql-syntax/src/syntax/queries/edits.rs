@@ -37,7 +37,7 @@ pub(super) fn nesting(token: &Token) -> i32 {
 fn is_foreign(keyword: Keyword, next: &Token) -> bool {
     use Keyword as K;
     keyword == K::TOP && !matches!(next, Token::Number(..))
-        || keyword == K::UNNEST && *next != Token::LParen
+        || matches!(keyword, K::UNNEST | K::CUBE | K::ROLLUP) && *next != Token::LParen
         || matches!(
             keyword,
             K::ANTI
@@ -62,6 +62,9 @@ pub(in crate::syntax) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpa
     let (mut is_update, mut is_recursive) = (false, false);
     edits.view();
     for (at, token) in tokens.iter().enumerate() {
+        if token.token == Token::DoubleColon {
+            edits.cast_of_row(at);
+        }
         let Token::Word(found) = &token.token else {
             continue;
         };

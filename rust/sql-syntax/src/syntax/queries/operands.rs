@@ -90,6 +90,14 @@ pub(in crate::syntax) fn operand(parser: &mut Parser<'_>, between: u8) -> Option
             parser.advance_token();
             parser.parse_function(vec![name].into())
         }
+        K::INTERVAL
+            if matches!(
+                token(parser, 1),
+                Token::Word(_) | Token::Plus | Token::Minus | Token::Mul | Token::Tilde
+            ) =>
+        {
+            parser.parse_identifier().map(Expr::Identifier)
+        }
         K::EXISTS | K::TRIM if !is_open(1) => parser.parse_identifier().map(Expr::Identifier),
         _ => return None,
     })
