@@ -65,6 +65,8 @@ nav:
       - reference/sql-functions.md
       - reference/extensions.md
       - reference/sql-changes.md
+      - reference/keys.md
+      - reference/collations.md
       - reference/explain.md
       - reference/settings.md
       - reference/copy.md
@@ -94,6 +96,7 @@ nav:
           - reference/formats/redo.md
           - reference/formats/node.md
           - reference/formats/manifest.md
+          - reference/formats/sql-calls.md
           - reference/formats/backup.md
           - reference/formats/change-log.md
   - Design:

@@ -11,7 +11,8 @@ REFUSED = [
     "SELECT * FROM (SELECT * FROM t LIMIT 1) s FOR UPDATE",
     "SELECT id INTO u FROM t",
     "SELECT id FROM t TABLESAMPLE SYSTEM (10)",
-    "SELECT 'a' COLLATE \"de_DE\"",
+        "CREATE COLLATION german (locale = 'de_DE')",
+
     "SELECT (WITH c AS (SELECT id FROM t WHERE n = o.id) SELECT count(*) FROM c, c d) FROM t o",
     "WITH RECURSIVE c (r) AS (SELECT ROW(1) UNION ALL SELECT ROW(r) FROM c) SELECT count(*) FROM c",
     "SELECT r IS NULL FROM (SELECT ROW(n) AS r FROM t) s",

@@ -11,9 +11,10 @@
     tag 1           an index: id u64 | root u64 | unique u8 | state u8 | ready after u64 | name | parts u16
                     | per part: column id u16 | flags u8: 1 descending, 2 with a mark for null,
                     4 an expression, which follows: length u32 | bytes
+                    unique: 0 no, 1 yes, 2 yes, and nulls are equal
     tag 10          an index as in tag 1 | timing u8 | condition: length u32 | bytes, none for all rows
     other tags      checks, the auto-increment column, foreign keys, defaults, SQL declarations, the first id,
-                    annotations, statistics: nothing that rows depend on
+                    annotations, collations, generated columns, statistics: nothing that rows depend on
     name            length u16 | UTF-8
 
 An index is a tree of its own. Its columns are those that it is by and then those of the table's key that it lacks; all
@@ -38,7 +39,8 @@ FIRST_USER_OBJECT: Final = 16
 _LIVE: Final = 1
 _INDEX, _EXTENDED_INDEX = 1, 10
 _DESCENDING, _NULL_MARK, _EXPRESSION = 1, 2, 4
-_KNOWN_TAGS: Final = frozenset((*range(1, 12), 32))
+_NULLS_EQUAL: Final = 2
+_KNOWN_TAGS: Final = frozenset((*range(1, 13), 32))
 _COLUMNS: Final = 8
 _SCRATCH_PREFIX: Final = "aurora.scratch."
 """Begins the name of a table that an uncommitted transaction was building."""
@@ -121,7 +123,8 @@ def _indexes(schema: Schema, data: bytes) -> tuple[Index, ...]:
 
 
 def _index(schema: Schema, cursor: Cursor, tag: int) -> Index | None:
-    number, root, unique, ready, _ = cursor.u64(), cursor.u64(), cursor.flag(), cursor.flag(), cursor.u64()
+    number, root, unique, ready, _ = cursor.u64(), cursor.u64(), cursor.u8(), cursor.flag(), cursor.u64()
+    check(unique <= _NULLS_EQUAL, "unique, 0 to 2", unique)
     name = cursor.name(2)
     places = {column.id: place for place, column in enumerate(schema.columns)}
     parts, marked = [], {column.id for column in schema.columns if column.nullable}
@@ -145,4 +148,4 @@ def _index(schema: Schema, cursor: Cursor, tag: int) -> Index | None:
     named = enumerate(schema.columns[column] for column in columns)
     own = tuple(Column(place, column.name, column.type, column.id in marked) for place, column in named)
     key = tuple(KeyPart(place, part.descending) for place, part in enumerate(parts))
-    return Index(name, number, root, unique, ready, columns, Schema(1, own, key))
+    return Index(name, number, root, unique > 0, ready, columns, Schema(1, own, key))

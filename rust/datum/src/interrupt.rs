@@ -9,7 +9,7 @@
 use std::cell::Cell;
 use std::ptr::NonNull;
 
-use crate::error::Result;
+use crate::error::{Result, SqlState};
 
 /// A check costs about as much as a hundred units.
 const UNITS_PER_CHECK: usize = 1 << 16;
@@ -67,6 +67,22 @@ pub(crate) fn unwatched<T>(work: impl FnOnce() -> Result<T>) -> T {
     let done = work();
     LEFT.set(left);
     done.unwrap_or_else(|error| unreachable!("work that nothing can stop has failed: {error}"))
+}
+
+/// Does `work` without the check that is in force, and fails it after so many units instead.
+pub fn limited<T>(units: usize, work: impl FnOnce() -> Result<T>) -> Result<T> {
+    let checks = Cell::new(0);
+    let check = || match checks.replace(checks.get() + 1) < units / UNITS_PER_CHECK {
+        true => Ok(()),
+        false => Err(SqlState::PROGRAM_LIMIT_EXCEEDED
+            .error("an expression of the table takes too long to compute; simplify it")),
+    };
+    let (_outer, left) = (Replaced::by(None), LEFT.replace(UNITS_PER_CHECK));
+    let done = watching(&check, || {
+        work().and_then(|value| confirm().map(|()| value))
+    });
+    LEFT.set(left.saturating_sub(checks.get() * UNITS_PER_CHECK));
+    done
 }
 
 /// Reports work, and fails if the statement should stop.

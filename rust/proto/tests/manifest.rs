@@ -102,7 +102,7 @@ fn bytes_that_are_no_manifest() {
     assert_eq!(
         newer,
         ManifestError::NewerFormat {
-            expected: 9,
+            expected: 10,
             got: 99
         }
     );

@@ -159,6 +159,7 @@ mod _engine {
         crate::interpreter::allocator::configure();
         crate::interpreter::exit::watch(module)?;
         aurora_session::watch_forks();
+        aurora_sql::install_sql_calls();
         module.add("__version__", env!("CARGO_PKG_VERSION"))
     }
 }

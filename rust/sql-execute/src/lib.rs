@@ -12,6 +12,7 @@
 //! | `settings` | session variables |
 //! | `system` | `pg_catalog` and `information_schema` |
 //! | `execute` | runs plans |
+//! | `stored` | expressions as a table's definition stores them, and how the engine computes them |
 
 #![allow(missing_docs, reason = "only the other SQL crates use these items")]
 
@@ -22,6 +23,7 @@ pub mod execute;
 pub mod lower;
 pub mod plan;
 pub mod settings;
+pub mod stored;
 pub mod system;
 
 use aurora_sql_syntax::{error, password, recurse, syntax};

@@ -8,6 +8,6 @@
 
 pub mod schema;
 
-use aurora_sql_execute::{catalog, client, execute, lower, plan, settings, system};
+use aurora_sql_execute::{catalog, client, execute, lower, plan, settings, stored, system};
 use aurora_sql_planner::{bind, optimize};
 use aurora_sql_syntax::{error, syntax};

@@ -25,6 +25,7 @@ use aurora_sql_planner::{bind, optimize};
 use aurora_sql_schema::schema;
 use aurora_sql_syntax::{error, password, recurse, syntax};
 
+pub use aurora_sql_execute::stored::install_sql_calls;
 pub use catalog::mysql::{
     Charset, Collation, IntSize, KeyKind, KeySource, LobSize, MySqlCheck, MySqlColumn,
     MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,

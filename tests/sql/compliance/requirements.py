@@ -22,28 +22,29 @@ SUPPORTED = """
     table_ddl_if_exists table_value_constructor timestamp_microseconds tuple_in unicode_ddl
     unique_constraints_reflect_as_index update_from uuid_data_type views window_functions window_range
     window_range_non_numeric window_range_numeric
+    computed_columns computed_columns_default_persisted computed_columns_reflect_persisted computed_columns_stored
+    column_collation_reflection
 """.split()
 
 EXCLUDED = {
     "temporary tables are not supported": """
         create_temp_table_as has_temp_table temp_table_comment_reflection temp_table_names temp_table_reflection
         temporary_tables temporary_views""",
-    "generated columns are not supported": """
-        computed_columns computed_columns_default_persisted computed_columns_reflect_persisted computed_columns_stored
-        computed_columns_virtual""",
     "materialized views are not supported": "materialized_views materialized_views_reflect_pk",
-    "all text has one collation": "column_collation_reflection order_by_collation",
     "time with time zone is not supported": "time_timezone",
     "a constant default is stored as its value, so 3 + 5 is reflected as 8": "expression_server_defaults",
     "a foreign key cannot have a column twice": "repeated_column_foreign_keys repeated_remote_col_foreign_keys",
     "PostgreSQL does not have it either": """
         dbapi_lastrowid fetch_percent foreign_keys_reflect_as_index json_deserializer_binary
         legacy_unconditional_json_extract nvarchar_types reflect_indexes_with_ascdesc_as_expression
-        unique_index_reflect_as_unique_constraints""",
+        unique_index_reflect_as_unique_constraints computed_columns_virtual""",
 }
 
 
 class Requirements(SuiteRequirements):
+    def get_order_by_collation(self, config):
+        return "POSIX"
+
     def get_isolation_levels(self, config):
         with config.db.connect() as connection:
             levels = config.db.dialect.get_isolation_level_values(connection.connection)

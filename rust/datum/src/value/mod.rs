@@ -6,6 +6,7 @@ pub(crate) mod binary;
 pub(crate) mod bytes;
 pub(crate) mod custom;
 mod order;
+mod sort_key;
 pub(crate) mod text;
 pub(crate) mod to_json;
 

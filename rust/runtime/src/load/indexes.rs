@@ -7,7 +7,7 @@
 //! All of it before anything is linked: what is found wrong leaves the table as it was. The sorters share a budget of memory,
 //! and go to files beyond it.
 
-use aurora_engine::{EngineError, Load, LoadEntry, Mode, Txn};
+use aurora_engine::{Load, LoadEntry, Mode, Txn};
 use aurora_page::{KeyBuf, ValueRef};
 
 use crate::cluster::Cluster;

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Modifier, Numeric, Result, SqlState, Type, format_type};
-use aurora_engine::{Declaration, Table};
+use aurora_engine::{Declaration, Generation, Table};
 use aurora_page::{DATE_DAYS, DataType, TIME_US_END, TIMESTAMP_US, Value, ValueRef, decimal_max};
 
+use super::collation::TextCollation;
 use super::members::{column_subject, note};
 use super::mysql::notes::Declared;
 use super::storage::{declared_type, implied_type, stored_type, type_declaration};
@@ -22,6 +23,10 @@ pub struct SqlColumn {
     pub hidden: bool,
     /// Set for an identity column whose default calls its own sequence: whether it is GENERATED ALWAYS.
     pub generated: Option<bool>,
+    /// Set if its values are computed from the other columns.
+    pub generation: Option<Arc<Generation>>,
+    /// `None` for the database's.
+    pub collation: Option<&'static TextCollation>,
     /// Set if a statement in MySQL's dialect has declared it.
     pub mysql: Option<Arc<Declared>>,
 }
@@ -51,6 +56,8 @@ impl SqlColumn {
             default: ColumnDefault::None,
             hidden: false,
             generated: None,
+            generation: None,
+            collation: None,
             mysql: None,
         })
     }
@@ -73,6 +80,8 @@ impl SqlColumn {
             nullable: column.nullable,
             default: ColumnDefault::None,
             hidden: declaration.hidden,
+            generation: declaration.generation.clone().map(Arc::new),
+            collation: TextCollation::declared(&declaration.collation),
             generated: table
                 .definition
                 .annotation(column_subject(table, position), note::GENERATED)
@@ -118,7 +127,11 @@ impl SqlColumn {
             always: matches!(self.default, ColumnDefault::Auto { always: true }),
             unpadded: self.ty == Type::Char && chars_max.is_some(),
             chars_max,
-            ..Declaration::default()
+            collation: self
+                .collation
+                .map(TextCollation::declaration)
+                .unwrap_or_default(),
+            generation: self.generation.as_deref().cloned(),
         }
     }
 

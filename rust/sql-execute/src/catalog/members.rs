@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use aurora_engine::{Index, Subject, Table};
 
+use super::collation::TextCollation;
 use super::names::{FullName, generated_name, short_name};
 
 /// The labels of annotations.
@@ -14,8 +15,14 @@ pub mod note {
     pub const INDEX_COMMENT: &str = "index comment";
     /// The subject is the table.
     pub const KEY_COMMENT: &str = "key comment";
-    /// The unique index was declared as a constraint.
+    /// The unique index was declared as a constraint. The text is [`PRIMARY`] or empty.
     pub const CONSTRAINT: &str = "constraint";
+    pub const PRIMARY: &str = "primary";
+    /// The ids of the columns of INCLUDE. The index does not store their values.
+    pub const INCLUDED: &str = "included";
+    /// The method that an index was declared with, unless it is `btree`.
+    pub const METHOD: &str = "method";
+    pub const COLLATION: &str = "collation";
     /// The text of a check, or of the condition of a partial index.
     pub const CONDITION: &str = "condition";
     /// The auto-increment column is an identity column, and not a serial one.
@@ -48,6 +55,16 @@ pub mod note {
         format!("nulls moved {part}")
     }
 
+    /// The collation of an index's part, unless it is that of the value.
+    pub fn collation(part: usize) -> String {
+        format!("{COLLATION} {part}")
+    }
+
+    /// The type of an index's expression.
+    pub fn part_type(part: usize) -> String {
+        format!("type {part}")
+    }
+
     pub fn operator_class(part: usize) -> String {
         format!("operator class {part}")
     }
@@ -59,7 +76,66 @@ pub fn key_name(table: &Table) -> String {
     declared.unwrap_or_else(|| format!("{}_pkey", short_name(&table.name)))
 }
 
-/// Whether the table was declared with a primary key.
+/// The unique index that is the table's primary key, if that key cannot order the rows themselves.
+pub fn primary_index(table: &Table) -> Option<&Arc<Index>> {
+    let mut indexes = table.indexes.iter();
+    indexes.find(|index| index_note(table, index, note::CONSTRAINT) == Some(note::PRIMARY))
+}
+
+/// The positions of the columns of the declared primary key; none without one.
+pub fn primary_key(table: &Table) -> Vec<usize> {
+    if has_key(table) {
+        return table
+            .schema
+            .key()
+            .iter()
+            .map(|part| part.column.into())
+            .collect();
+    }
+    let parts = primary_index(table)
+        .into_iter()
+        .flat_map(|index| index.parts());
+    parts
+        .filter_map(|(source, _)| source.column().map(usize::from))
+        .collect()
+}
+
+fn index_note<'t>(table: &'t Table, index: &Index, label: &str) -> Option<&'t str> {
+    table
+        .definition
+        .annotation(Subject::Member(index.name().to_owned()), label)
+}
+
+/// The positions of the columns of an index's INCLUDE.
+pub fn included_columns(table: &Table, index: &Index) -> Vec<usize> {
+    let ids = index_note(table, index, note::INCLUDED)
+        .unwrap_or_default()
+        .split_whitespace();
+    ids.filter_map(|id| {
+        table
+            .schema
+            .columns()
+            .iter()
+            .position(|of| id.parse() == Ok(of.id))
+    })
+    .collect()
+}
+
+/// The collation that a part of an index or its column declares, unless that is the database's.
+pub fn part_collation(table: &Table, index: &Index, part: usize) -> Option<&'static TextCollation> {
+    let of_column = || {
+        Some(
+            table
+                .declaration(index.parts().nth(part)?.0.column()?.into())?
+                .collation
+                .as_str(),
+        )
+    };
+    TextCollation::declared(index_note(table, index, &note::collation(part)).or_else(of_column)?)
+        .filter(|of| !of.is_default())
+}
+
+/// Whether the rows are ordered by a declared primary key, and not by a hidden one.
 pub fn has_key(table: &Table) -> bool {
     !table
         .definition

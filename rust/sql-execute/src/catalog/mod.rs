@@ -1,6 +1,7 @@
 //! Tables and other objects as SQL sees them, their names, and values as the engine stores them.
 
 mod authority;
+mod collation;
 mod column;
 mod config;
 mod extensions;
@@ -30,13 +31,15 @@ use aurora_page::Lsn;
 use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
 pub use authority::{Authority, living_role, present_objects};
+pub use collation::{Locale, TextCollation, collator};
 pub use column::{ColumnDefault, SqlColumn, key_value, visible_column};
 pub use config::{Config, DefaultPrivileges, StoredSetting};
 pub use guarded::{Guarded, Need, Needs};
 pub use identity::Identity;
 pub use members::{
-    Serial, TextPart, collated_column, column_subject, has_key, hashed_oid, is_unique_constraint,
-    key_name, member_relations, note, visible_indexes,
+    Serial, TextPart, collated_column, column_subject, has_key, hashed_oid, included_columns,
+    is_unique_constraint, key_name, member_relations, note, part_collation, primary_index,
+    primary_key, visible_indexes,
 };
 pub use multimap::{Multimap, hash_of};
 pub use names::{

@@ -11,6 +11,7 @@ use aurora_engine::{INTERNAL_PREFIX, INTERNAL_TEMPORARY_PREFIX};
 use aurora_page::Value;
 use serde::{Deserialize, Serialize};
 
+use super::collation::Locale;
 use super::config::Config;
 use super::multimap::{Multimap, hash_of};
 use super::mysql::{Collation, MySqlType};
@@ -47,6 +48,7 @@ pub enum ObjectBody {
     Database,
     Schema,
     Extension,
+    Collation(Locale),
     View(View),
     /// With the stable id of the table and the id of the column that own it.
     Sequence(Sequence, Option<(u64, u16)>),
@@ -126,6 +128,7 @@ pub enum Used {
     /// A view or a sequence.
     Relation(u32),
     Type(u32),
+    Collation(u32),
     System,
 }
 
@@ -143,6 +146,7 @@ impl Object {
             ObjectBody::Database => ObjectKind::Database,
             ObjectBody::Schema => ObjectKind::Schema,
             ObjectBody::Extension => ObjectKind::Extension,
+            ObjectBody::Collation(_) => ObjectKind::Collation,
             ObjectBody::View(_) => ObjectKind::View,
             ObjectBody::Sequence(..) => ObjectKind::Sequence,
             ObjectBody::Enum(_) => ObjectKind::Type,
@@ -155,6 +159,7 @@ impl Object {
         match self.body {
             ObjectBody::Database => Securable::Database,
             ObjectBody::Schema => Securable::Schema,
+            ObjectBody::Collation(_) => Securable::Type,
             ObjectBody::View(_) => Securable::Table,
             ObjectBody::Sequence(..) => Securable::Sequence,
             ObjectBody::Enum(_) | ObjectBody::Role(_) | ObjectBody::Extension => Securable::Type,
@@ -365,10 +370,17 @@ impl Objects {
         found.find(|of| {
             of.name_parts() == name
                 && match of.kind() {
+                    ObjectKind::Collation => false,
                     ObjectKind::Extension => is_type && of.as_type().is_some(),
                     kind => (kind == ObjectKind::Type) == is_type,
                 }
         })
+    }
+
+    /// Collations have their own names too.
+    pub(super) fn collation_at(&self, name: [&str; 3]) -> Option<&Arc<Object>> {
+        let mut found = self.by_name.get(hash_of(name));
+        found.find(|of| of.name_parts() == name && of.kind() == ObjectKind::Collation)
     }
 
     /// Refuses a path whose database does not exist. Each dialect has some that are not stored.
@@ -498,9 +510,11 @@ pub fn missing(kind: ObjectKind, name: &str) -> Error {
     let state = match kind {
         ObjectKind::Database => SqlState::INVALID_CATALOG_NAME,
         ObjectKind::Schema => SqlState::INVALID_SCHEMA_NAME,
-        ObjectKind::Type | ObjectKind::Index | ObjectKind::Role | ObjectKind::Extension => {
-            SqlState::UNDEFINED_OBJECT
-        }
+        ObjectKind::Collation
+        | ObjectKind::Type
+        | ObjectKind::Index
+        | ObjectKind::Role
+        | ObjectKind::Extension => SqlState::UNDEFINED_OBJECT,
         ObjectKind::Table | ObjectKind::View | ObjectKind::Sequence => SqlState::UNDEFINED_TABLE,
     };
     Error::new(state, format!("{kind} \"{name}\" does not exist"))

@@ -47,6 +47,7 @@ mod sort;
 mod sorter;
 mod sources;
 mod spill;
+mod standalone;
 mod streaming;
 mod subquery;
 mod tally;
@@ -66,6 +67,7 @@ pub use external::{resolve_external, target_of};
 pub use host::{Host, Timed, Via};
 pub use key_ranges::intervals;
 pub use scan_method::SMALL_TABLE_ROWS;
+pub use standalone::{display_alone, evaluate_alone, within_limit};
 pub use write::stored_value;
 
 use crate::catalog::Needs;
@@ -199,6 +201,22 @@ pub fn evaluating<'e, T>(
     within: Option<(&Arc<Transaction>, &Arc<Settings>, &dyn Host)>,
     work: impl FnOnce(&mut Evaluate<'_, 'e>) -> Result<T>,
 ) -> Result<T> {
+    let run = run_without_tables(Vec::new(), context, within);
+    let mut state = State::new(&run);
+    state.slots.resize(slot_count, Datum::Null);
+    work(&mut |expr, row| {
+        state.slots[..row.len()].clone_from_slice(row);
+        state.enter(within.map_or(&Thread, |(.., host)| host), |env, _| {
+            env.value(expr)
+        })
+    })
+}
+
+fn run_without_tables(
+    slot_names: Vec<String>,
+    context: &Context,
+    within: Option<(&Arc<Transaction>, &Arc<Settings>, &dyn Host)>,
+) -> Run {
     let statement = Statement {
         action: Action::Query(Query {
             plan: Plan::one_row(),
@@ -206,7 +224,7 @@ pub fn evaluating<'e, T>(
         }),
         columns: None,
         parameters: Vec::new(),
-        slot_names: Vec::new(),
+        slot_names,
         shared: Vec::new(),
         changes: Default::default(),
         tables: Vec::new(),
@@ -215,7 +233,7 @@ pub fn evaluating<'e, T>(
         forgives: false,
         needs: Needs::default(),
     };
-    let run = Run::new(Inputs {
+    Run::new(Inputs {
         statement: Arc::new(statement),
         txn: within.map(|(txn, ..)| txn.clone()),
         parameters: Vec::new(),
@@ -223,14 +241,6 @@ pub fn evaluating<'e, T>(
         settings: within.map_or_else(Arc::default, |(_, settings, _)| settings.clone()),
         analyze: false,
         is_timed: false,
-    });
-    let mut state = State::new(&run);
-    state.slots.resize(slot_count, Datum::Null);
-    work(&mut |expr, row| {
-        state.slots[..row.len()].clone_from_slice(row);
-        state.enter(within.map_or(&Thread, |(.., host)| host), |env, _| {
-            env.value(expr)
-        })
     })
 }
 

@@ -243,6 +243,8 @@ fn result_column(scan: &Scan, source: Option<&Expr>, stored: DataType) -> SqlCol
         default: ColumnDefault::None,
         hidden: false,
         generated: None,
+        generation: None,
+        collation: None,
         mysql: None,
     }
 }

@@ -22,7 +22,7 @@ pub(super) enum Write {
 /// The stored form of a column's new value.
 pub fn stored_value(table: &SqlTable, position: usize, datum: &Datum) -> Result<Value> {
     let column = &table.columns[position];
-    if datum.is_null() && !column.nullable {
+    if datum.is_null() && !column.nullable && column.generation.is_none() {
         return Err(not_null_violation(table.name(), &column.name));
     }
     column.to_value(datum)

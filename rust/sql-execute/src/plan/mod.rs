@@ -6,8 +6,10 @@
 
 mod access;
 mod change;
+mod collated;
 mod estimates;
 mod expr;
+mod keys;
 mod operator;
 mod shape;
 mod slots;
@@ -22,8 +24,10 @@ pub use access::{Access, Range, Reordered, Restriction, Search};
 pub use change::{
     Change, ChangeKind, ConflictAction, InTurn, MergeArm, OnConflict, Target, UniqueKey,
 };
+pub use collated::{CASE_FUNCTIONS, Derivation};
 pub use estimates::Estimates;
 pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind};
+pub use keys::{KEY_FUNCTIONS, KeyRule};
 pub use operator::{
     Aggregate, AggregateCall, Frame, FrameBound, FrameExclusion, FrameUnit, Join, JoinFilters,
     JoinKind, Lookup, LookupTest, Plan, RowLock, Scan, SetCall, SetKind, SortKey, Window,

@@ -1,8 +1,8 @@
-//! What MySQL knows about a value besides its [`Type`]. Only the binder and the description of a result read it.
+//! What is known about a value besides its [`Type`]. Only the binder and the description of a result read it.
 
 use aurora_datum::{EnumType, Modifier, Type};
 
-use super::OutputColumn;
+use super::{Derivation, OutputColumn};
 
 /// A type of a result column in MySQL. Its number is its code in the protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -82,6 +82,8 @@ pub struct Shape {
     pub is_moment: bool,
     /// The labels of an `ENUM`, which sorts by their positions.
     pub labels: Option<&'static EnumType>,
+    /// In PostgreSQL's dialect, where the other fields mean nothing.
+    pub collation: Derivation,
 }
 
 /// A result column as MySQL's protocol describes it.

@@ -3,7 +3,9 @@
 use aurora_datum::{EnumType, Modifier, Type, format_type, quoted};
 use aurora_engine::{ReferenceAction, Timing};
 
-use super::directory::{Attribute, ConstraintKind, Directory, IndexPart, Relation, RelationKind};
+use super::directory::{
+    Attribute, ConstraintKind, Directory, IndexEntry, IndexPart, Relation, RelationKind,
+};
 use crate::catalog::{FullName, PG_CATALOG};
 use crate::syntax::{called_function, parenthesized, type_of, with_relations, with_types};
 
@@ -70,6 +72,9 @@ impl Directory {
     /// The default of a column, with the OIDs of sequences.
     pub fn default_text(&self, of: &Attribute) -> Option<String> {
         let text = of.default.as_ref()?;
+        if let Some(table) = of.generated_in {
+            return Some(parenthesized(&self.member_text(table, text)));
+        }
         Some(match of.lacks_type {
             true => format!("{text}::{}", self.type_text(of.ty, Modifier::None)),
             false => text.clone(),
@@ -79,6 +84,7 @@ impl Directory {
     /// An expression of a table's check or index, with the present names of enums.
     pub(super) fn member_text(&self, table: u32, text: &str) -> String {
         let text = &self.with_extension_names(text);
+        let text = &self.with_collation_names(text);
         let Some(table) = self.relation(table).filter(|table| table.has_enums()) else {
             return text.to_owned();
         };
@@ -133,13 +139,27 @@ pub(super) fn action_names(action: ReferenceAction) -> (&'static str, &'static s
     }
 }
 
+/// INCLUDE and NULLS NOT DISTINCT, if an index has them.
+fn index_clauses(directory: &Directory, index: &IndexEntry) -> [String; 2] {
+    let included = directory.column_list(index.table, &index.included);
+    [
+        (!included.is_empty()).then(|| format!(" INCLUDE ({included})")),
+        index.nulls_equal.then(|| " NULLS NOT DISTINCT".to_owned()),
+    ]
+    .map(Option::unwrap_or_default)
+}
+
 /// What follows the name of a constraint in its declaration.
 pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -> Option<String> {
     let of = directory.constraints_near(oid).find(|of| of.oid == oid)?;
     let columns = directory.column_list(of.table, &of.columns);
+    let [included, nulls] = match directory.relation(of.index).map(|index| &index.kind) {
+        Some(RelationKind::Index(index)) => index_clauses(directory, index),
+        _ => Default::default(),
+    };
     let text = match &of.kind {
-        ConstraintKind::PrimaryKey => format!("PRIMARY KEY ({columns})"),
-        ConstraintKind::Unique => format!("UNIQUE ({columns})"),
+        ConstraintKind::PrimaryKey => format!("PRIMARY KEY ({columns}){included}"),
+        ConstraintKind::Unique => format!("UNIQUE{nulls} ({columns}){included}"),
         ConstraintKind::Check(text) if is_pretty => {
             format!("CHECK ({})", directory.member_text(of.table, text))
         }
@@ -203,7 +223,19 @@ pub fn index_definition(
     };
     let text_of = |part: &IndexPart| part_text(directory, index.table, part, is_pretty);
     if part > 0 {
-        return Some(index.parts.get(part - 1).map(text_of).unwrap_or_default());
+        let included = index
+            .included
+            .iter()
+            .map(|number| directory.column_list(index.table, &[*number]));
+        return Some(
+            index
+                .parts
+                .iter()
+                .map(text_of)
+                .chain(included)
+                .nth(part - 1)
+                .unwrap_or_default(),
+        );
     }
     let whole = |part: &IndexPart| {
         let order = match (part.descending, part.nulls_first) {
@@ -213,8 +245,11 @@ pub fn index_definition(
             (true, false) => " DESC NULLS LAST",
         };
         format!(
-            "{}{}{order}",
+            "{}{}{}{order}",
             text_of(part),
+            part.collation
+                .map(|of| format!(" COLLATE {}", directory.collation_text(of)))
+                .unwrap_or_default(),
             part.class
                 .as_ref()
                 .map(|class| format!(" {class}"))
@@ -234,8 +269,9 @@ pub fn index_definition(
             format!(" WHERE {}", parenthesized(text))
         }
     });
+    let (method, clauses) = (&index.method, index_clauses(directory, index).concat());
     Some(format!(
-        "CREATE {}INDEX {} ON {table} USING btree ({}){}",
+        "CREATE {}INDEX {} ON {table} USING {method} ({}){clauses}{}",
         if index.is_unique { "UNIQUE " } else { "" },
         quoted(&name.name),
         index.parts.iter().map(whole).collect::<Vec<_>>().join(", "),

@@ -2,6 +2,7 @@
 
 use aurora_datum::Type;
 
+use super::collations::PG_COLLATION;
 use super::directory::{ConstraintKind, Directory, Relation, RelationKind};
 use super::extensions::{PG_EXTENSION, PG_LANGUAGE, PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE};
 use super::oids::{PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TYPE};
@@ -102,7 +103,12 @@ impl Dependencies<'_> {
                 match keys.find(|of| of.index == relation.oid) {
                     Some(key) => self.add(own, (PG_CONSTRAINT, key.oid, 0), INTERNAL),
                     None => {
-                        let columns: Vec<_> = index.parts.iter().map(|part| part.column).collect();
+                        let columns: Vec<_> = index
+                            .parts
+                            .iter()
+                            .map(|part| part.column)
+                            .chain(index.included.iter().copied())
+                            .collect();
                         self.add_columns(own, index.table, &columns, AUTOMATIC);
                     }
                 }
@@ -137,9 +143,16 @@ impl Dependencies<'_> {
             if attribute.ty.as_enum().is_some() || attribute.ty.extension().is_some() {
                 self.add(column, (PG_TYPE, attribute.ty.oid(), 0), NORMAL);
             }
+            if let Some(collation) = attribute.collation.filter(|of| !of.is_predefined()) {
+                self.add(column, (PG_COLLATION, collation.oid, 0), NORMAL);
+            }
             if let Some(text) = &attribute.default {
                 let default = (PG_ATTRDEF, attribute.default_oid, 0);
-                self.add(default, column, AUTOMATIC);
+                self.add(
+                    default,
+                    column,
+                    attribute.generated_in.map_or(AUTOMATIC, |_| INTERNAL),
+                );
                 self.add_named(default, text);
             }
         }

@@ -41,7 +41,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| d.all_attributes().filter(|(of, ..)| has_rows(of)).map(|(of, number, attribute)| column(d, of, number, attribute)).collect())
         .filling("table_catalog table_schema table_name column_name ordinal_position column_default is_nullable data_type \
              character_maximum_length numeric_precision numeric_precision_radix numeric_scale datetime_precision \
-             collation_name domain_name udt_catalog udt_schema udt_name is_identity identity_generation identity_start \
+             collation_catalog collation_schema collation_name \
+             domain_name udt_catalog udt_schema udt_name is_identity identity_generation identity_start \
              identity_increment is_generated generation_expression is_updatable character_octet_length dtd_identifier \
              is_self_referencing identity_maximum identity_minimum identity_cycle"),
     relation(FIRST + 3, "views",
@@ -170,6 +171,9 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
         _ => (None, (ty == Type::Date).then_some(0)),
     };
     let [precision, radix, scale] = digits(ty, *modifier);
+    let default = d.default_text(attribute).map(|text| d.readable(&text));
+    let is_generated = attribute.generated_in.is_some();
+    let collation = attribute.collation.map(|of| d.collation_name(of));
     let sequence = attribute
         .sequence
         .filter(|_| !identity.is_empty())
@@ -183,7 +187,7 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
         row![
             name,
             number,
-            d.default_text(attribute).map(|text| d.readable(&text)),
+            default.as_ref().filter(|_| !is_generated),
             yes(!attribute.not_null),
             data_type,
             length,
@@ -191,7 +195,9 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
             radix,
             scale,
             fraction,
-            (),
+            collation.as_ref().map(|of| &of.database),
+            collation.as_ref().map(|of| &of.schema),
+            collation.as_ref().map(|of| &of.name),
             (),
             d.database(),
             d.type_name(ty).schema,
@@ -204,8 +210,8 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
             }),
             sequence.map(|of| of.start.to_string()),
             sequence.map(|of| of.increment.to_string()),
-            "NEVER",
-            (),
+            if is_generated { "ALWAYS" } else { "NEVER" },
+            default.as_ref().filter(|_| is_generated),
             yes(is_stored(of)
                 || of
                     .as_view()

@@ -17,6 +17,7 @@
 //! | `mysql` | MySQL's `information_schema` and SHOW |
 
 mod activity;
+mod collations;
 mod comments;
 mod definitions;
 mod dependencies;
@@ -64,6 +65,7 @@ pub use row_types::find_types;
 pub use rows::Rows;
 pub use shared::has_passwords;
 pub use standard::routine_rows;
+pub use types::default_class_name;
 pub use violations::{HIDDEN, about_table, check_violation, in_postgres_words, not_null_violation};
 
 use crate::catalog::{INFORMATION_SCHEMA, PG_CATALOG};

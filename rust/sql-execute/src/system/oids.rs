@@ -16,3 +16,12 @@ pub const INTERNAL_LANGUAGE: u32 = 12;
 pub const BTREE: u32 = 403;
 pub const DEFAULT_TABLESPACE: u32 = 1663;
 pub const GLOBAL_TABLESPACE: u32 = 1664;
+
+/// The OID of an index's method.
+pub(super) fn index_method(name: &str) -> u32 {
+    match name {
+        "hash" => 405,
+        "brin" => 3580,
+        _ => BTREE,
+    }
+}

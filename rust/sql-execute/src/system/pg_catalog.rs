@@ -6,25 +6,25 @@ use aurora_datum::custom::Xid;
 use aurora_datum::{Array, Datum, Type};
 use aurora_engine::Timing;
 
+use super::collations::{PG_COLLATION, collations};
 use super::comments::descriptions;
 use super::definitions::{action_names, index_definition};
 use super::dependencies::dependencies;
 use super::directory::{
-    ConstraintKind, Directory, FIRST_VIEW, IndexPart, Referred, Relation, RelationKind,
+    Attribute, ConstraintKind, Directory, FIRST_VIEW, IndexPart, Referred, Relation, RelationKind,
 };
 use super::extensions::PLPGSQL_LANGUAGE;
 use super::handlers::{handler, handler_oid};
 use super::oids::{
     BTREE, CATALOG_SCHEMA, DEFAULT_TABLESPACE, GLOBAL_TABLESPACE, HEAP, INTERNAL_LANGUAGE, OWNER,
     PG_ATTRDEF, PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_REWRITE, PG_TYPE,
+    index_method,
 };
 use super::operators::equality;
 use super::row_types::{pseudo_types, row_types};
 use super::rows::{Cell, Declaration, Rows, relation, row};
 use super::settings::settings;
-use super::types::{
-    COLLATIONS, alignment, collation, is_by_value, operator_class, operator_classes, storage, types,
-};
+use super::types::{alignment, is_by_value, operator_class, operator_classes, storage, types};
 use crate::syntax::parenthesized;
 
 /// The relations whose objects belong to the whole cluster.
@@ -52,7 +52,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| d.all_attributes().map(|(of, number, a)| row![
             of.oid, a.name, a.ty.oid(), -1, a.ty.length(), number, i32::from(a.ty.element().is_some()), -1,
             a.modifier.code(), is_by_value(a.ty), alignment(a.ty), storage(a.ty), "", a.not_null,
-            a.default.is_some(), false, a.identity, "", false, true, 0, collation(a.ty), (), (), (), (),
+            a.default.is_some(), false, a.identity, a.generated_in.map_or("", |_| "s"), false, true, 0, a.collation_oid(), (), (), (), (),
         ]).collect()),
     relation(PG_ATTRDEF, "pg_attrdef", "oid:oid adrelid:oid adnum:int2 adbin:text",
         |d| d.all_attributes().filter_map(|(of, number, a)| Some(row![a.default_oid, of.oid, number, d.default_text(a)?])).collect()),
@@ -113,13 +113,12 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| d.objects.databases()
             .map(|of| row![of.oid, of.name.database, of.rights.owner, UTF8, "c", false, !of.config.refuses_connections, super::roles::connection_limit(of), Xid::FROZEN, Xid::FROZEN, DEFAULT_TABLESPACE, "C", "C", (), (), d.acl(of.oid)]).collect()),
     relation(2601, "pg_am", "oid:oid amname:name amhandler:regproc amtype:\"char\"",
-        |_| vec![row![HEAP, "heap", handler("heap_tableam_handler"), "t"], row![BTREE, "btree", handler("bthandler"), "i"]]),
-    relation(3456, "pg_collation",
+        |_| vec![row![HEAP, "heap", handler("heap_tableam_handler"), "t"], row![BTREE, "btree", handler("bthandler"), "i"],
+            row![index_method("hash"), "hash", handler("hashhandler"), "i"], row![index_method("brin"), "brin", handler("brinhandler"), "i"]]),
+    relation(PG_COLLATION, "pg_collation",
         "oid:oid collname:name collnamespace:oid collowner:oid collprovider:\"char\" collisdeterministic:bool collencoding:int4 \
          collcollate:text collctype:text colliculocale:text collversion:text",
-        |_| COLLATIONS.map(|(oid, name, locale)| row![
-            oid, name, CATALOG_SCHEMA, OWNER, if locale.is_some() { "c" } else { "d" }, true, if name == "ucs_basic" { UTF8 } else { -1 }, locale, locale, (), (),
-        ]).into()),
+        collations),
     // Each operator class is its own family.
     relation(2616, "pg_opclass",
         "oid:oid opcmethod:oid opcname:name opcnamespace:oid opcowner:oid opcfamily:oid opcintype:oid opcdefault:bool opckeytype:oid",
@@ -195,8 +194,10 @@ fn classes(d: &Directory) -> Rows {
         let (method, identity) = match of.letter() {
             "r" if matches!(of.kind, RelationKind::BuiltIn) => (HEAP, "n"),
             "r" => (HEAP, "d"),
-            "i" => (BTREE, "n"),
-            _ => (0, "n"),
+            _ => match &of.kind {
+                RelationKind::Index(index) => (index_method(&index.method), "n"),
+                _ => (0, "n"),
+            },
         };
         row![
             of.oid,
@@ -243,12 +244,12 @@ fn classes(d: &Directory) -> Rows {
 
 fn indexes(d: &Directory) -> Rows {
     let entries = d.indexes().map(|(of, index)| {
-        let vector = |item: &dyn Fn(&IndexPart, Type) -> u32| {
+        let vector = |item: &dyn Fn(&IndexPart, &Attribute) -> u32| {
             let items = index
                 .parts
                 .iter()
                 .zip(of.attributes.iter())
-                .map(|(part, attribute)| item(part, attribute.ty).to_string());
+                .map(|(part, attribute)| item(part, attribute).to_string());
             items.collect::<Vec<_>>().join(" ")
         };
         let expressions: Vec<String> = index
@@ -260,10 +261,10 @@ fn indexes(d: &Directory) -> Rows {
         row![
             of.oid,
             index.table,
-            index.parts.len(),
+            of.attributes.len(),
             index.parts.len(),
             index.is_unique,
-            false,
+            index.nulls_equal,
             index.is_primary,
             false,
             index.is_immediate,
@@ -273,9 +274,12 @@ fn indexes(d: &Directory) -> Rows {
             true,
             true,
             false,
-            vector(&|part, _| part.column as u32),
-            vector(&|_, ty| collation(ty)),
-            vector(&|part, ty| operator_class(part.class.as_deref(), ty)),
+            index.included.iter().fold(
+                vector(&|part, _| part.column as u32),
+                |list, number| format!("{list} {number}")
+            ),
+            vector(&|_, of| of.collation_oid()),
+            vector(&|part, of| operator_class(part.class.as_deref(), of.ty)),
             vector(&|part, _| u32::from(part.descending) | u32::from(part.nulls_first) << 1),
             (!expressions.is_empty()).then(|| expressions.join(", ")),
             index

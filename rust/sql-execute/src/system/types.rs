@@ -6,13 +6,8 @@ use super::directory::Directory;
 use super::handlers::{conversions, handler, modifier_handlers, subscript_handler};
 use super::rows::{Rows, row};
 
-/// Each has its OID, its name and its locale.
-pub(super) const COLLATIONS: [(u32, &str, Option<&str>); 4] = [
-    (100, "default", None),
-    (950, "C", Some("C")),
-    (951, "POSIX", Some("POSIX")),
-    (962, "ucs_basic", Some("C")),
-];
+const DEFAULT_COLLATION: u32 = 100;
+const C_COLLATION: u32 = 950;
 const PATTERN_CLASSES: [(u32, &str, Type); 3] = [
     (4217, "text_pattern_ops", Type::Text),
     (4218, "varchar_pattern_ops", Type::Text),
@@ -47,9 +42,9 @@ pub(super) fn storage(ty: Type) -> &'static str {
 
 pub(super) fn collation(ty: Type) -> u32 {
     match ty.element().unwrap_or(ty) {
-        Type::Text | Type::Varchar | Type::Char => COLLATIONS[0].0,
-        Type::Name => COLLATIONS[1].0,
-        ty @ Type::Custom(_) if ty.category_letter() == "S" => COLLATIONS[0].0,
+        Type::Text | Type::Varchar | Type::Char => DEFAULT_COLLATION,
+        Type::Name => C_COLLATION,
+        ty @ Type::Custom(_) if ty.category_letter() == "S" => DEFAULT_COLLATION,
         _ => 0,
     }
 }
@@ -62,6 +57,20 @@ fn default_class(ty: Type) -> u32 {
         ty
     }
     .oid()
+}
+
+/// The name of the operator class that an index has for a type unless it names another.
+pub fn default_class_name(ty: Type) -> String {
+    let family = match (ty, ty.category_letter()) {
+        (Type::Varchar, _) => "text",
+        (_, "A") => "array",
+        (_, "C") => "record",
+        (_, "E") => "enum",
+        (_, "I") => "inet",
+        (_, "R") => "range",
+        _ => ty.name(),
+    };
+    format!("{family}_ops")
 }
 
 /// The OID of an index's operator class.

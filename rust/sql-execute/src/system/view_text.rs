@@ -24,7 +24,10 @@ impl Directory {
         }
         let text = with_large_stack(|| with_output_names(view, &relation.name.name))?;
         let used = |written: &[String], is_type: bool| {
-            let mut uses = view.uses.iter();
+            let mut uses = view
+                .uses
+                .iter()
+                .filter(|used| !matches!(used.target, Used::Collation(_)));
             uses.find(|used| {
                 used.written == written && matches!(used.target, Used::Type(_)) == is_type
             })
@@ -37,7 +40,10 @@ impl Directory {
             Used::Type(oid) => self.type_with(oid),
             _ => None,
         });
-        Some(format!(" {};", self.readable(&text)))
+        Some(format!(
+            " {};",
+            self.readable(&self.with_collation_names(&text))
+        ))
     }
 
     /// The relation that a view uses.
@@ -46,7 +52,7 @@ impl Directory {
             Used::Table(id) => self.table_with(id).or_else(|| self.named(&used.name)),
             Used::Relation(oid) => self.relation(oid),
             Used::System => self.named(&used.name),
-            Used::Type(_) => None,
+            Used::Type(_) | Used::Collation(_) => None,
         }
     }
 

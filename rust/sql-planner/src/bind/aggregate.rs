@@ -2,6 +2,7 @@
 
 use aurora_datum::{Body, Result, SqlState, Type};
 
+use crate::bind::collate::unkeyed;
 use crate::bind::compare::check_comparable;
 use crate::bind::function::{Call, resolve};
 use crate::bind::group::Groups;
@@ -122,7 +123,7 @@ impl Binder<'_> {
             ))
         })?;
         match (ORDERED_SET.contains(&name), call.within_group.is_empty()) {
-            (true, false) => arguments.extend(order.iter().map(|key| key.value.clone())),
+            (true, false) => arguments.extend(order.iter().map(|key| unkeyed(&key.value).clone())),
             (false, true) if !arguments.is_empty() || call.is_star() => {}
             (false, false)
                 if HYPOTHETICAL.contains(&name) && !call.distinct && call.order.is_empty() =>
@@ -147,7 +148,10 @@ impl Binder<'_> {
             arguments
                 .iter()
                 .try_for_each(|argument| check_comparable(argument.ty))?;
-            if order.iter().any(|key| !arguments.contains(&key.value)) {
+            if order
+                .iter()
+                .any(|key| !arguments.contains(unkeyed(&key.value)))
+            {
                 let message = "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list";
                 return fail(SqlState::INVALID_COLUMN_REFERENCE, message);
             }
@@ -177,7 +181,7 @@ impl Binder<'_> {
         self.in_owner(if read.is_empty() { &read } else { &all }, |binder| {
             binder.check_no_calls(&all)?;
             binder.check_aggregate_allowed()?;
-            Ok(binder.add_aggregate(bound, resolved.result))
+            binder.collated_aggregate(bound, resolved.result)
         })
     }
 

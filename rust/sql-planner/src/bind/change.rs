@@ -366,6 +366,7 @@ impl Binder<'_> {
     ) -> Result<(usize, Expr)> {
         let column = &table.columns[position];
         let value = match (value, column.is_always_numbered()) {
+            (Some(_), _) if column.generation.is_some() => return generated_always(column),
             (Some(_), Some(true)) => return generated_always(column),
             (Some(value), _) => self.assign(value, column)?,
             (None, _) => self.computed_default(table, column)?,

@@ -22,7 +22,7 @@ pub(super) fn folded(kind: ExprKind, ty: Type) -> Expr {
     let mut is_constant = expr.own_volatility() == Volatility::Immutable;
     expr.each_operand(&mut |operand| is_constant &= matches!(operand.kind, ExprKind::Constant(_)));
     match is_constant.then(|| evaluate_constant(&expr, 0, &Context::default())) {
-        Some(Ok(value)) => Expr::constant(value, ty),
+        Some(Ok(value)) => Expr::constant(value, ty).derived(expr.derivation()),
         _ => expr,
     }
 }
@@ -77,7 +77,7 @@ impl Binder<'_> {
             (ExprKind::Constant(Datum::Text(text)), Type::Unknown, _) => {
                 let parsed = self.read_literal(text, to)?;
                 if !depends_on_session(text, to) {
-                    return Ok(Expr::constant(parsed, to));
+                    return Ok(Expr::constant(parsed, to).derived(value.shape.collation));
                 }
             }
             // These have one representation. Without a cast the optimizer still sees a column.

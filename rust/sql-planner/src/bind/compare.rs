@@ -4,6 +4,7 @@ use aurora_datum::{Error, Result, SqlState, Type, common_type, comparison_type};
 use sqlparser::ast;
 
 use crate::bind::coerce::folded;
+use crate::bind::collate::keyed;
 use crate::bind::expr::{negated_if, without_parentheses};
 use crate::bind::literal::array_of;
 use crate::bind::{Binder, mysql, unsupported, wrong_width};
@@ -71,10 +72,9 @@ impl Binder<'_> {
             return Ok((Box::new(left), Box::new(right)));
         }
         let ty = compared_as(left.ty, comparison, right.ty)?;
-        Ok((
-            Box::new(self.comparand(left, ty)?),
-            Box::new(self.comparand(right, ty)?),
-        ))
+        let (left, right) = (self.comparand(left, ty)?, self.comparand(right, ty)?);
+        let rule = self.key_rule(comparison, [&left, &right])?;
+        Ok((Box::new(keyed(&rule, left)), Box::new(keyed(&rule, right))))
     }
 
     pub(super) fn compare(
@@ -277,6 +277,14 @@ impl Binder<'_> {
         {
             return Ok(search);
         }
+        let rule = self.key_rule(comparison, [&value, &array])?;
+        let (value, array) = match rule.is_plain() {
+            true => (value, array),
+            false => (
+                keyed(&rule, value),
+                folded(rule.keys(array).kind, Type::Array(&Type::Bytea)),
+            ),
+        };
         Ok(Expr::new(
             ExprKind::CompareArray(comparison, quantifier, Box::new(value), Box::new(array)),
             Type::Bool,

@@ -9,7 +9,7 @@ use crate::bind::literal::number;
 use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, syntax_error, unsupported};
 use crate::error::fail;
-use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
+use crate::plan::{Comparison, Derivation, Expr, ExprKind, Quantifier, Shape};
 use crate::recurse;
 use crate::syntax::{name_of, name_parts, refuse};
 
@@ -37,7 +37,9 @@ pub(super) fn symbol_of(operator: &Binary) -> String {
 
 impl Binder<'_> {
     pub(super) fn expr(&mut self, tree: &ast::Expr) -> Result<Expr> {
-        recurse(|| self.value(tree)).map_err(|error| self.locate(error, tree))
+        recurse(|| self.value(tree))
+            .and_then(|value| self.with_derivation(value))
+            .map_err(|error| self.locate(error, tree))
     }
 
     pub(super) fn exprs<'t>(
@@ -344,10 +346,7 @@ impl Binder<'_> {
         let types: Vec<Type> = operands.iter().map(|operand| operand.ty).collect();
         let resolved = resolve_operator(symbol, &types)?;
         let operands = self.arguments(&resolved, operands)?;
-        Ok(folded(
-            ExprKind::Call(resolved.function, operands),
-            resolved.result,
-        ))
+        self.collated_call(resolved.function, operands, resolved.result)
     }
 
     fn case(
@@ -378,7 +377,10 @@ impl Binder<'_> {
             )])?;
             let (mut results, ty) = binder.unify(results, "CASE")?;
             let otherwise = results.remove(0);
-            let shape = otherwise.shape;
+            let shape = Shape {
+                collation: Derivation::Inherited,
+                ..otherwise.shape
+            };
             let pairs = conditions
                 .into_iter()
                 .zip(results)
@@ -391,24 +393,6 @@ impl Binder<'_> {
         let operand = self.expr(operand)?;
         let operand = crate::bind::mysql::as_computed(self.typed(operand)?);
         self.sharing(operand, |binder, operand| build(binder, Some(operand)))
-    }
-
-    /// All text is ordered by code point, so only the names of that order are accepted.
-    fn collate(&mut self, tree: &ast::Expr, collation: &ast::ObjectName) -> Result<Expr> {
-        let value = self.expr(tree)?;
-        if !matches!(
-            value.ty.element().unwrap_or(value.ty),
-            Type::Text | Type::Varchar | Type::Char | Type::Name | Type::Unknown
-        ) {
-            return fail(
-                SqlState::DATATYPE_MISMATCH,
-                format!("collations are not supported by type {}", value.ty),
-            );
-        }
-        match name_parts(collation)?.last().map(String::as_str) {
-            Some("C" | "POSIX" | "default" | "ucs_basic") => Ok(value),
-            _ => unsupported(format_args!("collation {collation}")),
-        }
     }
 
     /// Fields and subscripts after a value.

@@ -12,7 +12,7 @@ use crate::bind::with::rename;
 use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
 use crate::catalog::{FullName, SqlTable};
 use crate::error::fail;
-use crate::plan::{Comparison, Expr, ExprKind, JoinKind, Plan, SetCall, Shape, Slot};
+use crate::plan::{Comparison, Derivation, Expr, ExprKind, JoinKind, Plan, SetCall, Shape, Slot};
 use crate::syntax::{Dialect, name_of, name_parts, refuse};
 
 /// Tables in one statement. The time to order a join grows with the cube of their number.
@@ -493,6 +493,12 @@ impl Binder<'_> {
         }
         let ordinality =
             with_ordinality.then(|| add_column(self, "ordinality", aurora_datum::Type::Int8));
+        for column in &mut columns {
+            let call = calls
+                .iter()
+                .filter(|call| call.slots.contains(&column.slot));
+            column.shape.collation = Derivation::of_all(call.flat_map(|call| &call.arguments));
+        }
         let is_scalar = columns.len() == 1;
         let mut source = aliased(
             Rows {

@@ -9,7 +9,7 @@ use sqlparser::ast::{
     self, FunctionArg, FunctionArgExpr, FunctionArgumentClause, FunctionArguments,
 };
 
-use crate::bind::coerce::{folded, modified};
+use crate::bind::coerce::modified;
 use crate::bind::compare::check_comparable;
 use crate::bind::expr::{negated_if, record};
 use crate::bind::literal::{array_of, integer_constant, text_constant};
@@ -17,7 +17,7 @@ use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, syntax_error, unsupported};
 use crate::error::fail;
 use crate::execute::resolve_external;
-use crate::plan::{Comparison, Expr, ExprKind, SetCall};
+use crate::plan::{Comparison, Derivation, Expr, ExprKind, SetCall};
 use crate::syntax::{name_of, name_parts, refuse};
 
 /// A call as it was written.
@@ -142,11 +142,16 @@ impl Binder<'_> {
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("{name} is not an aggregate function"),
             ),
-            Body::Set(_) | Body::ExternalSet(_) => self.set_call_in_output(&resolved, arguments),
-            Body::Scalar(_) | Body::External(_) => Ok(folded(
-                ExprKind::Call(resolved.function, self.arguments(&resolved, arguments)?),
-                resolved.result,
-            )),
+            Body::Set(_) | Body::ExternalSet(_) => {
+                let derivation = Derivation::of_all(&arguments);
+                Ok(self
+                    .set_call_in_output(&resolved, arguments)?
+                    .derived(derivation))
+            }
+            Body::Scalar(_) | Body::External(_) => {
+                let arguments = self.arguments(&resolved, arguments)?;
+                self.collated_call(resolved.function, arguments, resolved.result)
+            }
         }
     }
 
@@ -204,10 +209,8 @@ impl Binder<'_> {
     /// Calls a scalar function.
     pub(super) fn call(&mut self, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
         let resolved = resolve(name, &arguments)?;
-        Ok(folded(
-            ExprKind::Call(resolved.function, self.arguments(&resolved, arguments)?),
-            resolved.result,
-        ))
+        let arguments = self.arguments(&resolved, arguments)?;
+        self.collated_call(resolved.function, arguments, resolved.result)
     }
 
     pub(super) fn call_on<'t>(
@@ -229,17 +232,12 @@ impl Binder<'_> {
             ("greatest" | "least", [_, ..]) => {
                 let (values, ty) = self.unify(arguments.to_vec(), &name.to_uppercase())?;
                 check_comparable(ty)?;
-                Expr::new(
-                    ExprKind::Extreme(
-                        if name == "least" {
-                            Ordering::Less
-                        } else {
-                            Ordering::Greater
-                        },
-                        values,
-                    ),
-                    ty,
-                )
+                let wanted = if name == "least" {
+                    Ordering::Less
+                } else {
+                    Ordering::Greater
+                };
+                self.extreme(wanted, values, ty)?
             }
             ("nullif", [value, other]) => self.sharing(value.clone(), |binder, value| {
                 let is_equal = binder.compare(Comparison::Eq, value.clone(), other.clone())?;

@@ -1,13 +1,16 @@
 //! GROUP BY: grouping sets, and the rewrite of expressions over groups.
 
 use aurora_datum::{Result, SqlState};
+use aurora_engine::Timing;
 use sqlparser::ast;
 
 use crate::bind::Binder;
+use crate::bind::collate::unkeyed;
 use crate::bind::compare::check_comparable;
 use crate::bind::expr::without_parentheses;
 use crate::bind::scope::{Clause, find_column};
 use crate::bind::select::Output;
+use crate::catalog::{primary_index, primary_key};
 use crate::error::fail;
 use crate::plan::{Expr, ExprKind, Slot, SlotSet};
 use crate::syntax::name_of;
@@ -23,7 +26,7 @@ pub(super) struct Groups {
     separates_outputs: bool,
     /// If so, the position of each output that is a key, and that of its key.
     pub outputs: Vec<(usize, usize)>,
-    /// In MySQL, the values that are grouped by their collation keys, each with the position of its key.
+    /// The values that are grouped by their collation keys, each with the position of its key.
     pub collated: Vec<(Expr, usize)>,
     /// In MySQL, the slots of the input that have one value in each group.
     pub determined: SlotSet,
@@ -217,6 +220,7 @@ impl Binder<'_> {
         }
         check_comparable(key.ty)?;
         if groups.separates_outputs
+            && self.group_value(key.clone())? == key
             && let Some(output) = output.or_else(|| outputs.iter().position(|of| of.value == key))
         {
             if let Some((_, position)) = groups.outputs.iter().find(|(own, _)| *own == output) {
@@ -260,7 +264,7 @@ impl Binder<'_> {
             expr.kind = ExprKind::Slot(groups.keys[groups.first_equal(position)].0);
             return Ok(());
         }
-        if self.is_mysql() && self.mysql_over_groups(expr, groups, input)? {
+        if self.over_loose_groups(expr, groups, input)? {
             return Ok(());
         }
         if let Some(slot) = expr.as_slot().filter(|slot| input.contains(slot)) {
@@ -302,12 +306,16 @@ impl Binder<'_> {
             .is_some_and(|(table, slots)| {
                 let has = |set: &Vec<usize>, column: usize| {
                     set.iter()
-                        .any(|key| groups.keys[*key].1.as_slot() == Some(slots[column]))
+                        .any(|key| unkeyed(&groups.keys[*key].1).as_slot() == Some(slots[column]))
                 };
-                groups
-                    .sets
-                    .iter()
-                    .all(|set| table.key().into_iter().all(|column| has(set, column)))
+                let key = primary_key(table.table());
+                !key.is_empty()
+                    && primary_index(table.table())
+                        .is_none_or(|index| index.def.timing == Timing::Immediate)
+                    && groups
+                        .sets
+                        .iter()
+                        .all(|set| key.iter().all(|column| has(set, *column)))
             })
     }
 }

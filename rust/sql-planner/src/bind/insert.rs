@@ -1,21 +1,21 @@
 //! INSERT and ON CONFLICT.
 
 use aurora_datum::{Result, SqlState, Type};
-use aurora_engine::{IndexSource, Timing};
+use aurora_engine::IndexSource;
 use sqlparser::ast;
 
-use crate::bind::change::{check_target_count, column_position, generated_always, is_default};
+use crate::bind::change::{check_target_count, generated_always, is_default};
 use crate::bind::changing::{Part, listed_parts};
+use crate::bind::conflict::conflict_keys;
 use crate::bind::order::Tail;
 use crate::bind::scope::{Clause, Relation, Scope};
 use crate::bind::select::with_set_calls;
 use crate::bind::system_columns::is_absent;
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
-use crate::bind::{Namespace, bind_on_row, unproven_parts};
 use crate::catalog::{SqlColumn, SqlTable};
 use crate::error::fail;
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target, UniqueKey};
-use crate::syntax::{Privileges, name_of, name_parts, refuse};
+use crate::syntax::{Privileges, refuse};
 
 /// The source of an insert, and the value that it gives each listed column. `None` stands for the default.
 type Inserted = (Plan, Vec<Option<Expr>>);
@@ -114,61 +114,6 @@ pub(super) fn unique_keys(table: &SqlTable) -> Vec<(UniqueKey, &str, Option<Vec<
     keys
 }
 
-fn conflict_keys(
-    (text, names): (&str, Option<&Namespace<'_>>),
-    table: &SqlTable,
-    target: Option<&ast::ConflictTarget>,
-) -> Result<Vec<UniqueKey>> {
-    let mut keys = unique_keys(table);
-    match target {
-        None => {}
-        Some(ast::ConflictTarget::Columns { columns, predicate }) => {
-            let predicate = predicate.iter().map(|tree| {
-                Ok(bind_on_row((text, names), tree, table.name(), &table.columns, true)?.0)
-            });
-            let predicate = predicate.collect::<Result<Vec<_>>>()?;
-            keys.retain(|(key, ..)| !matches!(key, UniqueKey::Index(index) if !unproven_parts(table, index, &predicate, &Some).is_empty()));
-            let named = columns
-                .iter()
-                .map(|name| column_position(table, &name_of(name)))
-                .collect::<Result<Vec<_>>>()?;
-            let is_named = |key: &Vec<usize>| {
-                key.iter().all(|column| named.contains(column))
-                    && named.iter().all(|column| key.contains(column))
-            };
-            keys.retain(|(_, _, columns)| columns.as_ref().is_some_and(is_named));
-            if keys.is_empty() {
-                return fail(
-                    SqlState::INVALID_COLUMN_REFERENCE,
-                    "there is no unique or exclusion constraint matching the ON CONFLICT specification",
-                );
-            }
-        }
-        Some(ast::ConflictTarget::OnConstraint(name)) => {
-            let name = name_parts(name)?.join(".");
-            keys.retain(|(_, known, _)| *known == name);
-            if keys.is_empty() {
-                return fail(
-                    SqlState::UNDEFINED_OBJECT,
-                    format!(
-                        "constraint \"{name}\" for table \"{}\" does not exist",
-                        table.name()
-                    ),
-                );
-            }
-        }
-    }
-    if keys.iter().any(
-        |(key, ..)| matches!(key, UniqueKey::Index(index) if index.def.timing != Timing::Immediate),
-    ) {
-        return fail(
-            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-            "ON CONFLICT cannot use a deferrable unique constraint",
-        );
-    }
-    Ok(keys.into_iter().map(|(key, ..)| key).collect())
-}
-
 pub(super) fn check_width(values: usize, columns: usize, is_listed: bool) -> Result<()> {
     match values.cmp(&columns) {
         std::cmp::Ordering::Greater => {
@@ -241,6 +186,7 @@ impl Binder<'_> {
             let listed = positions.iter().position(|listed| *listed == position);
             let value = listed.and_then(|listed| given.get_mut(listed)?.take());
             values.push(match (value, column.is_always_numbered(), overriding) {
+                (Some(_), ..) if column.generation.is_some() => return generated_always(column),
                 (Some(_), Some(true), None) => return generated_always(column),
                 (None, ..) | (_, Some(_), Some(ast::InsertOverriding::User)) => {
                     self.default_of(column)?

@@ -13,8 +13,8 @@ use crate::bind::show::mark_exact_name;
 use crate::bind::{Binder, Rows, mysql};
 use crate::catalog::mysql::no_table;
 use crate::catalog::{
-    Assumed, Catalog, FullName, Guarded, Object, Objects, SearchPath, Serial, SqlTable, Use, Used,
-    UsedColumn, View, is_system_schema, no_relation,
+    Assumed, Catalog, FullName, Guarded, Object, Objects, SearchPath, Serial, SqlTable,
+    TextCollation, Use, Used, UsedColumn, View, is_system_schema, no_relation,
 };
 use crate::error::fail;
 use crate::plan::{Access, Expr, Plan, Scan, SetCall, Shape, Slot};
@@ -80,6 +80,7 @@ impl<'a> Binder<'a> {
     fn recorded(&self, parts: &[String], is_type: bool) -> Option<Use> {
         let uses = &self.views.last()?.as_view()?.uses;
         uses.iter()
+            .filter(|used| !matches!(used.target, Used::Collation(_)))
             .find(|used| used.written == parts && matches!(used.target, Used::Type(_)) == is_type)
             .cloned()
     }
@@ -116,6 +117,39 @@ impl<'a> Binder<'a> {
                 .map(|used| (used, Vec::new())),
         );
         Ok(ty)
+    }
+
+    /// The collation that a name stands for. In a view, it keeps its first meaning.
+    pub(super) fn named_collation(
+        &mut self,
+        names: &Namespace<'_>,
+        parts: &[String],
+    ) -> Result<&'static TextCollation> {
+        let mut uses = self
+            .views
+            .last()
+            .and_then(|of| of.as_view())
+            .into_iter()
+            .flat_map(|view| &view.uses);
+        let recorded = uses.find_map(|used| match used.target {
+            Used::Collation(oid) if used.written == parts => names.objects.get(oid)?.as_collation(),
+            _ => None,
+        });
+        let found = recorded.map_or_else(|| names.objects.find_collation(names.path, parts), Ok)?;
+        if let Some(object) = names
+            .objects
+            .get(found.oid)
+            .filter(|_| self.views.is_empty())
+        {
+            let used = Use {
+                written: parts.to_vec(),
+                name: object.name.clone(),
+                target: Used::Collation(found.oid),
+                columns: Vec::new(),
+            };
+            self.uses.push((used, Vec::new()));
+        }
+        Ok(found)
     }
 
     fn stored_table(&mut self, stored: &str) -> Result<Option<Arc<SqlTable>>> {
@@ -194,7 +228,7 @@ impl<'a> Binder<'a> {
                 }
                 table.map(|table| self.depend_on(table))
             }
-            Used::Relation(oid) | Used::Type(oid) => {
+            Used::Relation(oid) | Used::Type(oid) | Used::Collation(oid) => {
                 let object = names.objects.get(oid).cloned();
                 Some(object.map_or(Found::Serial(oid), Found::Object))
             }

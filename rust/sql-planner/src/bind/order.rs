@@ -10,7 +10,7 @@ use crate::bind::scope::Clause;
 use crate::bind::select::Output;
 use crate::bind::{Binder, mysql, syntax_error, unsupported};
 use crate::error::fail;
-use crate::plan::{Expr, Plan, Slot, SortKey};
+use crate::plan::{Comparison, Expr, Plan, Slot, SortKey};
 use crate::syntax::{Dialect, name_of, refuse};
 
 /// The clauses that follow the body of a query.
@@ -180,7 +180,7 @@ impl Binder<'_> {
         if self.is_mysql() {
             mysql::order_key(value)
         } else {
-            Ok(value)
+            self.collated(Comparison::Lt, value)
         }
     }
 
@@ -189,7 +189,7 @@ impl Binder<'_> {
         if self.is_mysql() {
             mysql::equality_key(value)
         } else {
-            Ok(value)
+            self.collated(Comparison::Eq, value)
         }
     }
 

@@ -1,13 +1,14 @@
 //! Decides whether a partial index has all the rows that meet some conditions.
 
 use aurora_datum::{Context, Type};
-use aurora_engine::Index;
+use aurora_engine::{Index, IndexSource};
 use aurora_scan::expr::Expr as Stored;
 
 use crate::catalog::SqlTable;
 use crate::execute::evaluate_constant;
 use crate::lower::lower;
 use crate::plan::{Expr, ExprKind, Slot};
+use crate::stored::Translator;
 
 /// The parts of the index's condition that are not among `conditions`. `column` gives the position of a slot's column.
 pub fn unproven_parts<'i>(
@@ -66,12 +67,27 @@ pub fn stored_form(
         let is_constant = part.is_fixed() && part.slots().is_empty() && !part.contains(&varies);
         is_constant.then(|| evaluate_constant(part, 0, &Context::default()).ok())?
     };
-    let lowered = lower(
-        condition,
-        &|slot| Some(table.columns[column(slot)?].clone()),
-        &mut constant,
-    )?;
-    lowered.with_ids(&table.table().schema).ok()
+    let column = &|slot| Some(table.columns[column(slot)?].clone());
+    let lowered = match table
+        .table()
+        .indexes
+        .iter()
+        .any(|index| has_sql_call(index))
+    {
+        true => Translator {
+            column,
+            constant: &mut constant,
+            is_declared: false,
+        }
+        .translate(condition),
+        false => lower(condition, column, &mut constant),
+    };
+    lowered?.with_ids(&table.table().schema).ok()
+}
+
+fn has_sql_call(index: &Index) -> bool {
+    let is_call = |(source, _): (&IndexSource, bool)| matches!(source, IndexSource::Expr(of) if of.expr().has_sql_call());
+    index.parts().any(is_call) || index.filter().is_some_and(|of| of.expr().has_sql_call())
 }
 
 pub fn conjuncts(condition: &Stored) -> Vec<&Stored> {

@@ -3,12 +3,13 @@
 use aurora_datum::{Modifier, Result, Type, common_type};
 use sqlparser::ast::{self, SetExpr, SetQuantifier};
 
+use crate::bind::collate::checked;
 use crate::bind::compare::check_comparable;
 use crate::bind::order::Tail;
 use crate::bind::scope::{Clause, Column, Relation, Scope};
 use crate::bind::select::Output;
 use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
-use crate::plan::{Expr, ExprKind, Plan, Query, SetKind};
+use crate::plan::{Derivation, Expr, ExprKind, Plan, Query, SetKind, Shape};
 use crate::syntax::refuse;
 
 /// A set operation decides the type of a literal in its inputs, so they leave it unknown.
@@ -141,7 +142,10 @@ impl Binder<'_> {
         for position in 0..width {
             let cells = bound.iter_mut().filter_map(Iterator::next).collect();
             let (cells, ty) = self.unify(cells, "VALUES")?;
-            let shape = cells[0].shape;
+            let shape = Shape {
+                collation: checked(Derivation::of_all(&cells))?,
+                ..cells[0].shape
+            };
             rows.iter_mut()
                 .zip(cells)
                 .for_each(|(row, cell): (&mut Vec<Expr>, _)| row.push(cell));
@@ -212,7 +216,10 @@ impl Binder<'_> {
                 true => mysql::column_type(&[column.expr(), other.expr()])?,
                 false => (
                     common_type(&[column.ty, other.ty], &construct)?,
-                    column.shape,
+                    Shape {
+                        collation: checked(column.shape.collation.merged(other.shape.collation))?,
+                        ..column.shape
+                    },
                 ),
             };
             if !all || kind != SetKind::Union {
@@ -223,12 +230,7 @@ impl Binder<'_> {
             self.conformed(left, &columns)?,
             self.conformed(right, &columns)?,
         );
-        if self.is_mysql()
-            && kind != SetKind::Union
-            && columns
-                .iter()
-                .any(|column| mysql::ignores_case(&column.expr()))
-        {
+        if kind != SetKind::Union && self.has_loose_text(&columns)? {
             return self.matching_rows((kind, all), left, right, columns);
         }
         let mut inputs = match left.plan {
@@ -250,16 +252,11 @@ impl Binder<'_> {
             kind,
             all: all || kind == SetKind::Union,
             inputs,
-            slots: slots.clone(),
+            slots,
             order: Vec::new(),
         };
-        if kind == SetKind::Union && !all && self.is_mysql() {
-            plan = self.mysql_distinct(plan, &columns)?;
-        } else if kind == SetKind::Union && !all {
-            plan = Plan::Distinct {
-                input: Box::new(plan),
-                keys: slots,
-            };
+        if kind == SetKind::Union && !all {
+            plan = self.distinct_by(plan, columns.iter().map(Column::expr))?;
         }
         Ok(Rows { plan, columns })
     }

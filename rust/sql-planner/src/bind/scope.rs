@@ -12,7 +12,8 @@ use crate::bind::{Binder, mysql, unsupported};
 use crate::catalog::{FullName, SqlColumn, SqlTable, hashed_oid};
 use crate::error::fail;
 use crate::plan::{
-    AggregateCall, BaseColumn, Expr, ExprKind, OutputColumn, SetCall, Shape, Slot, SlotSet, Window,
+    AggregateCall, BaseColumn, Derivation, Expr, ExprKind, OutputColumn, SetCall, Shape, Slot,
+    SlotSet, Window,
 };
 use crate::syntax::{Dialect, name_of};
 
@@ -28,7 +29,9 @@ pub(super) struct Column {
 
 impl Column {
     pub fn expr(&self) -> Expr {
-        Expr::slot(self.slot, self.ty).with_shape(self.shape)
+        Expr::slot(self.slot, self.ty)
+            .with_shape(self.shape)
+            .derived(self.shape.collation.as_column())
     }
 
     pub fn output(&self) -> OutputColumn {
@@ -318,7 +321,12 @@ impl Binder<'_> {
                     {
                         mysql::shape_of(column)
                     } else {
-                        Shape::default()
+                        Shape {
+                            collation: column
+                                .collation
+                                .map_or(Derivation::Database, Derivation::Implicit),
+                            ..Shape::default()
+                        }
                     },
                 });
             }

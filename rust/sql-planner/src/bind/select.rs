@@ -14,7 +14,8 @@ use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
 use crate::error::fail;
 use crate::plan::{
-    Aggregate, BaseColumn, Expr, ExprKind, JoinKind, Plan, SetCall, Slot, SlotSet, SortKey,
+    Aggregate, BaseColumn, Comparison, Expr, ExprKind, JoinKind, Plan, SetCall, Slot, SlotSet,
+    SortKey,
 };
 use crate::syntax::{name_of, name_parts, refuse};
 
@@ -331,9 +332,14 @@ impl Binder<'_> {
             Some(position) => position,
             None => {
                 let value = self.expr(tree)?;
+                let value = self.with_collated_fields(value)?;
                 outputs
                     .iter()
-                    .position(|output| output.value == value)
+                    .position(|output| {
+                        output.value == value
+                            && output.value.derivation().collation()
+                                == value.derivation().collation()
+                    })
                     .unwrap_or_else(|| {
                         outputs.push(Output {
                             name: None,
@@ -547,6 +553,12 @@ impl Binder<'_> {
             true => are_sets_late,
             false => is_sorted && !arrangement.is_key(*at) && outputs[*at].value.is_volatile(),
         };
+        let distinct = arrangement.distinct.as_ref().map(|keys| {
+            Vec::from_iter(
+                keys.iter()
+                    .map(|at| (*at, outputs[*at].value.ty, outputs[*at].value.shape)),
+            )
+        });
         let late: Vec<usize> = (0..outputs.len()).filter(is_late).collect();
         if !are_sets_late {
             plan = with_set_calls(plan, std::mem::take(&mut set_calls), false);
@@ -559,28 +571,25 @@ impl Binder<'_> {
         let (late, early) =
             (computed.into_iter()).partition(|(slot, _)| late.iter().any(|at| slots[*at] == *slot));
         plan = plan.computing(early);
-        let order = arrangement
-            .order
-            .iter()
-            .map(|(position, _)| slots[*position])
-            .collect();
-        let mut keys = Vec::new();
+        let (mut keys, mut order, mut tied) = (Vec::new(), Vec::new(), Vec::new());
         for (position, key) in arrangement.order {
             let value = Expr::slot(slots[position], key.value.ty).with_shape(key.value.shape);
+            order.push(self.slot_for(
+                self.collated(Comparison::Eq, value.clone())?,
+                "key",
+                &mut tied,
+            ));
             keys.push(SortKey {
                 value: self.sort_value(value)?,
                 ..key
             });
         }
-        plan = plan.sorted(keys);
-        if let Some(keys) = arrangement.distinct {
-            plan = match self.is_mysql() {
-                true => self.mysql_distinct(plan, &columns)?,
-                false => Plan::Distinct {
-                    input: Box::new(plan),
-                    keys: keys.iter().map(|position| slots[*position]).collect(),
-                },
-            };
+        plan = plan.sorted(keys).computing(tied);
+        if let Some(keys) = distinct {
+            let values = keys
+                .into_iter()
+                .map(|(at, ty, shape)| Expr::slot(slots[at], ty).with_shape(shape));
+            plan = self.distinct_by(plan, values)?;
         }
         let plan = with_set_calls(plan, set_calls, true).computing(late);
         Ok(Rows {

@@ -42,14 +42,15 @@ impl Binder<'_> {
 
     pub(super) fn scalar_subquery(&mut self, query: &ast::Query) -> Result<Expr> {
         let rows = self.subquery_rows(query)?;
-        let (ty, shape) = (only_type(&rows)?, rows.columns[0].shape);
+        let (ty, shape) = (only_type(&rows)?, rows.columns[0].expr().shape);
         Ok(subquery(SubqueryKind::Scalar, rows.into_query(), ty).with_shape(shape))
     }
 
     pub(super) fn array_subquery(&mut self, query: &ast::Query) -> Result<Expr> {
         let rows = self.subquery_rows(query)?;
         let ty = array_of(only_type(&rows)?)?;
-        Ok(subquery(SubqueryKind::Array, rows.into_query(), ty))
+        let derivation = rows.columns[0].expr().derivation();
+        Ok(subquery(SubqueryKind::Array, rows.into_query(), ty).derived(derivation))
     }
 
     pub(super) fn exists(&mut self, query: &ast::Query) -> Result<Expr> {

@@ -3,6 +3,7 @@
 use aurora_datum::{Body, Result, SqlState, Type};
 use sqlparser::ast::{self, WindowFrameBound as Written};
 
+use crate::bind::collate::unpaired;
 use crate::bind::compare::check_comparable;
 use crate::bind::function::{Call, resolve};
 use crate::bind::literal::integer_constant;
@@ -10,8 +11,8 @@ use crate::bind::scope::Clause;
 use crate::bind::{Binder, unsupported};
 use crate::error::fail;
 use crate::plan::{
-    Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Plan, SortKey, Window, WindowCall,
-    WindowFunction,
+    Derivation, Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Plan, SortKey, Window,
+    WindowCall, WindowFunction,
 };
 use crate::syntax::queries::{EXCLUSIONS, marker_among};
 use crate::syntax::{name_of, refuse};
@@ -132,7 +133,22 @@ impl Binder<'_> {
         call: &Call<'_>,
         window: &ast::WindowType,
     ) -> Result<Expr> {
-        self.over_window(call, window, |binder| binder.window_signature(call))
+        let (mut derivation, mut is_paired) = (Derivation::Database, false);
+        let value = self.over_window(call, window, |binder| {
+            let (mut function, mut arguments, ty) = binder.window_signature(call)?;
+            derivation = Derivation::of_all(&arguments);
+            if let WindowFunction::Aggregate(function) = &mut function {
+                is_paired = binder.pair_extreme(function, &mut arguments)?;
+            }
+            Ok((function, arguments, ty))
+        })?;
+        let ty = value.ty;
+        Ok(if is_paired {
+            unpaired(value, ty)
+        } else {
+            value
+        }
+        .derived(derivation))
     }
 
     /// `signature` gives the function, its arguments and the type of its result.

@@ -361,6 +361,7 @@ impl Binder<'_> {
             }
             let mut columns = binder.fresh_columns(&first.columns);
             rename(&mut columns, alias)?;
+            refuse(&[(!all && !binder.is_mysql() && binder.has_loose_text(&columns)?, "a recursive UNION with a nondeterministic collation")])?;
             let id = binder.new_slot("recursion");
             binder.common_tables[own].columns = columns.clone();
             binder.common_tables[own].source = Source::WorkTable { id, is_read: false };

@@ -4,6 +4,7 @@ use aurora_datum::{Array, Datum, Function, Type};
 use aurora_scan::expr::{ColumnName, Expr as Stored};
 
 use crate::bind::stored_form;
+use crate::catalog::SqlTable;
 use crate::collation::spelling_function;
 use crate::optimize::bounds::{start_of_like, start_of_regex, time_bound};
 use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Restriction, Scan};
@@ -70,16 +71,25 @@ pub(super) fn subject_of(scan: &Scan, expr: &Expr) -> Option<Subject> {
     if !may_be_indexed || !is_own(scan, expr) {
         return None;
     }
-    Some(
-        match stored_form(&scan.table, expr, &|slot| scan.position_of(slot))? {
+    Subject::of(
+        &scan.table,
+        stored_form(&scan.table, expr, &|slot| scan.position_of(slot))?,
+    )
+}
+
+impl Subject {
+    pub fn of(table: &SqlTable, stored: Stored) -> Option<Subject> {
+        match stored {
             // A cast that changes no value is not stored.
             Stored::Column(ColumnName::Id(id)) => {
-                let mut columns = scan.table.table().schema.columns().iter();
-                Subject::Column(columns.position(|column| column.id == id)?)
+                let mut columns = table.table().schema.columns().iter();
+                columns
+                    .position(|column| column.id == id)
+                    .map(Subject::Column)
             }
-            computed => Subject::Computed(computed),
-        },
-    )
+            computed => Some(Subject::Computed(computed)),
+        }
+    }
 }
 
 struct Reader<'s> {

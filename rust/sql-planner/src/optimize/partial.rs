@@ -21,6 +21,16 @@ impl Optimizer<'_> {
     /// Whether a condition on one column holds for all values that a fact leaves to it.
     fn follows(&mut self, scan: &Scan, facts: &[&Fact], wanted: &Stored) -> bool {
         use Comparison::{Eq, Ge, Gt, Le, Lt};
+        if wanted.has_sql_call() {
+            // A call can tell equal values apart, so one of them proves nothing.
+            let excludes_null = |value: &Stored| {
+                facts.iter().any(|fact| {
+                    matches!(&fact.subject, Subject::Computed(own) if own == value)
+                        && !matches!(fact.restriction, Restriction::Same(_))
+                })
+            };
+            return matches!(wanted, Stored::Not(of) if matches!(&**of, Stored::IsNull(value) if excludes_null(value)));
+        }
         let Ok(filter) = wanted.bind(&scan.table.table().schema) else {
             return false;
         };

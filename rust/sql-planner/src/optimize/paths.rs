@@ -10,12 +10,15 @@ use aurora_scan::expr::{ColumnName, Expr as Stored, Function};
 use crate::catalog::{SqlTable, TextPart};
 use crate::optimize::facts::{Fact, Subject, is_own, subject_of};
 use crate::plan::{Comparison, Expr, ExprKind, Range, Reordered, Restriction, Scan, SortKey};
+use crate::stored::KeyForm;
 
 /// A part of a tree's key.
 struct Part {
     subject: Subject,
     /// If it holds only the first characters of a text, the whole text or its collation key.
     whole: Option<Subject>,
+    /// If it holds the keys of a value, that value and how they are made.
+    keyed: Option<(Subject, KeyForm)>,
     stored: DataType,
     /// Whether its stored values sort as SQL's do.
     is_ordered: bool,
@@ -82,6 +85,7 @@ impl Part {
                 | (_, Type::Bool, DataType::Bool)
                 | (_, Type::Date, DataType::Date)
                 | (_, Type::Uuid, DataType::Uuid)
+                | (_, Type::Time, DataType::Time)
                 | (_, Type::Float8, DataType::Float64)
                 | (_, Type::Timestamp, DataType::Timestamp { zoned: false })
                 | (_, Type::TimestampTz, DataType::Timestamp { zoned: true }) => true,
@@ -91,6 +95,36 @@ impl Part {
 
     fn has(&self, fact: &Fact) -> bool {
         self.holds(&fact.subject, fact.expr.ty)
+            || self.key_form(&fact.subject, fact.expr.ty).is_some()
+    }
+
+    /// How it makes its keys, if it holds those of a subject.
+    fn key_form(&self, subject: &Subject, ty: Type) -> Option<&KeyForm> {
+        let (own, form) = self.keyed.as_ref()?;
+        (own == subject && form.takes(ty)).then_some(form)
+    }
+
+    /// Whether it holds a subject, or keys that sort as that does.
+    fn follows(&self, subject: &Subject, ty: Type) -> bool {
+        self.holds(subject, ty)
+            || self
+                .key_form(subject, ty)
+                .is_some_and(|form| form.rule.is_plain())
+    }
+
+    /// What a fact that it has says about its stored values.
+    fn restriction(&self, fact: &Fact) -> Restriction {
+        match (
+            self.key_form(&fact.subject, fact.expr.ty),
+            fact.restriction.clone(),
+        ) {
+            (Some(form), Restriction::Compare(how, value)) => {
+                Restriction::Compare(how, form.rule.key(value))
+            }
+            (Some(form), Restriction::Same(value)) => Restriction::Same(form.rule.key(value)),
+            (Some(form), Restriction::Any(array)) => Restriction::Any(form.rule.keys(array)),
+            (_, same) => same,
+        }
     }
 
     fn point<'f>(&self, facts: &[&'f Fact]) -> Option<(&'f Fact, Restriction)> {
@@ -98,7 +132,7 @@ impl Part {
         let single = own().find(|fact| fact.restriction.is_single());
         let list = || own().find(|fact| matches!(fact.restriction, Restriction::Any(_)));
         if let Some(fact) = single.or_else(list) {
-            return Some((fact, fact.restriction.clone()));
+            return Some((fact, self.restriction(fact)));
         }
         let whole = self.whole.as_ref()?;
         let mut others = facts.iter().filter(|fact| fact.subject == *whole);
@@ -107,7 +141,9 @@ impl Part {
 
     fn is_bounded_by(&self, fact: &Fact) -> bool {
         match fact.restriction {
-            Restriction::Compare(..) => self.is_ordered && self.has(fact),
+            Restriction::Compare(..) => {
+                self.is_ordered && self.follows(&fact.subject, fact.expr.ty)
+            }
             Restriction::NotNull => self.nullable && self.has(fact),
             Restriction::StartsWith(_) => {
                 let is_text = match &self.subject {
@@ -168,6 +204,7 @@ impl Path {
                 }
             };
             Some(Part {
+                keyed: keyed_value(table, &subject),
                 subject,
                 whole,
                 stored: schema.key_column(key).data_type,
@@ -199,7 +236,7 @@ impl Path {
                 continue;
             }
             for fact in facts.iter().filter(|fact| part.is_bounded_by(fact)) {
-                range.bounds.push(fact.restriction.clone());
+                range.bounds.push(part.restriction(fact));
                 used.push(*fact);
             }
             break;
@@ -243,7 +280,7 @@ impl Path {
                 break;
             };
             let backwards = key.descending != part.descending;
-            let is_next = subject.is_some_and(|subject| part.holds(&subject, key.value.ty));
+            let is_next = subject.is_some_and(|subject| part.follows(&subject, key.value.ty));
             let labels = match (&part.subject, key.value.ty) {
                 (Subject::Column(_), Type::Enum(labels)) => Some(labels),
                 _ => None,
@@ -273,6 +310,13 @@ impl Path {
         }
         order
     }
+}
+
+fn keyed_value(table: &SqlTable, part: &Subject) -> Option<(Subject, KeyForm)> {
+    let Subject::Computed(part) = part else {
+        return None;
+    };
+    Subject::of(table, part.as_key()?.1.clone()).zip(KeyForm::of(part))
 }
 
 /// What a query compares in place of a part that has only the first characters of a column.

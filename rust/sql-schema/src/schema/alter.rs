@@ -10,12 +10,13 @@ use super::Ddl;
 use super::columns::is_identity;
 use super::constraints::{Constraint, Kind, Target, timing};
 use super::create::second_primary_key;
-use super::names::index_specs;
+use super::names::{Names, index_specs};
+
 use super::objects::{Found, Item};
 use super::rewrite::Rewrite;
 use crate::catalog::{
-    Serial, SqlTable, column_subject, has_key, is_unique_constraint, no_relation, note, tuning,
-    visible_column, visible_indexes,
+    Serial, SqlTable, column_subject, has_key, is_unique_constraint, no_relation, note,
+    primary_key, tuning, visible_column, visible_indexes,
 };
 use crate::error::{OrSql, fail};
 use crate::syntax::tables::{AlterTable, Clauses, TableAction};
@@ -74,6 +75,9 @@ impl Ddl<'_> {
             }
             TableAction::AlterConstraint(name, given) => {
                 alteration()?.alter_constraint(name, timing(given.as_ref())?)
+            }
+            TableAction::DropExpression(column, if_exists) => {
+                alteration()?.drop_expression(column, *if_exists)
             }
             TableAction::SwitchTriggers { which, enables } => {
                 alteration()?.switch_triggers(which, *enables)
@@ -234,6 +238,7 @@ impl Alteration<'_> {
                 generated_as,
                 sequence_options,
             } => {
+                self.check_not_generated(position, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE)?;
                 let always = *generated_as == Some(ast::GeneratedAs::Always);
                 return match self.ddl.add_own_identity(
                     &self.table,
@@ -262,6 +267,9 @@ impl Alteration<'_> {
                     name_of(name)
                 );
                 return Err(Error::new(SqlState::SYNTAX_ERROR, message));
+            }
+            AlterColumnOperation::SetDefault { .. } | AlterColumnOperation::DropDefault => {
+                self.check_not_generated(position, SqlState::SYNTAX_ERROR)?
             }
             _ => {}
         }
@@ -324,11 +332,7 @@ impl Alteration<'_> {
 
     /// The positions of the declared primary key, if there is one.
     pub fn declared_key(&self) -> Vec<usize> {
-        if has_key(self.table.table()) {
-            self.table.key()
-        } else {
-            Vec::new()
-        }
+        primary_key(self.table.table())
     }
 
     pub fn add_constraint(&mut self, constraint: &Constraint<'_>) -> Result<()> {
@@ -338,19 +342,24 @@ impl Alteration<'_> {
         let rule = match constraint.kind {
             Kind::PrimaryKey if !key.is_empty() => return Err(second_primary_key(table.name())),
             Kind::PrimaryKey => {
-                let key = ddl.key_positions(&table.columns, constraint)?;
+                let (key, orders_rows) = ddl.key_positions(&table.columns, constraint)?;
+                if !orders_rows {
+                    for column in key
+                        .iter()
+                        .map(|at| &table.columns[*at])
+                        .filter(|of| of.nullable)
+                    {
+                        self.forbid_null(&column.name, "update those rows first")?;
+                    }
+                    return self.add_unique(&target, constraint, names);
+                }
                 let name = names.claim(constraint.name.clone(), &[], "pkey")?;
                 return self.rewrite(|rewrite| {
                     rewrite.set_key(&key, Some(name));
                     Ok(())
                 });
             }
-            Kind::Unique => {
-                let spec = ddl.unique_spec(&target, constraint, &mut names)?;
-                ddl.edit().create_index(table.name(), &spec).or_sql()?;
-                ddl.store_notes(table.name(), names)?;
-                return self.reload();
-            }
+            Kind::Unique => return self.add_unique(&target, constraint, names),
             Kind::Check(expr) => NewRule::Check(ddl.check_spec(
                 &target,
                 constraint.name.clone(),
@@ -365,6 +374,18 @@ impl Alteration<'_> {
             )?),
         };
         self.add_rule(&rule, &constraint.clauses, names)
+    }
+
+    fn add_unique(
+        &mut self,
+        table: &Target<'_>,
+        constraint: &Constraint<'_>,
+        mut names: Names<'_>,
+    ) -> Result<()> {
+        let spec = self.ddl.unique_spec(table, constraint, &mut names)?;
+        self.ddl.edit().create_index(table.name, &spec).or_sql()?;
+        self.ddl.store_notes(table.name, names)?;
+        self.reload()
     }
 
     pub fn drop_constraint(&mut self, name: &str, if_exists: bool, cascade: bool) -> Result<()> {

@@ -7,13 +7,13 @@ use sqlparser::ast::{self, AlterColumnOperation as Action};
 
 use super::alter::Alteration;
 use super::columns::identity_start;
-use super::constraints::check_indexable;
 use super::create::check_width;
 use super::defaults::converted;
 use super::foreign_keys::{check_column, check_default};
+use super::keys::generation_of;
 use super::names::check_new_column;
 use crate::bind::{bind_assigned, bind_default};
-use crate::catalog::{ColumnDefault, SqlColumn, short_name, visible_column};
+use crate::catalog::{ColumnDefault, SqlColumn, included_columns, short_name, visible_column};
 use crate::error::{cluster_cause, fail};
 use crate::plan::Expr;
 use crate::syntax::tables::Clauses;
@@ -21,10 +21,16 @@ use crate::syntax::{name_of, parse_expr, refuse};
 
 impl Alteration<'_> {
     pub fn add_column(&mut self, def: &ast::ColumnDef, clauses: &Clauses) -> Result<()> {
-        let new = self.ddl.new_column(def)?;
+        let mut new = self.ddl.new_column(def)?;
         self.check_new_name(&new.column.name)?;
+
         check_width(self.table.columns.len() + 1)?;
+        if let Some(tree) = generation_of(def) {
+            new.column.generation =
+                Some(self.generation_for(self.table.columns.len(), &new.column, tree)?);
+        }
         let is_added = match self.ddl.initial_value(&new.column)? {
+            _ if new.column.generation.is_some() => false,
             Some(initial) => self.add_in_place(&new.column, initial)?,
             None => false,
         };
@@ -225,6 +231,16 @@ impl Alteration<'_> {
         }
         let position = self.position_of(ident)?;
         let table = self.table.table().clone();
+        // The caller has found that the columns which are generated from it may go.
+        if let Some(user) = table
+            .generated
+            .iter()
+            .find(|of| of.expr.columns().contains(&position))
+        {
+            let user = ast::Ident::with_quote('"', &self.table.columns[user.position].name);
+            self.drop_column(&user, false, cascade)?;
+            return self.drop_column(ident, false, cascade);
+        }
         let keys = table
             .references
             .iter()
@@ -242,7 +258,9 @@ impl Alteration<'_> {
             .table()
             .indexes
             .iter()
-            .find(|index| index.reads(position))
+            .find(|index| {
+                index.reads(position) || included_columns(&table, index).contains(&position)
+            })
             .cloned()
         {
             self.ddl.drop_index(&self.table, index.name(), cascade)?;
@@ -269,13 +287,19 @@ impl Alteration<'_> {
         data_type: &ast::DataType,
         using: Option<&ast::Expr>,
     ) -> Result<()> {
-        let (table, (ty, modifier)) = (self.table.clone(), self.ddl.type_of(data_type)?);
+        let (plain, collation) = match data_type {
+            ast::DataType::Collate(plain, collation) => (&**plain, Some(collation)),
+            plain => (plain, None),
+        };
+        let (table, (ty, modifier)) = (self.table.clone(), self.ddl.type_of(plain)?);
         let old = &table.columns[position];
         let mut new = SqlColumn {
             nullable: old.nullable,
             ..SqlColumn::new(old.name.clone(), ty, modifier)?
         };
-        let is_plain = using.is_none_or(|using| is_column(using, old));
+        new.collation = collation.map_or(Ok(None), |name| self.ddl.column_collation(name, ty))?;
+        new.generation = self.retyped_generation(position, &new, using.is_some())?;
+        let is_plain = new.generation.is_none() && using.is_none_or(|using| is_column(using, old));
         let values = match using {
             Some(using) => self
                 .ddl
@@ -287,8 +311,12 @@ impl Alteration<'_> {
         let stored = table.table();
         // A check or an index expression was computed for the old type. Only a new length leaves that as it is.
         let is_text = |ty: Type| matches!(ty, Type::Text | Type::Varchar);
-        let keeps_meaning =
-            old.stored == new.stored && (old.ty == ty || is_text(old.ty) && is_text(ty));
+        let keeps_meaning = old.stored == new.stored
+            && (old.ty == ty || is_text(old.ty) && is_text(ty))
+            && old.collation == new.collation
+            && (ty != Type::Char
+                || old.modifier == modifier
+                || !aurora_engine::TableSpec::of(stored).needs_level_10());
         let is_computed = |table: &Table| {
             table
                 .checks
@@ -299,9 +327,11 @@ impl Alteration<'_> {
                     .iter()
                     .any(|index| index.computes_from(position))
         };
-        if !keeps_meaning && is_computed(stored) {
-            return self.recomputing(position, |this| match is_computed(this.table.table()) {
-                false => this.retype(position, data_type, using),
+        let rekeys = !keeps_meaning && self.changes_keys(position, &new);
+        if rekeys || !keeps_meaning && is_computed(stored) {
+            return self.recomputing(position, rekeys, |this| match is_computed(this.table.table()) {
+                // A new primary key can move the hidden column.
+false => this.retype(visible_column(&this.table.columns, &old.name).unwrap_or(position), data_type, using),
                 true => {
                     let message = format!(
                         "changing the type is not supported while a check or an index expression of the Python API uses column \"{}\"; drop that first, and add it again afterwards",
@@ -327,7 +357,6 @@ impl Alteration<'_> {
             };
         }
         if is_indexed {
-            check_indexable(&new)?;
             self.check_links(position, &new)?;
         }
         self.rewrite(|rewrite| {
@@ -344,7 +373,7 @@ impl Alteration<'_> {
             })?;
         }
         let to = new.declaration();
-        if to.sql_type != old.declaration().sql_type {
+        if to.sql_type != old.declaration().sql_type || old.collation != new.collation {
             self.alter(Alter::WidenDeclaration { name: new.name, to })?;
         }
         Ok(())

@@ -7,7 +7,7 @@ use super::constraints::Constraint;
 use super::{Ddl, reject};
 use crate::catalog::{ColumnDefault, Sequence, SqlColumn};
 use crate::error::fail;
-use crate::syntax::{name_of, parse_sequence_options, refuse};
+use crate::syntax::{name_of, parse_sequence_options};
 
 /// What the definition of a column says.
 pub(super) struct NewColumn<'t> {
@@ -34,13 +34,23 @@ impl Ddl<'_> {
                 ColumnOption::Null => nullable.push(true),
                 ColumnOption::NotNull => nullable.push(false),
                 ColumnOption::Default(expr) => defaults.push(self.default(expr, &column)?),
+                // The caller binds the expression, once it knows all columns.
+                ColumnOption::Generated {
+                    generation_expr: Some(_),
+                    generated_as,
+                    ..
+                } => {
+                    reject(&[(
+                        *generated_as != GeneratedAs::ExpStored,
+                        "a generated column without STORED",
+                    )])?;
+                    defaults.push(ColumnDefault::None);
+                }
                 ColumnOption::Generated {
                     generated_as,
                     sequence_options,
-                    generation_expr,
                     ..
                 } => {
-                    refuse(&[(generation_expr.is_some(), "a generated column")])?;
                     start =
                         identity_start(&column, sequence_options.as_deref().unwrap_or_default())?;
                     nullable.push(false);
@@ -48,7 +58,9 @@ impl Ddl<'_> {
                         always: *generated_as == GeneratedAs::Always,
                     });
                 }
-                ColumnOption::Collation(collation) => check_collation(collation, ty)?,
+                ColumnOption::Collation(collation) => {
+                    column.collation = self.column_collation(collation, ty)?
+                }
                 option => match Constraint::of_column(&def.name, name.as_ref(), option)? {
                     Some(constraint) => constraints.push(constraint),
                     None => reject(&[(true, &option.to_string())])?,
@@ -78,9 +90,15 @@ impl Ddl<'_> {
 }
 
 pub(super) fn is_identity(def: &ast::ColumnDef) -> bool {
-    def.options
-        .iter()
-        .any(|of| matches!(of.option, ColumnOption::Generated { .. }))
+    def.options.iter().any(|of| {
+        matches!(
+            of.option,
+            ColumnOption::Generated {
+                generation_expr: None,
+                ..
+            }
+        )
+    })
 }
 
 pub(super) fn serial_type(data_type: &ast::DataType) -> Option<Type> {
@@ -96,25 +114,6 @@ pub(super) fn serial_type(data_type: &ast::DataType) -> Option<Type> {
         "bigserial" | "serial8" => Some(Type::Int8),
         _ => None,
     }
-}
-
-/// All text has the collation "C".
-fn check_collation(collation: &ast::ObjectName, ty: Type) -> Result<()> {
-    if !matches!(
-        ty.element().unwrap_or(ty),
-        Type::Text | Type::Varchar | Type::Char
-    ) {
-        return fail(
-            SqlState::DATATYPE_MISMATCH,
-            format!("type {ty} has no collations"),
-        );
-    }
-    let name = collation
-        .0
-        .last()
-        .and_then(ast::ObjectNamePart::as_ident)
-        .map(name_of);
-    refuse(&[(name.as_deref() != Some("default"), "COLLATE on a column")])
 }
 
 /// The sequence of an identity column.

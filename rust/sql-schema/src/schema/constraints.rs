@@ -2,17 +2,15 @@
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{CheckSpec, IndexSpec, Timing};
-use aurora_scan::expr::Expr;
 use aurora_session::Transaction;
 use sqlparser::ast::{self, ColumnOption, TableConstraint};
 
+use super::keys::needs_key;
 use super::names::Names;
 use super::{Ddl, reject};
 use crate::catalog::{SqlColumn, SqlTable, note, visible_column};
 use crate::error::{OrSql, fail};
-use crate::execute::{Host, Via, evaluate_constant};
-use crate::lower::lower;
-use crate::plan;
+use crate::execute::{Host, Via};
 use crate::syntax::tables::Clauses;
 use crate::syntax::{name_of, refuse, with_column_ids};
 
@@ -23,6 +21,10 @@ pub(super) struct Constraint<'t> {
     pub kind: Kind<'t>,
     pub timing: Timing,
     pub clauses: Clauses,
+    /// The columns of INCLUDE.
+    pub included: Vec<ast::Ident>,
+    /// NULLS NOT DISTINCT.
+    pub nulls_equal: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -79,6 +81,20 @@ impl<'t> Constraint<'t> {
         }
     }
 
+    /// Whether it has no name, and asks for the same index as another.
+    pub fn repeats(&self, other: &Constraint<'_>) -> bool {
+        let names = |of: &[ast::Ident]| Vec::from_iter(of.iter().map(name_of));
+        let index = |of: &Constraint<'_>| {
+            (
+                names(&of.columns),
+                names(&of.included),
+                of.timing,
+                of.nulls_equal,
+            )
+        };
+        self.name.is_none() && index(self) == index(other)
+    }
+
     pub fn new(
         name: Option<&ast::Ident>,
         columns: Vec<ast::Ident>,
@@ -90,6 +106,8 @@ impl<'t> Constraint<'t> {
             kind,
             timing: Timing::Immediate,
             clauses: Clauses::default(),
+            included: Vec::new(),
+            nulls_equal: false,
         }
     }
 
@@ -104,12 +122,13 @@ impl<'t> Constraint<'t> {
             characteristics,
         } = key;
         let has_options = index_name.is_some() || index_type.is_some() || !index_options.is_empty();
-        refuse(&[(
-            timing(characteristics.as_ref())? != Timing::Immediate,
-            "a deferrable primary key",
-        )])?;
-        let columns = key_columns(columns, include, has_options)?;
-        Ok(Constraint::new(name.as_ref(), columns, Kind::PrimaryKey))
+
+        let columns = key_columns(columns, has_options)?;
+        Ok(Constraint {
+            timing: timing(characteristics.as_ref())?,
+            included: include.clone(),
+            ..Constraint::new(name.as_ref(), columns, Kind::PrimaryKey)
+        })
     }
 
     fn unique(unique: &ast::UniqueConstraint) -> Result<Constraint<'t>> {
@@ -124,17 +143,16 @@ impl<'t> Constraint<'t> {
             characteristics,
             nulls_distinct,
         } = unique;
-        refuse(&[(
-            *nulls_distinct == ast::NullsDistinctOption::NotDistinct,
-            "NULLS NOT DISTINCT",
-        )])?;
+
         let has_options = index_name.is_some()
             || index_type.is_some()
             || !index_options.is_empty()
             || *index_type_display != ast::KeyOrIndexDisplay::None;
-        let columns = key_columns(columns, include, has_options)?;
+        let columns = key_columns(columns, has_options)?;
         Ok(Constraint {
             timing: timing(characteristics.as_ref())?,
+            included: include.clone(),
+            nulls_equal: *nulls_distinct == ast::NullsDistinctOption::NotDistinct,
             ..Constraint::new(name.as_ref(), columns, Kind::Unique)
         })
     }
@@ -235,13 +253,9 @@ pub fn set_constraints(
     set.or_sql()
 }
 
-fn key_columns(
-    columns: &[ast::IndexColumn],
-    include: &[ast::Ident],
-    has_options: bool,
-) -> Result<Vec<ast::Ident>> {
+fn key_columns(columns: &[ast::IndexColumn], has_options: bool) -> Result<Vec<ast::Ident>> {
     reject(&[(has_options, "an index option in a constraint")])?;
-    refuse(&[(!include.is_empty(), "INCLUDE")])?;
+
     let name = |part: &ast::IndexColumn| match &part.column.expr {
         ast::Expr::Identifier(name) if *part == ast::IndexColumn::from(name.clone()) => {
             Ok(name.clone())
@@ -254,7 +268,7 @@ fn key_columns(
     columns.iter().map(name).collect()
 }
 
-/// Refuses a column whose stored values cannot be searched.
+/// Refuses a column whose stored values cannot be searched. MySQL's dialect has no keys for those.
 pub(super) fn check_indexable(column: &SqlColumn) -> Result<()> {
     if column.is_searchable() {
         return Ok(());
@@ -306,6 +320,17 @@ impl<'a> Target<'a> {
         })
     }
 
+    /// Records the columns of an index's INCLUDE.
+    pub fn note_included(&self, names: &mut Names<'_>, index: &str, positions: &[usize]) {
+        if !positions.is_empty() {
+            let ids: Vec<String> = positions
+                .iter()
+                .map(|at| self.ids[*at].to_string())
+                .collect();
+            names.note(index, note::INCLUDED, ids.join(" "));
+        }
+    }
+
     pub fn names(&self, positions: impl IntoIterator<Item = usize>) -> Vec<&str> {
         positions
             .into_iter()
@@ -315,39 +340,65 @@ impl<'a> Target<'a> {
 }
 
 impl Ddl<'_> {
+    /// The positions of a primary key's columns, and whether the rows can be ordered by it. If not, it is a unique index.
     pub(super) fn key_positions(
         &self,
         columns: &[SqlColumn],
         constraint: &Constraint<'_>,
-    ) -> Result<Vec<usize>> {
+    ) -> Result<(Vec<usize>, bool)> {
         let positions = self.positions(columns, &constraint.columns)?;
-        positions
-            .iter()
-            .try_for_each(|position| check_indexable(&columns[*position]))?;
-        Ok(positions)
+        let is_plain = |at: &usize| !needs_key(&columns[*at]) && columns[*at].generation.is_none();
+        let orders_rows = constraint.timing == Timing::Immediate
+            && constraint.included.is_empty()
+            && positions.iter().all(is_plain);
+        Ok((positions, orders_rows))
     }
 
+    /// The index of a unique constraint, or of a primary key that needs one.
     pub(super) fn unique_spec(
         &self,
         table: &Target<'_>,
         constraint: &Constraint<'_>,
         names: &mut Names<'_>,
     ) -> Result<IndexSpec> {
-        let positions = self.key_positions(table.columns, constraint)?;
-        let name = names.claim(
-            constraint.name.clone(),
-            &table.names(positions.iter().copied()),
-            "key",
-        )?;
-        names.note(&name, note::CONSTRAINT, String::new());
-        let parts: Vec<_> = positions
+        let positions = self.positions(table.columns, &constraint.columns)?;
+        let included = self.included_positions(table, &constraint.included)?;
+        let (labels, suffix, kind) = match constraint.kind {
+            Kind::PrimaryKey => {
+                self.allow_format_10()?;
+                (Vec::new(), "pkey", note::PRIMARY)
+            }
+            _ => (
+                table.names(positions.iter().chain(&included).copied()),
+                "key",
+                "",
+            ),
+        };
+        let name = names.claim(constraint.name.clone(), &labels, suffix)?;
+        names.note(&name, note::CONSTRAINT, kind.to_owned());
+        table.note_included(names, &name, &included);
+        let parts = positions
             .iter()
-            .map(|position| (*position as u16, false))
-            .collect();
+            .map(|at| Ok((self.constraint_part(table, *at)?, false)));
         Ok(IndexSpec {
+            name,
+            parts: parts.collect::<Result<_>>()?,
+            unique: true,
+            nulls_equal: constraint.nulls_equal,
+            filter: None,
             timing: constraint.timing,
-            ..IndexSpec::by(&name, &parts, true)
         })
+    }
+
+    pub(super) fn included_positions(
+        &self,
+        table: &Target<'_>,
+        names: &[ast::Ident],
+    ) -> Result<Vec<usize>> {
+        names
+            .iter()
+            .map(|name| self.position(table.columns, name))
+            .collect()
     }
 
     pub(super) fn check_spec(
@@ -371,25 +422,11 @@ impl Ddl<'_> {
         names.note(&name, note::CONDITION, table.text_of(expr));
         Ok(CheckSpec { name, condition })
     }
-
-    /// An expression on a row, in the form in which the engine evaluates it for every interface.
-    pub(super) fn stored_expr(
-        &self,
-        columns: &[SqlColumn],
-        bound: &plan::Expr,
-        slots: usize,
-    ) -> Option<Expr> {
-        let mut constant = |part: &plan::Expr| {
-            part.is_fixed()
-                .then(|| evaluate_constant(part, slots, self.context).ok())?
-        };
-        lower(bound, &|slot| columns.get(slot).cloned(), &mut constant)
-    }
 }
 
 pub(super) fn unstorable(expr: &ast::Expr, place: &str) -> Error {
     let message = format!(
-        "{expr} is not supported in {place}; use comparisons, LIKE, simple text functions and arithmetic on exact numbers, and give numeric columns a precision"
+        "{expr} is not supported in {place}, because it depends on more than the row; use only immutable functions"
     );
     Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
 }

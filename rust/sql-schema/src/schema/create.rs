@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
-use aurora_engine::{IndexOn, Subject, TableSpec, Timing};
+use aurora_engine::{Subject, TableSpec};
 use aurora_page::{Column, KeyPart, Schema, SchemaError};
 use sqlparser::ast;
 
@@ -11,6 +11,7 @@ use super::Ddl;
 use super::columns::{is_identity, serial_type};
 use super::constraints::{Constraint, Kind, Target};
 use super::create_as::Arguments;
+use super::keys::generation_of;
 use super::names::{Names, check_new_column};
 use super::tables::{Tuned, parameter_text};
 use crate::catalog::{ColumnDefault, SqlColumn, note, short_name, tuning};
@@ -114,6 +115,8 @@ impl Ddl<'_> {
                 constraints.push(Constraint::of_table(constraint)?.with(clauses));
             }
         }
+        let generations: Vec<_> = defs.iter().map(|def| generation_of(def)).collect();
+        self.declare_generated(name, &mut columns, &generations)?;
         let mut spec = self.table_spec(name, columns, &constraints, names)?;
         if let Some(auto) = spec.auto.filter(|_| start > 1) {
             spec.declarations[usize::from(auto)].1.default = Some(start.to_string());
@@ -157,10 +160,14 @@ impl Ddl<'_> {
         let mut keys = constraints
             .iter()
             .filter(|constraint| matches!(constraint.kind, Kind::PrimaryKey));
-        let (mut key, mut key_name) = (Vec::new(), None);
+        let (mut key, mut key_name, mut indexed_key) = (Vec::new(), None, None);
         if let Some(constraint) = keys.next() {
-            key = self.key_positions(&columns, constraint)?;
-            key_name = Some(names.claim(constraint.name.clone(), &[], "pkey")?);
+            let orders_rows;
+            (key, orders_rows) = self.key_positions(&columns, constraint)?;
+            match orders_rows {
+                true => key_name = Some(names.claim(constraint.name.clone(), &[], "pkey")?),
+                false => indexed_key = Some(constraint),
+            }
         }
         if keys.next().is_some() {
             return Err(second_primary_key(name));
@@ -169,32 +176,33 @@ impl Ddl<'_> {
             columns[*position].nullable = false;
         }
         let (mut indexes, mut checks, mut references) = (Vec::new(), Vec::new(), Vec::new());
-        let mut unique_columns: Vec<Vec<_>> = vec![
-            key.iter()
-                .map(|position| (IndexOn::Column(*position as u16), false))
-                .collect(),
-        ];
+
         let table = Target {
             name,
             columns: &columns,
             key: &key,
             ids: (0..).take(columns.len()).collect(),
         };
-        for constraint in constraints {
+        indexes.extend(
+            indexed_key
+                .map(|key| self.unique_spec(&table, key, names))
+                .transpose()?,
+        );
+        for (at, constraint) in constraints.iter().enumerate() {
+            let is_repeated = || {
+                constraints
+                    .iter()
+                    .enumerate()
+                    .any(|(own, other)| match other.kind {
+                        Kind::PrimaryKey => constraint.repeats(other),
+                        Kind::Unique => own < at && constraint.repeats(other),
+                        _ => false,
+                    })
+            };
             match constraint.kind {
-                Kind::Unique => {
-                    let index = self.unique_spec(&table, constraint, names)?;
-                    // As in PostgreSQL, a repeated constraint gets no second index.
-                    if constraint.name.is_some()
-                        || constraint.timing != Timing::Immediate
-                        || !unique_columns.contains(&index.parts)
-                    {
-                        unique_columns.extend(
-                            (index.timing == Timing::Immediate).then(|| index.parts.clone()),
-                        );
-                        indexes.push(index);
-                    }
-                }
+                // As in PostgreSQL, a repeated constraint gets no second index.
+                Kind::Unique if is_repeated() => {}
+                Kind::Unique => indexes.push(self.unique_spec(&table, constraint, names)?),
                 Kind::Check(expr) => {
                     let check = self.check_spec(&table, constraint.name.clone(), expr, names)?;
                     if constraint.clauses.is_no_inherit {
@@ -215,6 +223,9 @@ impl Ddl<'_> {
                     names,
                 )?);
             }
+        }
+        if indexed_key.is_some() {
+            key.clear();
         }
         Ok(TableSpec {
             indexes,

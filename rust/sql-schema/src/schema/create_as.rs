@@ -59,7 +59,12 @@ impl Ddl<'_> {
         for (position, result) in results.into_iter().enumerate() {
             let name = source.names.get(position).cloned().unwrap_or(result.name);
             check_new_column(&columns, &name)?;
-            columns.push(SqlColumn::new(name, result.ty, result.modifier)?);
+            let collation = result.shape.collation.collation();
+            collation.map_or(Ok(()), |of| self.use_collation(of))?;
+            columns.push(SqlColumn {
+                collation,
+                ..SqlColumn::new(name, result.ty, result.modifier)?
+            });
         }
         let spec = spec_of_columns(&mut columns.clone(), Vec::new(), &|position| {
             position as u16

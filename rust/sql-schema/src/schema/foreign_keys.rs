@@ -2,17 +2,20 @@
 
 use aurora_datum::{Result, SqlState, comparison_type};
 use aurora_engine::{
-    IndexOn, IndexSpec, ReferenceAction, ReferenceDef, ReferenceSpec, SchemaChange, Table, Timing,
-    can_refer,
+    IndexOn, IndexSpec, ReferenceAction, ReferenceDef, ReferenceSpec, SchemaChange, Subject, Table,
+    Timing, can_refer,
 };
 use sqlparser::ast::{self, ReferentialAction};
 
 use super::Ddl;
-use super::constraints::{Constraint, Target, check_indexable};
+use super::constraints::{Constraint, Target};
+use super::keys::{needs_key, reference_key};
 use super::names::{Names, index_specs};
 use super::objects::still_needed;
-use crate::catalog::{ColumnDefault, SqlColumn, has_key};
+use crate::catalog::{ColumnDefault, SqlColumn, has_key, note, primary_key};
+
 use crate::error::fail;
+use crate::stored::KeyForm;
 use crate::syntax::{Privileges, refuse};
 
 impl Ddl<'_> {
@@ -32,17 +35,26 @@ impl Ddl<'_> {
                 })
             })
             .transpose()?;
-        let (parent_columns, parent_key, indexes) = match &other {
+        let parent_key = other
+            .as_ref()
+            .map_or(table.key.to_vec(), |of| primary_key(of.table()));
+        let (parent_columns, ids, indexes) = match &other {
             Some(other) => (
                 &other.columns[..],
-                if has_key(other.table()) {
-                    other.key()
-                } else {
-                    Vec::new()
-                },
+                Target::of(other, &[]).ids,
                 index_specs(other.table()),
             ),
-            None => (table.columns, table.key.to_vec(), indexes.to_vec()),
+            None => (table.columns, table.ids.clone(), indexes.to_vec()),
+        };
+        let referable_columns = |index: &IndexSpec| referable_columns(index, &ids);
+        // The parent may be the table that is being created.
+        let orders_rows = match self.try_lock(&parent)? {
+            Some(parent) => has_key(parent.table()),
+            None => !names.notes.iter().any(|((of, label), text)| {
+                matches!(of, Subject::Member(_))
+                    && label == note::CONSTRAINT
+                    && text == note::PRIMARY
+            }),
         };
         let own = self.positions(table.columns, &constraint.columns)?;
         let referred = match &key.referred_columns[..] {
@@ -61,7 +73,8 @@ impl Ddl<'_> {
         let unique = indexes
             .iter()
             .filter_map(|index| Some((Some(index.name.clone()), referable_columns(index)?)));
-        let Some((parent_index, order)) = [(None, parent_key)]
+        let Some((parent_index, order)) = orders_rows
+            .then_some((None, parent_key))
             .into_iter()
             .chain(unique)
             .find(|(_, key)| is_referred(key))
@@ -94,8 +107,17 @@ impl Ddl<'_> {
         let mut pairs: Vec<_> = own.iter().copied().zip(referred).collect();
         pairs.sort_by_key(|(_, referred)| order.iter().position(|part| part == referred));
         let actions = [key.on_delete, key.on_update].map(action);
-        for (own, referred) in &pairs {
+        let target = indexes
+            .iter()
+            .find(|index| Some(&index.name) == parent_index.as_ref());
+        let mut keys = Vec::new();
+        for (place, (own, referred)) in pairs.iter().enumerate() {
             check_column(&table.columns[*own], &parent_columns[*referred], actions)?;
+            if let Some((IndexOn::Expr(part), _)) = target.map(|index| &index.parts[place])
+                && let Some(form) = KeyForm::of(part)
+            {
+                keys.push((place, reference_key(self, table, *own, &form)?));
+            }
         }
         let spec = ReferenceSpec {
             name: names.claim(constraint.name.clone(), &table.names(own), "fkey")?,
@@ -105,7 +127,7 @@ impl Ddl<'_> {
             on_delete: actions[0],
             on_update: actions[1],
             timing: constraint.timing,
-            keys: Vec::new(),
+            keys,
         };
         self.note_foreign_key(table, constraint, &spec, names)
             .map(|()| spec)
@@ -135,10 +157,11 @@ impl Ddl<'_> {
     }
 }
 
-fn referable_columns(index: &IndexSpec) -> Option<Vec<usize>> {
+/// `ids` are those of the table's columns.
+fn referable_columns(index: &IndexSpec, ids: &[u16]) -> Option<Vec<usize>> {
     let column = |(on, _): &(IndexOn, bool)| match on {
         IndexOn::Column(position) => Some(usize::from(*position)),
-        IndexOn::Expr(_) => None,
+        IndexOn::Expr(part) => ids.iter().position(|id| Some(*id) == part.keyed_column()),
     };
     let is_plain = index.unique && index.filter.is_none() && index.timing == Timing::Immediate;
     is_plain.then(|| index.parts.iter().map(column).collect())?
@@ -167,8 +190,23 @@ pub(super) fn check_column(
             format!("column \"{name}\" of type {ty} cannot reference a column of type {wanted}"),
         );
     }
-    check_indexable(own)?;
-    if !can_refer(own.stored, referred.stored) {
+    let is_set = |action| {
+        matches!(
+            action,
+            ReferenceAction::SetNull | ReferenceAction::SetDefault
+        )
+    };
+    let cascades = actions[1] == ReferenceAction::Cascade;
+    if own.generation.is_some() && (cascades || actions.into_iter().any(is_set)) {
+        return fail(
+            SqlState::SYNTAX_ERROR,
+            "invalid action for foreign key constraint containing generated column",
+        );
+    }
+    // Keys compare values of any two types, but a cascade copies the stored value.
+    let is_stored_alike =
+        own.is_searchable() == referred.is_searchable() && can_refer(own.stored, referred.stored);
+    if !is_stored_alike && (cascades || !needs_key(referred)) {
         let message = format!(
             "a foreign key from type {ty} to type {wanted} is not supported; give column \"{name}\" type {wanted}"
         );

@@ -1,11 +1,10 @@
 //! CREATE INDEX, and dropping an index.
 
-use aurora_datum::{Result, SqlState};
-use aurora_engine::{IndexOn, IndexSpec, SchemaChange};
-use aurora_scan::expr::Expr;
-use sqlparser::ast::{self, OrderBySort};
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::{IndexSpec, SchemaChange};
+use sqlparser::ast;
 
-use super::constraints::{Target, check_indexable, unstorable};
+use super::constraints::Target;
 use super::{Ddl, reject};
 use crate::catalog::{SqlTable, note};
 use crate::error::{OrSql, fail};
@@ -40,17 +39,9 @@ impl Ddl<'_> {
                 "a schema in the name of a new index",
             ),
         ])?;
-        refuse(&[
-            (
-                using
-                    .as_ref()
-                    .is_some_and(|method| *method != ast::IndexType::BTree),
-                "an index method other than btree",
-            ),
-            (!include.is_empty(), "INCLUDE"),
-            (*nulls_distinct == Some(false), "NULLS NOT DISTINCT"),
-            (!with.is_empty(), "a storage option of an index"),
-        ])?;
+        refuse(&[(!with.is_empty(), "a storage option of an index")])?;
+        let method = method_of(using.as_ref())?;
+        check_method(method, create)?;
         let on = self.table_name(on)?;
         let table = if *concurrently {
             self.check_table(&on, |table| self.require_owner_of(table))?;
@@ -58,18 +49,15 @@ impl Ddl<'_> {
         } else {
             self.lock_owned(&on)?
         };
-        let filter = predicate.as_ref().map(|tree| {
-            self.index_expr(
-                &table,
-                tree,
-                self.bind_on_row(tree, table.name(), &table.columns, true)?,
-            )
-        });
-        let filter = filter.transpose()?;
-        let parts: Vec<_> = columns
-            .iter()
-            .map(|part| self.index_part(&table, part))
-            .collect::<Result<_>>()?;
+        let target = Target::of(&table, &[]);
+        let filter = predicate
+            .as_ref()
+            .map(|tree| self.index_condition(&target, tree))
+            .transpose()?;
+        let (mut parts, included) = (Vec::new(), self.included_positions(&target, include)?);
+        for written in columns {
+            parts.push(self.index_part(&target, written, method, &parts)?);
+        }
         let name = name
             .as_ref()
             .map(|name| self.new_short_name(name))
@@ -78,46 +66,30 @@ impl Ddl<'_> {
         if *if_not_exists && name.as_ref().is_some_and(|name| names.has_relation(name)) {
             return Ok(());
         }
-        let labels: Vec<String> = columns
-            .iter()
-            .map(|part| label(&part.column.expr))
-            .collect();
+        let labels = columns.iter().map(|part| label(&part.column.expr));
+        let labels = numbered(labels.chain(include.iter().map(name_of)));
         let name = names.claim(
             name,
             &labels.iter().map(String::as_str).collect::<Vec<_>>(),
             "idx",
         )?;
-        let target = Target::of(&table, &[]);
         predicate
             .iter()
             .for_each(|tree| names.note(&name, note::CONDITION, target.text_of(tree)));
-        for (at, (written, (on, descending))) in columns.iter().zip(&parts).enumerate() {
-            if let IndexOn::Expr(_) = on {
-                names.note(
-                    &name,
-                    &note::expression(at),
-                    target.text_of(&written.column.expr),
-                );
-            }
-            if written
-                .column
-                .options
-                .nulls_first
-                .is_some_and(|first| first != *descending)
-            {
-                names.note(&name, &note::nulls_moved(at), String::new());
-            }
-            if let Some(class) = &written.operator_class {
-                names.note(
-                    &name,
-                    &note::operator_class(at),
-                    class.to_string().to_ascii_lowercase(),
-                );
-            }
+        target.note_included(&mut names, &name, &included);
+        if method != "btree" {
+            names.note(&name, note::METHOD, method.to_owned());
+        }
+        for (label, text) in parts.iter().flat_map(|part| &part.notes) {
+            names.note(&name, label, text.clone());
         }
         let spec = IndexSpec {
             name,
-            parts,
+            parts: parts
+                .into_iter()
+                .map(|part| (part.on, part.descending))
+                .collect(),
+            nulls_equal: *unique && *nulls_distinct == Some(false),
             unique: *unique,
             filter,
             ..IndexSpec::default()
@@ -139,49 +111,6 @@ impl Ddl<'_> {
         self.store_notes(table.name(), names)
     }
 
-    /// The place of nulls is not stored: a scan moves them where a query wants them.
-    fn index_part(&self, table: &SqlTable, part: &ast::IndexColumn) -> Result<(IndexOn, bool)> {
-        let ast::OrderByExpr {
-            expr,
-            options,
-            with_fill,
-        } = &part.column;
-        let descending = options.sort == Some(OrderBySort::Desc);
-        reject(&[(
-            with_fill.is_some() || matches!(options.sort, Some(OrderBySort::Using(_))),
-            "this order in an index",
-        )])?;
-        refuse(&[(
-            !part.operator_class.as_ref().is_none_or(orders_by_bytes),
-            "an operator class",
-        )])?;
-        let (bound, slots) = self.bind_on_row(expr, table.name(), &table.columns, false)?;
-        if let Some(position) = bound.as_slot() {
-            check_indexable(&table.columns[position])?;
-            return Ok((IndexOn::Column(position as u16), descending));
-        }
-        Ok((
-            IndexOn::Expr(self.index_expr(table, expr, (bound, slots))?),
-            descending,
-        ))
-    }
-
-    fn index_expr(
-        &self,
-        table: &SqlTable,
-        tree: &ast::Expr,
-        (bound, slots): (crate::plan::Expr, usize),
-    ) -> Result<Expr> {
-        if !bound.is_fixed() {
-            return fail(
-                SqlState::INVALID_OBJECT_DEFINITION,
-                "an index expression can call only immutable functions",
-            );
-        }
-        self.stored_expr(&table.columns, &bound, slots)
-            .ok_or_else(|| unstorable(tree, "an index"))
-    }
-
     pub(super) fn drop_index(&self, table: &SqlTable, name: &str, cascade: bool) -> Result<()> {
         let what = format!("index \"{name}\"");
         if !table.table().definition.referenced.is_empty() {
@@ -193,18 +122,67 @@ impl Ddl<'_> {
     }
 }
 
-/// These operator classes have the order that all text has here.
-fn orders_by_bytes(class: &ast::ObjectName) -> bool {
-    let name = class.to_string().to_ascii_lowercase();
-    matches!(
-        name.as_str(),
-        "text_pattern_ops" | "varchar_pattern_ops" | "bpchar_pattern_ops"
-    )
+/// Every index is a B-tree, which also serves the searches of these other methods.
+fn method_of(using: Option<&ast::IndexType>) -> Result<&'static str> {
+    let name = using.map_or("btree".to_owned(), |name| {
+        name.to_string().to_ascii_lowercase()
+    });
+    match name.trim_matches('"') {
+        "btree" => Ok("btree"),
+        "hash" => Ok("hash"),
+        "brin" => Ok("brin"),
+        name @ ("gin" | "gist" | "spgist") => {
+            Err(Error::unsupported(format!("the index method {name}")))
+        }
+        name => fail(
+            SqlState::UNDEFINED_OBJECT,
+            format!("access method \"{name}\" does not exist"),
+        ),
+    }
+}
+
+/// Refuses what PostgreSQL's method of that name cannot do.
+fn check_method(method: &str, create: &ast::CreateIndex) -> Result<()> {
+    let features = [
+        (create.unique, "unique indexes"),
+        (!create.include.is_empty(), "included columns"),
+        (
+            method == "hash" && create.columns.len() > 1,
+            "multicolumn indexes",
+        ),
+    ];
+    match features
+        .iter()
+        .find(|(is_used, _)| *is_used && method != "btree")
+    {
+        Some((_, feature)) => fail(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            format!("access method \"{method}\" does not support {feature}"),
+        ),
+        None => Ok(()),
+    }
+}
+
+/// A label that is repeated gets a number.
+fn numbered(labels: impl Iterator<Item = String>) -> Vec<String> {
+    let mut all = Vec::new();
+    for label in labels {
+        let others = (1..=all.len()).map(|number| format!("{label}{number}"));
+        all.extend(
+            std::iter::once(label.clone())
+                .chain(others)
+                .find(|own| !all.contains(own)),
+        );
+    }
+    all
 }
 
 /// What a part contributes to the generated name of its index.
 fn label(mut expr: &ast::Expr) -> String {
-    while let ast::Expr::Nested(inner) | ast::Expr::Cast { expr: inner, .. } = expr {
+    while let ast::Expr::Nested(inner)
+    | ast::Expr::Cast { expr: inner, .. }
+    | ast::Expr::Collate { expr: inner, .. } = expr
+    {
         expr = inner;
     }
     let name = match expr {

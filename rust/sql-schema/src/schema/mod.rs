@@ -16,6 +16,7 @@ mod faults;
 mod foreign_keys;
 mod guard;
 mod index;
+mod keys;
 mod lock;
 mod mysql;
 mod names;

@@ -1,92 +1,187 @@
-//! Checks and indexes that compute something from a column. They are bound for its type, so a new type replaces them.
+//! Checks, indexes and keys that compute something from a column. They are bound for its type, so a new type replaces them.
+
+use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, quoted};
-use aurora_engine::{SchemaChange, Subject};
+use aurora_engine::{IndexSource, Subject, Table};
 
+use super::Ddl;
 use super::alter::Alteration;
-use crate::catalog::{FullName, note};
-use crate::system::{constraint_definition, index_definition};
+use super::keys::needs_key;
+use crate::catalog::{
+    FullName, SqlColumn, has_key, is_unique_constraint, key_name, note, visible_indexes,
+};
+use crate::system::{Directory, constraint_definition, index_definition};
+
+/// A constraint or an index, with its table as that was before the change.
+struct Member {
+    table: Arc<Table>,
+    name: String,
+    is_constraint: bool,
+}
+
+/// The subject and the label of the comment on a constraint, and of that on an index.
+fn comment_notes(table: &Table, name: &str) -> [(Subject, &'static str); 2] {
+    match has_key(table) && key_name(table) == name {
+        true => [note::KEY_COMMENT, note::INDEX_COMMENT].map(|label| (Subject::Table, label)),
+        false => [note::COMMENT, note::INDEX_COMMENT]
+            .map(|label| (Subject::Member(name.to_owned()), label)),
+    }
+}
+
+impl Member {
+    /// The statement that declares it.
+    fn statement(&self, directory: &Directory) -> Option<String> {
+        if !self.is_constraint {
+            return index_definition(
+                directory,
+                directory.index_oid(&self.table, &self.name)?,
+                0,
+                false,
+            );
+        }
+        let text = constraint_definition(
+            directory,
+            directory.constraint_oid(&self.table, &self.name)?,
+            true,
+        )?;
+        let table = FullName::of_stored(&self.table.name);
+        let [schema, table, name] =
+            [&table.schema, &table.name, &self.name].map(|name| quoted(name));
+        Some(format!(
+            "ALTER TABLE {schema}.{table} ADD CONSTRAINT {name} {text}"
+        ))
+    }
+
+    fn drop(&self, ddl: Ddl<'_>) -> Result<()> {
+        let table = ddl.lock(&self.table.name)?;
+        match self.is_constraint {
+            true => Alteration { ddl, table }.drop_constraint(&self.name, false, false),
+            false => ddl.drop_index(&table, &self.name, false),
+        }
+    }
+
+    fn declare(&self, ddl: Ddl<'_>, text: &str) -> Result<()> {
+        // A position would refer to this text, and not to the caller's.
+        let about = |error: Error| match error.position() {
+            Some(_) => Error::new(error.state(), format!("in \"{}\": {error}", self.name)),
+            None => error,
+        };
+        ddl.run_generated(text).map_err(about)?;
+        let (old, new) = (&self.table, ddl.table(&self.table.name)?);
+        for (from, to) in comment_notes(old, &self.name)
+            .into_iter()
+            .zip(comment_notes(new.table(), &self.name))
+        {
+            let comment = old.definition.annotation(from.0, from.1);
+            ddl.annotate(&old.name, to.0, to.1, comment.map(str::to_owned))?;
+        }
+        Ok(())
+    }
+}
 
 impl Alteration<'_> {
-    /// Drops the checks and the indexes that SQL has declared on the values of a column, runs `change`, and declares them again.
+    /// Whether a column is indexed, and has keys in place of its values before or after it is replaced.
+    pub fn changes_keys(&self, position: usize, new: &SqlColumn) -> bool {
+        let table = self.table.table();
+        let parts = || {
+            table
+                .indexes
+                .iter()
+                .flat_map(|index| index.parts())
+                .filter(|(of, _)| of.column() == Some(position as u16))
+        };
+        let is_indexed = parts().next().is_some() || self.declared_key().contains(&position);
+        is_indexed && (needs_key(new) || new.collation.is_some_and(|of| of.locale.is_icu))
+            || parts().any(|(source, _)| matches!(source, IndexSource::Expr(_)))
+    }
+
+    /// Drops the checks and the indexes that SQL has declared on the values of a column, runs `change`, and declares them
+    /// again. If it `rekeys`, it does so with all indexes, keys and foreign keys that have the column.
     pub fn recomputing(
         &mut self,
         position: usize,
+        rekeys: bool,
         change: impl FnOnce(&mut Self) -> Result<()>,
     ) -> Result<()> {
-        let (table, directory) = (self.table.table().clone(), self.ddl.directory()?);
-        let name = FullName::of_stored(&table.name);
-        let annotations = &table.definition.annotations;
-        let has_text = |member: &str| {
-            let mut notes = annotations
-                .keys()
-                .filter(|(subject, _)| *subject == Subject::Member(member.to_owned()));
-            notes.any(|(_, label)| label == note::CONDITION || label.starts_with(note::EXPRESSION))
-        };
+        let (members, directory) = (self.members_on(position, rekeys)?, self.ddl.directory()?);
+        let statements: Option<Vec<_>> =
+            members.iter().map(|of| of.statement(&directory)).collect();
         let unknown = || {
             Error::new(
                 SqlState::INTERNAL_ERROR,
                 "the catalog lacks a check or an index of this column",
             )
         };
-        let mut statements = Vec::new();
-        for check in table
-            .checks
+        let statements = statements.ok_or_else(unknown)?;
+        members
             .iter()
-            .filter(|check| check.condition.columns().contains(&position) && has_text(&check.name))
-        {
-            let text = directory
-                .constraint_oid(&table, &check.name)
-                .and_then(|oid| constraint_definition(&directory, oid, true));
-            let (schema, own, member) = (
-                quoted(&name.schema),
-                quoted(&name.name),
-                quoted(&check.name),
-            );
-            statements.push((
-                check.name.as_str(),
-                format!(
-                    "ALTER TABLE {schema}.{own} ADD CONSTRAINT {member} {}",
-                    text.ok_or_else(unknown)?
-                ),
-            ));
-            self.apply(SchemaChange::DropConstraint(check.name.clone()))?;
-        }
-        for index in table
-            .indexes
-            .iter()
-            .filter(|index| index.computes_from(position) && has_text(index.name()))
-        {
-            let text = directory
-                .index_oid(&table, index.name())
-                .and_then(|oid| index_definition(&directory, oid, 0, false));
-            statements.push((index.name(), text.ok_or_else(unknown)?));
-            self.apply(SchemaChange::DropIndex(index.name().to_owned()))?;
-        }
+            .rev()
+            .try_for_each(|member| member.drop(self.ddl))?;
+        self.reload()?;
         change(self)?;
-        for (member, text) in statements {
-            // A position would refer to this text, and not to the caller's.
-            let about = |error: Error| {
-                if error.position().is_some() {
-                    Error::new(error.state(), format!("in \"{member}\": {error}"))
-                } else {
-                    error
-                }
-            };
-            self.ddl.run_generated(&text).map_err(about)?;
-            for label in [note::COMMENT, note::INDEX_COMMENT] {
-                let subject = Subject::Member(member.to_owned());
-                self.ddl.annotate(
-                    &table.name,
-                    subject.clone(),
-                    label,
-                    table
-                        .definition
-                        .annotation(subject, label)
-                        .map(str::to_owned),
-                )?;
-            }
+        for (member, text) in members.iter().zip(statements) {
+            member.declare(self.ddl, &text)?;
         }
         self.reload()
+    }
+
+    /// Each comes after those that it depends on.
+    fn members_on(&self, position: usize, rekeys: bool) -> Result<Vec<Member>> {
+        let (table, column, mut members) = (self.table.table(), position as u16, Vec::new());
+        let mut add = |table: &Arc<Table>, name: &str, is_constraint| {
+            members.push(Member {
+                table: table.clone(),
+                name: name.to_owned(),
+                is_constraint,
+            })
+        };
+        let has_text = |member: &str| {
+            let mut notes = table
+                .definition
+                .annotations
+                .keys()
+                .filter(|(subject, _)| *subject == Subject::Member(member.to_owned()));
+            notes.any(|(_, label)| label == note::CONDITION || label.starts_with(note::EXPRESSION))
+        };
+        if rekeys && has_key(table) && table.is_key(column) {
+            add(table, &self.table.key_name, true);
+        }
+        for check in &table.checks {
+            if check.condition.columns().contains(&position) && has_text(&check.name) {
+                add(table, &check.name, true);
+            }
+        }
+        for index in visible_indexes(table) {
+            let has_column = index
+                .parts()
+                .any(|(source, _)| source.column() == Some(column));
+            if rekeys && has_column || index.computes_from(position) && has_text(index.name()) {
+                add(
+                    table,
+                    index.name(),
+                    is_unique_constraint(table, index.name()),
+                );
+            }
+        }
+        let others = table
+            .definition
+            .referenced
+            .iter()
+            .filter(|name| **name != table.name);
+        for name in others.chain([&table.name]).filter(|_| rekeys) {
+            let child = self.ddl.lock(name)?;
+            for key in &child.table().references {
+                let referred = table
+                    .referred_columns(key.def.parent_index.as_deref())
+                    .unwrap_or_default();
+                if *name == table.name && key.columns.contains(&column)
+                    || key.def.parent == table.name && referred.contains(&column)
+                {
+                    add(child.table(), &key.def.name, true);
+                }
+            }
+        }
+        Ok(members)
     }
 }

@@ -8,6 +8,7 @@ use aurora_page::{Schema, Value};
 
 use super::Ddl;
 use super::create::spec_of_columns;
+use super::keys::refresh_types;
 use crate::bind::bind_default;
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, has_key};
 use crate::error::{OrSql, fail};
@@ -123,7 +124,8 @@ impl Rewrite {
     }
 
     pub fn run(self, ddl: &Ddl<'_>) -> Result<()> {
-        let (spec, columns) = self.spec()?;
+        let (mut spec, columns) = self.spec()?;
+        refresh_types(&mut spec, &*ddl.objects()?);
         let Rewrite {
             table,
             parts,

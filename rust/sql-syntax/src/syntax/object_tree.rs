@@ -4,6 +4,7 @@ use std::fmt;
 
 use aurora_datum::Type;
 
+use super::keys::CollationSource;
 use super::roles::{RoleName, RoleStatement};
 use super::tables::{Maintenance, Persistence, Tuning};
 
@@ -20,10 +21,11 @@ pub enum ObjectKind {
     Sequence,
     Type,
     Index,
+    Collation,
     Role,
 }
 
-pub(super) const KINDS: [(&str, ObjectKind); 9] = [
+pub(super) const KINDS: [(&str, ObjectKind); 10] = [
     ("database", ObjectKind::Database),
     ("schema", ObjectKind::Schema),
     ("extension", ObjectKind::Extension),
@@ -32,6 +34,7 @@ pub(super) const KINDS: [(&str, ObjectKind); 9] = [
     ("sequence", ObjectKind::Sequence),
     ("type", ObjectKind::Type),
     ("index", ObjectKind::Index),
+    ("collation", ObjectKind::Collation),
     ("role", ObjectKind::Role),
 ];
 
@@ -84,6 +87,7 @@ pub enum Creation {
         schema: Option<String>,
         version: Option<String>,
     },
+    Collation(CollationSource),
     Sequence(SequenceOptions),
     Enum(Vec<String>),
 }
@@ -166,6 +170,7 @@ impl Creation {
             Creation::Database(_) => ObjectKind::Database,
             Creation::Schema(_) => ObjectKind::Schema,
             Creation::Extension { .. } => ObjectKind::Extension,
+            Creation::Collation(_) => ObjectKind::Collation,
             Creation::Sequence(_) => ObjectKind::Sequence,
             Creation::Enum(_) => ObjectKind::Type,
         }

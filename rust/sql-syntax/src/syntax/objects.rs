@@ -58,21 +58,23 @@ impl Reader<'_> {
     }
 
     fn create(&mut self) -> Result<Option<ObjectStatement>> {
-        use ObjectKind::{Database, Schema, Sequence, Type};
+        use ObjectKind::{Collation, Database, Schema, Sequence, Type};
         let persistence = self.persistence();
         if persistence != Persistence::Permanent && !begins_with(self.rest, "sequence") {
             return Ok(None);
         }
-        let Some(kind @ (Database | Schema | Sequence | Type)) = self.kind() else {
+        let Some(kind @ (Collation | Database | Schema | Sequence | Type)) = self.kind() else {
             return Ok(None);
         };
-        let is_optional = matches!(kind, Schema | Sequence) && self.take("if not exists");
+        let is_optional =
+            matches!(kind, Collation | Schema | Sequence) && self.take("if not exists");
         let name = match kind == Schema && begins_with(self.rest, "authorization") {
             // The schema is named after its owner.
             true => Vec::new(),
             false => self.name_of(kind)?,
         };
         let what = match kind {
+            Collation => Creation::Collation(self.collation_source()?),
             Sequence => Creation::Sequence(SequenceOptions {
                 persistence: Some(persistence),
                 ..self.sequence_options()?
@@ -160,7 +162,9 @@ impl Reader<'_> {
                 return Err(Error::unsupported("OWNER TO beside another action"));
             }
             ObjectAction::SetOwner(owner)
-        } else if matches!(kind, Table | View | Sequence | Type) && self.take("set schema") {
+        } else if matches!(kind, Table | View | Sequence | ObjectKind::Collation | Type)
+            && self.take("set schema")
+        {
             ObjectAction::SetSchema(self.identifier()?)
         } else if kind == Index
             && let Some(tuning) = self.tuning()?
@@ -441,7 +445,7 @@ impl Reader<'_> {
         })
     }
 
-    fn name_of(&mut self, kind: ObjectKind) -> Result<Path> {
+    pub(super) fn name_of(&mut self, kind: ObjectKind) -> Result<Path> {
         match kind {
             ObjectKind::Database
             | ObjectKind::Schema

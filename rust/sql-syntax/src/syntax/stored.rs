@@ -209,10 +209,11 @@ pub fn with_column_ids(mut expr: &ast::Expr, id_of: &dyn Fn(&str) -> Option<u16>
             1
         };
         let name = pieces.get(at + count - 1)?.name()?;
-        // The name of a function or of a type may also be that of a column.
-        let is_other = pieces
-            .get(at + count)
-            .is_some_and(|next| matches!(next.token, Token::LParen | Token::SingleQuotedString(_)));
+        // The name of a function, a type or a collation may also be that of a column.
+        let is_other = is_at(pieces, at.checked_sub(1), &["collate"])
+            || pieces.get(at + count).is_some_and(|next| {
+                matches!(next.token, Token::LParen | Token::SingleQuotedString(_))
+            });
         Some((count, format!("${}", id_of(&name).filter(|_| !is_other)?)))
     })
 }

@@ -81,6 +81,14 @@ fn hide_values(error: &mut EngineError, is_secret: &dyn Fn(&str) -> bool) {
         } if is_secret(table) => {
             (*key, *parts) = (HIDDEN.into(), [HIDDEN.into()].into());
         }
+        E::SqlCall {
+            table,
+            member,
+            message,
+            ..
+        } if is_secret(table) => {
+            *message = format!("cannot compute \"{member}\": {HIDDEN}");
+        }
         E::LoadDuplicate { table, key, .. }
         | E::ParentMissing { table, key, .. }
         | E::ParentReferenced {

@@ -5,6 +5,7 @@ use aurora_page::{KeyBuf, Value};
 
 use super::{Changer, FOR_UPDATE, append};
 use crate::catalog::SqlTable;
+use crate::error::OrSql;
 use crate::execute::env::Env;
 use crate::execute::lock::{MAX_REREADS, lock_row};
 use crate::execute::operator::Node;
@@ -229,6 +230,7 @@ fn new_row<'p>(
     }
     let is_generated = auto.is_some_and(|auto| row[auto].is_null());
     number_row(env, table, &mut row)?;
+    table.table().generate(&mut row).or_sql()?;
     Ok((row, is_generated))
 }
 

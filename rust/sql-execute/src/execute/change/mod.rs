@@ -4,6 +4,7 @@
 //! write. ON CONFLICT is the exception: each row depends on the writes before it.
 
 mod compound;
+mod generated;
 mod in_turn;
 mod merge;
 
@@ -376,6 +377,9 @@ impl<'p> Changer<'p> {
             changes.push((*position as u16, value));
             env.slots[self.slots[*position]] = datum;
         }
+        if violation.is_none() {
+            generated::complete_update(self.table, (env.slots, self.slots), &mut changes)?;
+        }
         let write = Write::Update(key, changes);
         match violation {
             Some(error) => Err(with_failing_row(
@@ -431,7 +435,7 @@ impl<'p> Changer<'p> {
             );
         }
         // As in PostgreSQL, a row that is rejected has still used up its number.
-        let checked =
+        let checked: Result<()> =
             new.iter()
                 .zip(values)
                 .enumerate()
@@ -451,7 +455,7 @@ impl<'p> Changer<'p> {
         if let Some(position) = generated {
             new[position] = self.table.columns[position].to_datum(row[position].as_ref())?;
         }
-        match checked {
+        match checked.and_then(|()| generated::complete_row(self.table, &mut new, &mut row)) {
             Err(error) if Error::state(&error) == SqlState::NOT_NULL_VIOLATION => {
                 Err(with_failing_row(error, env, self.table, Some(new)))
             }

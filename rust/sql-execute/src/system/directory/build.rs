@@ -11,6 +11,7 @@ use aurora_engine::{Subject, Table};
 
 use super::entries::{Attribute, BuiltIn, Counter, Relation, RelationKind};
 use super::family::{Claim, Family, Moves, Origin};
+use super::members::named_text;
 use crate::catalog::{
     ColumnDefault, FullName, Object, ObjectBody, Sequence, Serial, SqlColumn, column_subject,
     declared_type, hashed_oid, note,
@@ -231,7 +232,13 @@ impl Builder<'_> {
         };
         let is_identity = || Serial::of(table).is_some_and(|serial| serial.is_identity);
         let (default, identity) = match &column.default {
-            ColumnDefault::None => (None, ""),
+            ColumnDefault::None => (
+                column
+                    .generation
+                    .as_ref()
+                    .map(|of| with_usual_types(&named_text(table, &of.text))),
+                "",
+            ),
             ColumnDefault::Value(value) => (Some(literal(value, &column)), ""),
             ColumnDefault::Expression(_) if column.generated == Some(true) => (None, "a"),
             ColumnDefault::Expression(_) if column.generated.is_some() => (None, "d"),
@@ -245,6 +252,8 @@ impl Builder<'_> {
         };
         Some(Attribute {
             not_null: !column.nullable,
+            generated_in: column.generation.is_some().then(|| self.oid("table", "")),
+            collation: column.collation,
             default_oid: if default.is_some() {
                 self.oid("default", &column.name)
             } else {

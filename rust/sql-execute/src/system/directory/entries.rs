@@ -7,7 +7,8 @@ use aurora_datum::{Function, Modifier, Type};
 use aurora_engine::{ReferenceDef, Table, Timing};
 
 use crate::catalog::{
-    FullName, Object, ObjectBody, Sequence, View, has_key, internal_name, visible_indexes,
+    FullName, Object, ObjectBody, Sequence, TextCollation, View, has_key, internal_name,
+    visible_indexes,
 };
 
 /// The OID of the first view of the catalog itself.
@@ -72,6 +73,10 @@ pub struct IndexEntry {
     pub is_ready: bool,
     pub parts: Vec<IndexPart>,
     pub condition: Option<String>,
+    /// The numbers of the columns of INCLUDE.
+    pub included: Vec<usize>,
+    pub nulls_equal: bool,
+    pub method: String,
 }
 
 pub struct IndexPart {
@@ -81,6 +86,10 @@ pub struct IndexPart {
     pub descending: bool,
     pub nulls_first: bool,
     pub class: Option<String>,
+    /// Set if it is not that of the value.
+    pub collation: Option<&'static TextCollation>,
+    /// Set for an expression whose type SQL has noted.
+    pub ty: Option<Type>,
 }
 
 #[derive(Clone)]
@@ -93,6 +102,10 @@ pub struct Attribute {
     pub default: Option<String>,
     /// Whether the default is a literal that still lacks the name of its enum, which depends on the search path.
     pub lacks_type: bool,
+    /// For a generated column, whose expression is its `default`: the OID of its table.
+    pub generated_in: Option<u32>,
+    /// `None` for that of its type.
+    pub collation: Option<&'static TextCollation>,
     /// `a` for ALWAYS, `d` for BY DEFAULT, or empty.
     pub identity: &'static str,
     /// The OID of its identity's sequence, or of the table's counter.
@@ -111,6 +124,8 @@ impl Attribute {
             not_null: false,
             default: None,
             lacks_type: false,
+            generated_in: None,
+            collation: None,
             identity: "",
             sequence: None,
             default_oid: 0,

@@ -213,7 +213,7 @@ fn object_keys(object: &Object, add: &mut impl FnMut(Key<'_>)) {
         match used.target {
             Used::Table(id) => add(Key::UsesTable(id)),
             Used::Relation(oid) => add(Key::Mentions(oid)),
-            Used::Type(_) | Used::System => {}
+            Used::Type(_) | Used::Collation(_) | Used::System => {}
         }
     }
 }

@@ -9,7 +9,8 @@ use super::entries::{
 };
 use super::row_expressions::sql_text;
 use crate::catalog::{
-    FullName, SqlColumn, has_key, is_unique_constraint, key_name, note, visible_indexes,
+    FullName, SqlColumn, TextCollation, declared_type, has_key, included_columns,
+    is_unique_constraint, key_name, note, primary_index, visible_indexes,
 };
 use crate::syntax::{called_function, with_column_names};
 
@@ -30,6 +31,9 @@ impl Builder<'_> {
                 is_ready: true,
                 parts: parts.collect(),
                 condition: None,
+                included: Vec::new(),
+                nulls_equal: false,
+                method: "btree".to_owned(),
             };
             let key = key_name(table);
             let (index, columns) = (
@@ -67,7 +71,11 @@ impl Builder<'_> {
                 let columns = entry.parts.iter().map(|part| part.column).collect();
                 self.add_constraint(
                     index.name(),
-                    ConstraintKind::Unique,
+                    if entry.is_primary {
+                        ConstraintKind::PrimaryKey
+                    } else {
+                        ConstraintKind::Unique
+                    },
                     columns,
                     oid,
                     index.def.timing,
@@ -90,16 +98,35 @@ impl Builder<'_> {
         (entry, tree): (IndexEntry, &Table),
         comment: Option<String>,
     ) {
-        let attribute =
-            |(at, part): (usize, &IndexPart)| match self.family.head().attribute(part.column) {
-                Some(column) => Attribute::new(&column.name, column.ty, column.modifier),
-                None => Attribute::new(
+        let of_column = |number: usize| {
+            let column = self.family.head().attribute(number)?;
+            Some(Attribute {
+                collation: column.collation,
+                ..Attribute::new(&column.name, column.ty, column.modifier)
+            })
+        };
+        let attribute = |(at, part): (usize, &IndexPart)| {
+            let own = of_column(part.column).unwrap_or_else(|| {
+                let ty = part.ty.or_else(|| Some(SqlColumn::of(tree, at).ok()?.ty));
+                Attribute::new(
                     called_function(&part.text).as_deref().unwrap_or("expr"),
-                    SqlColumn::of(tree, at).map_or(Type::Unknown, |column| column.ty),
+                    ty.unwrap_or(Type::Unknown),
                     Modifier::None,
-                ),
-            };
-        let attributes: Vec<_> = entry.parts.iter().enumerate().map(attribute).collect();
+                )
+            });
+            Attribute {
+                collation: part.collation.or(own.collation),
+                ..own
+            }
+        };
+        let included = entry.included.iter().copied().filter_map(of_column);
+        let attributes: Vec<_> = entry
+            .parts
+            .iter()
+            .enumerate()
+            .map(attribute)
+            .chain(included)
+            .collect();
         self.family
             .add(oid, name, RelationKind::Index(entry), attributes, comment);
     }
@@ -153,18 +180,18 @@ impl Builder<'_> {
     }
 }
 
+/// A stored text with the present names of the table's columns.
+pub(super) fn named_text(table: &Table, text: &str) -> String {
+    let columns = table.schema.columns();
+    with_column_names(text, &|id| {
+        Some(quoted(&columns.iter().find(|of| of.id == id)?.name))
+    })
+}
+
 /// The text of a member's expression, if SQL has declared it.
 fn member_text(owner: &Relation, table: &Table, member: &str, label: &str) -> Option<String> {
-    let name_of = |id| {
-        table
-            .schema
-            .columns()
-            .iter()
-            .find(|column| column.id == id)
-            .map(|column| quoted(&column.name))
-    };
     let text = noted(table, Subject::Member(member.to_owned()), label)?;
-    let text = with_column_names(&text, &name_of);
+    let text = named_text(table, &text);
     // The names of enums depend on the search path, so `Directory::member_text` writes the types of such a table.
     Some(if owner.has_enums() {
         text
@@ -181,6 +208,8 @@ fn column_part(table: &Table, position: u16, descending: bool) -> IndexPart {
         descending,
         nulls_first: descending,
         class: None,
+        collation: None,
+        ty: None,
     }
 }
 
@@ -191,29 +220,39 @@ fn index_entry(owner: &Relation, table: &Table, index: &Index) -> IndexEntry {
             descending != noted(note::nulls_moved(at)).is_some(),
             noted(note::operator_class(at)),
         );
-        match source {
-            IndexSource::Column(position) => IndexPart {
-                nulls_first,
-                class,
-                ..column_part(table, *position, descending)
-            },
-            IndexSource::Expr(expr) => {
-                let text = member_text(owner, table, index.name(), &note::expression(at))
-                    .unwrap_or_else(|| sql_text(expr, &table.schema));
-                IndexPart {
-                    column: 0,
-                    text,
-                    descending,
-                    nulls_first,
-                    class,
-                }
+        let written = member_text(owner, table, index.name(), &note::expression(at));
+        let (column, text) = match (source, source.column().filter(|_| written.is_none())) {
+            (IndexSource::Expr(expr), None) => {
+                (0, written.unwrap_or_else(|| sql_text(expr, &table.schema)))
             }
+            (&IndexSource::Column(position), _) | (_, Some(position)) => {
+                let part = column_part(table, position, descending);
+                (part.column, part.text)
+            }
+        };
+        IndexPart {
+            column,
+            text,
+            descending,
+            nulls_first,
+            class,
+            collation: noted(note::collation(at)).and_then(|text| TextCollation::declared(&text)),
+            ty: noted(note::part_type(at)).and_then(|text| Some(declared_type(&text)?.0)),
         }
     };
+    let method = noted(
+        table,
+        Subject::Member(index.name().to_owned()),
+        note::METHOD,
+    );
+    let included = included_columns(table, index).into_iter();
     IndexEntry {
         table: owner.oid,
         is_unique: index.def.unique,
-        is_primary: false,
+        is_primary: primary_index(table).is_some_and(|own| own.name() == index.name()),
+        included: included.map(|at| number_of(table, at)).collect(),
+        nulls_equal: index.def.nulls_equal,
+        method: method.unwrap_or_else(|| "btree".to_owned()),
         is_immediate: index.def.timing == Timing::Immediate,
         is_ready: index.is_ready(),
         parts: index.parts().enumerate().map(part).collect(),

@@ -204,7 +204,7 @@ impl Binder<'_> {
         {
             refuse(&[(
                 predicate.is_some(),
-                "ON CONFLICT on a partial index through a view",
+                "ON CONFLICT on an expression or a partial index through a view",
             )])?;
             for name in columns {
                 *name = ast::Ident::with_quote(

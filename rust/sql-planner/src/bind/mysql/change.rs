@@ -125,7 +125,7 @@ impl Binder<'_> {
         column: &SqlColumn,
         ignores: bool,
     ) -> Result<Expr> {
-        if column.is_always_numbered() == Some(true) {
+        if column.is_always_numbered() == Some(true) || column.generation.is_some() {
             return generated_always(column);
         }
         let value = self.mysql_store(value, column)?;

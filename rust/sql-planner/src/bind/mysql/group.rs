@@ -150,7 +150,7 @@ impl Binder<'_> {
     }
 
     /// Makes an expression that is no key read its group, if MySQL allows that. Returns whether it has done so.
-    pub(in crate::bind) fn mysql_over_groups(
+    pub(in crate::bind) fn over_loose_groups(
         &mut self,
         expr: &mut Expr,
         groups: &Groups,
@@ -173,6 +173,7 @@ impl Binder<'_> {
             return Ok(true);
         }
         expr.kind = match &expr.kind {
+            _ if !self.is_mysql() => return Ok(false),
             ExprKind::Call(function, value)
                 if *function == any_value_marker() && value[0].slots().is_subset(input) =>
             {

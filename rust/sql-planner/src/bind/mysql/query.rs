@@ -3,7 +3,6 @@
 use aurora_datum::{Result, SqlState, Type};
 use sqlparser::ast;
 
-use super::compare::equality_key;
 use super::convert::{converted, number, plain};
 use super::fault;
 use super::types::{Class, integer};
@@ -62,7 +61,12 @@ pub fn check_distinct_order((visible, keys): (&[Output<'_>], &[Output<'_>])) -> 
 
 impl Binder<'_> {
     /// The slot of a value. If it must be computed, that is added to `computed`.
-    fn slot_for(&mut self, value: Expr, name: &str, computed: &mut Vec<(Slot, Expr)>) -> Slot {
+    pub(in crate::bind) fn slot_for(
+        &mut self,
+        value: Expr,
+        name: &str,
+        computed: &mut Vec<(Slot, Expr)>,
+    ) -> Slot {
         value.as_slot().unwrap_or_else(|| {
             let slot = self.new_slot(name);
             computed.push((slot, value));
@@ -92,15 +96,15 @@ impl Binder<'_> {
         })
     }
 
-    /// Keeps the first of the rows that are equal in these columns.
-    pub(in crate::bind) fn mysql_distinct(
+    /// Keeps the first of the rows that are equal in these values.
+    pub(in crate::bind) fn distinct_by(
         &mut self,
         plan: Plan,
-        columns: &[Column],
+        values: impl Iterator<Item = Expr>,
     ) -> Result<Plan> {
         let (mut computed, mut keys) = (Vec::new(), Vec::new());
-        for column in columns {
-            keys.push(self.slot_for(equality_key(column.expr())?, "key", &mut computed));
+        for value in values {
+            keys.push(self.slot_for(self.group_value(value)?, "key", &mut computed));
         }
         Ok(Plan::Distinct {
             input: Box::new(plan.computing(computed)),
@@ -132,7 +136,7 @@ impl Binder<'_> {
             Ok(record(
                 columns
                     .iter()
-                    .map(|column| equality_key(column.expr()))
+                    .map(|column| self.group_value(column.expr()))
                     .collect::<Result<_>>()?,
             ))
         };
@@ -143,7 +147,10 @@ impl Binder<'_> {
         } else {
             JoinKind::Anti
         };
-        let plan = self.mysql_distinct(left.plan.joined(kind, right.plan, matches), &own)?;
+        let plan = self.distinct_by(
+            left.plan.joined(kind, right.plan, matches),
+            own.iter().map(Column::expr),
+        )?;
         Ok(Rows { plan, columns: own })
     }
 

@@ -102,16 +102,12 @@ impl Ddl<'_> {
                 table_name: name,
                 columns,
             } if *to => {
-                self.positions(&self.table(&self.table_name(name)?)?.columns, columns)?;
-                let listed: Vec<String> = columns.iter().map(ToString::to_string).collect();
-                let text = format!(
-                    "SELECT {} FROM {name}",
-                    if listed.is_empty() {
-                        "*".to_owned()
-                    } else {
-                        listed.join(", ")
-                    }
-                );
+                let table = self.table(&self.table_name(name)?)?;
+                let positions = self.copied_columns(&table, columns)?.into_iter();
+                let listed: Vec<String> = positions
+                    .map(|at| aurora_datum::quoted(&table.columns[at].name))
+                    .collect();
+                let text = format!("SELECT {} FROM {name}", listed.join(", "));
                 match syntax::parse(&text)? {
                     Parsed::Sql(tree) => match *tree {
                         ast::Statement::Query(query) => Ddl {
@@ -147,6 +143,28 @@ impl Ddl<'_> {
                 (self.db()).return_surplus_numbers(self.waiter, table.table().id);
                 copied
             }
+        }
+    }
+
+    /// The positions of the listed columns, or else of all that are not generated.
+    fn copied_columns(&self, table: &SqlTable, listed: &[ast::Ident]) -> Result<Vec<usize>> {
+        let columns = &table.columns;
+        let is_generated = |at: &usize| columns[*at].generation.is_some();
+        if listed.is_empty() {
+            return Ok((0..columns.len())
+                .filter(|at| !columns[*at].hidden && !is_generated(at))
+                .collect());
+        }
+        let positions = self.positions(columns, listed)?;
+        match positions.iter().copied().find(is_generated) {
+            Some(at) => fail(
+                SqlState::INVALID_COLUMN_REFERENCE,
+                format!(
+                    "column \"{}\" is a generated column; leave it out of COPY",
+                    columns[at].name
+                ),
+            ),
+            None => Ok(positions),
         }
     }
 
@@ -193,12 +211,7 @@ impl Ddl<'_> {
         options: &Options,
         condition: Option<&ast::Expr>,
     ) -> Result<u64> {
-        let positions = match listed {
-            [] => (0..table.columns.len())
-                .filter(|position| !table.columns[*position].hidden)
-                .collect(),
-            listed => self.positions(&table.columns, listed)?,
-        };
+        let positions = self.copied_columns(table, listed)?;
         let names: Vec<String> = positions
             .iter()
             .map(|position| table.columns[*position].name.clone())
@@ -353,7 +366,9 @@ impl Ddl<'_> {
         let (condition, slots) = self.bind_on_row(tree, table.name(), &table.columns, true)?;
         let is_computed_later = |slot: usize| match sources.get(slot) {
             None | Some(Source::Field(_)) => false,
-            Some(Source::Default(expr)) => expr.is_volatile(),
+            Some(Source::Default(expr)) => {
+                expr.is_volatile() || table.columns[slot].generation.is_some()
+            }
             Some(_) => true,
         };
         let reads_one = condition

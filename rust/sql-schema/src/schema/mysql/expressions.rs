@@ -8,6 +8,7 @@ use super::design::Design;
 use super::fault;
 use crate::catalog::SqlColumn;
 use crate::catalog::mysql::{KeyKind, KeySource, MySqlKey, MySqlKeyPart, RowText};
+use crate::lower::lower;
 use crate::schema::Ddl;
 use crate::syntax::mysql;
 
@@ -86,7 +87,7 @@ impl Ddl<'_> {
             "{text} in a check or a key, which can use comparisons, simple text functions and exact arithmetic,"
         );
         let stored = ddl
-            .stored_expr(&columns, &bound, slots)
+            .translating(&columns, slots, |to| lower(&bound, to.column, to.constant))
             .ok_or_else(|| Error::unsupported(what))?;
         let with_ids = stored.replace_columns(&mut |name| {
             let found = design

@@ -111,6 +111,18 @@ fn views_reading(directory: &Directory, table: &Table, id: u16) -> Vec<Item> {
     })
 }
 
+/// The generated columns that read the column with this id.
+fn generated_from(table: &Table, id: u16) -> Vec<Item> {
+    let columns = table.schema.columns();
+    let users = table
+        .generated
+        .iter()
+        .filter(|of| of.expr.columns().iter().any(|at| columns[*at].id == id));
+    users
+        .map(|of| Item::Column(table.name.clone(), columns[of.position].name.clone()))
+        .collect()
+}
+
 /// The views that read a sequence or a view, and the views and defaults that have a relation's OID in their text.
 fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
     let directory = &directory.around(oid);
@@ -162,7 +174,13 @@ fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
         .map(|of| of.id);
     match (item, id) {
         (Item::Default(..), _) => return (Vec::new(), others),
-        (_, Some(id)) => others.extend(views_reading(directory, table, id)),
+        (_, Some(id)) => others.extend(
+            [
+                views_reading(directory, table, id),
+                generated_from(table, id),
+            ]
+            .concat(),
+        ),
         _ => others.extend(
             [
                 views_that(directory, |used| {
@@ -208,6 +226,12 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
         ObjectBody::Database => return (contents(), Vec::new()),
         ObjectBody::Schema => contents(),
         ObjectBody::Extension => super::extensions::dependents(directory, object),
+        ObjectBody::Collation(_) => tables(directory)
+            .flat_map(|(_, table)| super::collations::dependents(table, object))
+            .chain(views_that(directory, |used| {
+                used.target == Used::Collation(object.oid)
+            }))
+            .collect(),
         ObjectBody::Role(_) => Vec::new(),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),
         ObjectBody::Enum(_) => {
@@ -385,7 +409,7 @@ impl Ddl<'_> {
                 },
                 Item::Column(table, column) => alteration(table)?.drop_column(
                     &sqlparser::ast::Ident::with_quote('"', column),
-                    false,
+                    true,
                     cascade,
                 )?,
                 Item::Table(table) => tables.push(self.lock(table)?.table().clone()),

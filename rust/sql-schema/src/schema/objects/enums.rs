@@ -146,6 +146,7 @@ impl Ddl<'_> {
                     })
                 })?,
             }
+            alteration.refresh_calls()?;
         }
         Ok(())
     }
@@ -162,6 +163,7 @@ impl Alteration<'_> {
                     || matches!(new.default, ColumnDefault::Expression(_))
                     || table.checks.iter().any(|check| check.condition.columns().contains(&position))
                     || table.indexes.iter().any(|index| index.computes_from(position))
+                    || table.generated.iter().any(|of| of.position == position || of.expr.columns().contains(&position))
                 {
                     let message = format!("renaming a label is not supported while a check, an index condition, a computed default or a foreign key uses column \"{}\"; drop that first", new.name);
                     return fail(SqlState::FEATURE_NOT_SUPPORTED, message);

@@ -121,6 +121,10 @@ impl Ddl<'_> {
             }
             ObjectKind::Schema => objects.named(&path.name(&name[0], "")),
             ObjectKind::Extension => objects.extension(&path.database, &name[0]),
+            ObjectKind::Collation => match objects.find_collation(path, name).ok() {
+                Some(found) if found.is_predefined() => return Err(built_in(&found.name)),
+                found => found.and_then(|found| objects.get(found.oid)),
+            },
             ObjectKind::Role => objects.named(&FullName::of_role(&name[0])),
             ObjectKind::Type => objects.find_type(path, name)?,
             _ => {

@@ -3,6 +3,7 @@
 //! A statement that changes one of these objects locks the table that holds them all, so such transactions run one
 //! after another. One that only builds on an object, such as a table in a schema, takes a shared lock on that object.
 
+mod collations;
 mod comment;
 mod config;
 mod dependents;
@@ -58,6 +59,7 @@ impl Ddl<'_> {
                     schema.as_deref(),
                     version.as_deref(),
                 ),
+                Creation::Collation(source) => self.create_collation(name, *is_optional, source),
                 Creation::Sequence(options) => self.create_sequence(name, *is_optional, options),
                 Creation::Enum(labels) => self.create_enum(name, labels),
             },

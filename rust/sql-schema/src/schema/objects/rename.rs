@@ -79,6 +79,9 @@ impl Ddl<'_> {
             self.claim_type(&moved.name)?;
             return self.store_enum(&moved, false);
         }
+        if let ObjectBody::Collation(_) = object.body {
+            return self.move_collation(object, &moved);
+        }
         self.edit().lock(&moved.name.stored()).or_sql()?;
         self.names(&moved.name.stored())?
             .claim_relation(&moved.name.name)?;

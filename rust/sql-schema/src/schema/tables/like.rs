@@ -78,12 +78,19 @@ impl Likeness {
             directory.type_text(column.ty, column.modifier),
         ];
         words.extend(column.not_null.then(|| "NOT NULL".to_owned()));
-        if let Some(default) = directory
-            .default_text(column)
-            .filter(|_| self.includes("defaults"))
-        {
-            words.push(format!("DEFAULT {default}"));
-        }
+        words.extend(
+            column
+                .collation
+                .map(|of| format!("COLLATE {}", directory.collation_text(of))),
+        );
+        words.extend(directory.default_text(column).and_then(|text| {
+            match column.generated_in {
+                Some(_) => self
+                    .includes("generated")
+                    .then(|| format!("GENERATED ALWAYS AS ({text}) STORED")),
+                None => self.includes("defaults").then(|| format!("DEFAULT {text}")),
+            }
+        }));
         if !column.identity.is_empty()
             && self.includes("identity")
             && let Some(Relation {

@@ -8,7 +8,7 @@ use aurora_engine::{
 use sqlparser::ast::{self, ConstraintReferenceMatchKind};
 
 use super::tuning::index_of;
-use crate::catalog::{has_key, is_unique_constraint, note, tuning, visible_column};
+use crate::catalog::{included_columns, is_unique_constraint, note, tuning, visible_column};
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::alter::{Alteration, no_constraint};
@@ -99,8 +99,10 @@ impl Alteration<'_> {
             NewRule::NotNull { column } => column,
         };
         let (editor, table) = (self.ddl.edit(), self.table.name());
-        if clauses.is_not_valid {
+        if clauses.is_not_valid || rule.needs_level_10() {
             self.ddl.allow_format_10()?;
+        }
+        if clauses.is_not_valid {
             names.note(name, NOT_VALID, String::new());
         }
         if clauses.is_no_inherit {
@@ -212,14 +214,23 @@ impl Alteration<'_> {
             timing(using.characteristics.as_ref())?,
         );
         if is_primary {
-            if has_key(self.table.table()) {
+            if !self.declared_key().is_empty() {
                 return Err(second_primary_key(self.table.short_name()));
             }
+            let table = self.table.table();
+            let included = table
+                .index(&index)
+                .into_iter()
+                .flat_map(|of| included_columns(table, of));
+            let included = included
+                .map(|at| ast::Ident::with_quote('"', &self.table.columns[at].name))
+                .collect();
             self.ddl.drop_index(&self.table, &index, false)?;
             self.reload()?;
             return self.add_constraint(&Constraint {
                 name: Some(name),
                 timing,
+                included,
                 ..Constraint::new(None, columns, Kind::PrimaryKey)
             });
         }
@@ -266,11 +277,9 @@ impl Alteration<'_> {
             "is partial"
         } else if index.parts.iter().any(|part| part.column == 0) {
             "contains expressions"
-        } else if index
-            .parts
-            .iter()
-            .any(|part| part.descending || part.nulls_first || part.class.is_some())
-        {
+        } else if index.parts.iter().any(|part| {
+            part.descending || part.nulls_first || part.class.is_some() || part.collation.is_some()
+        }) {
             "does not have default sorting behavior"
         } else {
             let columns = directory.attributes(index.table);

@@ -72,6 +72,9 @@ impl Reader<'_> {
             })?;
             return Ok(TableAction::AlterConstraint(name, timing));
         }
+        if let Some(action) = self.column_action()? {
+            return Ok(action);
+        }
         let whole = self.rest;
         let action = if self.take("enable trigger") || self.take("disable trigger") {
             TableAction::SwitchTriggers {

@@ -81,6 +81,8 @@ pub struct AlterTable {
 
 #[derive(Debug)]
 pub enum TableAction {
+    /// With the column, and whether it has IF EXISTS.
+    DropExpression(String, bool),
     Parsed(Box<ast::AlterTableOperation>, Clauses),
     Object(Box<ObjectAction>),
     AlterConstraint(String, Option<ast::ConstraintCharacteristics>),

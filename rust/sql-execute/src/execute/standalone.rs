@@ -1,0 +1,37 @@
+//! Computes and shows the expressions of a table's definition, which belong to no session.
+
+use std::sync::LazyLock;
+
+use aurora_datum::{Context, Datum, Result, interrupt};
+
+use super::display::Printer;
+use super::env::{Caches, Env, Run};
+use super::{Thread, run_without_tables};
+use crate::plan::Expr;
+use crate::recurse;
+
+/// The engine computes these while it holds locks, where nothing may interrupt it. So their work has a limit instead.
+const WORK_MAX: usize = 1 << 30;
+
+static RUN: LazyLock<Run> =
+    LazyLock::new(|| run_without_tables(Vec::new(), &Context::default(), None));
+
+/// Does the work for one value of a check, an index or a generated column.
+pub fn within_limit<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
+    interrupt::limited(WORK_MAX, work)
+}
+
+/// The value of an expression that depends only on some slots.
+pub fn evaluate_alone(expr: &Expr, slots: &mut [Datum]) -> Result<Datum> {
+    recurse(|| Env::new(&RUN, slots, &mut Caches::default(), &Thread, None).value(expr))
+}
+
+/// An expression as EXPLAIN shows it.
+pub fn display_alone(expr: &Expr, slot_names: Vec<String>) -> String {
+    let run = &run_without_tables(slot_names, &Context::default(), None);
+    Printer {
+        run,
+        subqueries: Vec::new(),
+    }
+    .expr(expr)
+}

@@ -1,0 +1,166 @@
+//! The keys that stand for values in an index, and for collated texts in a comparison.
+
+use std::sync::{Arc, LazyLock};
+
+use aurora_datum::{Array, Body, Context, Datum, Function, Record, Result, Type, interrupt};
+
+use super::{Expr, ExprKind};
+use crate::catalog::{TextCollation, collator};
+
+const HASH: &str = "hash";
+/// These precede a language tag. With the second, texts that ICU does not tell apart have one key.
+const COLLATED: &str = "icu:";
+const NONDETERMINISTIC: &str = "icu-equal:";
+/// The bytes of SHA-256 that a hashed key keeps.
+const HASH_BYTES: usize = 16;
+/// ICU's work and memory for each byte of a text, roughly.
+const COLLATION_COST: usize = 16;
+
+/// Stored indexes name these functions and their rules.
+pub static KEY_FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
+    let mut functions = Vec::new();
+    Function::declare(
+        "sort_key(any, text) bytea",
+        Body::Scalar(sort_key),
+        &mut functions,
+    );
+    Function::declare(
+        "sort_keys(anyarray, text) bytea[]",
+        Body::Scalar(sort_keys),
+        &mut functions,
+    );
+    Function::declare(
+        "with_sort_key(any, text) record",
+        Body::Scalar(with_sort_key),
+        &mut functions,
+    );
+    functions
+});
+
+/// How a key is made from a value. By default, keys have the order of the value's type.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct KeyRule(String);
+
+impl KeyRule {
+    /// Short keys without an order.
+    pub fn hash() -> KeyRule {
+        KeyRule(HASH.to_owned())
+    }
+
+    /// Keys that sort as texts do in a collation.
+    pub fn for_order(collation: Option<&TextCollation>) -> KeyRule {
+        match collation
+            .map(|of| &of.locale)
+            .filter(|locale| locale.is_icu)
+        {
+            Some(locale) if locale.is_deterministic => {
+                KeyRule(format!("{COLLATED}{}", locale.tag()))
+            }
+            Some(locale) => KeyRule(format!("{NONDETERMINISTIC}{}", locale.tag())),
+            None => KeyRule::default(),
+        }
+    }
+
+    /// Keys that are equal where texts are in a collation.
+    pub fn for_equality(collation: Option<&TextCollation>) -> KeyRule {
+        KeyRule::for_order(collation.filter(|of| !of.locale.is_deterministic))
+    }
+
+    /// Whether the keys compare as the values themselves do.
+    pub fn is_plain(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn call(&self, function: usize, value: Expr, ty: Type) -> Expr {
+        let rule = Expr::constant(Datum::text(self.0.as_str()), Type::Text);
+        Expr::new(
+            ExprKind::Call(&KEY_FUNCTIONS[function], vec![value, rule]),
+            ty,
+        )
+    }
+
+    /// The key of a value.
+    pub fn key(&self, value: Expr) -> Expr {
+        self.call(0, value, Type::Bytea)
+    }
+
+    /// The keys of an array's elements.
+    pub fn keys(&self, array: Expr) -> Expr {
+        self.call(1, array, Type::Array(&Type::Bytea))
+    }
+
+    /// A record of a value's key and the value; null if the value is.
+    pub fn pair(&self, value: Expr) -> Expr {
+        self.call(2, value, Type::Record)
+    }
+}
+
+impl Expr {
+    /// If it is the key of a value, that value and the rule.
+    pub fn as_key(&self) -> Option<(&Expr, KeyRule)> {
+        match &self.kind {
+            ExprKind::Call(function, arguments) if **function == KEY_FUNCTIONS[0] => {
+                match &arguments.get(1)?.kind {
+                    ExprKind::Constant(Datum::Text(rule)) => {
+                        Some((&arguments[0], KeyRule(rule.to_string())))
+                    }
+                    _ => None,
+                }
+            }
+            _ => None,
+        }
+    }
+}
+
+fn key_of(value: &Datum, rule: &Datum) -> Result<Datum> {
+    let (Datum::Text(rule), false) = (rule, value.is_null()) else {
+        return Ok(Datum::Null);
+    };
+    let mut key = Vec::new();
+    match rule.split_once(':') {
+        None => value.sort_key(&mut key)?,
+        Some((_, tag)) => {
+            let order = |text: &str| collated(text, tag, rule.starts_with(COLLATED));
+            value.collated_sort_key(Some(&order), &mut key)?;
+        }
+    }
+    Ok(Datum::Bytes(match &**rule {
+        HASH => ring::digest::digest(&ring::digest::SHA256, &key).as_ref()[..HASH_BYTES].into(),
+        _ => key.into(),
+    }))
+}
+
+fn collated(text: &str, tag: &str, breaks_ties: bool) -> Result<Vec<u8>> {
+    interrupt::spend(text.len() * COLLATION_COST)?;
+    aurora_memory::reserve(text.len() * COLLATION_COST)?;
+    let mut key = Vec::with_capacity(2 * text.len() + 8);
+    let Ok(()) = collator(tag)?.write_sort_key_to(text, &mut key);
+    if breaks_ties {
+        // ICU's keys have no zero byte.
+        key.push(0);
+        key.extend_from_slice(text.as_bytes());
+    }
+    Ok(key)
+}
+
+fn sort_key(_: &Context, a: &[Datum]) -> Result<Datum> {
+    key_of(&a[0], &a[1])
+}
+
+fn sort_keys(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let Datum::Array(array) = &a[0] else {
+        return Ok(Datum::Null);
+    };
+    let keys = array.items().iter().map(|item| key_of(item, &a[1]));
+    Ok(Array::new(keys.collect::<Result<_>>()?).into())
+}
+
+fn with_sort_key(_: &Context, a: &[Datum]) -> Result<Datum> {
+    static NAMES: LazyLock<Arc<[String]>> =
+        LazyLock::new(|| ["key".to_owned(), "value".to_owned()].into());
+    let values = vec![key_of(&a[0], &a[1])?, a[0].clone()];
+    Ok(Datum::Record(Arc::new(Record {
+        names: NAMES.clone(),
+        values,
+    })))
+}

@@ -1,0 +1,287 @@
+//! The code of a SQL call, as a table's definition stores it: JSON, with the operations in postfix order.
+
+use std::cmp::Ordering;
+
+use aurora_datum::{Body, Coercion, Context, Datum, Function, Modifier, Type, built_in_functions};
+use serde::{Deserialize, Serialize};
+
+use crate::catalog::{declared_type, type_declaration};
+use crate::plan::{CASE_FUNCTIONS, Comparison, Expr, ExprKind, KEY_FUNCTIONS, Quantifier, Slot};
+
+/// An index holds the results of its functions. So a release that changes the result of an immutable function, a cast or
+/// a sort key must write a new version, and compute code of the older ones as before.
+const VERSION: u32 = 1;
+
+/// An expression whose first slots are its arguments.
+pub(super) struct Program {
+    /// The arguments and the result are stored as in columns of these types.
+    pub arguments: Vec<(Type, Modifier)>,
+    pub result: (Type, Modifier),
+    pub slots: usize,
+    pub body: Expr,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Code {
+    version: u32,
+    /// The other fields name a type by its position here.
+    types: Vec<String>,
+    arguments: Vec<usize>,
+    result: usize,
+    slots: u16,
+    /// Each has its type and the number of its operands.
+    steps: Vec<(Step, usize, usize)>,
+}
+
+/// See [`ExprKind`]. The names are stored.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Step {
+    Constant(Option<String>),
+    Slot(Slot),
+    /// The name, and the declared types of the parameters.
+    Call(String, Vec<String>),
+    Cast,
+    Modify {
+        explicit: bool,
+    },
+    Compare(String),
+    Same,
+    IsNull,
+    Not,
+    And,
+    Or,
+    Case,
+    Coalesce,
+    Greatest,
+    Least,
+    Let(Slot),
+    CompareArray {
+        operator: String,
+        all: bool,
+    },
+    TestArray {
+        slot: Slot,
+        all: bool,
+    },
+    Array,
+    Element,
+    Slice(Vec<(bool, bool)>),
+    Record(Vec<String>),
+    Field(usize),
+}
+
+/// The declared types of the parameters that a call with so many arguments uses.
+fn parameters(function: &Function, count: usize) -> Vec<String> {
+    let all = function.parameter_lists().last().unwrap_or_default();
+    all.into_iter().take(count).map(|(_, name)| name).collect()
+}
+
+fn find_function(name: &str, declared: &[String], count: usize) -> Option<&'static Function> {
+    let mut all = KEY_FUNCTIONS
+        .iter()
+        .chain(&*CASE_FUNCTIONS)
+        .chain(built_in_functions());
+    all.find(|of| {
+        of.name == name
+            && matches!(of.body, Body::Scalar(_))
+            && of.takes(count)
+            && parameters(of, count) == declared
+    })
+}
+
+impl Code {
+    /// `None` if the program has an operation that needs a session.
+    pub fn of(program: &Program) -> Option<Code> {
+        let mut code = Code {
+            version: VERSION,
+            types: Vec::new(),
+            arguments: Vec::new(),
+            result: 0,
+            slots: program.slots.try_into().ok()?,
+            steps: Vec::new(),
+        };
+        code.arguments = program
+            .arguments
+            .iter()
+            .map(|ty| code.add_type(*ty))
+            .collect();
+        code.result = code.add_type(program.result);
+        code.add(&program.body).map(|()| code)
+    }
+
+    pub fn parse(text: &str) -> Option<Code> {
+        serde_json::from_str(text)
+            .ok()
+            .filter(|code: &Code| code.version == VERSION)
+    }
+
+    pub fn text(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
+    }
+
+    pub fn replace_types(&mut self, replace: &dyn Fn(Type) -> Type) {
+        for text in &mut self.types {
+            if let Some((ty, modifier)) = declared_type(text) {
+                *text = type_declaration(replace(ty), modifier);
+            }
+        }
+    }
+
+    fn add_type(&mut self, (ty, modifier): (Type, Modifier)) -> usize {
+        let text = type_declaration(ty, modifier);
+        self.types
+            .iter()
+            .position(|known| *known == text)
+            .unwrap_or_else(|| {
+                self.types.push(text);
+                self.types.len() - 1
+            })
+    }
+
+    fn add(&mut self, expr: &Expr) -> Option<()> {
+        let mut count = Some(0);
+        expr.each_operand(&mut |operand| {
+            count = count.and_then(|count| self.add(operand).map(|()| count + 1))
+        });
+        let modifier = match expr.kind {
+            ExprKind::Modify(_, modifier, _) => modifier,
+            _ => Modifier::None,
+        };
+        let ty = self.add_type((expr.ty, modifier));
+        self.steps.push((Step::of(&expr.kind)?, ty, count?));
+        Some(())
+    }
+
+    /// `None` if it names a type or a function that this release lacks, or is malformed.
+    pub fn program(self) -> Option<Program> {
+        let types: Vec<_> = self
+            .types
+            .iter()
+            .map(|text| declared_type(text))
+            .collect::<Option<_>>()?;
+        let (slots, mut stack) = (usize::from(self.slots), Vec::new());
+        for (step, ty, count) in self.steps {
+            let (ty, operands) = (
+                *types.get(ty)?,
+                stack.split_off(stack.len().checked_sub(count)?),
+            );
+            stack.push(Expr::new(step.kind(ty, operands, slots)?, ty.0));
+        }
+        Some(Program {
+            arguments: self
+                .arguments
+                .iter()
+                .map(|ty| types.get(*ty).copied())
+                .collect::<Option<_>>()?,
+            result: *types.get(self.result)?,
+            slots,
+            body: stack.pop()?,
+        })
+    }
+}
+
+impl Step {
+    fn of(kind: &ExprKind) -> Option<Step> {
+        Some(match kind {
+            ExprKind::Constant(value) => Step::Constant(value.to_text(&Context::default())),
+            ExprKind::Slot(slot) => Step::Slot(*slot),
+            ExprKind::Call(function, of) => {
+                Step::Call(function.name.to_owned(), parameters(function, of.len()))
+            }
+            ExprKind::Cast(_) => Step::Cast,
+            ExprKind::Modify(_, _, coercion) => Step::Modify {
+                explicit: *coercion == Coercion::Explicit,
+            },
+            ExprKind::Compare(comparison, ..) => Step::Compare(comparison.to_string()),
+            ExprKind::Same(..) => Step::Same,
+            ExprKind::IsNull(_) => Step::IsNull,
+            ExprKind::Not(_) => Step::Not,
+            ExprKind::And(_) => Step::And,
+            ExprKind::Or(_) => Step::Or,
+            ExprKind::Case(_) => Step::Case,
+            ExprKind::Coalesce(_) => Step::Coalesce,
+            ExprKind::Extreme(Ordering::Greater, _) => Step::Greatest,
+            ExprKind::Extreme(..) => Step::Least,
+            ExprKind::Let(slot, ..) => Step::Let(*slot),
+            ExprKind::CompareArray(comparison, quantifier, ..) => Step::CompareArray {
+                operator: comparison.to_string(),
+                all: *quantifier == Quantifier::All,
+            },
+            ExprKind::TestArray(slot, quantifier, ..) => Step::TestArray {
+                slot: *slot,
+                all: *quantifier == Quantifier::All,
+            },
+            ExprKind::Array(_) => Step::Array,
+            ExprKind::Element(_) => Step::Element,
+            ExprKind::Slice(_, given) => Step::Slice(given.clone()),
+            ExprKind::Record(names, _) => Step::Record(names.to_vec()),
+            ExprKind::Field(_, position) => Step::Field(*position),
+            _ => return None,
+        })
+    }
+
+    fn kind(
+        self,
+        (ty, modifier): (Type, Modifier),
+        mut operands: Vec<Expr>,
+        slots: usize,
+    ) -> Option<ExprKind> {
+        use Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
+        let comparison = |symbol: String| {
+            [Eq, Ne, Lt, Le, Gt, Ge]
+                .into_iter()
+                .find(|of| of.to_string() == symbol)
+        };
+        let quantifier = |all| {
+            if all {
+                Quantifier::All
+            } else {
+                Quantifier::Any
+            }
+        };
+        let mut next = || (!operands.is_empty()).then(|| Box::new(operands.remove(0)));
+        Some(match self {
+            Step::Slot(slot) | Step::Let(slot) | Step::TestArray { slot, .. } if slot >= slots => {
+                return None;
+            }
+            Step::Constant(None) => ExprKind::Constant(Datum::Null),
+            Step::Constant(Some(text)) => {
+                ExprKind::Constant(Datum::parse(&Context::default(), &text, ty).ok()?)
+            }
+            Step::Slot(slot) => ExprKind::Slot(slot),
+            Step::Call(name, declared) => {
+                ExprKind::Call(find_function(&name, &declared, operands.len())?, operands)
+            }
+            Step::Cast => ExprKind::Cast(next()?),
+            Step::Modify { explicit: true } => {
+                ExprKind::Modify(next()?, modifier, Coercion::Explicit)
+            }
+            Step::Modify { explicit: false } => {
+                ExprKind::Modify(next()?, modifier, Coercion::Assignment)
+            }
+            Step::Compare(symbol) => ExprKind::Compare(comparison(symbol)?, next()?, next()?),
+            Step::Same => ExprKind::Same(next()?, next()?),
+            Step::IsNull => ExprKind::IsNull(next()?),
+            Step::Not => ExprKind::Not(next()?),
+            Step::And => ExprKind::And(operands),
+            Step::Or => ExprKind::Or(operands),
+            Step::Case => ExprKind::Case(operands),
+            Step::Coalesce => ExprKind::Coalesce(operands),
+            Step::Greatest => ExprKind::Extreme(Ordering::Greater, operands),
+            Step::Least => ExprKind::Extreme(Ordering::Less, operands),
+            Step::Let(slot) => ExprKind::Let(slot, next()?, next()?),
+            Step::CompareArray { operator, all } => {
+                ExprKind::CompareArray(comparison(operator)?, quantifier(all), next()?, next()?)
+            }
+            Step::TestArray { slot, all } => {
+                ExprKind::TestArray(slot, quantifier(all), next()?, next()?)
+            }
+            Step::Array => ExprKind::Array(operands),
+            Step::Element => ExprKind::Element(operands),
+            Step::Slice(given) => ExprKind::Slice(operands, given),
+            Step::Record(names) => ExprKind::Record(names.into(), operands),
+            Step::Field(position) => ExprKind::Field(next()?, position),
+        })
+    }
+}

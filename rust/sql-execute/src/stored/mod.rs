@@ -1,0 +1,228 @@
+//! Expressions as a table's definition stores them, so that the engine computes them for every interface.
+//!
+//! What [`lower`] can translate is stored in the engine's own language, which is faster and which earlier releases read.
+//! The rest becomes a [`SqlCall`]. The planner finds an index by translating a query's expressions in the same way.
+
+mod code;
+mod routine;
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Modifier, Type};
+use aurora_scan::expr::{DEPTH_MAX, Expr as Stored, SqlCall};
+
+pub use routine::install_sql_calls;
+
+use crate::catalog::SqlColumn;
+use crate::execute::display_alone;
+use crate::lower::lower;
+use crate::plan::{Expr, ExprKind, KeyRule, Slot};
+use code::{Code, Program};
+
+/// A longer AND or OR becomes one call, because each operand adds a level.
+const OPERANDS_MAX: usize = 8;
+/// Logic below this depth becomes one call too.
+const LOGIC_DEPTH_MAX: usize = 4;
+
+/// Translates expressions on the rows of one table. The caller decides whether they are immutable.
+pub struct Translator<'a> {
+    /// Gives the column of a slot.
+    pub column: &'a dyn Fn(Slot) -> Option<SqlColumn>,
+    /// Computes a part that reads no column.
+    pub constant: &'a mut dyn FnMut(&Expr) -> Option<Datum>,
+    /// Whether the result is to be stored. One that is only compared needs no text.
+    pub is_declared: bool,
+}
+
+/// Text has one representation, whatever its declared length.
+fn unrestricted(ty: Type) -> Type {
+    if ty == Type::Varchar { Type::Text } else { ty }
+}
+
+/// What decides how the stored values of a column are read.
+fn representation(column: &SqlColumn) -> (Type, Modifier) {
+    match column.ty {
+        Type::Char | Type::Numeric => (column.ty, column.modifier),
+        ty => (unrestricted(ty), Modifier::None),
+    }
+}
+
+impl Translator<'_> {
+    /// The stored form of an expression, with its columns by name. `None` if it needs a session.
+    pub fn translate(&mut self, expr: &Expr) -> Option<Stored> {
+        self.logic(expr, 0)
+    }
+
+    /// AND, OR, NOT and IS NULL stay visible, because the planner reasons about the condition of a partial index.
+    fn logic(&mut self, expr: &Expr, depth: usize) -> Option<Stored> {
+        if let Some(lowered) = lower(expr, self.column, self.constant) {
+            return Some(lowered);
+        }
+        if let Some((value, rule)) = expr.as_key() {
+            return self.key(value, &rule);
+        }
+        let mut below = |operand: &Expr| self.logic(operand, depth + 1);
+        let split = match &expr.kind {
+            _ if depth == LOGIC_DEPTH_MAX => None,
+            ExprKind::And(parts) | ExprKind::Or(parts) if parts.len() <= OPERANDS_MAX => {
+                let join = if matches!(expr.kind, ExprKind::And(_)) {
+                    Stored::and
+                } else {
+                    Stored::or
+                };
+                parts
+                    .iter()
+                    .map(below)
+                    .collect::<Option<Vec<_>>>()?
+                    .into_iter()
+                    .reduce(join)
+            }
+            ExprKind::Not(of) => below(of).map(|of| Stored::Not(Arc::new(of))),
+            ExprKind::IsNull(of) => below(of).map(|of| Stored::IsNull(Arc::new(of))),
+            _ => None,
+        };
+        split.or_else(|| self.call(expr, (unrestricted(expr.ty), Modifier::None), false))
+    }
+
+    /// The value is the argument of the call, where the planner and error messages find it.
+    fn key(&mut self, value: &Expr, rule: &KeyRule) -> Option<Stored> {
+        if value.as_slot().is_some() {
+            return self.column_key(value.clone(), rule);
+        }
+        let (argument, ty) = (self.translate(value)?, unrestricted(value.ty));
+        let program = Program {
+            arguments: vec![(ty, Modifier::None)],
+            result: (Type::Bytea, Modifier::None),
+            slots: 1,
+            body: rule.key(Expr::slot(0, ty)),
+        };
+        self.finish(&program, vec![argument], true)
+    }
+
+    /// The key of a column, which may be cast to the type that it is compared as.
+    pub fn column_key(&mut self, value: Expr, rule: &KeyRule) -> Option<Stored> {
+        self.call(&rule.key(value), (Type::Bytea, Modifier::None), true)
+    }
+
+    /// One call that gives the stored values of a column.
+    pub fn value_for(&mut self, expr: &Expr, column: &SqlColumn) -> Option<Stored> {
+        self.call(expr, representation(column), false)
+    }
+
+    fn call(&mut self, expr: &Expr, result: (Type, Modifier), is_key: bool) -> Option<Stored> {
+        // The slots of a query need not be in the order of the columns, so they are numbered as they appear.
+        let mut slots = Vec::new();
+        self.add_columns(expr, &mut slots);
+        let columns: Vec<SqlColumn> = slots
+            .iter()
+            .filter_map(|slot| (self.column)(*slot))
+            .collect();
+        let mut body = expr.clone();
+        self.normalize(&mut body, &mut slots, 0)?;
+        let program = Program {
+            arguments: columns.iter().map(representation).collect(),
+            result,
+            slots: slots.len(),
+            body,
+        };
+        let arguments = columns.into_iter().map(|of| Stored::column(of.name));
+        self.finish(&program, arguments.collect(), is_key)
+    }
+
+    fn add_columns(&self, expr: &Expr, slots: &mut Vec<Slot>) {
+        let new = expr
+            .as_slot()
+            .filter(|slot| !slots.contains(slot) && (self.column)(*slot).is_some());
+        slots.extend(new);
+        expr.each_operand(&mut |operand| self.add_columns(operand, slots));
+    }
+
+    /// Computes the constant parts, drops casts that change nothing, and replaces each slot by its position in `slots`.
+    fn normalize(&mut self, expr: &mut Expr, slots: &mut Vec<Slot>, depth: usize) -> Option<()> {
+        expr.ty = unrestricted(expr.ty);
+        // The text of an anonymous record cannot be read back.
+        if !matches!(expr.kind, ExprKind::Constant(_))
+            && expr.ty.element().unwrap_or(expr.ty) != Type::Record
+            && expr.slots().is_empty()
+            && let Some(value) = (self.constant)(expr)
+        {
+            expr.kind = ExprKind::Constant(value);
+        }
+        match &mut expr.kind {
+            _ if depth > DEPTH_MAX => return None,
+            ExprKind::Cast(literal) if literal.ty == Type::Unknown => return None,
+            ExprKind::Cast(operand) if unrestricted(operand.ty) == expr.ty => {
+                *expr = Expr::clone(operand);
+                return self.normalize(expr, slots, depth + 1);
+            }
+            ExprKind::Slot(slot) => *slot = slots.iter().rposition(|known| known == slot)?,
+            ExprKind::Let(slot, ..) | ExprKind::TestArray(slot, ..) => {
+                slots.push(*slot);
+                *slot = slots.len() - 1;
+            }
+            _ => {}
+        }
+        let mut done = Some(());
+        expr.each_operand_mut(&mut |operand| {
+            done = done.and_then(|()| self.normalize(operand, slots, depth + 1))
+        });
+        done
+    }
+
+    fn finish(&self, program: &Program, arguments: Vec<Stored>, is_key: bool) -> Option<Stored> {
+        let (code, mut text) = (Code::of(program)?.text(), String::new());
+        if self.is_declared {
+            // What is stored must be read back as the same expression.
+            Code::parse(&code)?
+                .program()
+                .filter(|read| read.body == program.body)?;
+            let mark = SqlCall::ARGUMENT_MARK;
+            let names = (0..arguments.len()).map(|number| format!("{mark}{number}{mark}"));
+            text = display_alone(&program.body, names.collect());
+        }
+        let result = SqlColumn::new(String::new(), program.result.0, program.result.1).ok()?;
+        Some(Stored::Sql(
+            Arc::new(SqlCall::new(code, text, result.stored, is_key)),
+            arguments.into(),
+        ))
+    }
+}
+
+/// How a part of an index makes its keys.
+pub struct KeyForm {
+    /// The type as which it compares its values.
+    pub ty: Type,
+    pub rule: KeyRule,
+}
+
+impl KeyForm {
+    /// `None` unless the part has keys.
+    pub fn of(part: &Stored) -> Option<KeyForm> {
+        let program = Code::parse(&part.as_key()?.0.code)?.program()?;
+        let (value, rule) = program.body.as_key()?;
+        Some(KeyForm { ty: value.ty, rule })
+    }
+
+    pub fn takes(&self, ty: Type) -> bool {
+        self.ty == unrestricted(ty)
+    }
+}
+
+/// The same expression with other versions of the types in its calls.
+pub fn with_types(expr: &Stored, replace: &dyn Fn(Type) -> Type) -> Stored {
+    let retyped = |part: &Stored| {
+        let Stored::Sql(call, arguments) = part else {
+            return None;
+        };
+        let mut code = Code::parse(&call.code)?;
+        code.replace_types(replace);
+        let call = SqlCall::new(code.text(), call.text.clone(), call.result, call.is_key);
+        Some(Stored::Sql(
+            Arc::new(call),
+            arguments.iter().map(|of| with_types(of, replace)).collect(),
+        ))
+    };
+    let Ok(expr) = expr.replace::<Infallible>(&mut |part| Ok(retyped(part)));
+    expr
+}

@@ -1,0 +1,55 @@
+//! Computes SQL calls for the engine.
+
+use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_scan::expr::{Datum as StoredDatum, EvalError, SqlRoutine, install_sql_compiler};
+
+use super::code::{Code, Program};
+use crate::catalog::SqlColumn;
+use crate::execute::{evaluate_alone, within_limit};
+
+/// Lets the engine compute SQL calls. Call it before the process writes to a cluster, through any interface.
+pub fn install_sql_calls() {
+    install_sql_compiler(|code| within_limit(|| compile(code)).map_err(|error| for_engine(&error)));
+}
+
+fn for_engine(error: &Error) -> EvalError {
+    EvalError::Sql {
+        state: error.state().0,
+        message: error.to_string(),
+    }
+}
+
+fn internal(error: &EvalError) -> Error {
+    Error::new(SqlState::INTERNAL_ERROR, error.to_string())
+}
+
+fn compile(code: &str) -> Result<SqlRoutine> {
+    let Some(Program {
+        arguments,
+        result,
+        slots,
+        body,
+    }) = Code::parse(code).and_then(Code::program)
+    else {
+        return Err(Error::unsupported(
+            "an expression that a newer release has stored",
+        ));
+    };
+    let column = |(ty, modifier)| SqlColumn::new("?column?".to_owned(), ty, modifier);
+    let arguments: Vec<SqlColumn> = arguments.into_iter().map(column).collect::<Result<_>>()?;
+    let result = column(result)?;
+    let compute = move |values: Vec<StoredDatum<'_>>| {
+        let mut row = vec![Datum::Null; slots];
+        for ((slot, column), value) in row.iter_mut().zip(&arguments).zip(values) {
+            let value = value
+                .into_value(column.stored)
+                .map_err(|error| internal(&error))?;
+            *slot = column.to_datum(value.as_ref())?;
+        }
+        result.to_value(&evaluate_alone(&body, &mut row)?)
+    };
+    Ok(Box::new(move |values| {
+        let value = within_limit(|| compute(values)).map_err(|error| for_engine(&error))?;
+        StoredDatum::load(value.as_ref(), 0).map(StoredDatum::into_owned)
+    }))
+}

@@ -1,0 +1,173 @@
+//! Decides which expressions a table's definition can have, and translates them.
+
+use aurora_datum::{Body, Error, Result, SqlState, Type, Volatility};
+use aurora_engine::{IndexOn, TableSpec};
+use aurora_scan::expr::{ColumnName, Expr as Stored};
+
+use crate::catalog::{Objects, SqlColumn};
+use crate::error::fail;
+use crate::execute::evaluate_constant;
+use crate::plan::{Expr, ExprKind};
+use crate::schema::Ddl;
+use crate::schema::alter::Alteration;
+use crate::schema::constraints::Target;
+use crate::stored::{Translator, with_types};
+
+/// Whether no setting changes how values of a type are written or read.
+fn ignores_settings(ty: Type) -> bool {
+    let ty = ty.element().unwrap_or(ty);
+    ty.is_integer()
+        || ty.is_string()
+        || matches!(
+            ty,
+            Type::Bool
+                | Type::Numeric
+                | Type::Uuid
+                | Type::Json
+                | Type::Jsonb
+                | Type::Enum(_)
+                | Type::Unknown
+        )
+}
+
+/// A stored call knows the labels of an enum only if one of the table's columns has that type.
+fn reads_label(part: &Expr) -> bool {
+    matches!(&part.kind, ExprKind::Cast(_) if part.ty.as_enum().is_some() && !part.slots().is_empty())
+}
+
+/// Whether an operation can give another result for the same operands. Functions such as `concat` are stable only
+/// because they accept dates.
+fn may_vary(part: &Expr) -> bool {
+    let ignores =
+        |of: &[Expr]| !of.is_empty() && of.iter().chain([part]).all(|of| ignores_settings(of.ty));
+    reads_label(part)
+        || match (&part.kind, part.own_volatility()) {
+            (_, Volatility::Immutable) => false,
+            (ExprKind::Cast(of), _) => {
+                of.ty != Type::Unknown && !ignores(std::slice::from_ref(&**of))
+            }
+            (ExprKind::Call(function, of), Volatility::Stable) => {
+                !matches!(function.body, Body::Scalar(_)) || !ignores(of)
+            }
+            _ => true,
+        }
+}
+
+pub(super) fn check_immutable(bound: &Expr, message: &str) -> Result<()> {
+    match bound.is_fixed() && !bound.contains(&reads_label) {
+        true => Ok(()),
+        false => fail(SqlState::INVALID_OBJECT_DEFINITION, message),
+    }
+}
+
+impl Ddl<'_> {
+    pub(in crate::schema) fn translating<T>(
+        &self,
+        columns: &[SqlColumn],
+        slots: usize,
+        work: impl FnOnce(&mut Translator<'_>) -> T,
+    ) -> T {
+        work(&mut Translator {
+            column: &|slot| columns.get(slot).cloned(),
+            constant: &mut |part| {
+                part.is_fixed()
+                    .then(|| evaluate_constant(part, slots, self.context).ok())?
+            },
+            is_declared: true,
+        })
+    }
+
+    /// An expression on a row, in the form in which the engine evaluates it for every interface. `None` if its value
+    /// depends on more than the row.
+    pub(in crate::schema) fn stored_expr(
+        &self,
+        columns: &[SqlColumn],
+        bound: &Expr,
+        slots: usize,
+    ) -> Option<Stored> {
+        (!bound.contains(&may_vary))
+            .then(|| self.translating(columns, slots, |to| to.translate(bound)))?
+    }
+
+    /// The result of a translation, with its columns by id.
+    pub(super) fn stored_on(
+        &self,
+        table: &Target<'_>,
+        slots: usize,
+        translate: impl FnOnce(&mut Translator<'_>) -> Option<Stored>,
+    ) -> Result<Stored> {
+        let unstorable = || Error::unsupported("this expression in the definition of a table");
+        let stored = self
+            .translating(table.columns, slots, translate)
+            .ok_or_else(unstorable)?;
+        stored.replace_columns(&mut |name| {
+            let position = table
+                .columns
+                .iter()
+                .position(|of| matches!(name, ColumnName::Name(name) if *name == of.name));
+            Ok(Stored::Column(ColumnName::Id(
+                table.ids[position.ok_or_else(unstorable)?],
+            )))
+        })
+    }
+
+    /// The condition of a partial index.
+    pub(in crate::schema) fn index_condition(
+        &self,
+        table: &Target<'_>,
+        tree: &sqlparser::ast::Expr,
+    ) -> Result<Stored> {
+        let (bound, slots) = self.bind_on_row(tree, table.name, table.columns, true)?;
+        check_immutable(
+            &bound,
+            "functions in index predicate must be marked IMMUTABLE",
+        )?;
+        self.stored_on(table, slots, |to| to.translate(&bound))
+    }
+}
+
+/// Gives the SQL calls of a table the present versions of their user-defined types.
+pub(in crate::schema) fn refresh_types(spec: &mut TableSpec, objects: &Objects) {
+    let refresh = |expr: &mut Stored| {
+        *expr = with_types(expr, &|ty| objects.type_with(ty.oid()).unwrap_or(ty))
+    };
+    spec.checks
+        .iter_mut()
+        .for_each(|check| refresh(&mut check.condition));
+    for index in &mut spec.indexes {
+        index.filter.iter_mut().for_each(refresh);
+        for (on, _) in &mut index.parts {
+            if let IndexOn::Expr(expr) = on {
+                refresh(expr);
+            }
+        }
+    }
+    spec.references
+        .iter_mut()
+        .flat_map(|of| &mut of.keys)
+        .for_each(|(_, key)| refresh(key));
+    for generation in spec
+        .declarations
+        .iter_mut()
+        .flat_map(|(_, of)| &mut of.generation)
+    {
+        if let Ok(mut expr) = Stored::decode(&generation.expr) {
+            refresh(&mut expr);
+            generation.expr = expr.encode();
+        }
+    }
+}
+
+impl Alteration<'_> {
+    /// Rewrites the table if one of its SQL calls has an old version of a type. Its keys may differ with the new one.
+    pub(in crate::schema) fn refresh_calls(&mut self) -> Result<()> {
+        let old = TableSpec::of(self.table.table());
+        let mut new = old.clone();
+        refresh_types(&mut new, &*self.ddl.objects()?);
+        if new == old {
+            Ok(())
+        } else {
+            self.rewrite(|_| Ok(()))
+        }
+    }
+}

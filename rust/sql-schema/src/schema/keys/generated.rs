@@ -1,0 +1,193 @@
+//! Declares and alters generated columns. The engine computes their values.
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState, quoted};
+use aurora_engine::{Alter, Generation};
+use sqlparser::ast::{self, ColumnOption};
+
+use super::expressions::check_immutable;
+use crate::bind::bind_assigned;
+use crate::catalog::SqlColumn;
+use crate::error::fail;
+use crate::schema::Ddl;
+use crate::schema::alter::Alteration;
+use crate::schema::constraints::Target;
+use crate::syntax::{parse_expr, with_column_names};
+
+/// The expression of a column that is declared as generated.
+pub(in crate::schema) fn generation_of(def: &ast::ColumnDef) -> Option<&ast::Expr> {
+    def.options.iter().find_map(|of| match &of.option {
+        ColumnOption::Generated {
+            generation_expr: Some(tree),
+            ..
+        } => Some::<&ast::Expr>(tree),
+        _ => None,
+    })
+}
+
+impl Ddl<'_> {
+    /// Gives the generated columns of a new table their expressions. `trees` has an entry for each column.
+    pub(in crate::schema) fn declare_generated(
+        &self,
+        name: &str,
+        columns: &mut [SqlColumn],
+        trees: &[Option<&ast::Expr>],
+    ) -> Result<()> {
+        for (position, tree) in trees.iter().enumerate() {
+            let Some(tree) = tree else { continue };
+            let table = Target {
+                name,
+                columns,
+                key: &[],
+                ids: (0..).take(columns.len()).collect(),
+            };
+            columns[position].generation =
+                Some(self.generation(&table, position, tree, &|at| trees[at].is_some())?);
+        }
+        Ok(())
+    }
+
+    fn generation(
+        &self,
+        table: &Target<'_>,
+        position: usize,
+        tree: &ast::Expr,
+        is_generated: &dyn Fn(usize) -> bool,
+    ) -> Result<Arc<Generation>> {
+        let (column, value) = (
+            &table.columns[position],
+            self.bind_on_row(tree, table.name, table.columns, false)?,
+        );
+        if let Some(read) = value
+            .0
+            .slots()
+            .into_iter()
+            .find(|at| *at == position || is_generated(*at))
+        {
+            let message = format!(
+                "cannot use generated column \"{}\" in column generation expression",
+                table.columns[read].name
+            );
+            let error = Error::new(SqlState::INVALID_OBJECT_DEFINITION, message);
+            return Err(
+                error.with_detail("A generated column cannot reference another generated column.")
+            );
+        }
+        check_immutable(&value.0, "generation expression is not immutable")?;
+        let (value, slots) = bind_assigned(value, column)?;
+        let is_storable = self.stored_expr(table.columns, &value, slots).is_some();
+        let stored = self.stored_on(table, slots, |to| {
+            to.value_for(&value, column).filter(|_| is_storable)
+        })?;
+        Ok(Arc::new(Generation {
+            expr: stored.encode(),
+            text: table.text_of(tree),
+        }))
+    }
+}
+
+impl Alteration<'_> {
+    /// The generation of a column that replaces the one at a position, or is added there.
+    pub(in crate::schema) fn generation_for(
+        &self,
+        position: usize,
+        column: &SqlColumn,
+        tree: &ast::Expr,
+    ) -> Result<Arc<Generation>> {
+        let mut columns = self.table.columns.clone();
+        columns.splice(position..columns.len().min(position + 1), [column.clone()]);
+        let mut table = Target {
+            columns: &columns,
+            ..Target::of(&self.table, &[])
+        };
+        // A column cannot read itself, so a new one needs no real id.
+        table.ids.resize(columns.len(), 0);
+        self.ddl.generation(&table, position, tree, &|at| {
+            columns[at].generation.is_some()
+        })
+    }
+
+    /// The generation of a column that gets another type. Refuses that for a column which a generated one reads.
+    pub(in crate::schema) fn retyped_generation(
+        &self,
+        position: usize,
+        new: &SqlColumn,
+        has_using: bool,
+    ) -> Result<Option<Arc<Generation>>> {
+        let table = self.table.table();
+        if let Some(user) = table
+            .generated
+            .iter()
+            .find(|of| of.expr.columns().contains(&position))
+        {
+            let error = Error::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "cannot alter type of a column used by a generated column",
+            );
+            let (own, user) = (&new.name, &self.table.columns[user.position].name);
+            return Err(error.with_detail(format!(
+                "Column \"{own}\" is used by generated column \"{user}\"."
+            )));
+        }
+        let Some(old) = &self.table.columns[position].generation else {
+            return Ok(None);
+        };
+        if has_using {
+            return fail(
+                SqlState("42611"),
+                "cannot specify USING when altering type of generated column",
+            );
+        }
+        let name_of = |id| {
+            Some(quoted(
+                &table.schema.columns().iter().find(|of| of.id == id)?.name,
+            ))
+        };
+        self.generation_for(
+            position,
+            new,
+            &parse_expr(&with_column_names(&old.text, &name_of))?,
+        )
+        .map(Some)
+    }
+
+    /// Refuses to give a generated column a default or an identity.
+    pub(in crate::schema) fn check_not_generated(
+        &self,
+        position: usize,
+        state: SqlState,
+    ) -> Result<()> {
+        let (column, table) = (&self.table.columns[position], self.table.short_name());
+        match column.generation {
+            None => Ok(()),
+            Some(_) => fail(
+                state,
+                format!(
+                    "column \"{}\" of relation \"{table}\" is a generated column",
+                    column.name
+                ),
+            ),
+        }
+    }
+
+    pub fn drop_expression(&mut self, name: &str, if_exists: bool) -> Result<()> {
+        let position = self
+            .ddl
+            .position(&self.table.columns, &ast::Ident::with_quote('"', name))?;
+        if self.table.columns[position].generation.is_some() {
+            return self.alter(Alter::DropGeneration {
+                name: name.to_owned(),
+            });
+        }
+        let message = format!(
+            "column \"{name}\" of relation \"{}\" is not a stored generated column",
+            self.table.short_name()
+        );
+        if !if_exists {
+            return fail(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+        }
+        self.ddl.settings.notify_skipped(format_args!("{message}"));
+        Ok(())
+    }
+}

@@ -1,0 +1,10 @@
+//! What the engine computes from a row: the parts of indexes, stored expressions and generated columns.
+
+mod classes;
+mod expressions;
+mod generated;
+mod parts;
+
+pub(super) use expressions::refresh_types;
+pub(super) use generated::generation_of;
+pub(super) use parts::{needs_key, reference_key};

@@ -1,0 +1,9 @@
+//! The syntax of keys and collations that the parser lacks.
+
+mod collations;
+mod columns;
+mod conflict;
+
+pub use collations::{CollationSource, names_collation, with_collations};
+pub use conflict::conflict_elements;
+pub(super) use conflict::respell_conflict_targets;
