@@ -122,7 +122,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     // Each operator class is its own family.
     relation(2616, "pg_opclass",
         "oid:oid opcmethod:oid opcname:name opcnamespace:oid opcowner:oid opcfamily:oid opcintype:oid opcdefault:bool opckeytype:oid",
-        |_| operator_classes().map(|(oid, name, ty, is_default)| row![oid, BTREE, name, CATALOG_SCHEMA, OWNER, oid, ty.oid(), is_default, 0]).collect()),
+        |_| operator_classes().map(|(oid, name, ty, is_default)| row![oid, BTREE, name, CATALOG_SCHEMA, OWNER, oid, ty, is_default, 0]).collect()),
     relation(2753, "pg_opfamily", "oid:oid opfmethod:oid opfname:name opfnamespace:oid opfowner:oid",
         |_| operator_classes().map(|(oid, name, ..)| row![oid, BTREE, name, CATALOG_SCHEMA, OWNER]).collect()),
     relation(1213, "pg_tablespace", "oid:oid spcname:name spcowner:oid spcacl:text[] spcoptions:text[]",

@@ -1,5 +1,7 @@
 //! What the catalog says about types, their collations and their operator classes.
 
+use std::sync::LazyLock;
+
 use aurora_datum::Type;
 
 use super::directory::Directory;
@@ -75,15 +77,32 @@ pub fn default_class_name(ty: Type) -> String {
 
 /// The OID of an index's operator class.
 pub(super) fn operator_class(name: Option<&str>, ty: Type) -> u32 {
-    let named = PATTERN_CLASSES.iter().find(|of| Some(of.1) == name);
-    named.map_or(default_class(ty), |of| of.0)
+    let name = name.map_or_else(|| default_class_name(ty), str::to_owned);
+    let named = operator_classes().find(|of| of.1 == name);
+    named.map_or_else(|| default_class(ty), |of| of.0)
 }
 
-/// Each has its OID, its name, its type, and whether it is that type's default.
-pub(super) fn operator_classes() -> impl Iterator<Item = (u32, String, Type, bool)> {
-    let defaults =
-        Type::built_in().map(|ty| (default_class(ty), format!("{}_ops", ty.name()), ty, true));
-    defaults.chain(PATTERN_CLASSES.map(|(oid, name, ty)| (oid, name.to_owned(), ty, false)))
+/// Each has its OID, its name, the OID of its type, and whether it is that type's default.
+pub(super) fn operator_classes() -> impl Iterator<Item = &'static (u32, String, u32, bool)> {
+    const POLYMORPHIC: [(u32, &str, u32); 3] = [
+        (4220, "array_ops", 2277),
+        (4221, "enum_ops", 3500),
+        (4222, "range_ops", 3831),
+    ];
+    static ALL: LazyLock<Vec<(u32, String, u32, bool)>> = LazyLock::new(|| {
+        let types = Type::built_in()
+            .chain(Type::of_extensions())
+            .filter(|ty| ty.is_comparable());
+        let own = types.map(|ty| {
+            let name = format!("{}_ops", ty.name());
+            let is_default = name == default_class_name(ty);
+            (default_class(ty), name, ty.oid(), is_default)
+        });
+        own.chain(POLYMORPHIC.map(|(oid, name, ty)| (oid, name.to_owned(), ty, true)))
+            .chain(PATTERN_CLASSES.map(|(oid, name, ty)| (oid, name.to_owned(), ty.oid(), false)))
+            .collect()
+    });
+    ALL.iter()
 }
 
 /// The rows of `pg_type`.

@@ -124,7 +124,10 @@ pub(super) fn identity_sequence(ty: Type, options: &[SequenceOptions]) -> Result
             "an identity column must have type smallint, integer or bigint",
         );
     }
-    let written: Vec<String> = options.iter().map(ToString::to_string).collect();
+    let numbers = options
+        .iter()
+        .filter(|of| crate::syntax::sequence_name(of).is_none());
+    let written: Vec<String> = numbers.map(ToString::to_string).collect();
     let options = parse_sequence_options(&format!("AS {} {}", ty.name(), written.join(" ")))?;
     reject(&[(options.owner.is_some(), "OWNED BY on an identity column")])?;
     Sequence::with(None, &options)

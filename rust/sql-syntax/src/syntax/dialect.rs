@@ -157,6 +157,9 @@ impl Dialect for Postgres {
         parser: &mut Parser<'_>,
     ) -> Result<Option<Result<Option<ColumnOption>, ParserError>>, ParserError> {
         use Keyword as K;
+        if let Some(identity) = super::identity::parse(parser)? {
+            return Ok(Some(Ok(Some(identity))));
+        }
         let next = parser.peek_token_ref();
         match &next.token {
             Token::Word(word)

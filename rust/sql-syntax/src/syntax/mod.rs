@@ -8,6 +8,7 @@ mod dialect;
 mod extensions;
 mod faults;
 mod from_items;
+mod identity;
 mod keys;
 mod limits;
 mod literals;
@@ -37,6 +38,7 @@ pub use cursors::{CursorOptions, Direction, Named};
 pub use extensions::with_function_names;
 pub use faults::{FaultStatement, Simulated};
 pub use from_items::{Mentions, with_from_items};
+pub use identity::sequence_name;
 pub use keys::{CollationSource, conflict_elements, names_collation, with_collations};
 pub use limits::with_large_stack;
 pub use literals::lift_literals;
@@ -52,7 +54,7 @@ pub use roles::{
 pub use script::{first_word, highest_placeholder, split, statements};
 pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
-    with_column_names, with_relations, with_types,
+    with_column_names, with_relations, with_types, with_usual_case,
 };
 pub use types::type_of;
 

@@ -1,6 +1,6 @@
 //! SQL text that is stored. It names columns and sequences by number, so that they can be renamed.
 
-use aurora_datum::{Result, Type};
+use aurora_datum::{Result, Type, quoted};
 use sqlparser::ast;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Location, Token, Tokenizer};
@@ -147,6 +147,28 @@ pub fn with_types(
             count,
             replace(&ast::DataType::Custom(path.into(), Vec::new()), None)?,
         ))
+    })
+}
+
+/// Spells the names of functions as PostgreSQL shows them: `now()`, but `CURRENT_DATE` and `COALESCE(a, b)`.
+pub fn with_usual_case(text: &str) -> String {
+    const VALUES: &str = "current_catalog current_date current_role current_time current_timestamp current_user localtime \
+        localtimestamp session_user";
+    edited(text, |pieces, at| {
+        let is_bare = matches!(&pieces[at].token, Token::Word(word) if word.quote_style.is_none());
+        let name = pieces[at].name().filter(|_| is_bare)?;
+        let is_call = pieces[at].text.len() == name.len() && is_at(pieces, Some(at + 1), &["("]);
+        if VALUES.split(' ').any(|word| word == name)
+            || is_call
+                && is_at(
+                    pieces,
+                    Some(at),
+                    &["coalesce", "greatest", "least", "nullif"],
+                )
+        {
+            return Some((1, name.to_ascii_uppercase()));
+        }
+        (is_call && quoted(&name) == name).then_some((1, name))
     })
 }
 

@@ -16,7 +16,7 @@ use crate::catalog::{
     ColumnDefault, FullName, Object, ObjectBody, Sequence, Serial, SqlColumn, column_subject,
     declared_type, hashed_oid, note,
 };
-use crate::syntax::{relation_oids, type_of, with_types};
+use crate::syntax::{relation_oids, type_of, with_types, with_usual_case};
 
 /// The number of the column at a position. That of a hidden column is 0.
 pub(super) fn number_of(table: &Table, position: impl Into<usize>) -> usize {
@@ -37,9 +37,9 @@ pub(super) fn noted(table: &Table, subject: Subject, label: &str) -> Option<Stri
         .map(str::to_owned)
 }
 
-/// A stored text whose built-in types have their usual names.
+/// A stored text whose built-in types and functions have their usual names.
 pub(super) fn with_usual_types(stored: &str) -> String {
-    with_types(stored, &|data_type, _| {
+    with_types(&with_usual_case(stored), &|data_type, _| {
         let (ty, modifier) = type_of(data_type, &|_| Ok(None)).ok()?;
         Some(format_type(ty, modifier))
     })
@@ -53,6 +53,12 @@ fn literal(value: &Datum, column: &SqlColumn) -> String {
         .all(|byte| byte.is_ascii_digit() || byte == b'.');
     match value {
         Datum::Bool(value) => value.to_string(),
+        // The column's scale has added zeros. Tools compare the text with their own, which mostly has none.
+        Datum::Numeric(_)
+            if is_number && column.modifier != Modifier::None && text.contains('.') =>
+        {
+            text.trim_end_matches('0').trim_end_matches('.').to_owned()
+        }
         Datum::Int(_) | Datum::Numeric(_) | Datum::Float4(_) | Datum::Float8(_) if is_number => {
             text
         }

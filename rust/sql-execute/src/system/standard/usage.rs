@@ -3,6 +3,7 @@
 use aurora_datum::{Datum, Type};
 
 use crate::catalog::PG_CATALOG;
+use crate::syntax::Mentions;
 use crate::system::directory::{Attribute, ConstraintKind, Directory, FIRST_VIEW, Relation};
 use crate::system::information_schema::{has_rows, of_relation};
 use crate::system::rows::{Declaration, Rows, relation, row};
@@ -120,6 +121,15 @@ fn used_by_views(d: &Directory, by_column: bool) -> Rows {
     rows
 }
 
-fn used_by_generated_columns(_: &Directory) -> Rows {
-    Rows::new()
+fn used_by_generated_columns(d: &Directory) -> Rows {
+    let mut rows = Rows::new();
+    for (of, _, column) in columns(d).filter(|(.., column)| column.generated_in.is_some()) {
+        let named = Mentions::of(column.default.as_deref().unwrap_or_default());
+        let used = of
+            .attributes
+            .iter()
+            .filter(|other| other.generated_in.is_none() && named.has_word(&other.name));
+        rows.extend(used.map(|used| of_relation(d, of, row![used.name, column.name])));
+    }
+    rows
 }

@@ -18,7 +18,7 @@ use crate::error::fail;
 use crate::schema::Ddl;
 use crate::schema::columns::{identity_sequence, serial_type};
 use crate::schema::names::Names;
-use crate::syntax::{SequenceOptions, name_of, parse_expr, refuse, relation_oids};
+use crate::syntax::{SequenceOptions, name_of, parse_expr, refuse, relation_oids, sequence_name};
 
 /// A new sequence whose column may not exist yet.
 pub(in crate::schema) struct OwnSequence {
@@ -60,6 +60,16 @@ impl Ddl<'_> {
         })
     }
 
+    /// The short form of a `SEQUENCE NAME` for a table.
+    fn name_beside(&self, table: &str, sequence: &[String]) -> Result<String> {
+        let (schema, given) = self.path().split(sequence)?;
+        refuse(&[(
+            schema.is_some_and(|schema| schema != FullName::of_stored(table).schema),
+            "the sequence of an identity in another schema",
+        )])?;
+        Ok(given.to_owned())
+    }
+
     /// Creates the sequence of a new column that needs one. Returns it with a definition that has its default spelled out.
     pub(in crate::schema) fn sequence_for(
         &self,
@@ -95,7 +105,12 @@ impl Ddl<'_> {
             }
             (None, None) => return Ok(None),
         };
-        if !needs_own(sequence, has_counter) {
+        let name =
+            generated.and_then(|(.., options)| options.iter().flatten().find_map(sequence_name));
+        let name = name
+            .map(|parts| self.name_beside(table.0, &parts))
+            .transpose()?;
+        if name.is_none() && !needs_own(sequence, has_counter) {
             return Ok(None);
         }
         plain.data_type = match sequence.ty() {
@@ -103,7 +118,7 @@ impl Ddl<'_> {
             Type::Int4 => ast::DataType::Integer(None),
             _ => ast::DataType::BigInt(None),
         };
-        let own = self.own_sequence(table, (name_of(&def.name), None), sequence, always)?;
+        let own = self.own_sequence(table, (name_of(&def.name), name), sequence, always)?;
         let added = [
             ColumnOption::NotNull,
             ColumnOption::Default(parse_expr(&own.default())?),
@@ -147,17 +162,11 @@ impl Ddl<'_> {
         let column =
             &table.columns[visible_column(&table.columns, name).ok_or_else(|| no_column(name))?];
         check_new_identity(column)?;
-        let (schema, given) = self.path().split(sequence)?;
-        refuse(&[
-            (
-                schema.is_some_and(|schema| schema != FullName::of_stored(table.name()).schema),
-                "the sequence of an identity in another schema",
-            ),
-            (
-                options.ty.is_some() || options.owner.is_some() || options.restart.is_some(),
-                "AS, OWNED BY or RESTART beside SEQUENCE NAME",
-            ),
-        ])?;
+        let given = self.name_beside(table.name(), sequence)?;
+        refuse(&[(
+            options.ty.is_some() || options.owner.is_some() || options.restart.is_some(),
+            "AS, OWNED BY or RESTART beside SEQUENCE NAME",
+        )])?;
         let ty = Some(identity_sequence(column.ty, &[])?.ty());
         let sequence = Sequence::with(
             None,
@@ -168,7 +177,7 @@ impl Ddl<'_> {
         )?;
         self.give_identity(
             table.name(),
-            (name.to_owned(), Some(given.to_owned())),
+            (name.to_owned(), Some(given)),
             sequence,
             always,
         )
