@@ -250,7 +250,7 @@ def test_what_is_not_supported_is_refused(db, statement):
 
 @pytest.mark.parametrize(
     ("column", "value", "sqlstate"),
-    [("date", "infinity", "22008"), ("timestamp", "10000-01-01", "22008"), ("numeric(5)", "NaN", "22003")],
+    [("date", "10000-01-01", "22008"), ("timestamp", "10000-01-01", "22008"), ("numeric(5)", "NaN", "22003")],
 )
 def test_a_value_that_the_engine_cannot_store_is_an_error(db, column, value, sqlstate):
     db.sql(f"CREATE TABLE t (a {column})")

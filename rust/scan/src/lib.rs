@@ -16,6 +16,7 @@
 //!
 //! | Module | Role |
 //! |---|---|
+//! | `infinity` | infinite dates and timestamps |
 //! | `stack` | recursion on small thread stacks |
 //! | `decimal` | decimals as text and as unscaled integers |
 //! | `collation` | keys that ignore case and accents |
@@ -39,6 +40,7 @@ mod error;
 mod eval;
 mod execute;
 pub mod expr;
+pub mod infinity;
 mod json;
 mod plan;
 mod stack;

@@ -467,7 +467,7 @@ fn regular_expressions_are_found_anywhere_and_compiled_once() {
 /// expression).
 #[test]
 fn a_date_beyond_all_timestamps_is_none() {
-    let far = Expr::Literal(Literal::Date(i32::MAX));
+    let far = Expr::Literal(Literal::Date(i32::MAX - 1));
     let cast = Expr::Cast(Arc::new(far), DataType::Timestamp { zoned: false });
     let error = evaluate(&cast).unwrap_err().to_string();
     assert!(error.contains("a result that fits timestamp"), "{error}");

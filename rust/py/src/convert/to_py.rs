@@ -33,6 +33,11 @@ pub fn to_py<'py>(
         ValueRef::Text(v) => PyString::new(py, v).into_any(),
         ValueRef::Bytes(v) => PyBytes::new(py, v).into_any(),
         ValueRef::Decimal(v) => decimal_to_py(py, v, data_type)?,
+        ValueRef::Date(i32::MIN | i32::MAX) | ValueRef::Timestamp(i64::MIN | i64::MAX) => {
+            return Err(PyValueError::new_err(
+                "a stored infinity is out of range for Python's datetime module; filter it out, or cast it to text in SQL",
+            ));
+        }
         ValueRef::Date(v) => {
             let days = v
                 .checked_add(EPOCH_ORDINAL)

@@ -12,6 +12,7 @@ use arrow_buffer::NullBuffer;
 use arrow_schema::{DataType as Arrow, TimeUnit};
 use aurora_page::{Column, DATE_DAYS, DataType, RowBatch, TIMESTAMP_US, ValueRef};
 
+use crate::infinity::{is_infinite_date, is_infinite_timestamp};
 use crate::json::check_json;
 
 /// Reads an array. Every function of a row's number is one, and has a loop over many rows compiled for it alone.
@@ -262,7 +263,7 @@ fn date<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
 #[inline]
 fn day(days: i64) -> Result<ValueRef<'static>, String> {
     match i32::try_from(days) {
-        Ok(days) if DATE_DAYS.contains(&days) => Ok(ValueRef::Date(days)),
+        Ok(days) if DATE_DAYS.contains(&days) || is_infinite_date(days) => Ok(ValueRef::Date(days)),
         _ => Err(format!(
             "day {days} since 1970, outside the years 1 to 9999"
         )),
@@ -271,7 +272,7 @@ fn day(days: i64) -> Result<ValueRef<'static>, String> {
 
 /// A moment that readers have too.
 fn moment(us: i64) -> Result<ValueRef<'static>, String> {
-    if TIMESTAMP_US.contains(&us) {
+    if TIMESTAMP_US.contains(&us) || is_infinite_timestamp(us) {
         Ok(ValueRef::Timestamp(us))
     } else {
         Err(format!("{us} us since 1970, outside the years 1 to 9999"))

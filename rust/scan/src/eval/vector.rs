@@ -6,6 +6,7 @@ use crate::cpu::kernels;
 use crate::error::{ReadLong, ScanError};
 use crate::eval::row::on_row;
 use crate::expr::{Arithmetic, Comparison, Datum, Every, Kind, Node, Typed, pow10};
+use crate::infinity::{is_infinite_date, is_infinite_timestamp};
 use crate::stack::recurse;
 use crate::view::{PageView, number_zone};
 
@@ -150,6 +151,9 @@ impl<'a, 'p> Rows<'a, 'p> {
                 let (Some(a), Some(b)) = (self.fast(left)?, self.fast(right)?) else {
                     return Ok(None);
                 };
+                if may_be_infinite(left.kind, &a) || may_be_infinite(left.kind, &b) {
+                    return Ok(None);
+                }
                 Ok(exact(Arithmetic::Sub, a, b))
             }
             Node::Kernel(kernel, of) => match &of[..] {
@@ -446,6 +450,19 @@ pub(crate) fn compare_constant(
     }
     let (start, span) = (low as i64 as u64, (high - low) as u64);
     kernels::within_numbers(mask, values, start, span, u8::from(negated));
+}
+
+/// Whether dates or timestamps may have an infinity among them.
+fn may_be_infinite(of: Kind, vector: &Vector) -> bool {
+    let is_infinite = |value: i64| match of {
+        Kind::Date => is_infinite_date(value as i32),
+        _ => is_infinite_timestamp(value),
+    };
+    match &vector.values {
+        Values::Small { values, .. } => values.iter().any(|value| is_infinite(*value)),
+        Values::Constant(value) => is_infinite(*value as i64),
+        _ => true,
+    }
 }
 
 /// Numbers with their bounds, if these too have 64 bits.

@@ -10,6 +10,8 @@ use arrow_array::types::{
 };
 use arrow_array::{ArrayRef, Date32Array};
 
+use crate::infinity::{infinite_date, is_infinite_date, is_infinite_timestamp};
+
 /// Microseconds of a day.
 pub(super) const DAY_US: i64 = 86_400_000_000;
 
@@ -43,7 +45,9 @@ pub(super) fn part_of_day(part: DatePart) -> impl Fn(i32) -> i64 {
 /// The dates of moments; dates stay as they are.
 pub(super) fn dates(of: &ArrayRef) -> ArrayRef {
     match of.as_primitive_opt::<TimestampMicrosecondType>() {
-        Some(of) => Arc::new(of.unary::<_, Date32Type>(|us| us.div_euclid(DAY_US) as i32)),
+        Some(of) => Arc::new(of.unary::<_, Date32Type>(|us| {
+            infinite_date(us).unwrap_or(us.div_euclid(DAY_US) as i32)
+        })),
         None => of.clone(),
     }
 }
@@ -51,6 +55,11 @@ pub(super) fn dates(of: &ArrayRef) -> ArrayRef {
 /// The times of day of moments; times stay as they are.
 pub(super) fn times(of: &ArrayRef) -> ArrayRef {
     match of.as_primitive_opt::<TimestampMicrosecondType>() {
+        Some(of) if of.values().iter().any(|us| is_infinite_timestamp(*us)) => {
+            Arc::new(of.unary_opt::<_, Time64MicrosecondType>(|us| {
+                (!is_infinite_timestamp(us)).then_some(us.rem_euclid(DAY_US))
+            }))
+        }
         Some(of) => Arc::new(of.unary::<_, Time64MicrosecondType>(|us| us.rem_euclid(DAY_US))),
         None => of.clone(),
     }
@@ -66,13 +75,23 @@ pub(super) fn map_timestamps(of: &ArrayRef, map: impl Fn(i64) -> Option<i64>) ->
 pub(super) fn date_parts(of: &ArrayRef, part: DatePart) -> ArrayRef {
     let dates = dates(of);
     let dates = dates.as_primitive::<Date32Type>();
-    Arc::new(dates.unary::<_, Int64Type>(part_of_day(part)))
+    let part = part_of_day(part);
+    Arc::new(
+        match dates.values().iter().any(|day| is_infinite_date(*day)) {
+            true => {
+                dates.unary_opt::<_, Int64Type>(|day| (!is_infinite_date(day)).then(|| part(day)))
+            }
+            false => dates.unary::<_, Int64Type>(part),
+        },
+    )
 }
 
 /// The text of a date.
 pub fn format_date(days: i64) -> String {
     match i32::try_from(days).ok().and_then(date32_to_datetime) {
         Some(midnight) => midnight.date().to_string(),
+        None if days == i64::from(i32::MIN) => "-infinity".to_owned(),
+        None if days == i64::from(i32::MAX) => "infinity".to_owned(),
         None => format!("day {days}"),
     }
 }
@@ -89,6 +108,9 @@ pub fn format_time(us: i64) -> String {
 
 /// The text of a moment.
 pub fn format_timestamp(us: i64) -> String {
+    if let Some(days) = infinite_date(us) {
+        return format_date(days.into());
+    }
     let (days, time) = (us.div_euclid(DAY_US), us.rem_euclid(DAY_US));
     format!("{} {}", format_date(days), format_time(time))
 }

@@ -49,9 +49,10 @@ pub(super) fn cast<'a>(
             check_json(&v).map_err(not_json)?;
             Datum::Text(v)
         }
-        (Datum::Date(v), Kind::Timestamp { .. }) => {
-            Datum::timestamp(i128::from(v) * i128::from(DAY_US))?
-        }
+        (Datum::Date(v), Kind::Timestamp { .. }) => match crate::infinity::infinite_timestamp(v) {
+            Some(us) => Datum::Timestamp(us),
+            None => Datum::timestamp(i128::from(v) * i128::from(DAY_US))?,
+        },
         (value, Kind::Text) => text_of(value, from),
         (value, _) => value,
     };
@@ -121,6 +122,7 @@ pub fn format_uuid(bytes: [u8; 16]) -> String {
 fn check(value: Datum<'_>, limit: DataType) -> Result<Datum<'_>, EvalError> {
     match value {
         Datum::Float(v) if limit == DataType::Float32 => Ok(Datum::Float(f64::from(v as f32))),
+        _ if value.is_infinite_time() => Ok(value),
         Datum::Date(days) => Datum::date(days.into()),
         Datum::Timestamp(us) => Datum::timestamp(us.into()),
         Datum::Exact(v) => {

@@ -6,6 +6,7 @@ use std::fmt;
 use aurora_page::{DATE_DAYS, DECIMAL_PRECISION_MAX, DataType, TIMESTAMP_US, Value, ValueRef};
 
 use super::error::EvalError;
+use crate::infinity::{is_infinite_date, is_infinite_timestamp};
 
 /// The type of an expression: coarser than that of a column, as arithmetic is.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
@@ -196,6 +197,14 @@ impl<'a> Datum<'a> {
         match i64::try_from(us) {
             Ok(us) if TIMESTAMP_US.contains(&us) => Ok(Datum::Timestamp(us)),
             _ => Err(outside_years("timestamp", &format!("{us} us"))),
+        }
+    }
+
+    pub(super) fn is_infinite_time(&self) -> bool {
+        match self {
+            Datum::Date(days) => is_infinite_date(*days),
+            Datum::Timestamp(us) => is_infinite_timestamp(*us),
+            _ => false,
         }
     }
 

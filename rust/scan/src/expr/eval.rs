@@ -62,6 +62,7 @@ impl BoundExpr {
 /// finite if it was. Numbers that are exact [`Datum::into_value`] checks.
 fn check_stored(value: &Datum<'_>, to: DataType) -> Result<(), EvalError> {
     let got = match (value, to) {
+        _ if value.is_infinite_time() => return Ok(()),
         (Datum::Date(days), _) => return Datum::date((*days).into()).map(drop),
         (Datum::Timestamp(us), _) => return Datum::timestamp((*us).into()).map(drop),
         (Datum::Time(us), _) if !(0..TIME_US_END).contains(us) => {
@@ -352,6 +353,12 @@ fn arithmetic<'a>(
             Datum::Exact(exact(operator, (a, scales.0), (b, scales.1))?)
         }
         (Datum::Float(a), Datum::Float(b)) => Datum::Float(float(operator, a, b)?),
+        (a, b) if a.is_infinite_time() && !b.is_null() || b.is_infinite_time() && !a.is_null() => {
+            return Err(EvalError::out_of_range(
+                "a finite date or timestamp",
+                "infinity".to_owned(),
+            ));
+        }
         (Datum::Date(a), Datum::Date(b)) => Datum::Exact(i128::from(a) - i128::from(b)),
         (Datum::Date(days), Datum::Exact(by)) | (Datum::Exact(by), Datum::Date(days)) => {
             Datum::date(by.saturating_mul(sign).saturating_add(days.into()))?

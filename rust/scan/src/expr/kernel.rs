@@ -86,6 +86,7 @@ impl Kernel {
         matches!(
             self,
             Kernel::Cast(_)
+                | Kernel::DatePart(DatePart::Year | DatePart::YearISO)
                 | Kernel::LocalTime(_)
                 | Kernel::TruncateInZone(..)
                 | Kernel::Search(Function::Like | Function::Ilike)
@@ -115,6 +116,17 @@ impl Kernel {
             && let Some(is_match) = pattern.matches_one(text)
         {
             return Ok(Datum::Bool(is_match));
+        }
+        if let (Kernel::DatePart(_) | Kernel::TimePart(_) | Kernel::Time, [value]) = (self, values)
+            && value.is_infinite_time()
+        {
+            return match self.can_fail() {
+                true => Err(EvalError::out_of_range(
+                    "a date that has a year",
+                    "infinity".to_owned(),
+                )),
+                false => Ok(Datum::Null),
+            };
         }
         let array = |(of, value): (&Typed, &Datum<'_>)| array_of(of.kind, once(value.borrowed()));
         let arrays: SmallVec<[ArrayRef; 2]> = arguments.iter().zip(values).map(array).collect();

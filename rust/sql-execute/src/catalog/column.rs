@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aurora_datum::{Context, Datum, Error, Modifier, Numeric, Result, SqlState, Type, format_type};
 use aurora_engine::{Declaration, Generation, Table};
 use aurora_page::{DATE_DAYS, DataType, TIME_US_END, TIMESTAMP_US, Value, ValueRef, decimal_max};
+use aurora_scan::infinity::{is_infinite_date, is_infinite_timestamp};
 
 use super::collation::TextCollation;
 use super::members::{column_subject, note};
@@ -296,14 +297,15 @@ pub fn key_value(stored: DataType, datum: &Datum) -> Option<Value> {
                 .then_some(Value::Float32(narrow))
         }
         (Datum::Date(days), DataType::Date) => {
-            DATE_DAYS.contains(days).then_some(Value::Date(*days))
+            (DATE_DAYS.contains(days) || is_infinite_date(*days)).then_some(Value::Date(*days))
         }
         (Datum::Time(us), DataType::Time) => {
             (0..TIME_US_END).contains(us).then_some(Value::Time(*us))
         }
         (Datum::Timestamp(us), DataType::Timestamp { zoned: false })
         | (Datum::TimestampTz(us), DataType::Timestamp { zoned: true }) => {
-            TIMESTAMP_US.contains(us).then_some(Value::Timestamp(*us))
+            (TIMESTAMP_US.contains(us) || is_infinite_timestamp(*us))
+                .then_some(Value::Timestamp(*us))
         }
         (Datum::Bytes(bytes), DataType::Bytes) => Some(Value::Bytes(bytes.to_vec())),
         (Datum::Uuid(bytes), DataType::Uuid) => Some(Value::Uuid(*bytes)),

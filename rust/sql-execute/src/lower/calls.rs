@@ -82,6 +82,8 @@ impl Lowering<'_> {
                 let Datum::Text(field) = self.value_of(field)? else {
                     return None;
                 };
+                // The storage layer has no infinite year. After its error, groups are computed from the rows instead.
+                self.may_overflow |= field.eq_ignore_ascii_case("year");
                 let fields = [
                     Function::Year,
                     Function::Quarter,

@@ -43,6 +43,17 @@ impl Lowering<'_> {
                     return Some(self.expr(date)?.compare(comparison, Expr::Literal(day)));
                 }
             }
+            (
+                ExprKind::Call(function, arguments),
+                Expr::Literal(Literal::Exact {
+                    unscaled: year @ 1..9999,
+                    scale: 0,
+                }),
+            ) if function.name == "extract"
+                && self.value_of(&arguments[0]) == Some(Datum::text("year")) =>
+            {
+                return self.compare_year(comparison, &arguments[1], *year);
+            }
             (ExprKind::Slot(slot), Expr::Literal(Literal::Exact { unscaled: 0, .. })) => {
                 if let Some(column) = (self.column)(*slot).filter(|column| !column.is_native()) {
                     return Some(sign_of_text(&column).compare(comparison, Expr::int(0)));
@@ -51,6 +62,42 @@ impl Lowering<'_> {
             _ => {}
         }
         Some(self.comparand(left)?.compare(comparison, right))
+    }
+
+    /// Compares a date with the ends of a year, which also holds for infinity.
+    fn compare_year(
+        &mut self,
+        comparison: Comparison,
+        date: &plan::Expr,
+        year: i128,
+    ) -> Option<Expr> {
+        let value = self
+            .expr(date)
+            .filter(|_| matches!(date.ty, Type::Date | Type::Timestamp))?;
+        let start = |comparison, year: i128| {
+            let start = Datum::parse(
+                &aurora_datum::Context::default(),
+                &format!("{year:04}-01-01"),
+                date.ty,
+            )
+            .ok()?;
+            Some(
+                value
+                    .clone()
+                    .compare(comparison, Expr::Literal(literal(&start)?)),
+            )
+        };
+        match comparison {
+            Comparison::Lt | Comparison::Ge => start(comparison, year),
+            Comparison::Le => start(Comparison::Lt, year + 1),
+            Comparison::Gt => start(Comparison::Ge, year + 1),
+            Comparison::Eq => {
+                Some(start(Comparison::Ge, year)?.and(start(Comparison::Lt, year + 1)?))
+            }
+            Comparison::Ne => {
+                Some(start(Comparison::Lt, year)?.or(start(Comparison::Ge, year + 1)?))
+            }
+        }
     }
 
     /// A column of an enum type. It is stored as its labels, which can be compared only for equality.

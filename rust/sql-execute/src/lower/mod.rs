@@ -76,7 +76,7 @@ struct Lowering<'a> {
     /// The values of the enclosing `Let`s.
     bound: Vec<(Slot, Lowered)>,
     depth: usize,
-    /// Whether a decimal on the way could have more than 38 digits.
+    /// Whether a decimal on the way could have more than 38 digits, or a year could be infinite.
     may_overflow: bool,
 }
 
