@@ -65,6 +65,7 @@ nav:
       - reference/sql-functions.md
       - reference/extensions.md
       - reference/sql-changes.md
+      - reference/sql-types.md
       - reference/keys.md
       - reference/collations.md
       - reference/explain.md
@@ -122,6 +123,7 @@ nav:
       - design/encodings.md
   - Contributing:
       - contributing/development.md
+      - contributing/extending-sql.md
       - contributing/simulator.md
       - contributing/concurrency-tests.md
       - contributing/soak-and-fuzz.md

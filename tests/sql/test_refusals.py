@@ -20,7 +20,7 @@ REFUSED = [
     "CREATE TEMPORARY VIEW v AS SELECT * FROM t",
     "CREATE TEMPORARY SEQUENCE s",
     "ALTER SEQUENCE t_id_seq INCREMENT 2",
-    "CREATE TYPE pair AS (a int, b int)",
+    "CREATE TYPE span AS RANGE (subtype = float8)",
     "CREATE SCHEMA s CREATE TABLE u ()",
     "CREATE DATABASE d TEMPLATE aurora",
     "COMMENT ON FUNCTION now IS 'x'",

@@ -65,11 +65,13 @@ pub(crate) enum Declared {
     Exact(Type),
     /// Any type, unrelated to the other parameters.
     Any,
-    /// These four stand for one element type, without casts.
+    /// These six stand for one element type, without casts.
     Element,
     NonArray,
     Enum,
     Array,
+    Range,
+    Multirange,
     /// These two stand for the common type of their arguments.
     Compatible,
     CompatibleArray,
@@ -92,6 +94,8 @@ impl Declared {
             Declared::NonArray => (2776, "anynonarray"),
             Declared::Enum => (3500, "anyenum"),
             Declared::Array => (2277, "anyarray"),
+            Declared::Range => (3831, "anyrange"),
+            Declared::Multirange => (4537, "anymultirange"),
             Declared::Compatible => (5077, "anycompatible"),
             Declared::CompatibleArray => (5078, "anycompatiblearray"),
         };
@@ -336,6 +340,8 @@ fn declared(name: &str) -> Declared {
         "anynonarray" => Declared::NonArray,
         "anyenum" => Declared::Enum,
         "anyarray" => Declared::Array,
+        "anyrange" => Declared::Range,
+        "anymultirange" => Declared::Multirange,
         "anycompatible" => Declared::Compatible,
         "anycompatiblearray" => Declared::CompatibleArray,
         _ => Declared::Exact(exact(name)),

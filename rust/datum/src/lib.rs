@@ -36,7 +36,7 @@
 //! | `time` | the calendar, time zones, intervals, and their text |
 //! | `json` | JSON text and `jsonb` |
 //! | `value` | values, their order, their text and their binary form |
-//! | `cast` | casts, modifiers and common types |
+//! | `cast` | casts and common types |
 //! | `pattern` | `LIKE`, `SIMILAR TO` and regular expressions |
 //! | `template` | the templates of `to_char` and `to_timestamp` |
 //! | `jsonpath` | the SQL/JSON path language |
@@ -74,9 +74,9 @@ mod types;
 mod value;
 
 pub use builtins::mysql::{mysql_function, mysql_functions};
+pub use builtins::user_types::TypeArgument;
 pub use builtins::{built_in_functions, overloads};
 pub use cast::convert::cast;
-pub use cast::modifier::apply_modifier;
 pub use cast::rules::{Coercion, cast_is_immutable, coercion, common_type, comparison_type};
 pub use encoding::{Encoding, decode_text};
 pub use error::{Error, Field, Result, SqlState};
@@ -95,7 +95,9 @@ pub use time::{Context, Warnings};
 pub use types::custom::CustomType;
 pub use types::enums::{EnumType, Label};
 pub use types::interval_fields::IntervalFields;
+pub use types::user::{CompositeField, Definition, Domain, DomainCheck, DomainExpr, UserType};
 pub use types::{Modifier, Type, format_type};
 pub use value::array::Array;
 pub use value::custom::{Custom, CustomValue};
+pub use value::modifier::apply_modifier;
 pub use value::{Datum, Record};

@@ -2,6 +2,7 @@
 
 use crate::builtins::{is_unsupported, overloads};
 use crate::cast::rules::{common_type, is_implicit};
+use crate::custom::RangeFamily;
 use crate::error::{Error, Result, SqlState};
 use crate::function::{Declared, Function};
 use crate::types::{Category, Type};
@@ -123,6 +124,16 @@ fn bind(function: &Function, arguments: &[Type]) -> Option<Binding> {
             Declared::Enum if !matches!(ty, Type::Enum(_)) => return None,
             Declared::Element | Declared::NonArray | Declared::Enum => is_element(ty)?,
             Declared::Array => is_element(ty.vector_as_array().element()?)?,
+            Declared::Range => is_element(
+                RangeFamily::of(ty)
+                    .filter(|of| of.range.ty() == ty)?
+                    .element,
+            )?,
+            Declared::Multirange => is_element(
+                RangeFamily::of(ty)
+                    .filter(|of| of.multirange.ty() == ty)?
+                    .element,
+            )?,
             Declared::Compatible => compatible.push(ty),
             Declared::CompatibleArray => compatible.push(ty.vector_as_array().element()?),
         }
@@ -225,6 +236,12 @@ fn instantiate(function: &'static Function, arguments: &[Type]) -> Result<Resolv
                 .error(format!("could not find array type for data type {ty}"))
         })
     };
+    let ranges = || {
+        binding
+            .element
+            .and_then(|ty| RangeFamily::of(ty).filter(|of| of.element == ty))
+            .ok_or_else(undetermined)
+    };
     let concrete = |declared, argument| match declared {
         Declared::Exact(ty) => Ok(ty),
         Declared::Any => Ok(if argument == Type::Unknown {
@@ -236,6 +253,8 @@ fn instantiate(function: &'static Function, arguments: &[Type]) -> Result<Resolv
             binding.element.ok_or_else(undetermined)
         }
         Declared::Array => array_of(binding.element.ok_or_else(undetermined)?),
+        Declared::Range => Ok(ranges()?.range.ty()),
+        Declared::Multirange => Ok(ranges()?.multirange.ty()),
         Declared::Compatible => Ok(binding.compatible),
         Declared::CompatibleArray => array_of(binding.compatible),
     };

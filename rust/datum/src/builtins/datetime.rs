@@ -255,7 +255,7 @@ fn subtract(context: &Context, a: &[Datum]) -> Result<Datum> {
 }
 
 /// The zone that a name or an offset stands for.
-fn zone(value: &Datum) -> Result<Zone> {
+pub(crate) fn zone(value: &Datum) -> Result<Zone> {
     let Datum::Interval(offset) = value else {
         return Zone::lookup(value.str());
     };
@@ -282,7 +282,7 @@ fn extract(context: &Context, a: &[Datum]) -> Result<Datum> {
     Ok(field(context, a[0].str(), &a[1])?.map_or(Datum::Null, Datum::Numeric))
 }
 
-fn date_part(context: &Context, a: &[Datum]) -> Result<Datum> {
+pub(crate) fn date_part(context: &Context, a: &[Datum]) -> Result<Datum> {
     let value = if let Date(date) = a[1] {
         &Timestamp(midnight(date, &UTC)?)
     } else {
@@ -386,7 +386,7 @@ fn period(context: &Context, start: &Datum, end: &Datum) -> Result<[Datum; 2]> {
 }
 
 /// Whether two periods share an instant, or null if a missing end leaves that open.
-fn overlaps(context: &Context, a: &[Datum]) -> Result<Datum> {
+pub(crate) fn overlaps(context: &Context, a: &[Datum]) -> Result<Datum> {
     let mut periods = [
         period(context, &a[0], &a[1])?,
         period(context, &a[2], &a[3])?,

@@ -1,12 +1,11 @@
 //! The parts from which the binder builds `json_to_record` and the functions like it.
 
-use super::json_access::{as_text, children, field, kind};
+use super::json_access::{as_text, children, kind};
 use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, rows, scalar, set};
 use crate::interrupt::spend;
 use crate::json::reader::{self, Kind};
 use crate::time::Context;
-use crate::types::Type;
 use crate::value::Datum;
 use crate::value::array::{Array, Dimension, check_dimension_count};
 
@@ -22,14 +21,6 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
                 .collect::<Result<_>>()?,
         )
     }),
-    // The last argument says whether the target is JSON, so that a string keeps its quotes.
-    scalar("_json_member(T, text, bool) text for json jsonb", |c, a| {
-        input_text(c, field(&a[0], a[1].str())?, a[2].bool())
-    }),
-    scalar(
-        "_json_array_member(T, text, bool) text[] for json jsonb",
-        array_member,
-    ),
 ];
 
 fn object(value: Datum) -> Result<Datum> {
@@ -50,7 +41,7 @@ fn elements(array: &Datum) -> Result<Vec<Datum>> {
 }
 
 /// The text that the input function of the target's type gets.
-fn input_text(context: &Context, value: Datum, is_json: bool) -> Result<Datum> {
+pub(super) fn input_text(context: &Context, value: Datum, is_json: bool) -> Result<Datum> {
     spend(16)?;
     match &value {
         Datum::Json(text) if is_json && kind(&value) == Kind::String => {
@@ -64,20 +55,8 @@ fn input_text(context: &Context, value: Datum, is_json: bool) -> Result<Datum> {
 }
 
 /// The first element at each level decides whether the array has a further dimension.
-fn array_member(context: &Context, a: &[Datum]) -> Result<Datum> {
-    let value = field(&a[0], a[1].str())?;
-    let fault = |message| {
-        SqlState::INVALID_TEXT_REPRESENTATION
-            .error(message)
-            .with_hint(format!("see the value of key \"{}\"", a[1].str()))
-    };
-    match value.non_null().map(kind) {
-        None | Some(Kind::Null) => return Ok(Datum::Null),
-        Some(Kind::String) => {
-            return Datum::parse(context, as_text(value)?.str(), Type::Array(&Type::Text));
-        }
-        _ => {}
-    }
+pub(super) fn array_of(value: Datum) -> Result<Array> {
+    let fault = |message| SqlState::INVALID_TEXT_REPRESENTATION.error(message);
     let (mut level, mut dimensions) = (vec![value], Vec::new());
     while dimensions.is_empty() || level.first().map(kind) == Some(Kind::Array) {
         if level.iter().any(|list| kind(list) != Kind::Array) {
@@ -91,8 +70,5 @@ fn array_member(context: &Context, a: &[Datum]) -> Result<Datum> {
         check_dimension_count(dimensions.len())?;
         level = lists.concat();
     }
-    let items = level
-        .into_iter()
-        .map(|item| input_text(context, item, a[2].bool()));
-    Array::shaped(dimensions, items.collect::<Result<_>>()?).map(Datum::from)
+    Array::shaped(dimensions, level)
 }

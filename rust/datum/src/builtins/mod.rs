@@ -5,7 +5,7 @@
 pub(crate) mod aggregate;
 mod arrays;
 mod binary;
-mod datetime;
+pub(crate) mod datetime;
 mod degrees;
 mod extensions;
 mod floats;
@@ -23,6 +23,7 @@ pub(crate) mod strings;
 #[cfg(test)]
 mod tests;
 mod unicode;
+pub(crate) mod user_types;
 mod variadic;
 
 use std::sync::LazyLock;
@@ -57,6 +58,7 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         random::FUNCTIONS,
         series::FUNCTIONS,
         strings::FUNCTIONS,
+        user_types::FUNCTIONS,
         unicode::FUNCTIONS,
         variadic::FUNCTIONS,
     ];
@@ -83,7 +85,7 @@ pub fn overloads(name: &str) -> &'static [Function] {
 /// Whether PostgreSQL has a function or an operator of this name, which is missing here.
 pub(crate) fn is_unsupported(name: &str) -> bool {
     const NAMES: &str = "@@ armor dearmor decrypt decrypt_iv encrypt encrypt_iv to_ascii";
-    const PREFIXES: &str = "json_populate_ jsonb_populate_ json_to_ jsonb_to_ pgp_ to_ts ts_";
+    const PREFIXES: &str = "json_to_ jsonb_to_ pgp_ to_ts ts_";
     NAMES.split(' ').any(|known| known == name)
         || PREFIXES.split(' ').any(|prefix| name.starts_with(prefix))
 }

@@ -40,6 +40,9 @@ fn inputs(ty: Type) -> &'static str {
             "pg_lsn" => "0/0|FFFFFFFF/FFFFFFFF",
             "tid" => "(0,0)|(4294967295,65535)",
             "timetz" => "00:00+15:59|24:00-15:59|12:34:56.789",
+            "int4range" | "int8range" | "numrange" => "empty|(,)|[1,3]|[-2147483648,0)",
+            "daterange" | "tsrange" | "tstzrange" => "empty|(,)|[2024-02-29,infinity]",
+            "int4multirange" => "{}|{(,0),[2,3),[5,)}",
             "xid" => "0|4294967295",
             _ => inputs(Type::Text),
         },
@@ -118,6 +121,8 @@ fn no_function_panics() {
                             Declared::Exact(ty) => ty,
                             Declared::Array | Declared::CompatibleArray => Type::Array(&Type::Int4),
                             Declared::Any => Type::Text,
+                            Declared::Range => crate::custom::RANGES[0].range.ty(),
+                            Declared::Multirange => crate::custom::RANGES[0].multirange.ty(),
                             _ => Type::Int4,
                         },
                     );
@@ -153,7 +158,7 @@ fn no_function_panics() {
 #[test]
 fn no_cast_panics_and_text_round_trips() {
     let context = context();
-    let names = "bool int2 int4 int8 float4 float8 numeric text bpchar bytea date time timestamp timestamptz interval uuid json jsonb _int4 _text bit varbit cidr inet macaddr macaddr8 money tid xid";
+    let names = "bool int2 int4 int8 float4 float8 numeric text bpchar bytea date time timestamp timestamptz interval uuid json jsonb _int4 _text bit varbit cidr inet macaddr macaddr8 money tid xid timetz int4range tstzrange int4multirange";
     let types: Vec<Type> = names
         .split(' ')
         .map(|name| Type::named(name).unwrap())

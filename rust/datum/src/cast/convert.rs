@@ -11,10 +11,11 @@ use crate::time::calendar::{DAY_US, is_finite};
 use crate::time::interval::Interval;
 use crate::time::zone::{UTC, Zone};
 use crate::types::custom::Cast;
+use crate::types::user::UserType;
 use crate::types::{Category, Type};
-use crate::value::Datum;
 use crate::value::array::Array;
 use crate::value::text::vector_items;
+use crate::value::{Datum, Record};
 
 /// Converts a value of type `from` to type `to`. Null stays null.
 pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Datum> {
@@ -53,6 +54,8 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
             let from = from.element().unwrap_or(from);
             Some(array.map(&|item| cast(context, item.clone(), from, *to))?)
         }
+        (Datum::Record(_), Type::Record) => return Ok(value),
+        (Datum::Record(record), Type::User(of)) => from_record(context, record, from, of)?,
         (Datum::Bool(value), Type::Int4) => Some(Datum::Int((*value).into())),
         // An OID and an integer of its width have the same bits.
         (Datum::Int(value), Type::Oid) if from != Type::Int8 => {
@@ -97,6 +100,32 @@ pub(crate) fn integer(value: Option<i64>, ty: Type) -> Result<Datum> {
         Some(value) if ty.holds(value) => Ok(Datum::Int(value)),
         _ => Err(Error::out_of_range(ty)),
     }
+}
+
+/// An anonymous row converts through the text of its fields. Another version of the same type gives them by their names.
+fn from_record(
+    context: &Context,
+    record: &Record,
+    from: Type,
+    to: &UserType,
+) -> Result<Option<Datum>> {
+    if from == Type::Record && record.values.len() != to.field_names.len() {
+        return Ok(None);
+    }
+    let converted = Datum::composite(to, |at, field| match from.fields() {
+        Some(old) => match old
+            .iter()
+            .zip(&record.values)
+            .find(|(old, _)| old.name == field.name)
+        {
+            Some((old, value)) => cast(context, value.clone(), old.ty.base(), field.ty.base()),
+            None => Ok(Datum::Null),
+        },
+        None => (record.values[at].try_text(context)?).map_or(Ok(Datum::Null), |text| {
+            Datum::parse(context, &text, field.ty.base())
+        }),
+    });
+    converted.map(Some)
 }
 
 fn from_integer(value: i64, to: Type) -> Result<Option<Datum>> {

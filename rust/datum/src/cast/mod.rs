@@ -1,5 +1,4 @@
-//! Casts, modifiers and common types.
+//! Casts and common types.
 
 pub(crate) mod convert;
-pub(crate) mod modifier;
 pub(crate) mod rules;

@@ -1,19 +1,9 @@
 //! Which casts exist, and at which type different types meet.
 
 use crate::error::{Result, SqlState};
+pub use crate::types::Coercion;
 use crate::types::custom::Cast;
 use crate::types::{Category, Type};
-
-/// Where a cast may be applied. Each context allows the casts of those before it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Coercion {
-    /// In any expression.
-    Implicit,
-    /// When a value is stored in a column.
-    Assignment,
-    /// Only when the statement asks for it.
-    Explicit,
-}
 
 /// The position in a chain of types, each of which becomes the later ones implicitly.
 fn width(ty: Type) -> Option<u8> {
@@ -49,6 +39,7 @@ pub fn coercion(from: Type, to: Type) -> Option<Coercion> {
         _ if from == to => Coercion::Implicit,
         (Type::Unknown, _) | (Type::Time, Type::Interval) => Coercion::Implicit,
         (_, Type::Unknown) => return None,
+        (Type::Record, Type::User(_)) | (Type::User(_), Type::Record) => Coercion::Implicit,
         (Type::Array(from), Type::Array(to)) => return coercion(*from, *to),
         (_, Type::Array(_)) if from.is_vector() => return coercion(from.vector_as_array(), to),
         (Type::Timestamp | Type::TimestampTz | Type::Interval, Type::Time)
@@ -89,7 +80,11 @@ pub fn cast_is_immutable(from: Type, to: Type) -> bool {
         .iter()
         .any(|ty| ty.as_custom().is_some_and(|of| !of.has_immutable_text))
     {
-        return from == to;
+        return from == to || from.as_custom().is_some() && Cast::between(from, to).is_some();
+    }
+    if let Some(fields) = to.fields().or(from.fields()) {
+        let is_fixed = |ty| cast_is_immutable(ty, Type::Text) && cast_is_immutable(Type::Text, ty);
+        return fields.iter().all(|field| is_fixed(field.ty.base()));
     }
     let reads_time =
         (from.is_string() || from == Type::Unknown) && to.category() == Category::Datetime;
@@ -132,6 +127,7 @@ pub fn comparison_type(left: Type, right: Type) -> Option<Type> {
         (Type::Unknown | Type::Varchar, Type::Unknown | Type::Varchar) => Type::Text,
         (ty, Type::Unknown) | (Type::Unknown, ty) => ty,
         _ if left == right => left,
+        (ty @ Type::User(_), Type::Record) | (Type::Record, ty @ Type::User(_)) => ty,
         (Type::Array(_), _) => return None,
         (Type::Custom(of), other) | (other, Type::Custom(of))
             if of.compared_with.contains(&other) =>

@@ -11,12 +11,16 @@ mod lsn;
 mod mac;
 mod money;
 mod network;
+mod range;
 mod system;
+mod timetz;
 
 pub use bits::{BIT, VARBIT};
 pub use lsn::LogPosition;
 pub use network::{CIDR, INET};
+pub use range::{RANGES, RangeFamily};
 pub use system::{TID, Tid, XID, Xid};
+pub use timetz::TIMETZ;
 
 use crate::types::Type;
 
@@ -31,7 +35,20 @@ pub(crate) static TYPES: &[Type] = &[
     mac::MACADDR.ty(),
     mac::MACADDR8.ty(),
     money::MONEY.ty(),
+    RANGES[0].range.ty(),
+    RANGES[0].multirange.ty(),
+    RANGES[1].range.ty(),
+    RANGES[1].multirange.ty(),
+    RANGES[2].range.ty(),
+    RANGES[2].multirange.ty(),
+    RANGES[3].range.ty(),
+    RANGES[3].multirange.ty(),
+    RANGES[4].range.ty(),
+    RANGES[4].multirange.ty(),
+    RANGES[5].range.ty(),
+    RANGES[5].multirange.ty(),
     TID.ty(),
+    TIMETZ.ty(),
     VARBIT.ty(),
     XID.ty(),
 ];

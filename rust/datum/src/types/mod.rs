@@ -3,6 +3,7 @@
 pub(crate) mod custom;
 pub(crate) mod enums;
 pub(crate) mod interval_fields;
+pub(crate) mod user;
 
 use std::fmt::{self, Display};
 
@@ -11,6 +12,7 @@ use crate::identifier::quoted;
 use custom::CustomType;
 use enums::{ARRAY_OID_OFFSET, EnumType};
 use interval_fields::IntervalFields;
+use user::UserType;
 
 /// A SQL type.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -92,6 +94,8 @@ pub enum Type {
     Enum(&'static EnumType),
     /// A built-in type that has a table of operations.
     Custom(&'static CustomType),
+    /// A domain or a composite type.
+    User(&'static UserType),
     /// An anonymous row.
     Record,
     /// An array of any number of dimensions. Its element type is not an array.
@@ -116,6 +120,17 @@ macro_rules! object_names {
 }
 pub(crate) use object_names;
 
+/// Where a cast may be applied. Each context allows the casts of those before it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Coercion {
+    /// In any expression.
+    Implicit,
+    /// When a value is stored in a column.
+    Assignment,
+    /// Only when the statement asks for it.
+    Explicit,
+}
+
 /// Overload resolution and `UNION` convert only within one category.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Category {
@@ -126,6 +141,7 @@ pub(crate) enum Category {
     Datetime,
     Timespan,
     Network,
+    Range,
     Bits,
     Array,
     Pseudo,
@@ -282,6 +298,7 @@ impl Type {
             Type::Interval | Type::Uuid => 16,
             Type::Name => 64,
             Type::Custom(of) => of.length,
+            Type::User(_) if self.base() != self => self.base().length(),
             Type::Unknown => -2,
             _ => -1,
         }
@@ -297,9 +314,11 @@ impl Type {
 
     /// The name in PostgreSQL's catalog, such as `int4` or `_int4`.
     pub fn name(self) -> &'static str {
-        let array_name = self
-            .as_enum()
-            .map_or(self.entry().array_name, |of| &of.array_name);
+        let array_name: &str = match self.scalar() {
+            Type::Enum(of) => &of.array_name,
+            Type::User(of) => &of.array_name,
+            _ => self.entry().array_name,
+        };
         &array_name[usize::from(self.element().is_none())..]
     }
 
@@ -307,7 +326,10 @@ impl Type {
     pub fn oid(self) -> u32 {
         match self {
             Type::Enum(of) => of.oid,
-            Type::Array(Type::Enum(of)) => of.oid + ARRAY_OID_OFFSET,
+            Type::User(of) => of.oid,
+            Type::Array(element) if element.is_defined() => {
+                element.oid().wrapping_add(ARRAY_OID_OFFSET)
+            }
             Type::Array(_) => self.entry().array_oid,
             _ => self.entry().oid,
         }
@@ -318,6 +340,7 @@ impl Type {
         match self.scalar() {
             Type::Enum(of) => Some(Type::Array(of.element.get_or_init(|| Type::Enum(of)))),
             Type::Custom(of) => of.array(),
+            Type::User(of) => Some(Type::Array(of.element.get_or_init(|| Type::User(of)))),
             Type::Unknown => None,
             _ => Some(Type::Array(&self.catalog_entry().ty)),
         }
@@ -363,6 +386,11 @@ impl Type {
     pub fn is_comparable(self) -> bool {
         match self.scalar() {
             Type::Custom(of) => of.is_comparable,
+            ty @ Type::User(_) => ty
+                .fields()
+                .unwrap_or_default()
+                .iter()
+                .all(|field| field.ty.base().is_comparable()),
             ty => ty != Type::Json,
         }
     }
@@ -387,7 +415,7 @@ impl Type {
             Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => Category::Datetime,
             Type::Interval => Category::Timespan,
             Type::Custom(of) => of.category,
-            Type::Record | Type::Array(Type::Record) => Category::Pseudo,
+            Type::User(_) | Type::Record | Type::Array(Type::Record) => Category::Pseudo,
             Type::Array(_) | Type::Int2Vector | Type::OidVector => Category::Array,
             Type::Bytea | Type::Uuid | Type::Json | Type::Jsonb | Type::Enum(_) => Category::Other,
         }
@@ -396,6 +424,8 @@ impl Type {
     /// The letter of its category in `pg_type`.
     pub fn category_letter(self) -> &'static str {
         match (self, self.category()) {
+            (Type::User(_), _) if self.base() != self => self.base().category_letter(),
+            (Type::User(_), _) => "C",
             (Type::Enum(_), _) => "E",
             (Type::Letter, _) => "Z",
             (_, Category::Unknown) => "X",
@@ -406,6 +436,7 @@ impl Type {
             (_, Category::Timespan) => "T",
             (_, Category::Network) => "I",
             (_, Category::Bits) => "V",
+            (_, Category::Range) => "R",
             (_, Category::Array) => "A",
             (_, Category::Pseudo) => "P",
             (_, Category::Other) => "U",
@@ -442,9 +473,9 @@ impl Type {
 
 impl Display for Type {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.as_enum() {
-            Some(of) => f.write_str(&quoted(&of.name))?,
-            None => f.write_str(self.entry().sql_name)?,
+        match self.is_defined() {
+            true => f.write_str(&quoted(self.scalar().name()))?,
+            false => f.write_str(self.entry().sql_name)?,
         }
         f.write_str(if self.element().is_some() { "[]" } else { "" })
     }

@@ -174,7 +174,7 @@ impl Reader<'_> {
 }
 
 /// Writes an element or a field, in quotes if it must be.
-fn write_item(out: &mut String, text: &str, is_element: bool) -> Result<()> {
+pub(crate) fn write_item(out: &mut String, text: &str, is_element: bool) -> Result<()> {
     let special = if is_element { "{},\"\\" } else { "(),\"\\" };
     let looks_null = text.is_empty() || is_element && text.eq_ignore_ascii_case("null");
     let mut needs_quotes = looks_null;

@@ -15,6 +15,7 @@ use crate::types::Type;
 /// The binary form counts from 2000-01-01.
 const EPOCH_DAYS: i32 = 10_957;
 const EPOCH_US: i64 = EPOCH_DAYS as i64 * DAY_US;
+const FIRST_USER_OID: u32 = 16_384;
 const JSONB_VERSION: u8 = 1;
 /// The sign field of a `numeric`, with the text that it stands for.
 const SIGNS: [(u16, &str); 5] = [
@@ -70,6 +71,14 @@ impl<'a> Input<'a> {
         usize::try_from(self.i32()?).map_err(|_| invalid(self.1))
     }
 
+    /// Takes a value after its length, which is -1 for null.
+    pub fn field(&mut self, context: &Context, ty: Type) -> Result<Datum> {
+        match self.i32()? {
+            -1 => Ok(Datum::Null),
+            length => Datum::from_binary(context, self.bytes(length.cast_unsigned() as usize)?, ty),
+        }
+    }
+
     fn timestamp(&mut self) -> Result<i64> {
         match self.i64()? {
             infinite @ (i64::MIN | i64::MAX) => Ok(infinite),
@@ -108,9 +117,8 @@ impl<'a> Input<'a> {
         let (dimensions, _has_nulls, oid) =
             (self.count()?, self.i32()?, self.i32()?.cast_unsigned());
         check_dimension_count(dimensions)?;
-        // The binary form of an enum is its text.
-        let is_label = element == Type::Text && Type::with_oid(oid).is_none();
-        if oid != element.oid() && !is_label {
+        // Only the OIDs of built-in types are the same in every cluster.
+        if oid != element.oid() && oid < FIRST_USER_OID {
             return Err(SqlState::DATATYPE_MISMATCH.error(format!(
                 "the elements of a binary array have the type with OID {oid}, but {element} is expected"
             )));
@@ -124,14 +132,7 @@ impl<'a> Input<'a> {
         // A few bytes can stand for a number of a hundred thousand digits.
         let (mut items, mut room) = (Vec::new(), 64 * self.0.len() + (128 << 10));
         for _ in 0..count {
-            items.push(match self.i32()? {
-                -1 => Datum::Null,
-                length => Datum::from_binary(
-                    context,
-                    self.bytes(length.cast_unsigned() as usize)?,
-                    element,
-                )?,
-            });
+            items.push(self.field(context, element)?);
             room = room
                 .checked_sub(items.last().map_or(0, Datum::heap_bytes))
                 .ok_or_else(|| {
@@ -173,6 +174,7 @@ impl Datum {
             }),
             Type::Uuid => Datum::Uuid(input.take()?),
             Type::Custom(of) => (of.receive)(context, &mut input, ty)?,
+            Type::User(of) => super::composite::receive(context, &mut input, of)?,
             Type::Array(element) => input.array(context, *element)?,
             Type::Bytea => return Ok(Datum::Bytes(bytes.into())),
             Type::Letter if bytes == [0] => return Ok(Datum::text("")),
@@ -283,10 +285,11 @@ impl Datum {
             }
             Datum::Record(record) => {
                 out.extend((record.values.len() as i32).to_be_bytes());
-                for value in &record.values {
-                    let ty = value.widest_type();
+                for (at, value) in record.values.iter().enumerate() {
+                    let field = ty.fields().and_then(|fields| fields.get(at));
+                    let ty = field.map_or_else(|| value.widest_type(), |field| field.ty);
                     out.extend(ty.oid().to_be_bytes());
-                    value.write_field(Some(ty), context, out)?;
+                    value.write_field(Some(ty.base()), context, out)?;
                 }
             }
             _ => {

@@ -1,10 +1,12 @@
 //! Values, their order and their text.
 
 pub(crate) mod array;
-mod array_text;
+pub(crate) mod array_text;
 pub(crate) mod binary;
 pub(crate) mod bytes;
+pub(crate) mod composite;
 pub(crate) mod custom;
+pub(crate) mod modifier;
 mod order;
 mod sort_key;
 pub(crate) mod text;

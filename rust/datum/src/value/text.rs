@@ -57,6 +57,8 @@ impl Datum {
             Type::Json => reader::validate(text).map(|()| Datum::Json(text.into()))?,
             Type::Jsonb => Datum::Jsonb(reader::parse(text)?),
             Type::Custom(of) => (of.parse)(context, text, ty)?,
+            Type::User(_) if ty.base() != ty => Datum::parse(context, text, ty.base())?,
+            Type::User(of) => super::composite::parse(context, text, of)?,
             Type::Record => return Err(Error::unsupported("input of anonymous composite types")),
             Type::Array(element) => array_text::parse_array(context, text, *element)?,
         })

@@ -1,6 +1,6 @@
 //! Python objects as the parameters of a statement.
 
-use aurora_datum::custom::{CIDR, INET};
+use aurora_datum::custom::{CIDR, INET, TIMETZ};
 use aurora_datum::{Array, Context, Datum, Error, Interval, SqlState, Type, cast, common_type};
 use aurora_sql::Parameter;
 use pyo3::intern;
@@ -146,7 +146,7 @@ fn of_library(object: &Bound<'_, PyAny>, depth: usize) -> PyResult<Parameter> {
         typed(Datum::Date(ordinal - EPOCH_ORDINAL), Type::Date)
     } else if is(&types.time)? {
         if is_aware()? {
-            return Err(refuse("a time without a time zone"));
+            return parsed(object, TIMETZ.ty());
         }
         let seconds = part("hour")? * 3600 + part("minute")? * 60 + part("second")?;
         typed(

@@ -1,5 +1,6 @@
 //! SQL values as Python objects. The types are those that psycopg returns.
 
+use aurora_datum::custom::TIMETZ;
 use aurora_datum::{Context, Datum, Error, Interval, SqlState, Type};
 use aurora_page::{DataType, ValueRef};
 use pyo3::IntoPyObjectExt;
@@ -68,6 +69,12 @@ pub fn datum_to_py<'py>(py: Python<'py>, datum: &Datum) -> PyResult<Bound<'py, P
         }
         Datum::Uuid(bytes) => to_py(py, ValueRef::Uuid(*bytes), DataType::Uuid),
         Datum::Json(_) | Datum::Jsonb(_) => json_to_py(&PyString::new(py, &text())),
+        Datum::Custom(value) if value.ty() == TIMETZ.ty() => in_range(
+            types(py)?
+                .time
+                .bind(py)
+                .call_method1("fromisoformat", (text(),)),
+        ),
         Datum::Custom(value) => custom_to_py(py, value.ty(), &text()),
         Datum::Array(array) => nested_lists(py, array.items(), &array.lengths()),
         Datum::Record(record) => Ok(row_to_py(py, &record.values)?.into_any()),

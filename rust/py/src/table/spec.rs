@@ -132,7 +132,11 @@ pub fn constraints<'py>(table: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTu
     let hooks = hooks(py)?;
     let (check, foreign_key) = (hooks.check_class.bind(py), hooks.foreign_key_class.bind(py));
     let mut found = Vec::with_capacity(head.checks.len() + head.references.len());
-    for one in head.checks.iter().filter(|check| !check.is_implied) {
+    for one in head
+        .checks
+        .iter()
+        .filter(|check| !check.is_implied && !aurora_sql::is_domain_check(&check.name))
+    {
         found.push(check.call1((one.name.as_str(), Expr::of(one.named(&head))))?);
     }
     for one in &head.references {

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Context, Datum, Error, Modifier, Numeric, Result, SqlState, Type, format_type};
+use aurora_datum::{
+    Context, Datum, DomainExpr, Error, Modifier, Numeric, Result, SqlState, Type, UserType,
+    format_type,
+};
 use aurora_engine::{Declaration, Generation, Table};
 use aurora_page::{DATE_DAYS, DataType, TIME_US_END, TIMESTAMP_US, Value, ValueRef, decimal_max};
 use aurora_scan::infinity::{is_infinite_date, is_infinite_timestamp};
@@ -17,6 +20,8 @@ pub struct SqlColumn {
     pub name: String,
     pub ty: Type,
     pub modifier: Modifier,
+    /// Set if it is declared with a domain, or an array of one. `ty` and `modifier` are those of the base.
+    pub domain: Option<&'static UserType>,
     pub stored: DataType,
     pub nullable: bool,
     pub default: ColumnDefault,
@@ -47,11 +52,13 @@ pub enum ColumnDefault {
 impl SqlColumn {
     /// A nullable column without a default.
     pub fn new(name: String, ty: Type, modifier: Modifier) -> Result<SqlColumn> {
+        let (domain, (ty, modifier)) = (ty.scalar_domain(), ty.base_with(modifier));
         let stored = stored_type(ty, modifier)?;
         Ok(SqlColumn {
             name,
             ty,
             modifier,
+            domain,
             stored,
             nullable: true,
             default: ColumnDefault::None,
@@ -73,10 +80,12 @@ impl SqlColumn {
                 Error::unsupported(format!("type {text} of column \"{}\"", column.name))
             })?,
         };
+        let (domain, (ty, modifier)) = (ty.scalar_domain(), ty.base_with(modifier));
         let mut column = SqlColumn {
             name: column.name.clone(),
             ty,
             modifier,
+            domain,
             stored: column.data_type,
             nullable: column.nullable,
             default: ColumnDefault::None,
@@ -113,12 +122,13 @@ impl SqlColumn {
             (Type::Varchar | Type::Char, Modifier::Length(length)) => Some(length),
             _ => None,
         };
-        let is_implied = implied_type(self.stored) == (self.ty, self.modifier);
+        let (ty, modifier) = self.declared();
+        let is_implied = implied_type(self.stored) == (ty, modifier);
         Declaration {
             sql_type: if is_implied {
                 String::new()
             } else {
-                type_declaration(self.ty, self.modifier)
+                type_declaration(ty, modifier)
             },
             default: match &self.default {
                 ColumnDefault::Expression(text) => Some(text.clone()),
@@ -134,6 +144,35 @@ impl SqlColumn {
                 .unwrap_or_default(),
             generation: self.generation.as_deref().cloned(),
         }
+    }
+
+    /// The type that it is declared with, which may be a domain.
+    pub fn declared(&self) -> (Type, Modifier) {
+        self.ty.in_domain(self.modifier, self.domain)
+    }
+
+    /// The same column with a new version of a type that it uses.
+    pub fn with_version(&self, new: Type) -> SqlColumn {
+        let declared = self.declared().0.with_version(new);
+        SqlColumn {
+            ty: declared.base(),
+            domain: declared.scalar_domain(),
+            ..self.clone()
+        }
+    }
+
+    /// The default of its domain, unless it has one of its own.
+    pub fn domain_default(&self) -> Option<&'static DomainExpr> {
+        let default = self.declared().0.as_domain()?.default.as_ref();
+        default.filter(|_| matches!(self.default, ColumnDefault::None) && self.generation.is_none())
+    }
+
+    /// Its own default, or else that of its domain.
+    pub fn effective_default(&self) -> ColumnDefault {
+        self.domain_default().map_or_else(
+            || self.default.clone(),
+            |default| ColumnDefault::Expression(default.text.clone()),
+        )
     }
 
     /// For a column that is numbered, whether it takes only DEFAULT.

@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use aurora_datum::{EnumType, Error, Extension, Result, SqlState, Type};
+use aurora_datum::{
+    Definition, Domain, EnumType, Error, Extension, Result, SqlState, Type, UserType,
+};
 use aurora_engine::{INTERNAL_PREFIX, INTERNAL_TEMPORARY_PREFIX};
 use aurora_page::Value;
 use serde::{Deserialize, Serialize};
@@ -53,6 +55,8 @@ pub enum ObjectBody {
     /// With the stable id of the table and the id of the column that own it.
     Sequence(Sequence, Option<(u64, u16)>),
     Enum(Vec<String>),
+    /// A domain or a composite type.
+    Type(#[serde(with = "super::user_types")] Definition),
     Role(Role),
 }
 
@@ -149,7 +153,7 @@ impl Object {
             ObjectBody::Collation(_) => ObjectKind::Collation,
             ObjectBody::View(_) => ObjectKind::View,
             ObjectBody::Sequence(..) => ObjectKind::Sequence,
-            ObjectBody::Enum(_) => ObjectKind::Type,
+            ObjectBody::Type(_) | ObjectBody::Enum(_) => ObjectKind::Type,
             ObjectBody::Role(_) => ObjectKind::Role,
         }
     }
@@ -162,7 +166,10 @@ impl Object {
             ObjectBody::Collation(_) => Securable::Type,
             ObjectBody::View(_) => Securable::Table,
             ObjectBody::Sequence(..) => Securable::Sequence,
-            ObjectBody::Enum(_) | ObjectBody::Role(_) | ObjectBody::Extension => Securable::Type,
+            ObjectBody::Type(_)
+            | ObjectBody::Enum(_)
+            | ObjectBody::Role(_)
+            | ObjectBody::Extension => Securable::Type,
         }
     }
 
@@ -196,7 +203,17 @@ impl Object {
         }
     }
 
+    pub fn as_domain(&self) -> Option<&Domain> {
+        match &self.body {
+            ObjectBody::Type(Definition::Domain(domain)) => Some(domain),
+            _ => None,
+        }
+    }
+
     pub fn as_type(&self) -> Option<Type> {
+        if let ObjectBody::Type(definition) = &self.body {
+            return Some(UserType::intern(self.oid, &self.name.name, definition));
+        }
         if let ObjectBody::Extension = self.body {
             return Extension::type_of(&self.name.name);
         }
@@ -511,6 +528,7 @@ pub fn missing(kind: ObjectKind, name: &str) -> Error {
         ObjectKind::Database => SqlState::INVALID_CATALOG_NAME,
         ObjectKind::Schema => SqlState::INVALID_SCHEMA_NAME,
         ObjectKind::Collation
+        | ObjectKind::Domain
         | ObjectKind::Type
         | ObjectKind::Index
         | ObjectKind::Role

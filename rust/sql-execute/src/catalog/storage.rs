@@ -5,12 +5,15 @@ use aurora_datum::{
 };
 use aurora_page::DataType;
 
+use super::user_types::StoredType;
+
 /// The engine's type for a SQL type. What the engine has no type for is stored in PostgreSQL's text form.
 pub(super) fn stored_type(ty: Type, modifier: Modifier) -> Result<DataType> {
     Ok(match ty {
         _ if ty.element().unwrap_or(ty).is_object_name() || ty.is_vector() => {
             return Err(Error::unsupported(format!("a column of type {ty}")));
         }
+        _ if ty.is_row_type() => return Err(row_type_as_column()),
         Type::Bool => DataType::Bool,
         Type::Int2 => DataType::Int16,
         Type::Int4 => DataType::Int32,
@@ -31,6 +34,12 @@ pub(super) fn stored_type(ty: Type, modifier: Modifier) -> Result<DataType> {
         }
         _ => DataType::Text,
     })
+}
+
+/// Columns would have to follow each change of the other table.
+pub fn row_type_as_column() -> Error {
+    Error::unsupported("the row type of a table as the type of a column")
+        .with_hint("use CREATE TYPE")
 }
 
 fn decimal_type(modifier: Modifier) -> Option<DataType> {
@@ -76,12 +85,16 @@ pub fn type_declaration(ty: Type, modifier: Modifier) -> String {
             ty.element().is_some()
         ])
         .to_string(),
+        None if ty.is_defined() => serde_json::json!(StoredType::of(ty, modifier)).to_string(),
         None => format_type(ty, modifier),
     }
 }
 
 /// The reverse of [`type_declaration`].
 pub fn declared_type(text: &str) -> Option<(Type, Modifier)> {
+    if text.starts_with('{') {
+        return serde_json::from_str::<StoredType>(text).ok()?.read();
+    }
     if text.starts_with('[') {
         let (oid, name, labels, is_array): (u32, String, Vec<String>, bool) =
             serde_json::from_str(text).ok()?;

@@ -245,6 +245,7 @@ fn result_column(scan: &Scan, source: Option<&Expr>, stored: DataType) -> SqlCol
         generated: None,
         generation: None,
         collation: None,
+        domain: None,
         mysql: None,
     }
 }

@@ -1,6 +1,6 @@
 //! What is known about a value besides its [`Type`]. Only the binder and the description of a result read it.
 
-use aurora_datum::{EnumType, Modifier, Type};
+use aurora_datum::{EnumType, Modifier, Type, UserType};
 
 use super::{Derivation, OutputColumn};
 
@@ -82,8 +82,10 @@ pub struct Shape {
     pub is_moment: bool,
     /// The labels of an `ENUM`, which sorts by their positions.
     pub labels: Option<&'static EnumType>,
-    /// In PostgreSQL's dialect, where the other fields mean nothing.
+    /// In PostgreSQL's dialect, where the fields above mean nothing.
     pub collation: Derivation,
+    /// The domain that the value, or each of its elements, was declared with.
+    pub domain: Option<&'static UserType>,
 }
 
 /// A result column as MySQL's protocol describes it.
@@ -109,6 +111,11 @@ impl MySqlField {
 }
 
 impl Shape {
+    /// The type that a value of a base type was declared with.
+    pub fn declared(self, ty: Type, modifier: Modifier) -> (Type, Modifier) {
+        ty.in_domain(modifier, self.domain)
+    }
+
     pub fn field_for(self, ty: Type) -> FieldType {
         self.field.unwrap_or(match ty {
             Type::Bool | Type::Int2 | Type::Int4 | Type::Int8 => FieldType::LongLong,

@@ -27,7 +27,7 @@ pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
         ObjectBody::Extension => Some((of.oid, PG_EXTENSION, 0, &of.comment)),
         ObjectBody::Collation(_) => Some((of.oid, PG_COLLATION, 0, &of.comment)),
         ObjectBody::Schema => Some((of.oid, PG_NAMESPACE, 0, &of.comment)),
-        ObjectBody::Enum(_) => Some((of.oid, PG_TYPE, 0, &of.comment)),
+        ObjectBody::Enum(_) | ObjectBody::Type(_) => Some((of.oid, PG_TYPE, 0, &of.comment)),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => None,
     });
     let relations = d.relations().map(|of| (of.oid, PG_CLASS, 0, &of.comment));
@@ -37,7 +37,14 @@ pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
     let constraints = d
         .constraints()
         .map(|of| (of.oid, PG_CONSTRAINT, 0, &of.comment));
-    let all = objects.chain(relations).chain(columns).chain(constraints);
+    let checks = d
+        .domain_checks()
+        .map(|(_, of)| (of.oid, PG_CONSTRAINT, 0, &of.comment));
+    let all = objects
+        .chain(checks)
+        .chain(relations)
+        .chain(columns)
+        .chain(constraints);
     all.filter_map(|(oid, class, column, text)| {
         Some(Described {
             oid,

@@ -40,7 +40,7 @@ impl Directory {
 
     /// The same for a type.
     pub fn type_text(&self, ty: Type, modifier: Modifier) -> String {
-        match (ty.as_enum().is_some() || ty.extension().is_some()) && !self.is_type_visible(ty) {
+        match (ty.is_defined() || ty.extension().is_some()) && !self.is_type_visible(ty) {
             true => format!("{}.{ty}", quoted(&self.type_name(ty).schema)),
             false => format_type(ty, modifier),
         }
@@ -90,7 +90,10 @@ impl Directory {
         };
         // Such an expression can use only the enums of its table's columns. One that was renamed is known by its label.
         self.with_type_names(text, &|parts, literal| {
-            let mut enums = table.attributes.iter().filter_map(|of| of.ty.as_enum());
+            let mut enums = table
+                .attributes
+                .iter()
+                .filter_map(|of| of.ty.base().as_enum());
             let is_named = |of: &&'static EnumType| {
                 let name = self.type_name(Type::Enum(of));
                 let mut pairs = parts.iter().rev().zip([&name.name, &name.schema]);
@@ -99,7 +102,22 @@ impl Directory {
             let has_label =
                 |of: &&'static EnumType| of.texts().any(|of| Some(of.as_str()) == literal);
             let found = enums.clone().find(is_named);
-            found.or_else(|| enums.find(has_label)).map(Type::Enum)
+            let other = || {
+                self.own_objects()
+                    .filter(|of| of.as_domain().is_some() || self.relation(of.oid).is_some())
+                    .find(|of| {
+                        parts
+                            .iter()
+                            .rev()
+                            .zip([&of.name.name, &of.name.schema])
+                            .all(|(written, own)| written == own)
+                    })?
+                    .as_type()
+            };
+            found
+                .map(Type::Enum)
+                .or_else(other)
+                .or_else(|| enums.find(has_label).map(Type::Enum))
         })
     }
 
@@ -151,7 +169,9 @@ fn index_clauses(directory: &Directory, index: &IndexEntry) -> [String; 2] {
 
 /// What follows the name of a constraint in its declaration.
 pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -> Option<String> {
-    let of = directory.constraints_near(oid).find(|of| of.oid == oid)?;
+    let Some(of) = directory.constraints_near(oid).find(|of| of.oid == oid) else {
+        return directory.domain_check_definition(oid, is_pretty);
+    };
     let columns = directory.column_list(of.table, &of.columns);
     let [included, nulls] = match directory.relation(of.index).map(|index| &index.kind) {
         Some(RelationKind::Index(index)) => index_clauses(directory, index),

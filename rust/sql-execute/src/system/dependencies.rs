@@ -43,6 +43,7 @@ pub(super) fn dependencies(directory: &Directory) -> Rows {
         );
         all.add(own, (PG_NAMESPACE, schema, 0), NORMAL);
         all.add((PG_TYPE, ty.array().map_or(0, Type::oid), 0), own, INTERNAL);
+        all.add_type(own, ty);
     }
     directory
         .relations()
@@ -94,6 +95,27 @@ impl Dependencies<'_> {
         }
     }
 
+    /// The fields of a composite type are those of its relation.
+    fn add_type(&mut self, own: Address, ty: Type) {
+        let Some(domain) = ty.as_domain() else { return };
+        if Type::built_in().all(|built_in| built_in != domain.base.scalar()) {
+            self.add(own, (PG_TYPE, domain.base.oid(), 0), NORMAL);
+        }
+        let checks = domain
+            .checks
+            .iter()
+            .map(|check| ((PG_CONSTRAINT, check.oid, 0), &check.condition));
+        for (part, expr) in checks.chain(domain.default.iter().map(|default| (own, default))) {
+            if part != own {
+                self.add(part, own, AUTOMATIC);
+            }
+            self.add_named(part, &expr.text);
+            for (_, used) in &expr.types {
+                self.add(part, (PG_TYPE, used.oid(), 0), NORMAL);
+            }
+        }
+    }
+
     fn add_relation(&mut self, relation: &Relation) {
         let (directory, own) = (self.directory, (PG_CLASS, relation.oid, 0));
         match &relation.kind {
@@ -127,6 +149,7 @@ impl Dependencies<'_> {
                     );
                 }
             }
+            RelationKind::Composite => self.add(own, (PG_TYPE, relation.oid, 0), INTERNAL),
             RelationKind::Table(_) | RelationKind::View(_) => {}
         }
         self.add(
@@ -140,7 +163,7 @@ impl Dependencies<'_> {
         }
         for (number, attribute) in (1..).zip(relation.attributes.iter()) {
             let column = (PG_CLASS, relation.oid, number);
-            if attribute.ty.as_enum().is_some() || attribute.ty.extension().is_some() {
+            if attribute.ty.is_defined() || attribute.ty.extension().is_some() {
                 self.add(column, (PG_TYPE, attribute.ty.oid(), 0), NORMAL);
             }
             if let Some(collation) = attribute.collation.filter(|of| !of.is_predefined()) {

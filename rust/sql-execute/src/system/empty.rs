@@ -35,9 +35,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
          pubtruncate:bool pubviaroot:bool"),
     empty(6237, "pg_publication_namespace", "oid:oid pnpubid:oid pnnspid:oid"),
     empty(6106, "pg_publication_rel", "oid:oid prpubid:oid prrelid:oid prqual:text prattrs:int2vector"),
-    empty(3541, "pg_range",
-        "rngtypid:oid rngsubtype:oid rngmultitypid:oid rngcollation:oid rngsubopc:oid rngcanonical:regproc \
-         rngsubdiff:regproc"),
     empty(3596, "pg_seclabel", "objoid:oid classoid:oid objsubid:int4 provider:text label:text"),
     empty(3592, "pg_shseclabel", "objoid:oid classoid:oid provider:text label:text"),
     empty(3381, "pg_statistic_ext",

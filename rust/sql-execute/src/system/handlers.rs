@@ -3,6 +3,7 @@
 
 use std::sync::LazyLock;
 
+use aurora_datum::custom::{BIT, RANGES, TIMETZ, VARBIT};
 use aurora_datum::{CustomType, Datum, Type};
 use rustc_hash::FxHashMap;
 
@@ -61,7 +62,10 @@ const CONVERSIONS: [(Type, &str, [u32; 4], &str); 37] = [
 ];
 
 /// The types that take a modifier, with the OID of the function that reads one. The next OID is that of the one that shows it.
-const MODIFIERS: [(Type, u32); 7] = [
+static MODIFIERS: [(Type, u32); 10] = [
+    (BIT.ty(), 2919),
+    (VARBIT.ty(), 2902),
+    (TIMETZ.ty(), 2911),
     (Type::Interval, 2903),
     (Type::Timestamp, 2905),
     (Type::TimestampTz, 2907),
@@ -95,15 +99,26 @@ pub(super) static HANDLERS: LazyLock<Vec<Handler>> = LazyLock::new(|| {
         let takes_modifier = ty == Type::Record || MODIFIERS.iter().any(|of| of.0 == ty);
         add_conversions((ty.oid(), &ty.to_string()), stem, oids, volatility, if takes_modifier { &[OID, INTEGER] } else { &[] });
     }
-    for of in CustomType::all() {
+    for of in CustomType::all().filter(|of| of.ty().category_letter() != "R") {
         add_conversions((of.ty().oid(), &of.ty().to_string()), of.handlers.0, of.handlers.1, if of.has_immutable_text { "iiii" } else { "siii" }, &[]);
     }
     add_conversions((2277, "anyarray"), "array_", [750, 751, 2400, 2401], "ssss", &[OID, INTEGER]);
+    add_conversions((3831, "anyrange"), "range_", RANGES[0].range.handlers.1, "ssss", &[OID, INTEGER]);
+    add_conversions((4537, "anymultirange"), "multirange_", RANGES[0].multirange.handlers.1, "ssss", &[OID, INTEGER]);
     add_conversions((3500, "anyenum"), "enum_", [3506, 3507, 3532, 3533], "ssss", &[OID]);
     for (ty, oid) in MODIFIERS {
         add(oid, &format!("{}typmodin", ty.name()), &[(1263, "cstring[]")], INTEGER, "i");
-        add(oid + 1, &format!("{}typmodout", ty.name()), &[INTEGER], CSTRING, "i");
+        add(if ty == VARBIT.ty() { 2921 } else { oid + 1 }, &format!("{}typmodout", ty.name()), &[INTEGER], CSTRING, "i");
     }
+    for (of, (canonical, difference)) in RANGES.iter().zip([(Some(3914), 3922), (Some(3928), 3923), (None, 3924), (Some(3915), 3925), (None, 3929), (None, 3930)]) {
+        let (range, element) = ((of.range.ty().oid(), of.range.ty().name()), of.element.to_string());
+        add(difference, &format!("{}_subdiff", range.1), &[(of.element.oid(), element.as_str()); 2], (701, "double precision"), "i");
+        if let Some(oid) = canonical {
+            add(oid, &format!("{}_canonical", range.1), &[range], range, "i");
+        }
+    }
+    add(2597, "domain_in", &[CSTRING, OID, INTEGER], (2276, "\"any\""), "s");
+    add(2598, "domain_recv", &[INTERNAL, OID, INTEGER], (2276, "\"any\""), "s");
     add(3816, "array_typanalyze", &[INTERNAL], (16, "boolean"), "s");
     add(6179, "array_subscript_handler", &[INTERNAL], INTERNAL, "i");
     add(6180, "raw_array_subscript_handler", &[INTERNAL], INTERNAL, "i");
@@ -140,6 +155,11 @@ pub(super) fn conversions(ty: Type) -> [Datum; 4] {
     let stem = match ty {
         Type::Array(_) => "array_",
         Type::Enum(_) => "enum_",
+        Type::User(_) if ty.as_domain().is_some() => {
+            let [_, output, _, send] = conversions(ty.base());
+            return [handler("domain_in"), output, handler("domain_recv"), send];
+        }
+        Type::User(_) => "record_",
         Type::Custom(of) => of.handlers.0,
         _ => CONVERSIONS
             .iter()
@@ -153,7 +173,7 @@ pub(super) fn conversions(ty: Type) -> [Datum; 4] {
 pub(super) fn modifier_handlers(ty: Type) -> [Datum; 2] {
     let scalar = ty.element().unwrap_or(ty);
     // An enum may have the name of a built-in type.
-    let stem = if scalar.as_enum().is_some() {
+    let stem = if scalar.is_defined() {
         ""
     } else {
         scalar.name()

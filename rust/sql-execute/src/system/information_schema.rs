@@ -41,7 +41,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| d.all_attributes().filter(|(of, ..)| has_rows(of)).map(|(of, number, attribute)| column(d, of, number, attribute)).collect())
         .filling("table_catalog table_schema table_name column_name ordinal_position column_default is_nullable data_type \
              character_maximum_length numeric_precision numeric_precision_radix numeric_scale datetime_precision \
-             collation_catalog collation_schema collation_name \
+             collation_catalog collation_schema collation_name domain_catalog domain_schema \
              domain_name udt_catalog udt_schema udt_name is_identity identity_generation identity_start \
              identity_increment is_generated generation_expression is_updatable character_octet_length dtd_identifier \
              is_self_referencing identity_maximum identity_minimum identity_cycle"),
@@ -88,7 +88,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| constraints(d).filter_map(|(name, _, of)| match &of.kind {
             ConstraintKind::Check(text) => Some(named(&name, row![format!("(({}))", d.member_text(of.table, text))])),
             _ => None,
-        }).collect()),
+        }).chain(d.domain_checks().map(|(of, check)| named(&of.name.sibling(&check.name), row![format!("(({}))", d.domain_text(&check.condition))]))).collect()),
 ];
 
 type Row = Vec<aurora_datum::Datum>;
@@ -147,6 +147,33 @@ pub fn digits(ty: Type, modifier: Modifier) -> [Option<i32>; 3] {
     }
 }
 
+pub(super) fn standard_type_name(ty: Type) -> String {
+    match ty {
+        Type::Array(_) => "ARRAY".to_owned(),
+        _ if ty.is_defined() || ty.extension().is_some() => "USER-DEFINED".to_owned(),
+        _ => ty.to_string(),
+    }
+}
+
+/// The most characters or bits of a value, its most bytes, and its digits of a second.
+pub(super) fn lengths(ty: Type, modifier: Modifier) -> (Option<u32>, Option<u32>, Option<i32>) {
+    let (length, fraction) = match (ty, modifier) {
+        (Type::Varchar | Type::Char, Modifier::Length(length)) => (Some(length), None),
+        (Type::Array(_), _) => (None, None),
+        (_, Modifier::Precision(digits) | Modifier::Fields(_, Some(digits))) => {
+            (None, Some(i32::from(digits)))
+        }
+        (Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval, _) => (None, Some(6)),
+        (_, Modifier::Bits(length)) => (Some(length), None),
+        (Type::Custom(_), _) if ty.category_letter() == "D" => (None, Some(6)),
+        _ => (None, (ty == Type::Date).then_some(0)),
+    };
+    // A character of UTF-8 has up to four bytes.
+    let octets = matches!(ty, Type::Text | Type::Varchar | Type::Char)
+        .then(|| length.map_or(1 << 30, |length| 4 * length));
+    (length, octets, fraction)
+}
+
 fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) -> Row {
     let Attribute {
         name,
@@ -156,20 +183,14 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
         ..
     } = attribute;
     let ty = d.type_with(ty.oid()).unwrap_or(*ty);
-    let data_type = match ty {
-        Type::Array(_) => "ARRAY".to_owned(),
-        _ if d.type_name(ty).schema != crate::catalog::PG_CATALOG => "USER-DEFINED".to_owned(),
-        _ => ty.to_string(),
-    };
-    let (length, fraction) = match (ty, *modifier) {
-        (Type::Varchar | Type::Char, Modifier::Length(length)) => (Some(length), None),
-        (Type::Array(_), _) => (None, None),
-        (_, Modifier::Precision(digits) | Modifier::Fields(_, Some(digits))) => {
-            (None, Some(i32::from(digits)))
-        }
-        (Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval, _) => (None, Some(6)),
-        _ => (None, (ty == Type::Date).then_some(0)),
-    };
+    let (domain, refuses_null) = (
+        ty.as_domain().map(|_| d.type_name(ty)),
+        ty.as_domain().is_some_and(|of| of.not_null),
+    );
+    let (ty, modifier) = ty
+        .as_domain()
+        .map_or((ty, modifier), |of| (of.base, &of.modifier));
+    let (data_type, (length, octets, fraction)) = (standard_type_name(ty), lengths(ty, *modifier));
     let [precision, radix, scale] = digits(ty, *modifier);
     let default = d.default_text(attribute).map(|text| d.readable(&text));
     let is_generated = attribute.generated_in.is_some();
@@ -188,7 +209,7 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
             name,
             number,
             default.as_ref().filter(|_| !is_generated),
-            yes(!attribute.not_null),
+            yes(!attribute.not_null && !refuses_null),
             data_type,
             length,
             precision,
@@ -198,7 +219,9 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
             collation.as_ref().map(|of| &of.database),
             collation.as_ref().map(|of| &of.schema),
             collation.as_ref().map(|of| &of.name),
-            (),
+            domain.as_ref().map(|of| &of.database),
+            domain.as_ref().map(|of| &of.schema),
+            domain.as_ref().map(|of| &of.name),
             d.database(),
             d.type_name(ty).schema,
             ty.name(),
@@ -216,9 +239,7 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
                 || of
                     .as_view()
                     .is_some_and(|view| view.writable.contains(&(number - 1)))),
-            // A character of UTF-8 has up to four bytes.
-            matches!(ty, Type::Text | Type::Varchar | Type::Char)
-                .then(|| length.map_or(1 << 30, |length| 4 * length)),
+            octets,
             number.to_string(),
             yes(false),
             sequence.map(|of| of.max.to_string()),

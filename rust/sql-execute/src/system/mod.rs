@@ -9,7 +9,7 @@
 //! | `lookup`, `kept` | the rows with a key, and all rows between statements |
 //! | `extensions` | extensions, and their names in stored text |
 //! | `roles` | roles, owners and privileges |
-//! | `comments`, `dependencies`, `procedures`, `settings`, `types` | the rows of some relations |
+//! | `comments`, `dependencies`, `procedures`, `settings`, `types`, `user_types` | the rows of some relations |
 //! | `pg_catalog`, `activity`, `empty`, `information_schema` | the relations |
 //! | `operators`, `row_types`, `shared` | operators and casts, the types of tables' rows, and more about roles |
 //! | `monitoring` | locks and statistics |
@@ -41,6 +41,7 @@ mod settings;
 mod shared;
 mod standard;
 mod types;
+mod user_types;
 mod view_text;
 mod violations;
 
@@ -80,6 +81,7 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
         .chain(monitoring::RELATIONS.into_iter().flatten())
         .chain(activity::RELATIONS)
         .chain(roles::RELATIONS)
+        .chain(user_types::RELATIONS)
         .chain(extensions::RELATIONS)
         .chain(settings::RELATIONS)
         .chain(empty::RELATIONS)
@@ -88,6 +90,7 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
         information_schema::RELATIONS
             .iter()
             .chain(standard::RELATIONS.into_iter().flatten())
+            .chain(user_types::VIEWS)
             .map(|of| (INFORMATION_SCHEMA, of)),
     )
 }

@@ -95,7 +95,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          conrelid:oid contypid:oid conindid:oid conparentid:oid confrelid:oid confupdtype:\"char\" confdeltype:\"char\" \
          confmatchtype:\"char\" conislocal:bool coninhcount:int4 connoinherit:bool conkey:int2[] confkey:int2[] \
          conpfeqop:oid[] conppeqop:oid[] conffeqop:oid[] confdelsetcols:int2[] conexclop:oid[] conbin:text",
-        constraints),
+        |d| constraints(d).into_iter().chain(super::user_types::domain_constraints(d)).collect()),
     relation(2224, "pg_sequence",
         "seqrelid:oid seqtypid:oid seqstart:int8 seqincrement:int8 seqmax:int8 seqmin:int8 seqcache:int8 seqcycle:bool",
         |d| d.counters().map(|(of, counter)| (of, counter.sequence))
@@ -182,10 +182,18 @@ fn analyzed_rows(d: &Directory, of: &Relation) -> Option<f32> {
 fn classes(d: &Directory) -> Rows {
     let class = |of: &Relation| {
         let checks = match &of.kind {
-            RelationKind::Table(table) => table.definition.checks.len(),
+            RelationKind::Table(table) => table
+                .definition
+                .checks
+                .iter()
+                .filter(|check| !crate::catalog::is_domain_check(&check.name))
+                .count(),
             _ => 0,
         };
-        let is_stored = !matches!(of.kind, RelationKind::View(_) | RelationKind::BuiltIn);
+        let is_stored = !matches!(
+            of.kind,
+            RelationKind::Composite | RelationKind::View(_) | RelationKind::BuiltIn
+        );
         let frozen = if of.letter() == "r" {
             Xid::FROZEN
         } else {

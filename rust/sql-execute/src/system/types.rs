@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use aurora_datum::Type;
+use aurora_datum::custom::RangeFamily;
 
 use super::directory::Directory;
 use super::handlers::{conversions, handler, modifier_handlers, subscript_handler};
@@ -21,6 +22,7 @@ pub(super) fn is_by_value(ty: Type) -> bool {
 }
 
 pub(super) fn alignment(ty: Type) -> &'static str {
+    let ty = ty.base();
     match (ty, ty.element().unwrap_or(ty).length()) {
         (Type::Custom(of), _) => of.alignment,
         (Type::Array(Type::Custom(of)), _) if of.alignment == "d" => "d",
@@ -29,11 +31,13 @@ pub(super) fn alignment(ty: Type) -> &'static str {
         | (Type::Interval | Type::Record | Type::Array(Type::Interval | Type::Record), _) => "d",
         (Type::Bool | Type::Letter | Type::Name | Type::Uuid | Type::Unknown, _) => "c",
         (Type::Int2, _) => "s",
+        (Type::User(_) | Type::Array(Type::User(_)), _) => "d",
         _ => "i",
     }
 }
 
 pub(super) fn storage(ty: Type) -> &'static str {
+    let ty = ty.base();
     match ty {
         Type::Numeric => "m",
         Type::Custom(of) => of.storage,
@@ -43,6 +47,7 @@ pub(super) fn storage(ty: Type) -> &'static str {
 }
 
 pub(super) fn collation(ty: Type) -> u32 {
+    let ty = ty.base();
     match ty.element().unwrap_or(ty) {
         Type::Text | Type::Varchar | Type::Char => DEFAULT_COLLATION,
         Type::Name => C_COLLATION,
@@ -53,12 +58,8 @@ pub(super) fn collation(ty: Type) -> u32 {
 
 /// The OID of the operator class of a type. PostgreSQL does not fix these.
 fn default_class(ty: Type) -> u32 {
-    5000 + if ty.as_enum().is_some() {
-        Type::Text
-    } else {
-        ty
-    }
-    .oid()
+    let ty = ty.base();
+    5000 + if ty.is_defined() { Type::Text } else { ty }.oid()
 }
 
 /// The name of the operator class that an index has for a type unless it names another.
@@ -111,16 +112,22 @@ pub(super) fn types(d: &Directory) -> Rows {
     let entry = |ty: Type| {
         let kind = match (ty, ty.category_letter()) {
             (Type::Enum(_), _) => "e",
+            (Type::User(_), _) => if ty.as_domain().is_some() { "d" } else { "c" },
+            (_, "R") => if RangeFamily::of(ty).is_some_and(|of| of.range.ty() == ty) { "r" } else { "m" },
             (_, "P" | "X") => "p",
             _ => "b",
         };
         let ([input, output, receive, send], [modifier_in, modifier_out]) = (conversions(ty), modifier_handlers(ty));
         let element = ty.vector_as_array().element().or((ty == Type::Name).then_some(Type::Letter));
         let (array, analyze) = (ty.array().filter(|array| *array != ty), handler(ty.element().map_or("", |_| "array_typanalyze")));
+        let domain = ty.as_domain();
+        let default = domain.and_then(|of| Some(d.domain_text(of.default.as_ref()?)));
         row![
             ty.oid(), ty.name(), d.schema_oid(&d.type_name(ty)), d.owner(ty.element().unwrap_or(ty).oid()), ty.length(), is_by_value(ty), kind, ty.category_letter(),
-            ty.is_preferred() || ty == Type::Oid, true, ",", 0, subscript_handler(ty), element.map_or(0, Type::oid), array.map_or(0, Type::oid),
-            input, output, receive, send, modifier_in, modifier_out, analyze, alignment(ty), storage(ty), false, 0, -1, 0, collation(ty), (), (), d.objects.get(ty.oid()).and_then(|of| d.acl(of.oid)),
+            ty.is_preferred() || ty == Type::Oid, true, ",", ty.fields().map_or(0, |_| ty.oid()), subscript_handler(ty), element.map_or(0, Type::oid), array.map_or(0, Type::oid),
+            input, output, receive, send, modifier_in, modifier_out, analyze, alignment(ty), storage(ty), domain.is_some_and(|of| of.not_null),
+            domain.map_or(0, |of| of.base.oid()), domain.map_or(-1, |of| of.modifier.code()), i32::from(domain.is_some_and(|of| of.base.element().is_some())),
+            collation(ty), default, default, d.objects.get(ty.oid()).and_then(|of| d.acl(of.oid)),
         ]
     };
     d.types().map(entry).collect()

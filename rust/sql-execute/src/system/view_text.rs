@@ -40,6 +40,20 @@ impl Directory {
             Used::Type(oid) => self.type_with(oid),
             _ => None,
         });
+        // The row type of a relation has its name.
+        let text = crate::syntax::with_types(&text, &|data_type, _| {
+            let relation = std::cell::Cell::new(None);
+            let (ty, _) = crate::syntax::type_of(data_type, &|written| {
+                relation.set(
+                    used(written, false)
+                        .filter(|_| used(written, true).is_none())
+                        .and_then(|used| self.used_relation(used)),
+                );
+                Ok(Some(aurora_datum::Type::Record))
+            })
+            .ok()?;
+            Some(self.relation_text(relation.get()?.oid) + ty.element().map_or("", |_| "[]"))
+        });
         Some(format!(
             " {};",
             self.readable(&self.with_collation_names(&text))

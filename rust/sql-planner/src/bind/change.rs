@@ -204,8 +204,11 @@ impl Binder<'_> {
     pub(super) fn default_of(&mut self, column: &SqlColumn) -> Result<Option<Expr>> {
         Ok(Some(match &column.default {
             ColumnDefault::Auto { .. } => return Ok(None),
-            ColumnDefault::None => Expr::null(column.ty),
-            ColumnDefault::Value(value) => Expr::constant(value.clone(), column.ty),
+            ColumnDefault::None => self.default_of_type(column)?,
+            ColumnDefault::Value(value) => self.constrained(
+                Expr::constant(value.clone(), column.ty),
+                column.declared().0,
+            )?,
             ColumnDefault::Expression(text) => {
                 // A default is stored in PostgreSQL's dialect.
                 let dialect = std::mem::take(&mut self.dialect);

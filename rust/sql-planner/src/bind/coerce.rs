@@ -40,6 +40,11 @@ pub(super) fn depends_on_session(text: &str, ty: Type) -> bool {
     match ty.element().unwrap_or(ty) {
         Type::TimestampTz => true,
         Type::Custom(of) => !of.has_immutable_text,
+        ty @ Type::User(_) => ty
+            .fields()
+            .unwrap_or_default()
+            .iter()
+            .any(|field| depends_on_session(text, field.ty.base())),
         Type::Date | Type::Time | Type::Timestamp => {
             let text = text.to_ascii_lowercase();
             ["now", "today", "tomorrow", "yesterday"]
@@ -67,8 +72,9 @@ impl Binder<'_> {
             if self.parameters[index] == Type::Unknown {
                 self.parameters[index] = to;
             }
-            value.ty = self.parameters[index];
+            value.ty = self.parameters[index].base();
         }
+        let value = self.typed_row(value, to, Coercion::Implicit)?;
         if value.ty == to || to == Type::Unknown {
             return Ok(value);
         }
@@ -153,6 +159,16 @@ impl Binder<'_> {
 
     /// Casts a value that is stored in a column.
     pub(super) fn assign(&mut self, value: Expr, column: &SqlColumn) -> Result<Expr> {
+        let value = self.typed_row(value, column.ty, Coercion::Assignment)?;
+        let value = self.assign_base(value, column)?;
+        // A schema change tests the stored values afterwards.
+        match self.is_statement && column.declared().0.is_constrained() {
+            true => self.constrained(value, column.declared().0),
+            false => Ok(value),
+        }
+    }
+
+    fn assign_base(&mut self, value: Expr, column: &SqlColumn) -> Result<Expr> {
         if self.is_mysql() {
             return self.mysql_store(value, column);
         }
@@ -178,7 +194,7 @@ impl Binder<'_> {
     /// Casts values to their common type.
     pub(super) fn unify(
         &mut self,
-        values: Vec<Expr>,
+        mut values: Vec<Expr>,
         construct: &str,
     ) -> Result<(Vec<Expr>, Type)> {
         if self.is_mysql() {
@@ -186,6 +202,14 @@ impl Binder<'_> {
         }
         let types: Vec<Type> = values.iter().map(|value| value.ty).collect();
         let ty = common_type(&types, construct)?;
+        if values
+            .iter()
+            .any(|value| value.shape.domain != values[0].shape.domain)
+        {
+            values
+                .iter_mut()
+                .for_each(|value| value.shape.domain = None);
+        }
         let values = values.into_iter().map(|value| self.cast(value, ty));
         Ok((values.collect::<Result<_>>()?, ty))
     }

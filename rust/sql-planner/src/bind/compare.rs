@@ -41,6 +41,9 @@ fn compared_as(left: Type, comparison: Comparison, right: Type) -> Result<Type> 
 
 /// The pairs of fields, if both values are written as rows.
 fn field_pairs(left: &Expr, right: &Expr) -> Result<Option<Vec<(Expr, Expr)>>> {
+    if left.ty.is_defined() || right.ty.is_defined() {
+        return Ok(None);
+    }
     let (ExprKind::Record(_, left), ExprKind::Record(_, right)) = (&left.kind, &right.kind) else {
         return Ok(None);
     };
@@ -169,6 +172,18 @@ impl Binder<'_> {
     /// A row is null if all its fields are, and not null if none is.
     pub(super) fn null_test(&mut self, tree: &ast::Expr, is_null: bool) -> Result<Expr> {
         let value = self.expr(tree)?;
+        if value.ty.fields().is_some()
+            || value.as_slot().is_some() && self.fields_of(&value).is_some()
+        {
+            return self.sharing(value, |binder, row| {
+                let fields = binder.named_fields(row).unwrap_or_default().into_iter();
+                Ok(Expr::all(
+                    fields
+                        .map(|(_, field)| negated_if(!is_null, field.tested_for_null()))
+                        .collect(),
+                ))
+            });
+        }
         let fields = match value.kind {
             ExprKind::Record(_, fields) => fields,
             // The row of a table in an outer join. Where it is absent, its fields are null too.
@@ -314,7 +329,14 @@ impl Binder<'_> {
             return self.compare_array(comparison, quantifier, value, array);
         }
         if array.ty == Type::Unknown {
-            array = self.cast(array, array_of(Type::Text)?)?;
+            let element = match value.ty {
+                Type::Custom(_) => {
+                    aurora_datum::resolve_operator(symbol, &[value.ty, Type::Unknown])?.parameters
+                        [1]
+                }
+                _ => Type::Text,
+            };
+            array = self.cast(array, array_of(element)?)?;
         }
         let slot = self.new_slot("element");
         let element = Expr::slot(slot, array.ty.element().unwrap_or(Type::Text));

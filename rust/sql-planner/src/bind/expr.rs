@@ -63,6 +63,10 @@ impl Binder<'_> {
     pub(super) fn row_fields(&mut self, trees: &[ast::Expr]) -> Result<Vec<Expr>> {
         let mut fields = Vec::with_capacity(trees.len());
         for tree in trees {
+            if let Some(all) = self.all_fields(tree)? {
+                fields.extend(all.into_iter().map(|(_, field)| field));
+                continue;
+            }
             match self.starred(tree)? {
                 Some(columns) => fields.extend(columns.iter().map(Column::expr)),
                 None => fields.push(self.expr(tree)?),
@@ -396,7 +400,11 @@ impl Binder<'_> {
     }
 
     /// Fields and subscripts after a value.
-    fn access(&mut self, root: &ast::Expr, mut chain: &[ast::AccessExpr]) -> Result<Expr> {
+    pub(super) fn access(
+        &mut self,
+        root: &ast::Expr,
+        mut chain: &[ast::AccessExpr],
+    ) -> Result<Expr> {
         let mut value = match root {
             ast::Expr::Identifier(first) => {
                 let mut path = vec![first.clone()];
@@ -412,8 +420,9 @@ impl Binder<'_> {
         for step in chain {
             match step {
                 ast::AccessExpr::Subscript(subscript) => subscripts.push(subscript),
-                ast::AccessExpr::Dot(ast::Expr::Identifier(name)) if subscripts.is_empty() => {
-                    value = self.field(value, &name_of(name))?
+                ast::AccessExpr::Dot(ast::Expr::Identifier(name)) => {
+                    let row = self.subscripted(value, &std::mem::take(&mut subscripts))?;
+                    value = self.field(&row, &name_of(name))?;
                 }
                 ast::AccessExpr::Dot(_) => return unsupported("a field of a computed record"),
             }
@@ -431,32 +440,19 @@ impl Binder<'_> {
                     .unwrap_or_else(|| names.to_vec());
                 Some(names.into_iter().zip(types).collect())
             }
+            // The row of a table in an outer join.
+            ExprKind::Case(cases) if cases.len() == 3 && cases[1] == Expr::null(Type::Record) => {
+                self.fields_of(&cases[2])
+            }
             _ => self.records.get(&value.as_slot()?).cloned(),
         }
     }
 
-    fn field(&self, record: Expr, name: &str) -> Result<Expr> {
-        let Some(fields) = self.fields_of(&record) else {
-            return unsupported("a field of a computed record");
-        };
-        let Some(position) = fields.iter().position(|(field, _)| field == name) else {
-            return fail(
-                SqlState::UNDEFINED_COLUMN,
-                format!("the record has no column \"{name}\""),
-            );
-        };
-        Ok(match (record.kind, fields[position].1) {
-            (ExprKind::Record(_, mut values), _) => values.swap_remove(position),
-            (kind, ty) => {
-                let record = Box::new(Expr::new(kind, record.ty));
-                // A literal in the record is text by now.
-                let ty = if ty == Type::Unknown { Type::Text } else { ty };
-                Expr::new(ExprKind::Field(record, position), ty)
-            }
-        })
-    }
-
-    fn subscripted(&mut self, value: Expr, subscripts: &[&ast::Subscript]) -> Result<Expr> {
+    pub(super) fn subscripted(
+        &mut self,
+        value: Expr,
+        subscripts: &[&ast::Subscript],
+    ) -> Result<Expr> {
         if subscripts.is_empty() {
             return Ok(value);
         }

@@ -447,6 +447,9 @@ impl Binder<'_> {
         if let Some(rows) = self.shown(&name, &arguments)? {
             return aliased(rows, name, alias);
         }
+        if let Some(rows) = self.populated_rows(&name, &arguments, with_ordinality)? {
+            return aliased(rows, name, alias);
+        }
         let lists = if name == "unnest" {
             arguments.into_iter().map(|array| vec![array]).collect()
         } else {
@@ -499,12 +502,12 @@ impl Binder<'_> {
                 .filter(|call| call.slots.contains(&column.slot));
             column.shape.collation = Derivation::of_all(call.flat_map(|call| &call.arguments));
         }
-        let is_scalar = columns.len() == 1;
+        let is_scalar = columns.len() == 1 && columns[0].ty.fields().is_none();
         let mut source = aliased(
-            Rows {
+            self.with_fields_as_columns(Rows {
                 plan: Plan::Functions { calls, ordinality },
                 columns,
-            },
+            }),
             name,
             alias,
         )?;

@@ -224,6 +224,9 @@ impl Binder<'_> {
 
     /// What looks like a function but is not one of the table of functions.
     pub(super) fn construct(&mut self, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
+        if let Some(row) = self.populated_value(name, arguments)? {
+            return Ok(Some(row));
+        }
         Ok(Some(match (name, arguments) {
             ("coalesce", [_, ..]) => {
                 let (values, ty) = self.unify(arguments.to_vec(), "COALESCE")?;
@@ -264,10 +267,10 @@ impl Binder<'_> {
             ("enum_range", [_, _]) => return self.enum_range(arguments),
             ("row", _) => record(arguments.to_vec()),
             ("grouping", [_, ..]) => self.grouping(arguments)?,
-            ("pg_typeof", [value]) => Expr::constant(
-                Datum::label(value.ty.oid().into(), value.ty.to_string()),
-                Type::RegType,
-            ),
+            ("pg_typeof", [value]) => {
+                let (ty, _) = value.shape.declared(value.ty, Modifier::None);
+                Expr::constant(Datum::label(ty.oid().into(), ty.to_string()), Type::RegType)
+            }
             (
                 "enum_range" | "enum_first" | "enum_last",
                 [
@@ -304,7 +307,7 @@ impl Binder<'_> {
                 Expr::new(ExprKind::Setting(Box::new(name)), Type::Text)
             }
             (
-                "current_timestamp" | "localtimestamp" | "localtime",
+                "current_timestamp" | "current_time" | "localtimestamp" | "localtime",
                 [
                     Expr {
                         kind: ExprKind::Constant(Datum::Int(digits)),
@@ -329,11 +332,13 @@ impl Binder<'_> {
                 env!("CARGO_PKG_VERSION"),
                 ")"
             )),
-            ("current_time", _) => {
-                return unsupported("current_time, whose type is time with time zone,");
-            }
             (_, [value]) => match Type::named(name) {
-                Some(ty) if ty.name() == name => self.explicit_cast(value.clone(), ty)?,
+                Some(ty)
+                    if ty.name() == name
+                        && (ty.category_letter() != "R" || value.ty == Type::Unknown) =>
+                {
+                    self.explicit_cast(value.clone(), ty)?
+                }
                 _ => return Ok(None),
             },
             _ => return Ok(None),
@@ -371,7 +376,11 @@ impl Binder<'_> {
         }
     }
 
-    fn set_call_in_output(&mut self, resolved: &Resolved, arguments: Vec<Expr>) -> Result<Expr> {
+    pub(super) fn set_call_in_output(
+        &mut self,
+        resolved: &Resolved,
+        arguments: Vec<Expr>,
+    ) -> Result<Expr> {
         let function = resolved.function;
         if !matches!(
             self.level.clause,

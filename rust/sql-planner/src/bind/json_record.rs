@@ -1,9 +1,8 @@
 //! `json_to_record` and the functions like it. A call becomes a row for each object and an expression for each column.
 
-use aurora_datum::{Coercion, Modifier, Result, SqlState, Type};
+use aurora_datum::{Modifier, Result, SqlState, Type};
 use sqlparser::ast;
 
-use crate::bind::coerce::modified;
 use crate::bind::from::Source;
 use crate::bind::function::resolve;
 use crate::bind::literal::text_constant;
@@ -33,21 +32,8 @@ impl Binder<'_> {
         ty: Type,
         modifier: Modifier,
     ) -> Result<Expr> {
-        let is_json = matches!(ty.scalar(), Type::Json | Type::Jsonb);
-        let function = if ty.element().is_some() {
-            "_json_array_member"
-        } else {
-            "_json_member"
-        };
-        let text = self.call(
-            function,
-            vec![object, text_constant(name), Expr::boolean(is_json)],
-        )?;
-        Ok(modified(
-            self.cast(text, ty)?,
-            modifier,
-            Coercion::Assignment,
-        ))
+        let member = self.operator("->", vec![object, text_constant(name)])?;
+        self.populated(member, Expr::null(Type::Text), (ty, modifier))
     }
 
     /// The rows of a call in FROM, if it is of such a function.
@@ -58,6 +44,18 @@ impl Binder<'_> {
         with_ordinality: bool,
         alias: Option<&ast::TableAlias>,
     ) -> Result<Option<Source>> {
+        // Without a row to lay them over, `json_populate_record` takes its columns from the list too.
+        if let [base, rest @ ..] = arguments
+            && *base == Expr::null(Type::Record)
+            && name.contains("_populate_")
+        {
+            return self.json_records(
+                &name.replace("_populate_", "_to_"),
+                rest,
+                with_ordinality,
+                alias,
+            );
+        }
         let (Some((ty, function)), [document]) = (record_source(name), arguments) else {
             return Ok(None);
         };
@@ -84,11 +82,13 @@ impl Binder<'_> {
                     format!("column name \"{name}\" specified more than once"),
                 );
             }
-            let (slot, (own_type, modifier)) = (self.new_slot(&name), self.type_of(data_type)?);
+            let (slot, (own_type, modifier)) =
+                (self.new_slot(&name), self.declared_type(data_type)?);
             values.push((
                 slot,
                 self.json_field(Expr::slot(object, ty), &name, own_type, modifier)?,
             ));
+            let (own_type, modifier) = own_type.base_with(modifier);
             columns.push(Column {
                 name,
                 slot,

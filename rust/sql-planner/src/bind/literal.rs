@@ -91,10 +91,16 @@ impl Binder<'_> {
         if self.parameters.len() < number {
             self.parameters.resize(number, Type::Unknown);
         }
-        Ok(Expr::new(
-            ExprKind::Parameter(number - 1),
-            self.parameters[number - 1],
-        ))
+        let declared = self.parameters[number - 1];
+        let (ty, modifier) = declared.base_with(Modifier::None);
+        self.constrained(
+            modified(
+                Expr::new(ExprKind::Parameter(number - 1), ty),
+                modifier,
+                Coercion::Assignment,
+            ),
+            declared,
+        )
     }
 
     pub(super) fn interval(&mut self, interval: &ast::Interval) -> Result<Expr> {
@@ -165,7 +171,12 @@ impl Binder<'_> {
         value: Expr,
         data_type: &ast::DataType,
     ) -> Result<Expr> {
-        let (ty, modifier) = self.type_of(data_type)?;
+        let (declared, modifier) = self.declared_type(data_type)?;
+        let value = self.cast_to_modified(value, declared.base_with(modifier))?;
+        self.constrained(value, declared)
+    }
+
+    fn cast_to_modified(&mut self, value: Expr, (ty, modifier): (Type, Modifier)) -> Result<Expr> {
         // The length decides how many of an integer's last bits are taken.
         if let (Type::Int4 | Type::Int8, Modifier::Bits(length)) = (value.ty, modifier)
             && ty == BIT.ty()
@@ -181,6 +192,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn explicit_cast(&mut self, value: Expr, to: Type) -> Result<Expr> {
+        let value = self.typed_row(value, to, Coercion::Explicit)?;
         match coercion(value.ty, to) {
             Some(_) => self.cast(value, to),
             None => fail(

@@ -38,6 +38,7 @@ mod styles;
 mod subquery;
 mod system_columns;
 mod traversal;
+mod user_types;
 mod window;
 mod with;
 
@@ -113,6 +114,7 @@ struct Binder<'a> {
     scanned: Vec<(usize, Vec<Slot>)>,
     /// The names and types of the fields of the records that select lists have put into slots.
     records: FxHashMap<Slot, Vec<(String, Type)>>,
+    in_domain: user_types::InDomain,
     /// Where the columns of MySQL's FROM clauses come from.
     origins: Vec<Arc<ColumnOrigin>>,
     /// The innermost query, and those around it, outermost first.
@@ -125,6 +127,7 @@ struct Binder<'a> {
 pub use changing::writable_columns;
 pub use names::Namespace;
 pub use partial_index::{conjuncts, stored_form, unproven_parts};
+pub use user_types::{DomainRule, bind_domain_check, bind_domain_default, bind_domain_rules};
 
 /// Binds a query, an insert, an update or a delete. A parameter of unknown type takes the type of its first use.
 pub fn bind(
@@ -183,6 +186,9 @@ pub fn bind_new_default(
     column: &SqlColumn,
 ) -> Result<(Expr, usize)> {
     let mut binder = Binder::new(text, names);
+    binder.in_domain.stored = column
+        .domain_default()
+        .filter(|default| default.text == text);
     let value = binder.expr_in(Clause::Default, expr)?;
     Ok((binder.assign(value, column)?, binder.slot_names.len()))
 }
@@ -247,9 +253,9 @@ type Bound = (Action, Option<Vec<OutputColumn>>);
 impl<'a> Binder<'a> {
     fn of_statement(text: &'a str, names: &'a Namespace<'a>, parameters: &[Type]) -> Binder<'a> {
         // An enum may have got new labels since the statement was prepared.
-        let current = |ty: &Type| match ty.as_enum() {
-            Some(_) => names.objects.type_with(ty.oid()).unwrap_or(Type::Unknown),
-            None => *ty,
+        let current = |ty: &Type| match ty.is_defined() {
+            true => names.objects.type_with(ty.oid()).unwrap_or(Type::Unknown),
+            false => *ty,
         };
         Binder {
             is_statement: true,
@@ -276,6 +282,7 @@ impl<'a> Binder<'a> {
             passed: SlotSet::new(),
             scanned: Vec::new(),
             records: FxHashMap::default(),
+            in_domain: user_types::InDomain::default(),
             origins: Vec::new(),
             slot_names: Vec::new(),
             shared: Vec::new(),

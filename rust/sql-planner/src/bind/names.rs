@@ -85,9 +85,20 @@ impl<'a> Binder<'a> {
             .cloned()
     }
 
+    /// The type of the values of a written type. That of a domain is its base.
     pub(super) fn type_of(&mut self, data_type: &ast::DataType) -> Result<(Type, Modifier)> {
+        let (ty, modifier) = self.declared_type(data_type)?;
+        Ok(ty.base_with(modifier))
+    }
+
+    pub(super) fn declared_type(&mut self, data_type: &ast::DataType) -> Result<(Type, Modifier)> {
+        let asked = std::cell::RefCell::new(Vec::new());
         let found = std::cell::RefCell::new(None);
         let defined = |parts: &[String]| {
+            if let Some(stored) = self.in_domain.stored {
+                return Ok(stored.type_named(parts));
+            }
+            asked.replace(parts.to_vec());
             // A stored default names the type of an extension wherever that is installed by now.
             if self.views.is_empty()
                 && self.is_in_stored_text()
@@ -109,7 +120,17 @@ impl<'a> Binder<'a> {
             found.replace(object.map(used));
             Ok(object.and_then(|object| object.as_type()))
         };
-        let ty = syntax::type_of(data_type, &defined)?;
+        let ty = match syntax::type_of(data_type, &defined) {
+            Err(error)
+                if error.state() == SqlState::UNDEFINED_OBJECT
+                    && !asked.borrow().is_empty()
+                    && self.is_statement =>
+            {
+                let row = self.row_type(&asked.take())?;
+                syntax::type_of(data_type, &|_| Ok(row))
+            }
+            ty => ty,
+        }?;
         self.uses.extend(
             found
                 .into_inner()

@@ -212,6 +212,10 @@ impl Binder<'_> {
                 column.modifier = Modifier::None;
             }
             column.base = None;
+            column.shape.domain = column
+                .shape
+                .domain
+                .filter(|own| other.shape.domain == Some(*own));
             (column.ty, column.shape) = match self.is_mysql() {
                 true => mysql::column_type(&[column.expr(), other.expr()])?,
                 false => (

@@ -325,6 +325,7 @@ impl Binder<'_> {
                             collation: column
                                 .collation
                                 .map_or(Derivation::Database, Derivation::Implicit),
+                            domain: column.domain,
                             ..Shape::default()
                         }
                     },
@@ -400,6 +401,11 @@ impl Binder<'_> {
     }
 
     pub(super) fn column_reference(&self, path: &[ast::Ident]) -> Result<Expr> {
+        if let (Some(value), [name]) = (&self.in_domain.value, path)
+            && name_of(name) == "value"
+        {
+            return Ok(value.clone());
+        }
         if self.level.clause == Clause::Default {
             return unsupported("a column in a DEFAULT expression");
         }
@@ -472,6 +478,9 @@ impl Binder<'_> {
     pub(super) fn modifier_of(&self, expr: &Expr) -> Modifier {
         match expr.kind {
             ExprKind::Modify(_, modifier, _) => modifier,
+            ExprKind::Field(ref row, at) => row.ty.fields().map_or(Modifier::None, |fields| {
+                fields[at].ty.base_with(fields[at].modifier).1
+            }),
             _ => (self.column_of(expr)).map_or(Modifier::None, |column| column.modifier),
         }
     }

@@ -245,6 +245,21 @@ impl Binder<'_> {
                 outputs.extend(columns.iter().map(Output::of));
                 continue;
             }
+            if let ast::SelectItem::UnnamedExpr(tree) = item
+                && let Some(fields) = self.all_fields(tree)?
+            {
+                for (name, value) in fields {
+                    let value = self.typed(value)?;
+                    outputs.push(Output {
+                        name: Some(name),
+                        tree: None,
+                        modifier: self.modifier_of(&value),
+                        base: None,
+                        value,
+                    });
+                }
+                continue;
+            }
             let (tree, name) = match item {
                 ast::SelectItem::UnnamedExpr(tree) if self.is_mysql() => mysql::named(tree),
                 ast::SelectItem::ExprWithAlias { expr, alias } if self.is_mysql() => {

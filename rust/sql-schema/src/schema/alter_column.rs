@@ -34,10 +34,20 @@ impl Alteration<'_> {
             Some(initial) => self.add_in_place(&new.column, initial)?,
             None => false,
         };
+        let name = new.column.name.clone();
+        if is_added && new.column.domain_default().is_some() {
+            // The engine has taken the value of the existing rows for the column's own default.
+            self.alter(Alter::SetDefault {
+                name: name.clone(),
+                to: Value::Null,
+                made_for: new.column.stored,
+            })?;
+        }
         if !is_added {
             self.rewrite(|rewrite| rewrite.add(new.column, new.start))?;
         }
         self.ddl.note_compression(self.table.name(), def, clauses)?;
+        self.enforce_type(&name)?;
         new.constraints
             .into_iter()
             .try_for_each(|constraint| self.add_constraint(&constraint.with(clauses)))
@@ -123,7 +133,11 @@ impl Alteration<'_> {
                 data_type,
                 using,
                 had_set: _,
-            } => self.retype(position, data_type, using.as_ref()),
+            } => {
+                self.drop_domain_checks(position)?;
+                self.retype(position, data_type, using.as_ref())?;
+                self.enforce_type(&column.name)
+            }
             Action::AddGenerated {
                 generated_as,
                 sequence_options,
@@ -297,7 +311,8 @@ impl Alteration<'_> {
             nullable: old.nullable,
             ..SqlColumn::new(old.name.clone(), ty, modifier)?
         };
-        new.collation = collation.map_or(Ok(None), |name| self.ddl.column_collation(name, ty))?;
+        new.collation =
+            collation.map_or(Ok(None), |name| self.ddl.column_collation(name, ty.base()))?;
         new.generation = self.retyped_generation(position, &new, using.is_some())?;
         let is_plain = new.generation.is_none() && using.is_none_or(|using| is_column(using, old));
         let values = match using {
@@ -310,6 +325,7 @@ impl Alteration<'_> {
         new.default = self.converted_default(old, &new)?;
         let stored = table.table();
         // A check or an index expression was computed for the old type. Only a new length leaves that as it is.
+        let (ty, modifier) = (new.ty, new.modifier);
         let is_text = |ty: Type| matches!(ty, Type::Text | Type::Varchar);
         let keeps_meaning = old.stored == new.stored
             && (old.ty == ty || is_text(old.ty) && is_text(ty))

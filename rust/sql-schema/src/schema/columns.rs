@@ -59,7 +59,7 @@ impl Ddl<'_> {
                     });
                 }
                 ColumnOption::Collation(collation) => {
-                    column.collation = self.column_collation(collation, ty)?
+                    column.collation = self.column_collation(collation, ty.base())?
                 }
                 option => match Constraint::of_column(&def.name, name.as_ref(), option)? {
                     Some(constraint) => constraints.push(constraint),

@@ -129,6 +129,7 @@ impl Ddl<'_> {
         declared
             .iter()
             .try_for_each(|(def, clauses)| self.note_compression(name, def, clauses))?;
+        self.enforce_types(name)?;
         sequences
             .iter()
             .try_for_each(|sequence| self.attach(name, sequence))

@@ -61,9 +61,10 @@ impl Ddl<'_> {
             check_new_column(&columns, &name)?;
             let collation = result.shape.collation.collation();
             collation.map_or(Ok(()), |of| self.use_collation(of))?;
+            let (ty, modifier) = result.shape.declared(result.ty, result.modifier);
             columns.push(SqlColumn {
                 collation,
-                ..SqlColumn::new(name, result.ty, result.modifier)?
+                ..SqlColumn::new(name, ty, modifier)?
             });
         }
         let spec = spec_of_columns(&mut columns.clone(), Vec::new(), &|position| {
@@ -94,7 +95,8 @@ impl Ddl<'_> {
             })?;
             tag = format!("SELECT {count}");
         }
-        table.finish().or_sql().map(|_| tag)
+        table.finish().or_sql()?;
+        self.enforce_types(name).map(|()| tag)
     }
 
     /// Binds a query whose result's enums cannot change until the transaction ends.
@@ -102,11 +104,13 @@ impl Ddl<'_> {
         let mut held = Vec::new();
         loop {
             let statement = self.binding(|names| bind(self.text, query, names, types))?;
-            let enums = statement
-                .columns
-                .iter()
-                .flatten()
-                .filter_map(|column| Some(column.ty.as_enum()?.oid));
+            let enums = statement.columns.iter().flatten().filter_map(|column| {
+                column
+                    .shape
+                    .declared(column.ty, column.modifier)
+                    .0
+                    .defined_oid()
+            });
             let new: Vec<u32> = enums.filter(|oid| !held.contains(oid)).collect();
             if new.is_empty() {
                 return Ok(statement);

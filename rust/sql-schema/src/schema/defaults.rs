@@ -27,6 +27,7 @@ pub fn computed_default(table: &Table, position: usize) -> Option<ComputedDefaul
         .declaration(position)?
         .default
         .as_ref()
+        .or_else(|| Some(&SqlColumn::of(table, position).ok()?.domain_default()?.text))
         .filter(|_| !is_auto)?;
     let bound = with_large_stack(|| -> Result<_> {
         let column = SqlColumn::of(table, position)?;
@@ -109,6 +110,10 @@ impl Ddl<'_> {
         refuse(&[(bound.has_subquery(), "a subquery in a default")])?;
         if bound.is_fixed() {
             match evaluate_constant(&bound, slots, self.context)? {
+                // It overrides the default of the domain.
+                Datum::Null if column.domain.is_some() => {
+                    return Ok(ColumnDefault::Expression("NULL".to_owned()));
+                }
                 Datum::Null => return Ok(ColumnDefault::None),
                 // Another type may keep more of its digits, so it stays as it was written.
                 value if self.is_rounded(expr, &value, column).unwrap_or(false) => {}
@@ -145,7 +150,7 @@ impl Ddl<'_> {
 
     /// The value of a new column in the existing rows; `None` if each row needs its own.
     pub(super) fn initial_value(&self, column: &SqlColumn) -> Result<Option<Value>> {
-        let value = match &column.default {
+        let value = match &column.effective_default() {
             ColumnDefault::None => Datum::Null,
             ColumnDefault::Value(value) => value.clone(),
             ColumnDefault::Auto { .. } => return Ok(None),

@@ -29,7 +29,7 @@ pub(super) enum Source {
 
 impl Source {
     pub fn default_of(column: &SqlColumn) -> Result<Source> {
-        Ok(match &column.default {
+        Ok(match &column.effective_default() {
             ColumnDefault::None | ColumnDefault::Auto { .. } => Source::Constant(Value::Null),
             ColumnDefault::Value(value) => Source::Constant(column.to_value(value)?),
             ColumnDefault::Expression(text) => {

@@ -26,6 +26,7 @@ mod stored;
 pub mod tables;
 mod tokens;
 mod types;
+mod user_types;
 
 use aurora_datum::{Error, Result, SqlState};
 use sqlparser::ast;
@@ -57,6 +58,7 @@ pub use stored::{
     with_column_names, with_relations, with_types, with_usual_case,
 };
 pub use types::type_of;
+pub use user_types::{ALL_FIELDS, DomainAction, FieldAction};
 
 use dialect::Postgres;
 

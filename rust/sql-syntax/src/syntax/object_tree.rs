@@ -3,10 +3,12 @@
 use std::fmt;
 
 use aurora_datum::Type;
+use sqlparser::ast::DataType;
 
 use super::keys::CollationSource;
 use super::roles::{RoleName, RoleStatement};
 use super::tables::{Maintenance, Persistence, Tuning};
+use super::user_types::{DomainAction, FieldAction};
 
 /// The parts of a name that may be qualified.
 pub type Path = Vec<String>;
@@ -20,12 +22,14 @@ pub enum ObjectKind {
     View,
     Sequence,
     Type,
+    /// Only statements have this kind. A stored domain is a type.
+    Domain,
     Index,
     Collation,
     Role,
 }
 
-pub(super) const KINDS: [(&str, ObjectKind); 10] = [
+pub(super) const KINDS: [(&str, ObjectKind); 11] = [
     ("database", ObjectKind::Database),
     ("schema", ObjectKind::Schema),
     ("extension", ObjectKind::Extension),
@@ -33,6 +37,7 @@ pub(super) const KINDS: [(&str, ObjectKind); 10] = [
     ("view", ObjectKind::View),
     ("sequence", ObjectKind::Sequence),
     ("type", ObjectKind::Type),
+    ("domain", ObjectKind::Domain),
     ("index", ObjectKind::Index),
     ("collation", ObjectKind::Collation),
     ("role", ObjectKind::Role),
@@ -90,6 +95,8 @@ pub enum Creation {
     Collation(CollationSource),
     Sequence(SequenceOptions),
     Enum(Vec<String>),
+    Composite(Vec<FieldAction>),
+    Domain(Box<(DataType, Vec<DomainAction>)>),
 }
 
 #[derive(Debug)]
@@ -108,6 +115,8 @@ pub enum ObjectAction {
         beside: Option<(String, bool)>,
     },
     RenameLabel(String, String),
+    Domain(DomainAction),
+    Fields(Vec<FieldAction>),
     RenameColumn(String, String),
     AlterIdentity {
         column: String,
@@ -172,7 +181,8 @@ impl Creation {
             Creation::Extension { .. } => ObjectKind::Extension,
             Creation::Collation(_) => ObjectKind::Collation,
             Creation::Sequence(_) => ObjectKind::Sequence,
-            Creation::Enum(_) => ObjectKind::Type,
+            Creation::Domain(_) => ObjectKind::Domain,
+            Creation::Composite(_) | Creation::Enum(_) => ObjectKind::Type,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Statements on databases, schemas, sequences and enums, and those that drop, move or comment on any object.
 //!
-//! `sqlparser` lacks many of their forms, and none of them contains an expression.
+//! `sqlparser` lacks many of their forms.
 
 use aurora_datum::{Error, Result, SqlState, Type};
 use sqlparser::ast::Ident;
@@ -63,7 +63,9 @@ impl Reader<'_> {
         if persistence != Persistence::Permanent && !begins_with(self.rest, "sequence") {
             return Ok(None);
         }
-        let Some(kind @ (Collation | Database | Schema | Sequence | Type)) = self.kind() else {
+        let Some(kind @ (Collation | Database | Schema | Sequence | Type | ObjectKind::Domain)) =
+            self.kind()
+        else {
             return Ok(None);
         };
         let is_optional =
@@ -80,7 +82,11 @@ impl Reader<'_> {
                 ..self.sequence_options()?
             }),
             Type if self.take("as enum") => Creation::Enum(self.labels()?),
-            Type => return Err(Error::unsupported("a new type other than an enum")),
+            Type if !begins_with(self.rest, "as range") && self.take("as") => {
+                Creation::Composite(self.fields()?)
+            }
+            Type => return Err(Error::unsupported("a new base type or range type")),
+            ObjectKind::Domain => Creation::Domain(Box::new(self.domain()?)),
             Database => Creation::Database(self.database_options()?),
             _ => {
                 let owner = self
@@ -174,6 +180,13 @@ impl Reader<'_> {
             let column = self.identifier()?;
             self.expect_word("to")?;
             ObjectAction::RenameColumn(column, self.identifier()?)
+        } else if kind == ObjectKind::Domain {
+            match self.take("set schema") {
+                true => ObjectAction::SetSchema(self.identifier()?),
+                false => ObjectAction::Domain(self.domain_action()?),
+            }
+        } else if kind == Type && self.sees_field_action() {
+            ObjectAction::Fields(self.field_actions()?)
         } else if kind == Type && self.take("add value") {
             let (is_optional, label) = (self.take("if not exists"), self.string()?);
             let follows = self.take("after");
@@ -420,10 +433,14 @@ impl Reader<'_> {
             (ObjectKind::Table, name, Some(Part::Column(column)))
         } else if self.take("constraint") {
             let constraint = self.identifier()?;
-            self.refuse(&["on domain"])?;
             self.expect_word("on")?;
+            let is_domain = !begins_with(self.rest, "domain is") && self.take("domain");
             (
-                ObjectKind::Table,
+                if is_domain {
+                    ObjectKind::Domain
+                } else {
+                    ObjectKind::Table
+                },
                 self.path()?,
                 Some(Part::Constraint(constraint)),
             )

@@ -14,7 +14,7 @@ const PARSED: &str = "select insert update delete with values table explain crea
 const REFUSED: &str = "call do import load refresh security";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
-const REFUSED_OBJECTS: &str = "access aggregate cast conversion default domain event \
+const REFUSED_OBJECTS: &str = "access aggregate cast conversion default event \
     foreign function group language large materialized operator policy procedure publication routine rule \
     server statistics subscription system tablespace text transform trigger";
 
@@ -223,6 +223,7 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     super::keys::respell_conflict_targets(&mut tokens);
     super::copy::split_off_clauses(&mut tokens);
     respell_explain_options(&mut tokens);
+    super::user_types::respell_all_fields(&mut tokens);
     super::calls::respell(&mut tokens);
     let replacement = |tokens: &[TokenWithSpan], index: usize| -> Option<(usize, Vec<Token>)> {
         let (before, rest) = (

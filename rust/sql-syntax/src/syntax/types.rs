@@ -1,6 +1,6 @@
 //! Names of types.
 
-use aurora_datum::custom::{BIT, VARBIT};
+use aurora_datum::custom::{BIT, TIMETZ, VARBIT};
 use aurora_datum::{Error, IntervalFields, Modifier, Result, SqlState, Type};
 use sqlparser::ast::{
     self, ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, TimezoneInfo,
@@ -25,6 +25,9 @@ pub fn type_of(data_type: &DataType, defined: Defined<'_>) -> Result<(Type, Modi
     }
     let (mut ty, arguments) = scalar_type(element, defined)?;
     if is_array {
+        if ty.as_domain().is_some() && ty.base().element().is_some() {
+            return Err(Error::unsupported("an array of a domain over an array"));
+        }
         ty = ty.array().ok_or_else(|| undefined(&format!("{ty}[]")))?;
     }
     Ok((ty, Modifier::new(ty, &arguments)?))
@@ -78,9 +81,7 @@ fn type_with_arguments(data_type: &DataType, defined: Defined<'_>) -> Result<(Ty
         D::Varchar(chars) | D::CharVarying(chars) | D::CharacterVarying(chars) => {
             (Type::Varchar, length(chars, &[])?)
         }
-        D::Time(_, Tz | WithTimeZone) => {
-            return Err(Error::unsupported("type time with time zone"));
-        }
+        D::Time(digits, Tz | WithTimeZone) => (TIMETZ.ty(), optional(digits)),
         D::Time(digits, _) => (Type::Time, optional(digits)),
         D::Timestamp(digits, Tz | WithTimeZone) => (Type::TimestampTz, optional(digits)),
         D::Timestamp(digits, _) => (Type::Timestamp, optional(digits)),

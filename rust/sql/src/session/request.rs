@@ -129,9 +129,7 @@ impl<'a> Request<'a> {
             (Datum::Text(text), Type::Unknown) if !matches!(ty, Type::Text | Type::Varchar) => {
                 Datum::parse(context, text, ty)
             }
-            (Datum::Text(text), given) if given.as_enum().is_some() => {
-                Datum::parse(context, text, ty)
-            }
+            (Datum::Text(text), given) if given.is_defined() => Datum::parse(context, text, ty),
             (Datum::Array(_), Type::Unknown) if ty.element().is_none() => {
                 let message = format!(
                     "a list parameter is an array, but the statement needs type {ty}; pass JSON as a string"

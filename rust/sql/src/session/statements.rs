@@ -62,15 +62,18 @@ impl PreparedStatement {
         context: &Context,
     ) -> Result<Parameter> {
         let ty = self.parameters[index];
-        // An enum may have got new labels since, so the plan reads its values.
-        let is_enum = ty.as_enum().is_some();
-        let value = match (bytes, is_enum) {
+        let base = ty.base();
+        // Such a type may have got new labels or fields since, so the plan reads its values.
+        let value = match (bytes, ty.is_defined()) {
+            (Some(bytes), true) if is_binary && base.as_enum().is_none() => {
+                as_text(&Datum::from_binary(context, bytes, base)?, context)
+            }
             (None, _) => Datum::Null,
             (Some(bytes), false) if is_binary => Datum::from_binary(context, bytes, ty)?,
             (Some(bytes), false) => {
                 Datum::parse(context, &context.styles.encoding.decode(bytes)?, ty)?
             }
-            (Some(bytes), true) if is_binary && ty.element().is_some() => as_text(
+            (Some(bytes), true) if is_binary && base.element().is_some() => as_text(
                 &Datum::from_binary(context, bytes, Type::Array(&Type::Text))?,
                 context,
             ),
@@ -431,7 +434,7 @@ impl Session {
             .parameters[index]
         {
             // A literal has become text.
-            ty if column.ty == Type::Text || ty.as_enum().is_some() => statement.read(
+            ty if column.ty == Type::Text || ty.is_defined() => statement.read(
                 index,
                 value.to_text(context).as_deref().map(str::as_bytes),
                 false,

@@ -145,7 +145,7 @@ fn format_type(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         None => directory
             .listed_type_text(oid(&a[0]))
             .unwrap_or_else(|| "???".to_owned()),
-        Some(ty) if a[1].is_null() && ty.as_enum().is_none() => ty.to_string(),
+        Some(ty) if a[1].is_null() && !ty.is_defined() => ty.to_string(),
         Some(ty) => directory.type_text(ty, Modifier::from_code(ty, integer(&a[1]))),
     }))
 }

@@ -62,7 +62,7 @@ fn literal(value: &Datum, column: &SqlColumn) -> String {
         Datum::Int(_) | Datum::Numeric(_) | Datum::Float4(_) | Datum::Float8(_) if is_number => {
             text
         }
-        _ if column.ty.as_enum().is_some() => format!("'{}'", text.replace('\'', "''")),
+        _ if column.ty.is_defined() => format!("'{}'", text.replace('\'', "''")),
         _ => format!(
             "'{}'::{}",
             text.replace('\'', "''"),
@@ -115,7 +115,7 @@ impl Family {
         builder.family.with_keys(None)
     }
 
-    /// `None` unless it is a view or a sequence. `table_of` gives the family of the table with a stable id.
+    /// `None` unless it is a view, a sequence or a composite type. `table_of` gives the family of the table with a stable id.
     pub(super) fn of_object<'f>(
         object: &Arc<Object>,
         table_of: &dyn Fn(u64) -> Option<&'f Family>,
@@ -141,6 +141,18 @@ impl Family {
                     .is_some_and(|of| of.sequence == Some(object.oid));
             }
             family.add_sequence(object.oid, name, counter, comment);
+        } else if let Some(fields) = object.as_type().and_then(Type::fields) {
+            let attributes = fields.iter().map(|field| Attribute {
+                comment: field.comment.clone(),
+                ..Attribute::new(&field.name, field.ty, field.modifier)
+            });
+            family.add(
+                object.oid,
+                name,
+                RelationKind::Composite,
+                Vec::from_iter(attributes),
+                None,
+            );
         } else {
             let attributes = object.as_view()?.columns.iter().map(|column| {
                 let (ty, modifier) =
@@ -266,12 +278,11 @@ impl Builder<'_> {
                 0
             },
             default,
-            lacks_type: matches!(column.default, ColumnDefault::Value(_))
-                && column.ty.as_enum().is_some(),
+            lacks_type: matches!(column.default, ColumnDefault::Value(_)) && column.ty.is_defined(),
             identity,
             sequence,
             comment: noted(table, column_subject(table, position), note::COMMENT),
-            ..Attribute::new(&column.name, column.ty, column.modifier)
+            ..Attribute::new(&column.name, column.declared().0, column.declared().1)
         })
     }
 

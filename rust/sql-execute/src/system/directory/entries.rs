@@ -37,6 +37,8 @@ pub enum RelationKind {
     View(Arc<Object>),
     Sequence(Counter),
     Index(IndexEntry),
+    /// The fields of a composite type, with its OID.
+    Composite,
     BuiltIn,
 }
 
@@ -176,7 +178,7 @@ impl Relation {
 
     /// Whether one of its columns has an enum or an array of one.
     pub fn has_enums(&self) -> bool {
-        self.attributes.iter().any(|of| of.ty.as_enum().is_some())
+        self.attributes.iter().any(|of| of.ty.is_defined())
     }
 
     pub fn as_view(&self) -> Option<&View> {
@@ -194,6 +196,7 @@ impl Relation {
             RelationKind::View(_) => "v",
             RelationKind::Sequence(_) => "S",
             RelationKind::Index(_) => "i",
+            RelationKind::Composite => "c",
         }
     }
 }

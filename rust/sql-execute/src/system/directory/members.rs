@@ -133,7 +133,11 @@ impl Builder<'_> {
 
     pub(super) fn add_rules(&mut self) {
         let table = self.table;
-        for check in table.checks.iter().filter(|check| !check.is_implied) {
+        for check in table
+            .checks
+            .iter()
+            .filter(|check| !check.is_implied && !crate::catalog::is_domain_check(&check.name))
+        {
             let kind = ConstraintKind::Check(
                 member_text(self.family.head(), table, &check.name, note::CONDITION)
                     .unwrap_or_else(|| sql_text(&check.condition, &table.schema)),

@@ -305,7 +305,7 @@ impl Directory {
 
     /// The present name of a type, or of the elements of an array type.
     pub(super) fn type_name(&self, ty: Type) -> FullName {
-        let stored = ty.as_enum().and_then(|of| self.objects.get(of.oid));
+        let stored = ty.defined_oid().and_then(|oid| self.objects.get(oid));
         stored.or_else(|| self.extension_of(ty)).map_or_else(
             || {
                 self.settings

@@ -1,4 +1,4 @@
-//! Assignments to a part of a column: an element or a slice of an array, or a path in `jsonb`.
+//! Assignments to a part of a column: an element or a slice of an array, a field, or a path in `jsonb`.
 
 use std::borrow::Cow;
 
@@ -8,10 +8,11 @@ use sqlparser::ast::{self, AccessExpr, Subscript};
 use crate::bind::literal::integer_constant;
 use crate::bind::scope::Clause;
 use crate::bind::system_columns::implied;
+use crate::bind::user_types::{assigned_field, with_field};
 use crate::bind::{Binder, syntax_error, unsupported};
 use crate::catalog::{SqlColumn, SqlTable};
 use crate::error::fail;
-use crate::plan::Expr;
+use crate::plan::{Expr, ExprKind};
 use crate::syntax::queries::plain_arguments;
 use crate::syntax::{name_of, name_parts};
 
@@ -19,34 +20,61 @@ use crate::syntax::{name_of, name_parts};
 pub(in crate::bind) struct Part<'t> {
     pub column: String,
     subscripts: Vec<&'t Subscript>,
+    /// The rest after a dot. Its `column` is the name of a field.
+    field: Option<Box<Part<'t>>>,
 }
 
 impl<'t> Part<'t> {
     pub fn of(name: &'t ast::ObjectName) -> Result<Part<'t>> {
         let [ast::ObjectNamePart::Function(marker)] = &name.0[..] else {
-            return Ok(Part {
-                column: name_parts(name)?.join("."),
-                subscripts: Vec::new(),
-            });
+            return Part::nested(
+                name_parts(name)?
+                    .into_iter()
+                    .map(|name| (name, Vec::new()))
+                    .collect(),
+            );
         };
         let written = plain_arguments(&marker.args).and_then(|mut trees| trees.pop());
         if let Some(ast::Expr::CompoundFieldAccess { root, access_chain }) = written
             && let ast::Expr::Identifier(column) = &**root
         {
-            let subscripts = access_chain.iter().map(|step| match step {
-                AccessExpr::Subscript(subscript) => Ok(subscript),
-                AccessExpr::Dot(_) => unsupported("assigning to a field together with a subscript"),
-            });
-            return Ok(Part {
-                column: name_of(column),
-                subscripts: subscripts.collect::<Result<_>>()?,
-            });
+            let (mut steps, mut last) = (Vec::new(), (name_of(column), Vec::new()));
+            for step in access_chain {
+                match step {
+                    AccessExpr::Subscript(subscript) => last.1.push(subscript),
+                    AccessExpr::Dot(ast::Expr::Identifier(field)) => {
+                        steps.push(std::mem::replace(&mut last, (name_of(field), Vec::new())))
+                    }
+                    AccessExpr::Dot(_) => return syntax_error("a field must be a name"),
+                }
+            }
+            steps.push(last);
+            return Part::nested(steps);
         }
         syntax_error("the target of an assignment must be a column")
     }
 
+    /// Each step has a name and the subscripts after it.
+    fn nested(steps: Vec<(String, Vec<&'t Subscript>)>) -> Result<Part<'t>> {
+        const STEPS_MAX: usize = 32;
+        let steps = (steps.len() <= STEPS_MAX)
+            .then_some(steps)
+            .into_iter()
+            .flatten();
+        match steps.rfold(None, |field, (column, subscripts)| {
+            Some(Box::new(Part {
+                column,
+                subscripts,
+                field,
+            }))
+        }) {
+            Some(part) => Ok(*part),
+            None => syntax_error("the target of an assignment has too many names"),
+        }
+    }
+
     pub fn is_whole(&self) -> bool {
-        self.subscripts.is_empty()
+        self.subscripts.is_empty() && self.field.is_none()
     }
 
     fn is_slice(&self) -> bool {
@@ -59,6 +87,7 @@ impl<'t> Part<'t> {
     fn typed<'c>(&self, column: &'c SqlColumn) -> Result<Cow<'c, SqlColumn>> {
         let ty = match column.ty.element() {
             _ if self.is_whole() => return Ok(Cow::Borrowed(column)),
+            _ if self.subscripts.is_empty() => column.ty,
             Some(_) if self.is_slice() => column.ty,
             Some(element) => element,
             None if column.ty == Type::Jsonb && !self.is_slice() => Type::Jsonb,
@@ -69,9 +98,18 @@ impl<'t> Part<'t> {
                 );
             }
         };
-        let mut typed = column.clone();
-        typed.ty = ty;
-        Ok(Cow::Owned(typed))
+        // The constraints of a domain apply once the whole value is complete.
+        let mut typed = SqlColumn {
+            ty,
+            domain: None,
+            ..column.clone()
+        };
+        let Some(rest) = &self.field else {
+            return Ok(Cow::Owned(typed));
+        };
+        let (_, field) = assigned_field(ty, &rest.column)?;
+        (typed.ty, typed.modifier) = field.ty.base_with(field.modifier);
+        Ok(Cow::Owned(rest.typed(&typed)?.into_owned()))
     }
 }
 
@@ -103,8 +141,35 @@ impl Binder<'_> {
         let Some(value) = value else {
             return unsupported("setting a part of a column to DEFAULT");
         };
-        let mut arguments = vec![whole, self.assign(value, &*part.typed(column)?)?];
-        let function = match column.ty {
+        let value = self.assign(value, &*part.typed(column)?)?;
+        self.replaced(whole, part, value)
+    }
+
+    fn replaced(&mut self, whole: Expr, part: &Part<'_>, value: Expr) -> Result<Expr> {
+        let Some(field) = &part.field else {
+            return self.with_element(whole, part, value);
+        };
+        let replace = |binder: &mut Self, whole: &Expr| {
+            let row = binder.subscripted(whole.clone(), &part.subscripts)?;
+            let row = with_field(&row, &field.column, |old| {
+                binder.replaced(old, field, value)
+            })?;
+            binder.with_element(whole.clone(), part, row)
+        };
+        // The fields of a row that is being built are each used once.
+        match whole.kind {
+            ExprKind::Record(..) => replace(self, &whole),
+            _ => self.sharing(whole, replace),
+        }
+    }
+
+    fn with_element(&mut self, whole: Expr, part: &Part<'_>, value: Expr) -> Result<Expr> {
+        if part.subscripts.is_empty() {
+            return Ok(value);
+        }
+        let ty = whole.ty;
+        let mut arguments = vec![whole, value];
+        let function = match ty {
             Type::Jsonb => Implied::SetJson,
             _ if part.is_slice() => Implied::SetSlice,
             _ => Implied::SetElement,
@@ -123,10 +188,10 @@ impl Binder<'_> {
                 Subscript::Slice { .. } => return unsupported("a slice with a stride"),
             };
             for bound in bounds {
-                arguments.push(self.target_subscript(column.ty, bound)?);
+                arguments.push(self.target_subscript(ty, bound)?);
             }
         }
-        Ok(implied(function, arguments, column.ty))
+        Ok(implied(function, arguments, ty))
     }
 
     fn target_subscript(&mut self, container: Type, tree: Option<&ast::Expr>) -> Result<Expr> {

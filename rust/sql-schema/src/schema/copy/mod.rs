@@ -17,7 +17,7 @@ use aurora_session::{Engine, Waiter};
 use sqlparser::ast::{self, CopySource};
 
 use super::{Ddl, ignoring_foreign_keys};
-use crate::bind::bind_default;
+use crate::bind::{DomainRule, bind_default, bind_domain_rules};
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
 use crate::error::{OrSql, fail};
 use crate::execute::stored_value;
@@ -228,7 +228,7 @@ impl Ddl<'_> {
             sources.push(
                 match (
                     positions.iter().position(|listed| *listed == position),
-                    &column.default,
+                    &column.effective_default(),
                 ) {
                     (Some(field), _) => Source::Field(field),
                     (None, ColumnDefault::Auto { .. }) => Source::Number,
@@ -244,6 +244,7 @@ impl Ddl<'_> {
                 },
             );
         }
+        let domains = domain_tests(table, &sources, &mut slots)?;
         let condition = condition
             .map(|tree| self.copy_condition(tree, table, &sources))
             .transpose()?;
@@ -322,6 +323,12 @@ impl Ddl<'_> {
                         Source::Number => Value::Null,
                     });
                 }
+                for (position, test) in &domains {
+                    evaluate(
+                        test,
+                        &[table.columns[*position].to_datum(row[*position].as_ref())?],
+                    )?;
+                }
                 lines.add_row(records.line());
                 rows.push(row).or_sql()?;
             }
@@ -399,6 +406,28 @@ impl Ddl<'_> {
             faults::in_field(error, &column.name, text)
         })
     }
+}
+
+/// The columns whose domains have constraints, each with an expression that fails if slot 0 violates one.
+fn domain_tests(
+    table: &SqlTable,
+    sources: &[Source],
+    slots: &mut usize,
+) -> Result<Vec<(usize, Expr)>> {
+    let mut tests = Vec::new();
+    for (position, column) in table.columns.iter().enumerate() {
+        if column.declared().0.is_constrained()
+            && matches!(sources[position], Source::Field(_) | Source::Default(_))
+            && column.generation.is_none()
+        {
+            *slots += 1;
+            tests.push((
+                position,
+                DomainRule::guard(bind_domain_rules(column, 0, slots)?, Expr::boolean(true))?,
+            ));
+        }
+    }
+    Ok(tests)
 }
 
 /// The stored value of a field, if its column takes that without rounding or padding. Any other field, and any error, is

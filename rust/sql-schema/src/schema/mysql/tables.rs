@@ -64,8 +64,9 @@ impl Ddl<'_> {
             return Err(no_table(&*self.objects()?, model));
         };
         self.require_on(table.table(), Privileges::SELECT)?;
-        let shares =
-            |of: &SqlColumn| of.ty.as_enum().is_some() || of.default_text().contains("::regclass");
+        let shares = |of: &SqlColumn| {
+            of.declared().0.is_defined() || of.default_text().contains("::regclass")
+        };
         refuse(&[(
             table.columns.iter().any(shares),
             "LIKE of a table that uses an enum type or a sequence",
@@ -145,7 +146,7 @@ impl Ddl<'_> {
             let directory = self.in_database(&old.database, |ddl| ddl.directory())?;
             let is_bound = has_dependents(&directory, &Item::Table(old.stored()))
                 || table.columns.iter().any(|of| {
-                    of.ty.as_enum().is_some() || of.default_text().contains("::regclass")
+                    of.declared().0.is_defined() || of.default_text().contains("::regclass")
                 });
             refuse(&[(
                 is_bound,

@@ -27,6 +27,16 @@ impl Ddl<'_> {
             .map_err(|error| as_relation(error, kind, name))?;
         let is_key = |table: &Table, name: &str| has_key(table) && key_name(table) == name;
         let (table, subject, label) = match (&found, part) {
+            (Some(Found::Object(object)), Some(Part::Constraint(name)))
+                if kind == ObjectKind::Domain =>
+            {
+                return self.comment_on_check(object, name, text);
+            }
+            (Some(Found::Object(object)), Some(Part::Column(name)))
+                if object.as_type().is_some() =>
+            {
+                return self.comment_on_field(object, name, text);
+            }
             (Some(Found::Object(object)), _) => {
                 return self.store(&commented(Object::clone(object), part, text)?);
             }

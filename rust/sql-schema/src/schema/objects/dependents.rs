@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Error, Field, Result, SqlState};
+use aurora_datum::{DomainExpr, Error, Field, Result, SqlState, Type};
 use aurora_engine::Table;
 
 use super::find::{Found, Wanted};
@@ -26,6 +26,8 @@ pub(in crate::schema) enum Item {
     Column(String, String),
     Table(String),
     Object(u32),
+    /// A field of a composite type, or a check of a domain.
+    TypePart(u32, String),
 }
 
 impl Item {
@@ -35,7 +37,7 @@ impl Item {
             | Item::Member(table, _)
             | Item::Column(table, _)
             | Item::Table(table) => table.clone(),
-            Item::Object(oid) => internal_name(*oid),
+            Item::TypePart(oid, _) | Item::Object(oid) => internal_name(*oid),
         }
     }
 
@@ -49,6 +51,9 @@ impl Item {
                 format!("column \"{column}\" of table \"{}\"", short_name(table))
             }
             Item::Member(table, name) => format!("\"{name}\" of table \"{}\"", short_name(table)),
+            Item::TypePart(oid, name) => {
+                format!("\"{name}\" of {}", Item::Object(*oid).describe(directory))
+            }
             Item::Table(table) => format!("table \"{}\"", short_name(table)),
             Item::Object(oid) => directory
                 .objects
@@ -68,6 +73,7 @@ impl Item {
             (Item::Default(table, column), Item::Column(whole, own)) => {
                 (table, column) == (whole, own)
             }
+            (Item::TypePart(oid, _), Item::Object(whole)) => oid == whole,
             _ => self == other,
         }
     }
@@ -97,6 +103,60 @@ fn views_that(directory: &Directory, uses: impl Fn(&Use) -> bool) -> Vec<Item> {
             .is_some_and(|view| !view.is_mysql && view.uses.iter().any(&uses))
     });
     views.map(|view| Item::Object(view.oid)).collect()
+}
+
+/// The views that name a type which is built from the one with an OID, or that read or give a value of such a type.
+pub(super) fn views_with_type(directory: &Directory, oid: u32) -> Vec<&Arc<Object>> {
+    let has_it = |relation: &Relation| relation.attributes.iter().any(|of| of.ty.uses(oid));
+    let brings_it = |used: &Use| match used.target {
+        Used::Type(own) => directory.type_with(own).is_some_and(|ty| ty.uses(oid)),
+        Used::Table(id) => directory.table_with(id).is_some_and(has_it),
+        Used::Relation(own) => directory.relation(own).is_some_and(has_it),
+        Used::Collation(_) | Used::System => false,
+    };
+    objects(directory)
+        .filter(|of| {
+            of.as_view()
+                .is_some_and(|view| view.uses.iter().any(brings_it))
+        })
+        .collect()
+}
+
+/// The domains, their checks, and the fields of composite types that have one of some types or expressions.
+fn types_that(
+    directory: &Directory,
+    has_type: &dyn Fn(Type) -> bool,
+    has_expr: &dyn Fn(&DomainExpr) -> bool,
+) -> Vec<Item> {
+    let mut items = Vec::new();
+    for object in directory.own_objects() {
+        let ObjectBody::Type(definition) = &object.body else {
+            continue;
+        };
+        let part = |name: &String| Item::TypePart(object.oid, name.clone());
+        items.extend(
+            definition
+                .fields()
+                .into_iter()
+                .flatten()
+                .filter(|field| has_type(field.ty))
+                .map(|field| part(&field.name)),
+        );
+        if let Some(domain) = object.as_domain() {
+            items.extend(
+                domain
+                    .checks
+                    .iter()
+                    .filter(|check| has_expr(&check.condition))
+                    .map(|check| part(&check.name)),
+            );
+            items.extend(
+                (has_type(domain.base) || domain.default.iter().any(has_expr))
+                    .then_some(Item::Object(object.oid)),
+            );
+        }
+    }
+    items
 }
 
 /// The views that read the column with this id.
@@ -139,6 +199,9 @@ fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
     views
         .map(|view| Item::Object(view.oid))
         .chain(defaults)
+        .chain(types_that(directory, &|_| false, &|expr| {
+            names_it(&expr.text)
+        }))
         .chain(views_that(directory, |used| {
             used.target == Used::Relation(oid)
         }))
@@ -156,6 +219,7 @@ fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
                 .unwrap_or_default();
         }
         Item::Member(..) => return Default::default(),
+        Item::TypePart(..) => return Default::default(),
         Item::Table(table) => (table, None),
         Item::Default(table, column) | Item::Column(table, column) => (table, Some(column)),
     };
@@ -234,9 +298,8 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
             .collect(),
         ObjectBody::Role(_) => Vec::new(),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),
-        ObjectBody::Enum(_) => {
-            let is_it =
-                |ty: aurora_datum::Type| ty.as_enum().is_some_and(|of| of.oid == object.oid);
+        ObjectBody::Enum(_) | ObjectBody::Type(_) => {
+            let is_it = |ty: Type| ty.defined_oid() == Some(object.oid);
             let columns = tables(directory).flat_map(|(relation, table)| {
                 relation
                     .attributes
@@ -254,6 +317,9 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
                 .map(|view| Item::Object(view.oid));
             columns
                 .chain(views)
+                .chain(types_that(directory, &is_it, &|expr| {
+                    expr.types.iter().any(|(_, ty)| is_it(*ty))
+                }))
                 .chain(views_that(directory, |used| {
                     used.target == Used::Type(object.oid)
                 }))
@@ -412,6 +478,7 @@ impl Ddl<'_> {
                     true,
                     cascade,
                 )?,
+                Item::TypePart(oid, name) => self.drop_type_part(*oid, name.clone())?,
                 Item::Table(table) => tables.push(self.lock(table)?.table().clone()),
                 Item::Object(oid) => objects
                     .get(*oid)

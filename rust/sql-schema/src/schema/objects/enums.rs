@@ -1,10 +1,10 @@
 //! CREATE TYPE ... AS ENUM and ALTER TYPE. Each column of the type has a copy of its name and its labels.
 
 use aurora_datum::{Context, Result, SqlState, Type, cast};
-use aurora_engine::{Alter, Table};
+use aurora_engine::Table;
 
 use super::find::Found;
-use crate::catalog::{ColumnDefault, FullName, Object, ObjectBody, SqlColumn};
+use crate::catalog::{ColumnDefault, FullName, Object, ObjectBody, SqlColumn, is_domain_check};
 use crate::error::fail;
 use crate::plan::{Expr, ExprKind};
 use crate::schema::Ddl;
@@ -26,12 +26,31 @@ fn check_new_label(labels: &[String], label: &str, duplicate: SqlState) -> Resul
     }
 }
 
-fn labels_of(object: &Object) -> Vec<String> {
-    if let ObjectBody::Enum(labels) = &object.body {
-        labels.clone()
-    } else {
-        Vec::new()
+fn labels_of(found: &Found) -> Result<(&Object, Vec<String>)> {
+    let object = found.object()?;
+    match &object.body {
+        ObjectBody::Enum(labels) => Ok((object, labels.clone())),
+        _ => fail(
+            SqlState::WRONG_OBJECT_TYPE,
+            format!("{} is not an enum", object.name.name),
+        ),
     }
+}
+
+/// Whether a check, an index or a generated column computes something from a column, or it is generated itself.
+pub(super) fn is_computed_from(table: &Table, position: usize) -> bool {
+    table
+        .checks
+        .iter()
+        .any(|check| !is_domain_check(&check.name) && check.condition.columns().contains(&position))
+        || table
+            .indexes
+            .iter()
+            .any(|index| index.computes_from(position))
+        || table
+            .generated
+            .iter()
+            .any(|of| of.position == position || of.expr.columns().contains(&position))
 }
 
 fn position(labels: &[String], label: &str) -> Result<usize> {
@@ -71,7 +90,7 @@ impl Ddl<'_> {
         is_optional: bool,
         beside: Option<&(String, bool)>,
     ) -> Result<()> {
-        let (object, mut labels) = found.object().map(|object| (object, labels_of(object)))?;
+        let (object, mut labels) = labels_of(found)?;
         if is_optional && position(&labels, label).is_ok() {
             return Ok(());
         }
@@ -80,7 +99,7 @@ impl Ddl<'_> {
             position(&labels, other).map(|at| at + usize::from(*follows))
         })?;
         labels.insert(at, label.to_owned());
-        self.store_enum(
+        self.store_type(
             &Object {
                 body: ObjectBody::Enum(labels),
                 ..Object::clone(object)
@@ -90,11 +109,29 @@ impl Ddl<'_> {
     }
 
     pub(super) fn rename_label(&self, found: &Found, label: &str, to: &str) -> Result<()> {
-        let (object, mut labels) = found.object().map(|object| (object, labels_of(object)))?;
+        let (object, mut labels) = labels_of(found)?;
         let at = position(&labels, label)?;
         check_new_label(&labels, to, SqlState::DUPLICATE_OBJECT)?;
+        for other in self
+            .objects()?
+            .non_relations()
+            .filter(|other| other.as_type().is_some_and(|ty| ty.uses(object.oid)))
+        {
+            let mut exprs = other.as_domain().into_iter().flat_map(|domain| {
+                domain
+                    .checks
+                    .iter()
+                    .map(|check| &check.condition)
+                    .chain(&domain.default)
+            });
+            let what = format!("renaming a label that domain \"{}\" names", other.name.name);
+            crate::syntax::refuse(&[(
+                exprs.any(|expr| expr.text.contains(&label.replace('\'', "''"))),
+                &what,
+            )])?;
+        }
         to.clone_into(&mut labels[at]);
-        self.store_enum(
+        self.store_type(
             &Object {
                 body: ObjectBody::Enum(labels),
                 ..Object::clone(object)
@@ -103,69 +140,20 @@ impl Ddl<'_> {
         )?;
         self.check_views_with(label)
     }
-
-    /// Gives the new version of an enum to its columns. They store labels, so a new text for one means a rewrite.
-    pub(super) fn store_enum(&self, object: &Object, rewrites: bool) -> Result<()> {
-        self.store(object)?;
-        let Some(new) = object.as_type() else {
-            return Ok(());
-        };
-        let is_it = |column: &SqlColumn| column.ty.as_enum().is_some_and(|of| of.oid == object.oid);
-        let has_it = |table: &Table| {
-            (0..table.schema.columns().len())
-                .any(|position| SqlColumn::of(table, position).is_ok_and(|column| is_it(&column)))
-        };
-        for table in self.lock_all(has_it)? {
-            let mut alteration = Alteration {
-                ddl: *self,
-                table: self.lock(&table.name)?,
-            };
-            let columns = alteration
-                .table
-                .columns
-                .clone()
-                .into_iter()
-                .enumerate()
-                .filter(|(_, column)| is_it(column));
-            let retyped = |column: &SqlColumn| SqlColumn {
-                ty: new
-                    .array()
-                    .filter(|_| column.ty.element().is_some())
-                    .unwrap_or(new),
-                ..column.clone()
-            };
-            let columns: Vec<_> = columns
-                .map(|(position, old)| (position, old.ty, retyped(&old)))
-                .collect();
-            match rewrites {
-                true => alteration.relabel(columns)?,
-                false => columns.into_iter().try_for_each(|(.., new)| {
-                    alteration.alter(Alter::WidenDeclaration {
-                        to: new.declaration(),
-                        name: new.name,
-                    })
-                })?,
-            }
-            alteration.refresh_calls()?;
-        }
-        Ok(())
-    }
 }
 
 impl Alteration<'_> {
     /// Each column comes with its position and its old type.
-    fn relabel(&mut self, columns: Vec<(usize, Type, SqlColumn)>) -> Result<()> {
+    pub(super) fn relabel(&mut self, columns: Vec<(usize, Type, SqlColumn)>) -> Result<()> {
         let (table, slots) = (self.table.table().clone(), self.table.columns.len());
         self.rewrite(|rewrite| {
             for (position, old, mut new) in columns {
                 let is_referred = !table.definition.referenced.is_empty() && (table.is_key(position as u16) || table.indexes.iter().any(|index| index.def.unique && index.reads(position)));
                 if is_referred
                     || matches!(new.default, ColumnDefault::Expression(_))
-                    || table.checks.iter().any(|check| check.condition.columns().contains(&position))
-                    || table.indexes.iter().any(|index| index.computes_from(position))
-                    || table.generated.iter().any(|of| of.position == position || of.expr.columns().contains(&position))
+                    || is_computed_from(&table, position)
                 {
-                    let message = format!("renaming a label is not supported while a check, an index condition, a computed default or a foreign key uses column \"{}\"; drop that first", new.name);
+                    let message = format!("renaming a label or changing the fields of a type is not supported while a check, an index condition, a computed default or a foreign key uses column \"{}\"; drop that first", new.name);
                     return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
                 }
                 if let ColumnDefault::Value(value) = &mut new.default {

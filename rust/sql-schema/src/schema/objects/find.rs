@@ -72,6 +72,12 @@ impl Found {
         }
     }
 
+    fn is(&self, kind: ObjectKind) -> bool {
+        self.kind() == kind
+            || kind == ObjectKind::Domain
+                && matches!(self, Found::Object(object) if object.as_domain().is_some())
+    }
+
     /// What has its owner. For an index, that is its table.
     pub fn guarded(&self) -> Guarded {
         match self {
@@ -126,7 +132,7 @@ impl Ddl<'_> {
                 found => found.and_then(|found| objects.get(found.oid)),
             },
             ObjectKind::Role => objects.named(&FullName::of_role(&name[0])),
-            ObjectKind::Type => objects.find_type(path, name)?,
+            ObjectKind::Type | ObjectKind::Domain => objects.find_type(path, name)?,
             _ => {
                 objects.check_schema(path, name)?;
                 let directory = self.directory()?;
@@ -184,7 +190,7 @@ impl Ddl<'_> {
                     return Ok(None);
                 }
                 None => return Err(missing(kind, &shown)),
-                Some(found) if found.kind() != kind && !is_any => {
+                Some(found) if !found.is(kind) && !is_any => {
                     return fail(
                         SqlState::WRONG_OBJECT_TYPE,
                         format!("\"{shown}\" is of kind {}, not {kind}", found.kind()),

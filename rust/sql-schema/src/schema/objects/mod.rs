@@ -17,6 +17,7 @@ mod rename;
 mod roles;
 mod sequences;
 mod store;
+mod types;
 mod views;
 
 use std::time::{Duration, Instant};
@@ -61,6 +62,8 @@ impl Ddl<'_> {
                 ),
                 Creation::Collation(source) => self.create_collation(name, *is_optional, source),
                 Creation::Sequence(options) => self.create_sequence(name, *is_optional, options),
+                Creation::Composite(fields) => self.create_composite(name, fields),
+                Creation::Domain(domain) => self.create_domain(name, &domain.0, &domain.1),
                 Creation::Enum(labels) => self.create_enum(name, labels),
             },
             ObjectStatement::Alter {
@@ -259,6 +262,8 @@ impl Ddl<'_> {
                 is_optional,
                 beside,
             } => self.add_label(&found, label, *is_optional, beside.as_ref()),
+            ObjectAction::Domain(action) => self.alter_domain(found.object()?, action),
+            ObjectAction::Fields(actions) => self.alter_composite(found.object()?, actions),
             ObjectAction::RenameLabel(label, to) => self.rename_label(&found, label, to),
             ObjectAction::DropIdentity {
                 column,

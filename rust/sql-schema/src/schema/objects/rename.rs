@@ -75,9 +75,12 @@ impl Ddl<'_> {
             name,
             ..object.clone()
         };
-        if let ObjectBody::Enum(_) = object.body {
+        if let ObjectBody::Enum(_) | ObjectBody::Type(_) = object.body {
             self.claim_type(&moved.name)?;
-            return self.store_enum(&moved, false);
+            if object.as_type().is_some_and(|ty| ty.fields().is_some()) {
+                self.claim_composite(&moved.name)?;
+            }
+            return self.store_type(&moved, false);
         }
         if let ObjectBody::Collation(_) = object.body {
             return self.move_collation(object, &moved);

@@ -153,9 +153,10 @@ impl Ddl<'_> {
                     ),
                 );
             }
+            let (ty, modifier) = result.shape.declared(result.ty, result.modifier);
             columns.push(ViewColumn {
                 name,
-                ty: type_declaration(result.ty, result.modifier),
+                ty: type_declaration(ty, modifier),
                 comment: None,
                 mysql: None,
             });

@@ -7,8 +7,8 @@ use aurora_datum::{Result, SqlState, quoted};
 use aurora_engine::{Subject, Table};
 
 use crate::catalog::{
-    FullName, Guarded, column_subject, has_key, is_unique_constraint, key_name, note, tuning,
-    visible_column, visible_indexes,
+    FullName, Guarded, column_subject, has_key, is_domain_check, is_unique_constraint, key_name,
+    note, tuning, visible_column, visible_indexes,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
@@ -56,7 +56,7 @@ impl Likeness {
                 .definition
                 .checks
                 .iter()
-                .filter(|_| self.includes("constraints"))
+                .filter(|check| self.includes("constraints") && !is_domain_check(&check.name))
             {
                 texts.push(format!(
                     "CONSTRAINT {} {}",
@@ -138,7 +138,7 @@ impl Ddl<'_> {
                     ),
                 );
             }
-            RelationKind::BuiltIn => {}
+            RelationKind::Composite | RelationKind::BuiltIn => {}
         }
         Ok(Likeness {
             source: source.oid,
@@ -197,7 +197,7 @@ impl Ddl<'_> {
             .definition
             .checks
             .iter()
-            .filter(|_| like.includes("constraints"))
+            .filter(|check| like.includes("constraints") && !is_domain_check(&check.name))
         {
             copy(
                 "comments",

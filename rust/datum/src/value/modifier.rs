@@ -1,11 +1,10 @@
 //! Fits values to the length or precision of their type.
 
-use super::rules::Coercion;
 use crate::error::{Field, Result, SqlState};
 use crate::numeric::Numeric;
 use crate::time::calendar::{Civil, DAY_US, checked_timestamp, is_finite};
 use crate::time::interval::Interval;
-use crate::types::{Modifier, Type, format_type};
+use crate::types::{Coercion, Modifier, Type, format_type};
 use crate::value::Datum;
 
 /// Rounds or pads a value, or each element of an array. Only an explicit cast truncates a string.
@@ -87,7 +86,7 @@ fn fit_numeric(number: &Numeric, precision: i64, scale: i64) -> Result<Numeric> 
 }
 
 /// Rounds microseconds to `digits` fractional digits of a second, with ties away from zero.
-fn round(us: i128, digits: u8) -> i128 {
+pub(crate) fn round(us: i128, digits: u8) -> i128 {
     let unit = 10i128.pow(6u8.saturating_sub(digits).into());
     (us + us.signum() * (unit / 2)) / unit * unit
 }

@@ -1,0 +1,238 @@
+//! Tests the constraints of a domain wherever a value enters it.
+//!
+//! With `CREATE DOMAIN age AS integer CHECK (VALUE >= 0)`, the cast `x::age` becomes
+//! `CASE WHEN NOT x >= 0 THEN <error> ELSE x END`, of type `integer`.
+
+use aurora_datum::{Context, DomainCheck, DomainExpr, Error, Result, Type, Volatility};
+
+use crate::bind::function::resolve;
+use crate::bind::literal::text_constant;
+use crate::bind::scope::Clause;
+use crate::bind::{Binder, Namespace};
+use crate::catalog::{SqlColumn, Used};
+use crate::execute::evaluate_constant;
+use crate::plan::{Expr, ExprKind, Quantifier, Shape};
+use crate::syntax::{Dialect, parse_expr};
+
+/// What the names stand for while a check or the default of a domain is bound.
+#[derive(Default)]
+pub(in crate::bind) struct InDomain {
+    pub stored: Option<&'static DomainExpr>,
+    /// `VALUE`
+    pub value: Option<Expr>,
+}
+
+/// One constraint of a domain, on a value that has the domain as its type or within its type.
+pub struct DomainRule {
+    pub domain: Type,
+    /// `None` for NOT NULL.
+    pub check: Option<&'static DomainCheck>,
+    /// It is violated if this is false.
+    pub holds: Expr,
+}
+
+impl DomainRule {
+    /// An expression that gives a value if all rules hold, and fails otherwise.
+    pub fn guard(rules: Vec<DomainRule>, value: Expr) -> Result<Expr> {
+        let (mut cases, ty) = (Vec::new(), value.ty);
+        for rule in rules {
+            let names = [rule.domain.name()]
+                .into_iter()
+                .chain(rule.check.map(|check| check.name.as_str()));
+            let names: Vec<Expr> = names.map(text_constant).collect();
+            let fail = ExprKind::Call(resolve("_domain_violation", &names)?.function, names);
+            cases.extend([rule.holds.negated(), Expr::new(fail, ty)]);
+        }
+        cases.push(value);
+        Ok(Expr::new(ExprKind::Case(cases), ty))
+    }
+}
+
+/// The rules on the column in a slot. `slots` has the number of slots in use, before and afterwards.
+pub fn bind_domain_rules(
+    column: &SqlColumn,
+    slot: usize,
+    slots: &mut usize,
+) -> Result<Vec<DomainRule>> {
+    let mut binder = Binder::new("", None);
+    binder.slot_names.resize(*slots, String::new());
+    let rules = binder.rules(&Expr::slot(slot, column.ty), column.declared().0)?;
+    *slots = binder.slot_names.len();
+    Ok(rules)
+}
+
+/// Validates a new check on values of a type.
+pub fn bind_domain_check(names: &Namespace<'_>, text: String, base: Type) -> Result<DomainExpr> {
+    new_expr(names, text, |binder, tree| {
+        binder.in_domain.value = Some(Expr::slot(binder.new_slot("value"), base.base()));
+        binder.condition(Clause::Plain("CHECK"), tree)
+    })
+}
+
+/// Validates a new default for a column of a domain's base.
+pub fn bind_domain_default(
+    names: &Namespace<'_>,
+    text: String,
+    base: &SqlColumn,
+) -> Result<DomainExpr> {
+    new_expr(names, text, |binder, tree| {
+        let value = binder.expr_in(Clause::Default, tree)?;
+        binder.assign(value, base)
+    })
+}
+
+fn new_expr(
+    names: &Namespace<'_>,
+    text: String,
+    bind: impl FnOnce(&mut Binder<'_>, &sqlparser::ast::Expr) -> Result<Expr>,
+) -> Result<DomainExpr> {
+    let mut binder = Binder::new("", Some(names));
+    parse_expr(&text)
+        .and_then(|tree| bind(&mut binder, &tree))
+        .map_err(Error::without_position)?;
+    let mut types = Vec::new();
+    for (used, _) in binder.uses {
+        let Used::Type(oid) = used.target else {
+            return Err(Error::unsupported(
+                "a collation of CREATE COLLATION in a domain",
+            ));
+        };
+        if types.iter().all(|(written, _)| *written != used.written) {
+            types.extend(
+                names
+                    .objects
+                    .get(oid)
+                    .and_then(|object| Some((used.written, object.as_type()?))),
+            );
+        }
+    }
+    Ok(DomainExpr { text, types })
+}
+
+impl Binder<'_> {
+    /// Gives a value of a declared type's base that type.
+    pub(in crate::bind) fn constrained(&mut self, value: Expr, declared: Type) -> Result<Expr> {
+        let shape = Shape {
+            domain: declared.scalar_domain(),
+            ..value.shape
+        };
+        if !declared.is_constrained() {
+            return Ok(value.with_shape(shape));
+        }
+        let guarded = self.sharing(value, |binder, value| {
+            DomainRule::guard(binder.rules(value, declared)?, value.clone())
+        })?;
+        let is_constant = guarded.slots().is_empty()
+            && !guarded.contains(&|part| part.own_volatility() != Volatility::Immutable);
+        // One that fails stays, because the statement may never reach it.
+        Ok(match is_constant
+            .then(|| evaluate_constant(&guarded, self.slot_names.len(), &Context::default()))
+        {
+            Some(Ok(value)) => Expr::constant(value, guarded.ty),
+            _ => guarded,
+        }
+        .with_shape(shape))
+    }
+
+    fn rules(&mut self, value: &Expr, declared: Type) -> Result<Vec<DomainRule>> {
+        let mut rules = Vec::new();
+        if let Some(element) = declared.element() {
+            let slot = self.new_slot("element");
+            for rule in self.rules(&Expr::slot(slot, element.base()), element)? {
+                let all = ExprKind::TestArray(
+                    slot,
+                    Quantifier::All,
+                    Box::new(value.clone()),
+                    Box::new(rule.holds),
+                );
+                rules.push(DomainRule {
+                    holds: Expr::new(all, Type::Bool),
+                    ..rule
+                });
+            }
+        }
+        for (position, field) in declared.fields().unwrap_or_default().iter().enumerate() {
+            let own = Expr::new(
+                ExprKind::Field(Box::new(value.clone()), position),
+                field.ty.base(),
+            );
+            for rule in self.rules(&own, field.ty)? {
+                rules.push(DomainRule {
+                    holds: Expr::any(vec![value.clone().tested_for_null(), rule.holds]),
+                    ..rule
+                });
+            }
+        }
+        let Some(domain) = declared.as_domain() else {
+            return Ok(rules);
+        };
+        if domain.not_null {
+            rules.push(DomainRule {
+                domain: declared,
+                check: None,
+                holds: value.clone().tested_for_null().negated(),
+            });
+        }
+        for rule in self.rules(value, domain.base)? {
+            // An error names the outermost of the domains that are built on each other.
+            rules.push(DomainRule {
+                domain: if rule.domain == domain.base {
+                    declared
+                } else {
+                    rule.domain
+                },
+                ..rule
+            });
+        }
+        for check in &domain.checks {
+            let names = InDomain {
+                stored: Some(&check.condition),
+                value: Some(value.clone()),
+            };
+            let holds = self.within_domain(names, |binder| {
+                binder.condition(Clause::Plain("CHECK"), &parse_expr(&check.condition.text)?)
+            })?;
+            rules.push(DomainRule {
+                domain: declared,
+                check: Some(check),
+                holds,
+            });
+        }
+        Ok(rules)
+    }
+
+    /// The value of a column that has no default of its own.
+    pub(in crate::bind) fn default_of_type(&mut self, column: &SqlColumn) -> Result<Expr> {
+        let Some(default) = column.domain_default() else {
+            return self.constrained(Expr::null(column.ty), column.declared().0);
+        };
+        self.within_domain(
+            InDomain {
+                stored: Some(default),
+                value: None,
+            },
+            |binder| {
+                let value = binder.expr_in(Clause::Default, &parse_expr(&default.text)?)?;
+                binder.assign(value, column)
+            },
+        )
+    }
+
+    /// Binds stored text, which must mean the same in every session.
+    fn within_domain(
+        &mut self,
+        names: InDomain,
+        bind: impl FnOnce(&mut Self) -> Result<Expr>,
+    ) -> Result<Expr> {
+        use std::mem::replace;
+        let before = (
+            replace(&mut self.in_domain, names),
+            replace(&mut self.dialect, Dialect::Postgres),
+            self.names.take(),
+            std::mem::take(&mut self.views),
+        );
+        let bound = bind(self).map_err(Error::without_position);
+        (self.in_domain, self.dialect, self.names, self.views) = before;
+        bound
+    }
+}

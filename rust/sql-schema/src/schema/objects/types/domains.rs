@@ -1,0 +1,163 @@
+//! CREATE DOMAIN and ALTER DOMAIN.
+
+use aurora_datum::{Definition, Domain, DomainCheck, Error, Result, SqlState, Type};
+use sqlparser::ast;
+
+use crate::bind::{bind_domain_check, bind_domain_default};
+use crate::catalog::{Object, SqlColumn};
+use crate::error::fail;
+use crate::schema::Ddl;
+use crate::syntax::DomainAction;
+
+/// A domain that is being changed, with its name.
+struct Draft<'a>(Domain, &'a str);
+
+impl<'a> Draft<'a> {
+    fn of(object: &'a Object) -> Result<Draft<'a>> {
+        match object.as_type().and_then(Type::as_domain) {
+            Some(domain) => Ok(Draft(domain.clone(), &object.name.name)),
+            None => fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("{} is not a domain", object.name.name),
+            ),
+        }
+    }
+
+    fn check(&mut self, name: &str) -> Result<&mut DomainCheck> {
+        let missing = format!(
+            "constraint \"{name}\" of domain \"{}\" does not exist",
+            self.1
+        );
+        let found = self.0.checks.iter_mut().find(|check| check.name == name);
+        found.ok_or_else(|| Error::new(SqlState::UNDEFINED_OBJECT, missing))
+    }
+
+    /// The given name for a check, or else a free one.
+    fn new_name(&self, given: Option<&String>) -> Result<String> {
+        let is_taken = |name: &String| self.0.checks.iter().any(|check| check.name == *name);
+        match given {
+            Some(name) if is_taken(name) => fail(
+                SqlState::DUPLICATE_OBJECT,
+                format!(
+                    "constraint \"{name}\" for domain \"{}\" already exists",
+                    self.1
+                ),
+            ),
+            Some(name) => Ok(name.clone()),
+            None => {
+                let numbered =
+                    (1..=self.0.checks.len()).map(|number| format!("{}_check{number}", self.1));
+                let mut names = [format!("{}_check", self.1)].into_iter().chain(numbered);
+                Ok(names.find(|name| !is_taken(name)).unwrap_or_default())
+            }
+        }
+    }
+
+    /// A column of its base, which must be able to have one.
+    fn column(&self) -> Result<SqlColumn> {
+        SqlColumn::new(self.1.to_owned(), self.0.base, self.0.modifier)
+    }
+
+    fn finish(mut self) -> Definition {
+        self.0
+            .checks
+            .sort_by(|one, other| one.name.cmp(&other.name));
+        Definition::Domain(self.0)
+    }
+}
+
+impl Ddl<'_> {
+    pub(in crate::schema) fn create_domain(
+        &self,
+        name: &[String],
+        base: &ast::DataType,
+        clauses: &[DomainAction],
+    ) -> Result<()> {
+        let name = self.new_full_name(name)?;
+        self.claim_type(&name)?;
+        let (base, modifier) = self.type_of(base)?;
+        if matches!(base.category_letter(), "P" | "X") {
+            return fail(
+                SqlState::DATATYPE_MISMATCH,
+                format!("\"{base}\" is not a valid base type for a domain"),
+            );
+        }
+        let default = base.as_domain().and_then(|base| base.default.clone());
+        let mut draft = Draft(
+            Domain {
+                base,
+                modifier,
+                not_null: false,
+                default,
+                checks: Vec::new(),
+            },
+            &name.name,
+        );
+        draft.column()?;
+        clauses
+            .iter()
+            .try_for_each(|clause| self.change_domain(&mut draft, clause))?;
+        self.create_type(name.clone(), draft.finish())
+    }
+
+    pub(in crate::schema) fn alter_domain(
+        &self,
+        object: &Object,
+        action: &DomainAction,
+    ) -> Result<()> {
+        let mut draft = Draft::of(object)?;
+        self.change_domain(&mut draft, action)?;
+        self.redefine(object, draft.finish(), false)
+    }
+
+    pub(in crate::schema) fn comment_on_check(
+        &self,
+        object: &Object,
+        name: &str,
+        text: Option<String>,
+    ) -> Result<()> {
+        let mut draft = Draft::of(object)?;
+        draft.check(name)?.comment = text;
+        self.redefine(object, draft.finish(), false)
+    }
+
+    fn change_domain(&self, draft: &mut Draft<'_>, action: &DomainAction) -> Result<()> {
+        match action {
+            DomainAction::SetDefault(Some(text)) if text != "NULL" => {
+                let (text, base) = (self.with_oids(text)?, draft.column()?);
+                draft.0.default =
+                    Some(self.binding(|names| bind_domain_default(names, text, &base))?);
+            }
+            DomainAction::SetDefault(_) => draft.0.default = None,
+            DomainAction::SetNotNull(not_null) => draft.0.not_null = *not_null,
+            DomainAction::AddCheck {
+                name,
+                condition,
+                is_valid,
+            } => {
+                let (name, text) = (draft.new_name(name.as_ref())?, self.with_oids(condition)?);
+                let condition =
+                    self.binding(|names| bind_domain_check(names, text, draft.0.base))?;
+                draft.0.checks.push(DomainCheck {
+                    oid: self.new_oid(&self.path().name("", ""))?,
+                    name,
+                    condition,
+                    is_valid: *is_valid,
+                    comment: None,
+                });
+            }
+            DomainAction::DropCheck { name, is_optional } => match draft.check(name).map(drop) {
+                Ok(()) => draft.0.checks.retain(|check| check.name != *name),
+                Err(missing) if *is_optional => {
+                    self.settings.notify_skipped(format_args!("{missing}"))
+                }
+                missing => return missing,
+            },
+            DomainAction::RenameCheck(name, to) => {
+                draft.check(name)?.name = draft.new_name(Some(to))?
+            }
+            DomainAction::Validate(name) => draft.check(name)?.is_valid = true,
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,126 @@
+"""The less common SQL types where recorded cases do not reach: Python's values, the row API, storage and push-down."""
+
+import datetime as dt
+from ipaddress import ip_address, ip_interface, ip_network
+
+import pytest
+
+import aurora_engine as au
+from aurora_engine import col
+
+DOMAINS = [
+    "CREATE DOMAIN code AS text DEFAULT 'new' NOT NULL CHECK (VALUE ~ '^[a-z]+$')",
+    "CREATE TYPE pair AS (a code, b int)",
+    "CREATE TABLE t (id int PRIMARY KEY, code code, pairs pair[])",
+]
+
+
+def run(db: au.Cluster, statements: list[str]) -> None:
+    for statement in statements:
+        db.sql(statement)
+
+
+def failure(db: au.Cluster, statement: str) -> str | None:
+    with pytest.raises(au.AuroraError) as caught:
+        db.sql(statement).to_text()
+    return getattr(caught.value, "sqlstate", None)
+
+
+def test_addresses_and_aware_times_are_parameters_and_results(db):
+    noon = dt.time(12, 0, 0, 500, tzinfo=dt.timezone(dt.timedelta(hours=-3)))
+    values = (ip_address("::1"), ip_interface("10.1.2.3/8"), [ip_network("10.0.0.0/8")], noon)
+    result = db.sql("SELECT $1, $2, $3, $4", values)
+    assert result.types == ["inet", "inet", "cidr[]", "time with time zone"]
+    assert result.to_list() == [values]
+
+
+def test_arrow_gets_the_text_of_the_types_that_it_lacks(db):
+    run(db, DOMAINS)
+    result = db.sql("SELECT inet '::1' AS a, int4range(1, 2) AS b, '(a,1)'::pair AS c, timetz '1:00+02' AS d")
+    assert result.to_arrow().to_pylist() == [{"a": "::1", "b": "[1,2)", "c": "(a,1)", "d": "01:00:00+02"}]
+
+
+def test_the_row_api_follows_a_domain_after_a_restart(tmp_path):
+    with au.open(tmp_path / "db") as db:
+        run(db, DOMAINS)
+    with au.open(tmp_path / "db") as db:
+        db.insert("t", {"id": 1, "pairs": '{"(a,1)"}'})
+        for bad in ({"code": "A"}, {"code": None}, {"pairs": '{"(A,1)"}'}):
+            with pytest.raises(au.AuroraError, match="domain"):
+                db.insert("t", {"id": 2, **bad})
+        db.sql("ALTER DOMAIN code DROP CONSTRAINT code_check")
+        db.insert("t", {"id": 2, "code": "A"})
+        assert db.sql("SELECT code, pairs FROM t ORDER BY id").to_list() == [("new", [("a", 1)]), ("A", None)]
+
+
+def test_another_process_sees_a_changed_domain(members):
+    one, other = members
+    run(one, [*DOMAINS, "INSERT INTO t VALUES (1, 'b')", "DELETE FROM t"])
+    other.sql("ALTER DOMAIN code ADD CHECK (VALUE <> 'b') NOT VALID")
+    assert failure(one, "INSERT INTO t VALUES (1, 'b')") == "23514"
+
+
+def test_copy_follows_a_domain(db, tmp_path):
+    run(db, [*DOMAINS, "ALTER DOMAIN code ADD CHECK (VALUE <> 'b') NOT VALID"])
+    file = tmp_path / "rows"
+    for line, sqlstate in [("1\tb", "23514"), ("1\t\\N", "23502")]:
+        file.write_text(f"{line}\n")
+        assert failure(db, f"COPY t (id, code) FROM '{file}'") == sqlstate
+    file.write_text("1\n")
+    db.sql(f"COPY t (id) FROM '{file}'")
+    assert db.sql("SELECT code FROM t").to_list() == [("new",)]
+
+
+def test_types_nest_only_so_deeply(db):
+    run(db, ["CREATE DOMAIN d0 AS int", *(f"CREATE TYPE d{n + 1} AS (a d{n})" for n in range(11))])
+    db.sql("CREATE TABLE t (a d11)")
+    assert failure(db, "CREATE DOMAIN deep AS d11") == "54000"
+
+
+def test_a_field_that_stored_text_may_name_cannot_change(db):
+    run(db, [*DOMAINS, "CREATE VIEW v AS SELECT pairs[1].b FROM t"])
+    assert failure(db, "ALTER TYPE pair RENAME ATTRIBUTE b TO c") == "0A000"
+    run(db, ["DROP VIEW v", "CREATE INDEX ON t ((pairs[1].b))"])
+    assert failure(db, "ALTER TYPE pair DROP ATTRIBUTE a") == "0A000"
+
+
+@pytest.fixture(scope="module")
+def periods():
+    with au.open(memory=True) as db:
+        db.sql("CREATE TABLE t (id int PRIMARY KEY, day date, at timestamp)")
+        days = "CASE n WHEN 2000 THEN 'infinity' WHEN 2001 THEN '-infinity' ELSE date '2020-01-01' + n END"
+        db.sql(f"CREATE TABLE s AS SELECT n id, {days} AS day, {days}::timestamp at FROM generate_series(1, 3000) n")
+        # A load writes column pages.
+        db.load("t", db.scan("s").select("id", "day", "at").to_arrow())
+        yield db
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT min(day), max(at), count(DISTINCT at) FROM t",
+        "SELECT day, at FROM t WHERE at::date = day AND day = at AND id % 2000 < 2",
+        "SELECT extract(year FROM day), count(*) FROM t GROUP BY 1",
+        "SELECT extract(month FROM at), count(*) FROM t GROUP BY 1",
+        "SELECT count(*) FROM t WHERE extract(year FROM at) > 2026 OR extract(year FROM day) = 2021",
+        "SELECT id FROM t WHERE extract(year FROM day) - 1 < 0 OR extract(day FROM at) IS NULL",
+        "SELECT b.id FROM t a JOIN t b USING (at) WHERE a.id > 1998 AND a.id < 2002",
+    ],
+)
+def test_push_down_keeps_infinity(periods, query):
+    answers = []
+    with periods.sql_session() as session:
+        for mode in ("off", "force"):
+            session.sql(f"SET aurora_parallel_query = {mode}")
+            answers.append(sorted(session.sql(query).to_text(), key=str))
+    assert answers[0] == answers[1] != []
+
+
+def test_python_never_takes_infinity_for_a_date(periods):
+    beyond = periods.scan("t").filter(col("day") > dt.date.max)
+    assert beyond.select("id", month=col("at").dt.month()).to_dicts() == [{"id": 2000, "month": None}]
+    for computed in (col("day").dt.year(), col("day") - dt.date.min, col("at") - dt.timedelta(days=1)):
+        with pytest.raises(au.AuroraError, match="infinity"):
+            beyond.select(x=computed).to_dicts()
+    with pytest.raises(ValueError, match="infinity"):
+        periods.get("t", 2000)
