@@ -18,7 +18,7 @@ mod exports;
 mod mysql;
 mod outbox;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use aurora_datum::{Context, Datum, Result, SeededRandom, SqlState, Type};
 use aurora_session::Backend;
@@ -34,6 +34,7 @@ pub use mysql::{Checkpoint, MySqlState};
 pub use outbox::{CHANNEL_BYTES_MAX, ChannelRequest, Notification, Outbox};
 
 use crate::plan::OutputColumn;
+use crate::syntax::CursorOptions;
 
 /// The most notices that one request gets.
 const NOTICES_MAX: usize = 1000;
@@ -111,6 +112,15 @@ impl ListedStatement {
     pub const BYTES_MAX: usize = 4096;
 }
 
+/// A declared cursor, as the catalog shows it.
+#[derive(Debug)]
+pub struct ListedCursor {
+    pub name: String,
+    pub text: String,
+    pub options: CursorOptions,
+    pub created_us: i64,
+}
+
 /// The values that `currval` and `lastval` return.
 #[derive(Debug, Default)]
 pub struct LastValues {
@@ -136,9 +146,10 @@ pub struct SessionState {
     pub channels: Mutex<Vec<String>>,
     /// The snapshots that its transaction has exported.
     pub exports: Mutex<Vec<Arc<Export>>>,
+    pub declared: Mutex<Vec<Weak<ListedCursor>>>,
     pub last_values: Mutex<LastValues>,
     /// The cursors that DECLARE has made, by name. An entry is dead once its cursor is closed.
-    pub cursors: Mutex<FxHashMap<String, std::sync::Weak<CurrentRows>>>,
+    pub cursors: Mutex<FxHashMap<String, Weak<CurrentRows>>>,
     pub random: Arc<SeededRandom>,
     pub mysql: Mutex<MySqlState>,
     notices: Mutex<Vec<Notice>>,
@@ -159,6 +170,14 @@ impl SessionState {
         if self.activity.get().is_some() && notices.len() < NOTICES_MAX {
             notices.push(notice);
         }
+    }
+
+    /// Lists a cursor until the result is dropped.
+    pub fn list_cursor(&self, cursor: ListedCursor) -> Arc<ListedCursor> {
+        let (cursor, mut all) = (Arc::new(cursor), self.declared.lock());
+        all.retain(|known| known.strong_count() > 0);
+        all.push(Arc::downgrade(&cursor));
+        cursor
     }
 
     pub fn take_notices(&self) -> Vec<Notice> {

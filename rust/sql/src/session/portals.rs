@@ -10,7 +10,7 @@ use super::cursor::Cursor;
 use super::outcome::Outcome;
 use super::request::{Parameter, Reading, Request};
 use super::statements::PreparedStatement;
-use crate::client::Client;
+use crate::client::{Client, ListedCursor, ListedStatement};
 use crate::error::fail;
 use crate::execute::Host;
 use crate::syntax::{CursorOptions, Direction, Named, lift_literals};
@@ -33,6 +33,8 @@ pub struct Portal {
     cursor: Option<Cursor>,
     /// Whether it outlives the commit of its transaction.
     is_held: bool,
+    /// `pg_cursors` lists a declared cursor for as long as this lives.
+    _listed: Option<Arc<ListedCursor>>,
     number: u64,
 }
 
@@ -209,6 +211,7 @@ impl Session {
             parameters,
             cursor: None,
             is_held: false,
+            _listed: None,
             number,
         };
         self.portals.by_name.insert(name.to_owned(), portal);
@@ -330,6 +333,7 @@ impl Session {
                         ..request
                     },
                     options,
+                    request.text,
                 )?;
                 "DECLARE CURSOR"
             }
@@ -364,7 +368,13 @@ impl Session {
         Ok(Outcome::command(tag))
     }
 
-    fn declare(&mut self, name: String, query: Request<'_>, options: CursorOptions) -> Result<()> {
+    fn declare(
+        &mut self,
+        name: String,
+        query: Request<'_>,
+        options: CursorOptions,
+        command: &str,
+    ) -> Result<()> {
         let is_held = options.is_held;
         if !is_held && !self.is_in_block() {
             return fail(
@@ -386,6 +396,12 @@ impl Session {
             columns: outcome.columns().map(<[_]>::to_vec),
             ..described
         });
+        let listed = self.state.list_cursor(ListedCursor {
+            name: name.clone(),
+            text: aurora_datum::truncated(command, ListedStatement::BYTES_MAX).to_owned(),
+            options,
+            created_us: self.database.now_us()?,
+        });
         let cursor = Cursor::declared(outcome, options, query.host)?;
         if let (Some(session), Some(current)) = (&self.settings.session, &cursor.current) {
             let mut cursors = session.cursors.lock();
@@ -400,6 +416,7 @@ impl Session {
             cursor_bytes: aurora_memory::held(),
             cursor: Some(cursor),
             is_held,
+            _listed: Some(listed),
             number,
         };
         self.portals.by_name.insert(name, portal);

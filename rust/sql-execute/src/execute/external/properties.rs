@@ -13,8 +13,8 @@ const ALL_CHANGES: i64 = 0b11100;
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
-    ("pg_relation_is_updatable(regclass, bool) int4 stable", |env, a| of_relation(env, a, &|of| Datum::Int(if is_table(of) { ALL_CHANGES } else { 0 }))),
-    ("pg_column_is_updatable(regclass, int2, bool) bool stable", |env, a| of_relation(env, a, &|of| Datum::Bool(is_table(of) && integer(&a[1]) > 0))),
+    ("pg_relation_is_updatable(regclass, bool) int4 stable", |env, a| of_relation(env, a, &|of| Datum::Int(if (1..=of.attributes.len()).any(|number| is_updatable(of, number)) { ALL_CHANGES } else { 0 }))),
+    ("pg_column_is_updatable(regclass, int2, bool) bool stable", |env, a| of_relation(env, a, &|of| Datum::Bool(integer(&a[1]) > 0 && is_updatable(of, integer(&a[1]) as usize)))),
     ("pg_relation_filenode(regclass) oid stable", |env, a| of_relation(env, a, &|of| match of.letter() {
         "r" | "i" | "S" => Datum::Int(of.oid.into()),
         _ => Datum::Null,
@@ -59,8 +59,11 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("_pg_numeric_scale(oid, int4) int4 stable", |_, a| Ok(of_type(a, |ty, modifier| digits(ty, modifier)[2]))),
 ];
 
-fn is_table(of: &Relation) -> bool {
+fn is_updatable(of: &Relation, column: usize) -> bool {
     matches!(of.kind, RelationKind::Table(_))
+        || of
+            .as_view()
+            .is_some_and(|view| view.writable.contains(&(column - 1)))
 }
 
 fn of_relation(

@@ -1,4 +1,4 @@
-//! Connections, prepared statements and replicas.
+//! Connections, prepared statements, cursors and replicas.
 
 use aurora_datum::{Array, Datum};
 
@@ -22,6 +22,10 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "name:text statement:text prepare_time:timestamptz parameter_types:regtype[] from_sql:bool generic_plans:int8 \
          custom_plans:int8",
         prepared_statements).filling("name statement prepare_time parameter_types from_sql").live(),
+    relation(FIRST + 8, "pg_cursors", "name:text statement:text is_holdable:bool is_binary:bool is_scrollable:bool creation_time:timestamptz",
+        |d| d.settings.session.iter().flat_map(|session| session.declared.lock().clone()).filter_map(|of| of.upgrade()).map(|of| row![
+            of.name, of.text, of.options.is_held, of.options.is_binary, of.options.scrolls == Some(true), Datum::TimestampTz(of.created_us),
+        ]).collect()).live(),
     // The executor has the rows.
     relation(FIRST + 3, "pg_stat_replication",
         "pid:int4 usesysid:oid usename:name application_name:text client_addr:inet client_hostname:text \
