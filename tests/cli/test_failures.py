@@ -53,6 +53,8 @@ def test_takeover_replaces_a_stopped_writer(tmp_path, flags):
             refused = subprocess.run(command, capture_output=True, text=True, check=False, timeout=PATIENCE_S)
             assert (refused.returncode, "takeover=" in refused.stderr) == (2, False)
             assert "serve --takeover" in refused.stderr
+            with pytest.raises(au.exceptions.OwnerUnavailable, match="takeover=True"):
+                au.open(directory, shared=True, lease=0.5)
             same_port = ("--pg-port", str(urlsplit(old.url).port), *(("--reader-port", "0") if flags else ()))
             with serving(directory, "--trust", "--takeover", *flags, *same_port) as new:
                 assert has_exited(writer)

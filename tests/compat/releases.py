@@ -12,6 +12,8 @@ FORMAT_2 = Path(__file__).parents[1] / "data" / "formats" / "2"
 FORMAT_3 = FORMAT_2.with_name("3")
 # Clusters of format version 4, which has SQL's declarations and objects: `create_pets` of tests/sql/test_schema.py, and
 # `create_sample` of tests/sql/test_objects.py and of tests/sql/test_privileges.py.
+# "whole_rows" has a view that takes `t.*` in a row for one value. A later release wrote it with `t`, and its text
+# was changed to `t.*` before the commit.
 FORMAT_4 = FORMAT_2.with_name("4")
 # A cluster with a change log and its region replica, of format version 5: `create_sample` of
 # tests/changes/test_stored_log.py. The fuzzer starts from the files `*.reply`, which that log sends to a replica.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import shutil
 import signal
 import subprocess
@@ -177,6 +178,23 @@ def test_a_server_recovers_without_a_zone_and_a_node_and_logs_the_alarm_of_a_rep
     for name in B:
         line = f"possible data loss: {cluster.addresses[name]}"
         assert eventually(lambda line=line: line in cluster.log("server"), every_s=0.1)
+
+
+def test_a_full_copy_keeps_the_commits_of_a_cluster_with_tails(cluster: Deployment) -> None:
+    cluster.open(tails=True).close()
+    crash_with_c_behind(cluster)
+    for name in A:
+        damage(cluster, name, "rolled back")
+    cluster.start(*A, *C)
+    db = cluster.open(takeover=True, recovery_wait=0.2)
+    cluster.start(*B)
+    wait_for_event(db, "possible data loss", 2)
+    found = []
+    for folder in cluster.directory.glob("*/discarded-*"):
+        # The tail's folder has no pages.
+        with contextlib.suppress(ex.QuorumLost), au.open(folder, salvage=True, read_only=True) as kept:
+            found.append(keys(kept))
+    assert found == [list(range(ALL))]
 
 
 def test_a_drop_removes_the_discarded_records(cluster: Deployment) -> None:

@@ -85,6 +85,13 @@ def create_sample(db):
     )
 
 
+def test_a_stored_view_may_take_a_starred_table_for_one_value(tmp_path):
+    with au.open(unpack(FORMAT_4, "whole_rows", tmp_path), create=False) as db:
+        assert run(db, "SELECT * FROM whole") == [(1, True, '("(1,x)")')]
+        # The view has this comparison. The query around it keeps the present meaning.
+        assert state(db, "SELECT ROW(t.*, 1) IS DISTINCT FROM ROW(NULL, 2) FROM whole, pairs t") == "42601"
+
+
 @pytest.mark.parametrize("is_stored", [True, False])
 def test_stored_objects_are_still_read(tmp_path, is_stored):
     path = unpack(FORMAT_4, "objects", tmp_path) if is_stored else tmp_path / "new"
