@@ -30,8 +30,8 @@ def status_bytes(served: Served, name: str) -> int:
 class Watched:
     """A server, and what it takes when it is idle."""
 
-    def __init__(self, served: Served) -> None:
-        self.served = served
+    def __init__(self, served: Served, budget: int = BUDGET) -> None:
+        self.served, self.budget = served, budget
         with connect(served.url) as admin:
             admin.execute("CREATE TABLE beats (id bigint PRIMARY KEY, n bigint); INSERT INTO beats VALUES (1, 0)")
             admin.execute("CREATE TABLE notes (id bigint PRIMARY KEY, body text)")
@@ -70,7 +70,7 @@ class Watched:
                 stop.set()
             committer.result()
         assert set(commits) == {1}
-        assert status_bytes(self.served, "VmHWM") < self.idle_bytes + BUDGET
+        assert status_bytes(self.served, "VmHWM") < self.idle_bytes + self.budget
 
 
 @pytest.fixture(scope="module")
@@ -134,9 +134,10 @@ def test_many_sorts_spill(tmp_path: Path) -> None:
         with server.guest() as connection:
             return connection.execute(query).fetchall()
 
-    clients = size(quick=20, full=100)
-    with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(BUDGET)) as served:
-        server = Watched(served)
+    # Merging the runs of such rows takes a megabyte for each client. With less room, some would fail.
+    clients, budget = size(quick=20, full=100), size(quick=BUDGET, full=2 * BUDGET)
+    with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(budget)) as served:
+        server = Watched(served, budget)
         with server.within_budget():
             assert at_once(clients, sort) == [[(1,)]] * clients
 
