@@ -14,6 +14,8 @@ pub struct Config {
     pub connection_limit: Option<u32>,
     /// Of a database.
     pub refuses_connections: bool,
+    /// Of a database: every role with CREATEDB may copy it, and none may drop it.
+    pub is_template: bool,
     /// Of a role: when its password expires.
     pub valid_until_us: Option<i64>,
     /// A database has the settings for itself, and a role its own for all databases. The built-in superuser also has those

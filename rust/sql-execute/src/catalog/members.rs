@@ -22,6 +22,7 @@ pub mod note {
     pub const INCLUDED: &str = "included";
     /// The method that an index was declared with, unless it is `btree`.
     pub const METHOD: &str = "method";
+    pub const PART_TYPE: &str = "type";
     pub const COLLATION: &str = "collation";
     /// The text of a check, or of the condition of a partial index.
     pub const CONDITION: &str = "condition";
@@ -62,7 +63,7 @@ pub mod note {
 
     /// The type of an index's expression.
     pub fn part_type(part: usize) -> String {
-        format!("type {part}")
+        format!("{PART_TYPE} {part}")
     }
 
     pub fn operator_class(part: usize) -> String {
@@ -281,4 +282,23 @@ impl TextPart {
 pub fn collated_column(source: &aurora_engine::IndexSource) -> Option<usize> {
     let part = TextPart::of(source).filter(|part| part.is_collated && part.chars.is_none())?;
     Some(part.column)
+}
+
+/// The engine has one namespace for a table's indexes, checks and foreign keys, and PostgreSQL has two. So a check or a
+/// foreign key with the name of an index has this suffix in the engine.
+pub const NAMESAKE_SUFFIX: &str = " (constraint)";
+
+/// The name in SQL of the constraint with this name in the engine.
+pub fn constraint_name(member: &str) -> &str {
+    member.strip_suffix(NAMESAKE_SUFFIX).unwrap_or(member)
+}
+
+/// The reverse of [`constraint_name`].
+pub fn constraint_member(table: &Table, name: &str) -> String {
+    let marked = format!("{name}{NAMESAKE_SUFFIX}");
+    if table.definition.has_member(&marked) {
+        marked
+    } else {
+        name.to_owned()
+    }
 }

@@ -38,9 +38,9 @@ pub use config::{Config, DefaultPrivileges, StoredSetting};
 pub use guarded::{Guarded, Need, Needs};
 pub use identity::Identity;
 pub use members::{
-    Serial, TextPart, collated_column, column_subject, has_key, hashed_oid, included_columns,
-    is_unique_constraint, key_name, member_relations, note, part_collation, primary_index,
-    primary_key, visible_indexes,
+    NAMESAKE_SUFFIX, Serial, TextPart, collated_column, column_subject, constraint_member,
+    constraint_name, has_key, hashed_oid, included_columns, is_unique_constraint, key_name,
+    member_relations, note, part_collation, primary_index, primary_key, visible_indexes,
 };
 pub use multimap::{Multimap, hash_of};
 pub use names::{

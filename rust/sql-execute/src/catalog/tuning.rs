@@ -1,6 +1,7 @@
 //! The notes that record what only tunes PostgreSQL's storage or planner. Nothing but the catalog reads them.
 
 use aurora_engine::{Subject, Table, temporary_owner};
+use serde::{Deserialize, Serialize};
 
 /// The storage parameters of a table, an index or a column, as in `fillfactor=70,autovacuum_enabled=off`.
 pub const OPTIONS: &str = "options";
@@ -55,5 +56,54 @@ pub fn persistence(table: &Table) -> &'static str {
         "u"
     } else {
         "p"
+    }
+}
+
+/// What CREATE STATISTICS declares. It is a note about its table.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct StatisticsObject {
+    pub name: String,
+    /// The OID of its schema, unless that is the table's.
+    pub schema: Option<u32>,
+    /// The letters of `stxkind`.
+    pub kinds: String,
+    pub target: i64,
+    /// The ids of its plain columns.
+    pub columns: Vec<u16>,
+    pub expressions: Vec<String>,
+    /// The ids of all columns that it reads.
+    pub reads: Vec<u16>,
+}
+
+impl StatisticsObject {
+    pub const KINDS: [(&str, char); 3] = [("ndistinct", 'd'), ("dependencies", 'f'), ("mcv", 'm')];
+    const LABEL_PREFIX: &str = "statistics object ";
+
+    /// Those of a table whose columns still exist.
+    pub fn all_of(table: &Table) -> impl Iterator<Item = StatisticsObject> {
+        let notes = table
+            .definition
+            .annotations
+            .iter()
+            .filter(|((_, label), _)| label.starts_with(Self::LABEL_PREFIX));
+        let all = notes.filter_map(|(_, text)| serde_json::from_str::<StatisticsObject>(text).ok());
+        all.filter(move |of| {
+            of.reads
+                .iter()
+                .all(|id| table.schema.columns().iter().any(|column| column.id == *id))
+        })
+    }
+
+    pub fn label(&self) -> String {
+        format!(
+            "{}{}.{}",
+            Self::LABEL_PREFIX,
+            self.schema.unwrap_or(0),
+            self.name
+        )
+    }
+
+    pub fn text(&self) -> String {
+        serde_json::json!(self).to_string()
     }
 }

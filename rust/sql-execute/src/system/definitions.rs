@@ -197,19 +197,30 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
                 directory.relation_text(parent.table),
                 directory.column_list(parent.table, &parent.columns),
             );
+            let sets = match &of.state.delete_sets[..] {
+                [] => String::new(),
+                numbers => format!(" ({})", directory.column_list(of.table, numbers)),
+            };
             format!(
-                "FOREIGN KEY ({columns}) REFERENCES {name}({referred}){}{}",
+                "FOREIGN KEY ({columns}) REFERENCES {name}({referred}){}{}{}{sets}",
+                if of.state.is_full { " MATCH FULL" } else { "" },
                 action("UPDATE", key.on_update),
                 action("DELETE", key.on_delete)
             )
         }
     };
+    let clauses = [
+        (of.state.is_no_inherit, " NO INHERIT"),
+        (of.timing != Timing::Immediate, " DEFERRABLE"),
+        (of.timing == Timing::Deferred, " INITIALLY DEFERRED"),
+        (of.state.is_not_valid, " NOT VALID"),
+    ];
     Some(
-        text + match of.timing {
-            Timing::Immediate => "",
-            Timing::Deferrable => " DEFERRABLE",
-            Timing::Deferred => " DEFERRABLE INITIALLY DEFERRED",
-        },
+        text + &String::from_iter(
+            clauses
+                .into_iter()
+                .filter_map(|(is_present, clause)| is_present.then_some(clause)),
+        ),
     )
 }
 
@@ -289,7 +300,10 @@ pub fn index_definition(
             format!(" WHERE {}", parenthesized(text))
         }
     });
-    let (method, clauses) = (&index.method, index_clauses(directory, index).concat());
+    let (method, clauses) = (
+        &index.method,
+        index_clauses(directory, index).concat() + &directory.parameter_clause(oid),
+    );
     Some(format!(
         "CREATE {}INDEX {} ON {table} USING {method} ({}){clauses}{}",
         if index.is_unique { "UNIQUE " } else { "" },

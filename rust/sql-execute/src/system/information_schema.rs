@@ -24,7 +24,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          reference_generation:varchar user_defined_type_catalog:name user_defined_type_schema:name \
          user_defined_type_name:name is_insertable_into:varchar is_typed:varchar commit_action:varchar",
         |d| d.relations().filter(|of| has_rows(of)).map(|of| of_relation(d, of, row![
-            if of.letter() == "r" { "BASE TABLE" } else { "VIEW" }, yes(is_writable(of)), yes(false),
+            if of.name.is_temporary() { "LOCAL TEMPORARY" } else if of.letter() == "r" { "BASE TABLE" } else { "VIEW" }, yes(is_writable(of)), yes(false),
         ])).collect())
         .filling("table_catalog table_schema table_name table_type is_insertable_into is_typed"),
     relation(FIRST + 2, "columns",
@@ -81,7 +81,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| constraints(d).filter_map(|(name, _, of)| {
             let referred = d.referred(of)?;
             Some(named(&name, named(&d.relation(referred.index)?.name, row![
-                "NONE", action_names(referred.key.on_update).1, action_names(referred.key.on_delete).1,
+                if of.state.is_full { "FULL" } else { "NONE" }, action_names(referred.key.on_update).1, action_names(referred.key.on_delete).1,
             ])))
         }).collect()),
     relation(FIRST + 9, "check_constraints", "constraint_catalog:name constraint_schema:name constraint_name:name check_clause:varchar",

@@ -40,6 +40,7 @@ mod rows;
 mod settings;
 mod shared;
 mod standard;
+mod tuning;
 mod types;
 mod user_types;
 mod view_text;
@@ -82,6 +83,7 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
         .chain(activity::RELATIONS)
         .chain(roles::RELATIONS)
         .chain(user_types::RELATIONS)
+        .chain(tuning::RELATIONS)
         .chain(extensions::RELATIONS)
         .chain(settings::RELATIONS)
         .chain(empty::RELATIONS)
@@ -167,10 +169,13 @@ pub fn rows_of(
     directory: &Directory,
     complete: impl FnOnce(&str, &mut Rows) -> Result<()>,
 ) -> Result<Rows> {
-    let Some((_, of)) = declarations().nth(number - FIRST_RELATION) else {
+    let Some((schema, of)) = declarations().nth(number - FIRST_RELATION) else {
         return Ok(Vec::new());
     };
-    let mut rows = (of.rows)(directory);
+    let mut rows = match schema {
+        INFORMATION_SCHEMA => (of.rows)(&directory.without_foreign()),
+        _ => (of.rows)(directory),
+    };
     complete(of.name, &mut rows)?;
     of.widen(&mut rows);
     rows.iter_mut()

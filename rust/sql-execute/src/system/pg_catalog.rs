@@ -24,7 +24,9 @@ use super::operators::equality;
 use super::row_types::{pseudo_types, row_types};
 use super::rows::{Cell, Declaration, Rows, relation, row};
 use super::settings::settings;
+use super::tuning::parameter_array;
 use super::types::{alignment, is_by_value, operator_class, operator_classes, storage, types};
+use crate::catalog::tuning;
 use crate::syntax::parenthesized;
 
 /// The relations whose objects belong to the whole cluster.
@@ -50,9 +52,10 @@ pub(super) const RELATIONS: &[Declaration] = &[
          atthasdef:bool atthasmissing:bool attidentity:\"char\" attgenerated:\"char\" attisdropped:bool attislocal:bool \
          attinhcount:int4 attcollation:oid attacl:text[] attoptions:text[] attfdwoptions:text[] attmissingval:text[]",
         |d| d.all_attributes().map(|(of, number, a)| row![
-            of.oid, a.name, a.ty.oid(), -1, a.ty.length(), number, i32::from(a.ty.element().is_some()), -1,
-            a.modifier.code(), is_by_value(a.ty), alignment(a.ty), storage(a.ty), "", a.not_null,
-            a.default.is_some(), false, a.identity, a.generated_in.map_or("", |_| "s"), false, true, 0, a.collation_oid(), (), (), (), (),
+            of.oid, a.name, a.ty.oid(), d.statistics_target(of, number), a.ty.length(), number, i32::from(a.ty.element().is_some()), -1,
+            a.modifier.code(), is_by_value(a.ty), alignment(a.ty), d.tuned_column(of, number, tuning::STORAGE).unwrap_or(storage(a.ty)),
+            d.tuned_column(of, number, tuning::COMPRESSION).unwrap_or(""), a.not_null,
+            a.default.is_some(), false, a.identity, a.generated_in.map_or("", |_| "s"), false, true, 0, a.collation_oid(), (), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), (),
         ]).collect()),
     relation(PG_ATTRDEF, "pg_attrdef", "oid:oid adrelid:oid adnum:int2 adbin:text",
         |d| d.all_attributes().filter_map(|(of, number, a)| Some(row![a.default_oid, of.oid, number, d.default_text(a)?])).collect()),
@@ -111,7 +114,12 @@ pub(super) const RELATIONS: &[Declaration] = &[
          datconnlimit:int4 datfrozenxid:xid datminmxid:xid dattablespace:oid datcollate:text datctype:text daticulocale:text \
          datcollversion:text datacl:text[]",
         |d| d.objects.databases()
-            .map(|of| row![of.oid, of.name.database, of.rights.owner, UTF8, "c", false, !of.config.refuses_connections, super::roles::connection_limit(of), Xid::FROZEN, Xid::FROZEN, DEFAULT_TABLESPACE, "C", "C", (), (), d.acl(of.oid)]).collect()),
+            .map(|of| (of, d.objects.database_collation(&of.name.database).map(|of| &of.locale.name)))
+            .map(|(of, locale)| row![
+                of.oid, of.name.database, of.rights.owner, UTF8, if locale.is_some() { "i" } else { "c" }, of.config.is_template,
+                !of.config.refuses_connections, super::roles::connection_limit(of), Xid::FROZEN, Xid::FROZEN, DEFAULT_TABLESPACE,
+                "C", "C", locale, (), d.acl(of.oid),
+            ]).collect()),
     relation(2601, "pg_am", "oid:oid amname:name amhandler:regproc amtype:\"char\"",
         |_| vec![row![HEAP, "heap", handler("heap_tableam_handler"), "t"], row![BTREE, "btree", handler("bthandler"), "i"],
             row![index_method("hash"), "hash", handler("hashhandler"), "i"], row![index_method("brin"), "brin", handler("brinhandler"), "i"]]),
@@ -201,7 +209,7 @@ fn classes(d: &Directory) -> Rows {
         };
         let (method, identity) = match of.letter() {
             "r" if matches!(of.kind, RelationKind::BuiltIn) => (HEAP, "n"),
-            "r" => (HEAP, "d"),
+            "r" => (HEAP, d.tuned(of, tuning::REPLICA_IDENTITY).unwrap_or("d")),
             _ => match &of.kind {
                 RelationKind::Index(index) => (index_method(&index.method), "n"),
                 _ => (0, "n"),
@@ -227,7 +235,7 @@ fn classes(d: &Directory) -> Rows {
             0,
             of.is_indexed(),
             is_shared(of),
-            "p",
+            d.persistence(of),
             of.letter(),
             of.attributes.len(),
             checks,
@@ -243,7 +251,9 @@ fn classes(d: &Directory) -> Rows {
             frozen,
             frozen,
             d.acl(of.oid),
-            of.as_view().and_then(|view| view.options()),
+            of.as_view()
+                .and_then(|view| view.options())
+                .or_else(|| parameter_array(d.tuned(of, tuning::OPTIONS))),
             (),
         ]
     };
@@ -276,12 +286,12 @@ fn indexes(d: &Directory) -> Rows {
             index.is_primary,
             false,
             index.is_immediate,
-            false,
+            d.tuned(of, tuning::CLUSTERED).is_some(),
             index.is_ready,
             false,
             true,
             true,
-            false,
+            d.tuned(of, tuning::REPLICA_IDENTITY).is_some(),
             index.included.iter().fold(
                 vector(&|part, _| part.column as u32),
                 |list, number| format!("{list} {number}")
@@ -326,7 +336,7 @@ fn constraints(d: &Directory) -> Rows {
                 [
                     action_names(key.on_update).0,
                     action_names(key.on_delete).0,
-                    "s",
+                    if of.state.is_full { "f" } else { "s" },
                 ],
             ),
             None => (0, of.index, Vec::new(), [" "; 3]),
@@ -348,7 +358,7 @@ fn constraints(d: &Directory) -> Rows {
             letter,
             of.timing != Timing::Immediate,
             of.timing == Timing::Deferred,
-            true,
+            !of.state.is_not_valid,
             of.table,
             0,
             index,
@@ -359,13 +369,13 @@ fn constraints(d: &Directory) -> Rows {
             matching,
             true,
             0,
-            check.is_none(),
+            check.is_none() || of.state.is_no_inherit,
             list(&of.columns),
             list(&referred),
             equalities(|parent, child| (parent, child)),
             equalities(|parent, _| (parent, parent)),
             equalities(|_, child| (child, child)),
-            (),
+            list(&of.state.delete_sets),
             (),
             check,
         ]

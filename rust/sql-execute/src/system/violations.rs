@@ -5,7 +5,7 @@ use aurora_engine::EngineError;
 use aurora_page::ValueError;
 
 use super::directory::{Directory, RelationKind};
-use crate::catalog::{FullName, generated_name, key_name, short_name};
+use crate::catalog::{FullName, constraint_name, generated_name, key_name, short_name};
 
 /// What an error has in place of the values that its session may not read.
 pub const HIDDEN: &str = "(hidden)";
@@ -28,6 +28,7 @@ pub fn not_null_violation(table: &str, column: &str) -> Error {
 }
 
 pub fn check_violation(table: &str, constraint: &str) -> Error {
+    let constraint = constraint_name(constraint);
     let name = short_name(table);
     let message =
         format!("new row for relation \"{name}\" violates check constraint \"{constraint}\"");
@@ -124,6 +125,7 @@ impl Directory {
                 parent,
                 key,
             } => {
+                let constraint = constraint_name(constraint);
                 let (name, parent) = (short_name(table), short_name(parent));
                 let message = format!(
                     "insert or update on table \"{name}\" violates foreign key constraint \"{constraint}\""
@@ -141,6 +143,7 @@ impl Directory {
                 key,
                 ..
             } => {
+                let constraint = constraint_name(constraint);
                 let (name, parent) = (short_name(table), short_name(parent));
                 let message = format!(
                     "update or delete on table \"{parent}\" violates foreign key constraint \"{constraint}\" on table \"{name}\""

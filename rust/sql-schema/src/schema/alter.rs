@@ -15,8 +15,8 @@ use super::names::{Names, index_specs};
 use super::objects::{Found, Item};
 use super::rewrite::Rewrite;
 use crate::catalog::{
-    Serial, SqlTable, column_subject, has_key, is_unique_constraint, no_relation, note,
-    primary_key, tuning, visible_column, visible_indexes,
+    Serial, SqlTable, column_subject, constraint_member, has_key, is_unique_constraint,
+    no_relation, note, primary_key, tuning, visible_column, visible_indexes,
 };
 use crate::error::{OrSql, fail};
 use crate::syntax::tables::{AlterTable, Clauses, TableAction};
@@ -96,7 +96,13 @@ impl Ddl<'_> {
         let to = self.names(table.name())?.claim(
             Some(to),
             &[],
-            if is_relation { "idx" } else { "check" },
+            if is_key || is_unique_constraint(table.table(), name) {
+                "key"
+            } else if is_relation {
+                "idx"
+            } else {
+                "check"
+            },
         )?;
         let change = match is_key {
             true => SchemaChange::Alter(Alter::RenameKey { to }),
@@ -114,6 +120,7 @@ fn pass(action: &TableAction) -> u8 {
         TableAction::Object(action) if matches!(**action, ObjectAction::DropIdentity { .. }) => {
             return 0;
         }
+        TableAction::DropExpression(..) => return 0,
         _ => return 6,
     };
     match action {
@@ -200,15 +207,21 @@ impl Alteration<'_> {
                 ast::TableConstraint::UniqueUsingIndex(using) => self.adopt_index(using, false),
                 _ => self.add_constraint(&Constraint::of_table(constraint)?.with(clauses)),
             },
-            Action::ValidateConstraint { name } => self.validate_constraint(&name_of(name)),
+            Action::ValidateConstraint { name } => {
+                self.validate_constraint(&self.member(&name_of(name)))
+            }
             Action::DropConstraint {
                 if_exists,
                 name,
                 drop_behavior,
-            } => self.drop_constraint(&name_of(name), *if_exists, cascades(drop_behavior)),
+            } => self.drop_constraint(
+                &self.member(&name_of(name)),
+                *if_exists,
+                cascades(drop_behavior),
+            ),
             Action::RenameConstraint { old_name, new_name } => self.ddl.rename_member(
                 &self.table,
-                &name_of(old_name),
+                &self.member(&name_of(old_name)),
                 self.ddl.new_name(new_name)?,
             ),
             Action::RenameColumn {
@@ -273,7 +286,29 @@ impl Alteration<'_> {
             }
             _ => {}
         }
-        self.alter_column(name, op)
+        if self.outgrows_counter(position, op)? {
+            self.ddl.detach_serial(self.table.name())?;
+            self.reload()?;
+        }
+        self.alter_column(name, op)?;
+        match op {
+            AlterColumnOperation::SetDataType { .. } if is_identity => {
+                self.ddl.retype_identity(&self.table, &name_of(name))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether an action makes a serial column unfit for the table's counter. Its sequence must outlive that.
+    fn outgrows_counter(&self, position: usize, op: &AlterColumnOperation) -> Result<bool> {
+        use AlterColumnOperation::{DropDefault, DropNotNull, SetDataType, SetDefault};
+        Ok(
+            Serial::of(self.table.table()).is_some_and(|serial| serial.position == position)
+                && match op {
+                    SetDataType { data_type, .. } => !self.ddl.type_of(data_type)?.0.is_integer(),
+                    other => matches!(other, SetDefault { .. } | DropDefault | DropNotNull),
+                },
+        )
     }
 
     /// Runs an action that may give the table a serial or identity column, and names the sequence of that.
@@ -306,6 +341,11 @@ impl Alteration<'_> {
         }
         names.claim_sequence((column.id, &column.name), is_identity)?;
         self.ddl.store_notes(&table.name, names)
+    }
+
+    /// The name in the engine of the constraint with this name.
+    pub fn member(&self, constraint: &str) -> String {
+        constraint_member(self.table.table(), constraint)
     }
 
     pub fn apply(&mut self, change: SchemaChange) -> Result<()> {
@@ -353,7 +393,10 @@ impl Alteration<'_> {
                     }
                     return self.add_unique(&target, constraint, names);
                 }
-                let name = names.claim(constraint.name.clone(), &[], "pkey")?;
+                let name =
+                    names.claim_key(constraint.name.clone(), &constraint.clauses.parameters)?;
+                ddl.store_notes(table.name(), names)?;
+                self.reload()?;
                 return self.rewrite(|rewrite| {
                     rewrite.set_key(&key, Some(name));
                     Ok(())

@@ -17,7 +17,7 @@ use crate::catalog::{ColumnDefault, SqlColumn, included_columns, short_name, vis
 use crate::error::{cluster_cause, fail};
 use crate::plan::Expr;
 use crate::syntax::tables::Clauses;
-use crate::syntax::{name_of, parse_expr, refuse};
+use crate::syntax::{name_of, parse_expr};
 
 impl Alteration<'_> {
     pub fn add_column(&mut self, def: &ast::ColumnDef, clauses: &Clauses) -> Result<()> {
@@ -162,10 +162,6 @@ impl Alteration<'_> {
             );
             return fail(SqlState::INVALID_TABLE_DEFINITION, message);
         }
-        refuse(&[(
-            is_auto(&column),
-            "DROP NOT NULL on a serial or identity column",
-        )])?;
         let table = self.table.table();
         if !table.is_key(position as u16) && !is_indexed_without_null(table, position) {
             return self.alter(Alter::Nullable { name: column.name });
@@ -401,11 +397,7 @@ false => this.retype(visible_column(&this.table.columns, &old.name).unwrap_or(po
                 return converted(value, old.ty, new, self.ddl.context).map(ColumnDefault::Value);
             }
             ColumnDefault::Expression(text) => drop(bind_default(text, &parse_expr(text)?, new)?),
-            ColumnDefault::Auto { .. } => refuse(&[(
-                !new.ty.is_integer(),
-                "a serial or identity column that is not an integer",
-            )])?,
-            ColumnDefault::None => {}
+            ColumnDefault::Auto { .. } | ColumnDefault::None => {}
         }
         Ok(old.default.clone())
     }

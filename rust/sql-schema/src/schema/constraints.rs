@@ -7,8 +7,11 @@ use sqlparser::ast::{self, ColumnOption, TableConstraint};
 
 use super::keys::needs_key;
 use super::names::Names;
+use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
-use crate::catalog::{SqlColumn, SqlTable, note, visible_column};
+use crate::catalog::{
+    NAMESAKE_SUFFIX, SqlColumn, SqlTable, constraint_name, note, tuning, visible_column,
+};
 use crate::error::{OrSql, fail};
 use crate::execute::{Host, Via};
 use crate::syntax::tables::Clauses;
@@ -95,11 +98,7 @@ impl<'t> Constraint<'t> {
         self.name.is_none() && index(self) == index(other)
     }
 
-    pub fn new(
-        name: Option<&ast::Ident>,
-        columns: Vec<ast::Ident>,
-        kind: Kind<'t>,
-    ) -> Constraint<'t> {
+    fn new(name: Option<&ast::Ident>, columns: Vec<ast::Ident>, kind: Kind<'t>) -> Constraint<'t> {
         Constraint {
             name: name.map(name_of),
             columns,
@@ -228,7 +227,8 @@ pub fn set_constraints(
                 .flat_map(|of| &of.references)
                 .map(|of| (&of.name, of.timing)),
         );
-        if !definitions().any(|of| of.has_member(name))
+        if !definitions()
+            .any(|of| of.has_member(name) || of.has_member(&format!("{name}{NAMESAKE_SUFFIX}")))
             && !tables
                 .iter()
                 .any(|table| crate::catalog::key_name(table) == *name)
@@ -238,16 +238,21 @@ pub fn set_constraints(
                 format!("constraint \"{name}\" does not exist"),
             );
         }
-        if deferred && !timings.any(|(own, timing)| own == name && timing != Timing::Immediate) {
+        if deferred
+            && !timings
+                .any(|(own, timing)| constraint_name(own) == name && timing != Timing::Immediate)
+        {
             return fail(
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("constraint \"{name}\" is not deferrable"),
             );
         }
     }
+    let with_namesake = |name: &String| [name.clone(), format!("{name}{NAMESAKE_SUFFIX}")];
+    let members = names.map(|names| Vec::from_iter(names.iter().flat_map(with_namesake)));
     let set = txn.step(Via(host), |engine, txn| {
         engine.begin_statement(txn);
-        txn.set_deferred(names, deferred);
+        txn.set_deferred(members.as_deref(), deferred);
         engine.check_constraints(txn)
     });
     set.or_sql()
@@ -377,6 +382,9 @@ impl Ddl<'_> {
         let name = names.claim(constraint.name.clone(), &labels, suffix)?;
         names.note(&name, note::CONSTRAINT, kind.to_owned());
         table.note_included(names, &name, &included);
+        if let Some(text) = parameter_text(Tuned::Index, &constraint.clauses.parameters)? {
+            names.note(&name, tuning::OPTIONS, text);
+        }
         let parts = positions
             .iter()
             .map(|at| Ok((self.constraint_part(table, *at)?, false)));

@@ -166,7 +166,11 @@ impl Ddl<'_> {
             let orders_rows;
             (key, orders_rows) = self.key_positions(&columns, constraint)?;
             match orders_rows {
-                true => key_name = Some(names.claim(constraint.name.clone(), &[], "pkey")?),
+                true => {
+                    key_name = Some(
+                        names.claim_key(constraint.name.clone(), &constraint.clauses.parameters)?,
+                    )
+                }
                 false => indexed_key = Some(constraint),
             }
         }

@@ -5,10 +5,11 @@ use aurora_engine::{IndexSpec, SchemaChange};
 use sqlparser::ast;
 
 use super::constraints::Target;
+use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
-use crate::catalog::{SqlTable, note};
+use crate::catalog::{SqlTable, note, tuning};
 use crate::error::{OrSql, fail};
-use crate::syntax::{name_of, refuse};
+use crate::syntax::name_of;
 
 impl Ddl<'_> {
     /// With CONCURRENTLY, other sessions write to the table meanwhile.
@@ -39,8 +40,11 @@ impl Ddl<'_> {
                 "a schema in the name of a new index",
             ),
         ])?;
-        refuse(&[(!with.is_empty(), "a storage option of an index")])?;
         let method = method_of(using.as_ref())?;
+        let parameters = parameter_text(
+            Tuned::of_method(method),
+            &Vec::from_iter(with.iter().map(parameter)),
+        )?;
         check_method(method, create)?;
         let on = self.table_name(on)?;
         let table = if *concurrently {
@@ -77,6 +81,9 @@ impl Ddl<'_> {
             .iter()
             .for_each(|tree| names.note(&name, note::CONDITION, target.text_of(tree)));
         target.note_included(&mut names, &name, &included);
+        if let Some(text) = parameters {
+            names.note(&name, tuning::OPTIONS, text);
+        }
         if method != "btree" {
             names.note(&name, note::METHOD, method.to_owned());
         }
@@ -94,7 +101,8 @@ impl Ddl<'_> {
             filter,
             ..IndexSpec::default()
         };
-        match concurrently {
+        // Claiming the name of a constraint changes the table, and an online build would not see that.
+        match *concurrently && !self.table(&on)?.table().is_draft() {
             true => self
                 .db()
                 .create_index(
@@ -195,4 +203,21 @@ fn label(mut expr: &ast::Expr) -> String {
         _ => None,
     };
     name.map_or_else(|| "expr".to_owned(), name_of)
+}
+
+/// The name and the value of a storage parameter, which the parser reads as an expression.
+fn parameter(expr: &ast::Expr) -> (String, String) {
+    let word = |expr: &ast::Expr| {
+        expr.to_string()
+            .trim_matches(['\'', '"'])
+            .to_ascii_lowercase()
+    };
+    match expr {
+        ast::Expr::BinaryOp {
+            left,
+            op: ast::BinaryOperator::Eq,
+            right,
+        } => (word(left), word(right)),
+        name => (word(name), "true".to_owned()),
+    }
 }

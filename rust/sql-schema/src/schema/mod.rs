@@ -103,7 +103,7 @@ impl<'a> Ddl<'a> {
         tag.map(str::to_owned)
     }
 
-    /// Runs CREATE TABLE or ALTER TABLE, and returns its command tag.
+    /// Runs a statement on a table, and returns its command tag.
     pub fn run_table(
         &self,
         statement: &TableStatement,
@@ -112,6 +112,9 @@ impl<'a> Ddl<'a> {
         self.begin(true)?;
         match statement {
             TableStatement::Create(create) => self.create_table(create, arguments),
+            TableStatement::Statistics(statistics) => self
+                .run_on_statistics(statistics)
+                .map(|()| statement.tag().to_owned()),
             TableStatement::Alter(alter) => {
                 self.alter_table(alter).map(|()| statement.tag().to_owned())
             }

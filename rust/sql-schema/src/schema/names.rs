@@ -3,14 +3,16 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
-use aurora_engine::{Annotations, IndexSpec, Subject, Table};
+use aurora_engine::{Annotations, IndexSpec, SchemaChange, Subject, Table};
 use rustc_hash::FxHashSet;
 use sqlparser::ast;
 
+use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
 use crate::catalog::{
-    Catalog, FullName, PG_TEMP, SqlColumn, generated_name, has_key, is_system_schema, key_name,
-    missing, no_relation, note, short_name, visible_column, visible_indexes,
+    Catalog, FullName, NAMESAKE_SUFFIX, PG_TEMP, SqlColumn, generated_name, has_key,
+    is_system_schema, is_unique_constraint, key_name, missing, no_relation, note, short_name,
+    tuning, visible_column, visible_indexes,
 };
 use crate::error::fail;
 use crate::syntax::{
@@ -73,6 +75,18 @@ impl<'a> Names<'a> {
     pub fn note(&mut self, member: &str, label: &str, text: String) {
         self.notes
             .insert((Subject::Member(member.to_owned()), label.to_owned()), text);
+    }
+
+    /// Names a primary key that orders the rows, and notes the parameters of its index.
+    pub fn claim_key(
+        &mut self,
+        given: Option<String>,
+        parameters: &[(String, String)],
+    ) -> Result<String> {
+        let text = parameter_text(Tuned::Index, parameters)?;
+        self.notes
+            .extend(text.map(|text| (tuning::key_note(tuning::OPTIONS), text)));
+        self.claim(given, &[], "pkey")
     }
 
     /// Names the sequence of a new serial or identity column, which has this id.
@@ -139,14 +153,39 @@ impl<'a> Names<'a> {
         if is_relation {
             self.claim_relation(&name)?;
         }
-        if !self.own.insert(name.clone()) {
+        let member = self.member_for(&name, suffix)?;
+        if !self.own.insert(member.clone()) {
             let message = format!(
                 "constraint \"{name}\" for relation \"{}\" already exists",
                 self.table
             );
             return fail(SqlState::DUPLICATE_OBJECT, message);
         }
-        Ok(name)
+        Ok(member)
+    }
+
+    /// The name in the engine for a new part of a kind. A plain index may have the name of a check or of a foreign key.
+    fn member_for(&mut self, name: &str, suffix: &str) -> Result<String> {
+        let marked = format!("{name}{NAMESAKE_SUFFIX}");
+        let Some(table) = self.inventory.tables.get(&self.stored) else {
+            return Ok(name.to_owned());
+        };
+        let is_index = visible_indexes(table).any(|index| index.name() == name)
+            && !is_unique_constraint(table, name);
+        match suffix {
+            "idx" if table.definition.has_member(name) => {
+                self.ddl.change(
+                    &self.stored,
+                    SchemaChange::RenameMember(name.to_owned(), marked),
+                )?;
+                self.own.remove(name);
+            }
+            "check" | "fkey" | "key" | "pkey" if is_index || self.own.contains(&marked) => {
+                return Ok(marked);
+            }
+            _ => {}
+        }
+        Ok(name.to_owned())
     }
 }
 

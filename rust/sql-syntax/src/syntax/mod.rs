@@ -4,6 +4,7 @@ mod calls;
 mod control;
 mod copy;
 mod cursors;
+mod databases;
 mod dialect;
 mod extensions;
 mod faults;
@@ -36,6 +37,7 @@ use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 pub use control::{Control, TransactionModes};
 pub use copy::{CopyArgument, CopyClauses, copy_clauses};
 pub use cursors::{CursorOptions, Direction, Named};
+pub use databases::DatabaseOptions;
 pub use extensions::with_function_names;
 pub use faults::{FaultStatement, Simulated};
 pub use from_items::{Mentions, with_from_items};
@@ -142,6 +144,7 @@ fn parse_statement(text: &str) -> Result<Parsed> {
         return Ok(Parsed::Fault(statement));
     }
     tokens::check_kind(text, &tokens)?;
+    let tokens = tables::respell_index(text, tokens)?;
     let statement =
         parse_all(text, tokens, |parser| parser.parse_statement()).map_err(|error| {
             let clause =

@@ -5,6 +5,7 @@ use std::fmt;
 use aurora_datum::Type;
 use sqlparser::ast::DataType;
 
+use super::databases::DatabaseOptions;
 use super::keys::CollationSource;
 use super::roles::{RoleName, RoleStatement};
 use super::tables::{Maintenance, Persistence, Tuning};
@@ -85,8 +86,8 @@ pub enum ObjectStatement {
 
 #[derive(Debug)]
 pub enum Creation {
-    /// These two may name their owner.
-    Database(Option<RoleName>),
+    Database(DatabaseOptions),
+    /// With its owner, if one is named.
     Schema(Option<RoleName>),
     Extension {
         schema: Option<String>,

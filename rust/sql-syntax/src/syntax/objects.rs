@@ -11,7 +11,6 @@ use super::object_tree::{
     Creation, KINDS, ObjectAction, ObjectKind, ObjectStatement, Part, Path, SequenceOptions,
 };
 use super::reader::Reader;
-use super::roles::RoleName;
 use super::tables::Persistence;
 use super::tokens::{begins_with, of_statement};
 use crate::error::fail;
@@ -102,37 +101,6 @@ impl Reader<'_> {
             is_optional,
             what,
         }))
-    }
-
-    /// Accepts the options that describe what every new database is. Returns its owner, if one is named.
-    fn database_options(&mut self) -> Result<Option<RoleName>> {
-        let mut owner = None;
-        self.take("with");
-        while !self.rest.is_empty() {
-            let option = self.name()?;
-            self.take_token(&Token::Eq);
-            if option == "owner" {
-                owner = (!self.take("default"))
-                    .then(|| self.value())
-                    .transpose()?
-                    .map(RoleName::Named);
-                continue;
-            }
-            let value = self.value()?;
-            match (option.as_str(), value.to_ascii_lowercase().as_str()) {
-                (_, "default")
-                | ("encoding", "utf8" | "utf-8")
-                | ("locale_provider", "libc")
-                | ("template", "template0" | "template1")
-                | ("locale" | "lc_collate", "c" | "posix") => {}
-                _ => {
-                    return Err(Error::unsupported(format!(
-                        "CREATE DATABASE with {option} {value}"
-                    )));
-                }
-            }
-        }
-        Ok(owner)
     }
 
     fn labels(&mut self) -> Result<Vec<String>> {

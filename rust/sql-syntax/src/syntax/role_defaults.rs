@@ -54,13 +54,19 @@ impl Reader<'_> {
             self.take_token(&Token::Eq);
             limits.connection_limit = Some(self.connection_limit()?);
         } else if self.take("allow_connections") {
-            self.take_token(&Token::Eq);
-            let switch = Datum::parse(&Context::default(), &self.value()?, Type::Bool)?;
-            limits.allows_connections = Some(matches!(switch, Datum::Bool(true)));
+            limits.allows_connections = Some(self.database_switch()?);
+        } else if self.take("is_template") {
+            limits.is_template = Some(self.database_switch()?);
         } else {
             return Ok(false);
         }
         Ok(true)
+    }
+
+    fn database_switch(&mut self) -> Result<bool> {
+        self.take_token(&Token::Eq);
+        let switch = Datum::parse(&Context::default(), &self.value()?, Type::Bool)?;
+        Ok(matches!(switch, Datum::Bool(true)))
     }
 
     /// The number after CONNECTION LIMIT. -1 stands for none.

@@ -48,12 +48,13 @@ pub enum RoleStatement {
     },
 }
 
-/// The options of a database that limit connections, as far as they are given.
+/// The options of a database that limit connections and copies, as far as they are given.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct DatabaseLimits {
     /// The inner `None` stands for no limit.
     pub connection_limit: Option<Option<u32>>,
     pub allows_connections: Option<bool>,
+    pub is_template: Option<bool>,
 }
 
 /// A change of the settings with which sessions begin.

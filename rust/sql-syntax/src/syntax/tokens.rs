@@ -16,7 +16,7 @@ const REFUSED: &str = "call do import load refresh security";
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
 const REFUSED_OBJECTS: &str = "access aggregate cast conversion default event \
     foreign function group language large materialized operator policy procedure publication routine rule \
-    server statistics subscription system tablespace text transform trigger";
+    server subscription system tablespace text transform trigger";
 
 /// The words that may stand between CREATE and the kind of object.
 const OBJECT_OPTIONS: &str =

@@ -41,7 +41,7 @@ fn needs_schema(change: &SchemaChange, path: &SearchPath) -> bool {
             TableStatement::Create(create) => {
                 create.persistence == Persistence::Temporary || leads_there(&create.name)
             }
-            TableStatement::Alter(_) => false,
+            _ => false,
         }),
         SchemaChange::Tree(tree) => tree.with(|tree| match tree {
             ast::Statement::CreateView(view) => {

@@ -37,8 +37,8 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_get_partition_constraintdef(oid) text stable", |_, _| Ok(Datum::Null)),
     ("pg_ts_parser_is_visible pg_ts_template_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
     ("pg_get_triggerdef(oid, bool?) text stable", |_, _| Ok(Datum::Null)),
-    ("pg_get_partkeydef pg_get_statisticsobjdef pg_get_statisticsobjdef_columns(oid) text stable", |_, _| Ok(Datum::Null)),
-    ("pg_statistics_obj_is_visible pg_ts_config_is_visible pg_ts_dict_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
+    ("pg_get_partkeydef(oid) text stable", |_, _| Ok(Datum::Null)),
+    ("pg_ts_config_is_visible pg_ts_dict_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
     // No function is written in SQL, and the built-in tablespaces have no location of their own.
     ("pg_get_function_sqlbody(oid) text stable", |_, _| Ok(Datum::Null)),
     ("pg_tablespace_location(oid) text stable", |_, _| Ok(Datum::text(""))),

@@ -145,7 +145,18 @@ pub struct Constraint {
     /// Its own index; 0 for a check and a foreign key.
     pub index: u32,
     pub timing: Timing,
+    pub state: ConstraintState,
     pub comment: Option<String>,
+}
+
+/// The further clauses of a check or a foreign key.
+#[derive(Default)]
+pub struct ConstraintState {
+    pub is_not_valid: bool,
+    pub is_no_inherit: bool,
+    pub is_full: bool,
+    /// The numbers of the columns after ON DELETE SET NULL or SET DEFAULT.
+    pub delete_sets: Vec<usize>,
 }
 
 pub enum ConstraintKind {

@@ -5,11 +5,12 @@ use aurora_engine::{Index, IndexSource, Subject, Table, Timing};
 
 use super::build::{Builder, noted, number_of, with_usual_types};
 use super::entries::{
-    Attribute, Constraint, ConstraintKind, IndexEntry, IndexPart, Relation, RelationKind,
+    Attribute, Constraint, ConstraintKind, ConstraintState, IndexEntry, IndexPart, Relation,
+    RelationKind,
 };
 use super::row_expressions::sql_text;
 use crate::catalog::{
-    FullName, SqlColumn, TextCollation, declared_type, has_key, included_columns,
+    FullName, SqlColumn, TextCollation, constraint_name, declared_type, has_key, included_columns,
     is_unique_constraint, key_name, note, primary_index, visible_indexes,
 };
 use crate::syntax::{called_function, with_column_names};
@@ -59,6 +60,7 @@ impl Builder<'_> {
                 index,
                 timing: Timing::Immediate,
                 comment,
+                state: ConstraintState::default(),
             });
         }
         for index in visible_indexes(table) {
@@ -169,11 +171,34 @@ impl Builder<'_> {
         index: u32,
         timing: Timing,
     ) {
-        let (oid, owner) = (self.oid("constraint", name), self.family.head().oid);
+        let (oid, owner) = (
+            self.oid("constraint", constraint_name(name)),
+            self.family.head().oid,
+        );
         let comment = noted(self.table, Subject::Member(name.to_owned()), note::COMMENT);
+        let key = self
+            .table
+            .references
+            .iter()
+            .find(|key| key.def.name == name);
+        let state = ConstraintState {
+            is_not_valid: !self.table.definition.is_validated(name),
+            is_no_inherit: self
+                .table
+                .definition
+                .member_annotation(name, note::NO_INHERIT)
+                .is_some(),
+            is_full: key.is_some_and(|key| key.is_full),
+            delete_sets: key
+                .iter()
+                .flat_map(|key| &key.delete_sets)
+                .map(|position| number_of(self.table, *position))
+                .collect(),
+        };
         self.family.constraints.push(Constraint {
             oid,
-            name: name.to_owned(),
+            name: constraint_name(name).to_owned(),
+            state,
             table: owner,
             kind,
             columns,

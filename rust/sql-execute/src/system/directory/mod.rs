@@ -32,7 +32,8 @@ pub(super) use family::Key;
 pub use inventory::Inventory;
 
 use crate::catalog::{
-    Catalog, FullName, INFORMATION_SCHEMA, Object, ObjectBody, Objects, PG_CATALOG, TemporarySchema,
+    Catalog, FullName, INFORMATION_SCHEMA, Object, ObjectBody, Objects, PG_CATALOG,
+    TemporarySchema, constraint_name,
 };
 use crate::settings::Settings;
 
@@ -103,6 +104,17 @@ impl Directory {
         let own = self.found(Key::Oid(oid));
         let all = own.flat_map(|family| self.inventory.referring(family).chain([family]));
         self.among(Family::in_order(all.collect()))
+    }
+
+    /// The same without the temporary tables of other sessions.
+    pub(super) fn without_foreign(&self) -> Directory {
+        if self.found(Key::Temporary).next().is_none() {
+            return self.clone();
+        }
+        let own = self
+            .families()
+            .filter(|family| !self.settings.path.is_foreign(&family.head().name));
+        self.among(own.cloned().collect())
     }
 
     /// Whether a relation is in this database.
@@ -216,7 +228,7 @@ impl Directory {
 
     pub fn constraint_oid(&self, table: &Table, name: &str) -> Option<u32> {
         let mut constraints = self.table_family(&table.name)?.constraints.iter();
-        Some(constraints.find(|of| of.name == name)?.oid)
+        Some(constraints.find(|of| of.name == constraint_name(name))?.oid)
     }
 
     /// The Python API names indexes within each table, so another relation may have the same name.

@@ -128,9 +128,12 @@ impl Ddl<'_> {
 
 /// Gives the SQL calls of a table the present versions of their user-defined types.
 pub(in crate::schema) fn refresh_types(spec: &mut TableSpec, objects: &Objects) {
-    let refresh = |expr: &mut Stored| {
-        *expr = with_types(expr, &|ty| objects.type_with(ty.oid()).unwrap_or(ty))
-    };
+    replace_types(spec, &|ty| objects.type_with(ty.oid()).unwrap_or(ty));
+}
+
+/// Replaces the types in the SQL calls of a table.
+pub(in crate::schema) fn replace_types(spec: &mut TableSpec, replace: &dyn Fn(Type) -> Type) {
+    let refresh = |expr: &mut Stored| *expr = with_types(expr, replace);
     spec.checks
         .iter_mut()
         .for_each(|check| refresh(&mut check.condition));

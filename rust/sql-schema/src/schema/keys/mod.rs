@@ -5,6 +5,6 @@ mod expressions;
 mod generated;
 mod parts;
 
-pub(super) use expressions::refresh_types;
+pub(super) use expressions::{refresh_types, replace_types};
 pub(super) use generated::generation_of;
 pub(super) use parts::{needs_key, reference_key};

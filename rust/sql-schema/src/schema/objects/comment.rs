@@ -6,8 +6,8 @@ use aurora_engine::{Subject, Table};
 use super::find::{Found, as_relation};
 use super::sequences::no_column;
 use crate::catalog::{
-    Object, ObjectBody, Serial, column_subject, has_key, is_unique_constraint, key_name, note,
-    visible_column,
+    Object, ObjectBody, Serial, column_subject, constraint_member, has_key, is_unique_constraint,
+    key_name, note, visible_column,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
@@ -50,6 +50,7 @@ impl Ddl<'_> {
                 (table, Subject::Table, note::KEY_COMMENT)
             }
             (Some(Found::Table(table)), Some(Part::Constraint(name))) => {
+                let name = &constraint_member(table, name);
                 let (definition, subject) = (&table.definition, Subject::Member(name.clone()));
                 let is_constraint = is_unique_constraint(table, name)
                     || definition.checks.iter().any(|check| check.name == *name)

@@ -107,6 +107,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         self.change_config(&FullName::new(database, "", ""), |config| {
             config.connection_limit = limits.connection_limit.unwrap_or(config.connection_limit);
+            config.is_template = limits.is_template.unwrap_or(config.is_template);
             config.refuses_connections = !limits
                 .allows_connections
                 .unwrap_or(!config.refuses_connections);

@@ -184,7 +184,7 @@ fn generated_from(table: &Table, id: u16) -> Vec<Item> {
 }
 
 /// The views that read a sequence or a view, and the views and defaults that have a relation's OID in their text.
-fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
+pub(super) fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
     let directory = &directory.around(oid);
     let names_it = |text: &str| relation_oids(text).contains(&oid);
     let views = objects(directory)

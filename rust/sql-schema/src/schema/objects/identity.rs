@@ -7,15 +7,17 @@ use aurora_datum::{Result, SqlState, Type};
 use aurora_engine::{Alter, SchemaChange, Table};
 use sqlparser::ast::{self, ColumnOption, GeneratedAs};
 
-use super::dependents::Item;
+use super::dependents::{Item, naming};
 use super::find::Found;
+use super::renumber::Renumbering;
 use super::sequences::no_column;
 use crate::catalog::{
     ColumnDefault, FullName, Object, ObjectBody, Rights, Sequence, Serial, SqlColumn, SqlTable,
-    column_subject, note, visible_column,
+    column_subject, internal_name, no_relation, note, visible_column,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
+use crate::schema::alter::Alteration;
 use crate::schema::columns::{identity_sequence, serial_type};
 use crate::schema::names::Names;
 use crate::syntax::{SequenceOptions, name_of, parse_expr, refuse, relation_oids, sequence_name};
@@ -235,6 +237,83 @@ impl Ddl<'_> {
         )
     }
 
+    /// Moves a table's counter into a sequence of its own, which can take any option and can outlive the default.
+    pub(in crate::schema) fn detach_serial(&self, name: &str) -> Result<Option<Arc<Object>>> {
+        let table = self.lock(name)?;
+        let Some(serial) = Serial::of(table.table()) else {
+            return Ok(None);
+        };
+        let (column, full) = (
+            &table.columns[serial.position],
+            FullName::of_stored(name).sibling(&serial.name),
+        );
+        self.lock_objects_of(&full)?;
+        let directory = self.directory()?;
+        let old = directory
+            .named(&full)
+            .ok_or_else(|| no_relation(&serial.name))?;
+        Alteration {
+            ddl: *self,
+            table: table.clone(),
+        }
+        .set_default(serial.position, ColumnDefault::None)?;
+        let own = OwnSequence {
+            oid: self.store_sequence(
+                full.clone(),
+                Sequence::counting(column.ty, serial.start),
+                1,
+                None,
+            )?,
+            column: column.name.clone(),
+            always: column.is_always_numbered().filter(|_| serial.is_identity),
+        };
+        self.copy_counter(table.table(), self.table(&internal_name(own.oid))?.table())?;
+        self.change(
+            name,
+            SchemaChange::Alter(Alter::SetDefaultExpression {
+                name: column.name.clone(),
+                to: own.default(),
+            }),
+        )?;
+        self.attach(name, &own)?;
+        if let Some(new) = self.objects()?.get(own.oid) {
+            self.store(&Object {
+                comment: old.comment.clone(),
+                rights: Rights::of_serial(table.table()),
+                ..Object::clone(new)
+            })?;
+        }
+        let mut numbers = Renumbering::default();
+        numbers.oids.insert(old.oid, own.oid);
+        for user in naming(&directory, old.oid) {
+            match user {
+                Item::Default(table, _) => {
+                    self.renumber_defaults(self.lock(&table)?.table(), &numbers)?
+                }
+                Item::Object(oid) => directory
+                    .objects
+                    .get(oid)
+                    .map_or(Ok(()), |view| self.store(&numbers.object(view)))?,
+                _ => {}
+            }
+        }
+        Ok(self.objects()?.get(own.oid).cloned())
+    }
+
+    /// Gives the sequence of an identity column the column's new type, if it is a sequence of its own.
+    pub(in crate::schema) fn retype_identity(&self, table: &SqlTable, column: &str) -> Result<()> {
+        match self.identity(table.table(), column)? {
+            (position, Some(sequence @ Found::Object(_))) => self.alter_sequence(
+                &sequence,
+                &SequenceOptions {
+                    ty: Some(table.columns[position].ty),
+                    ..SequenceOptions::default()
+                },
+            ),
+            _ => Ok(()),
+        }
+    }
+
     /// The position of a column, and its sequence if it is an identity column.
     fn identity(&self, table: &Arc<Table>, name: &str) -> Result<(usize, Option<Found>)> {
         let columns = &self.table(&table.name)?.columns;
@@ -271,7 +350,8 @@ impl Ddl<'_> {
         let (Some(always), subject) = (always, column_subject(table, position)) else {
             return Ok(());
         };
-        if let Found::Object(_) = sequence {
+        // The new options may have given the column a sequence of its own.
+        if let (_, Some(Found::Object(_))) = self.identity(table, name)? {
             return self.annotate(
                 &table.name,
                 subject,

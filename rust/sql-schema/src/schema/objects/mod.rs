@@ -6,6 +6,7 @@
 mod collations;
 mod comment;
 mod config;
+mod databases;
 mod dependents;
 mod enums;
 mod extensions;
@@ -14,29 +15,23 @@ mod grants;
 mod identity;
 mod owned;
 mod rename;
+mod renumber;
 mod roles;
 mod sequences;
 mod store;
 mod types;
 mod views;
 
-use std::time::{Duration, Instant};
-
 use aurora_datum::{Result, SqlState};
-use aurora_session::Waiter;
 
 pub(super) use dependents::{Item, has_dependents, still_needed};
 pub(super) use find::Found;
 pub(super) use sequences::{is_owned_by, no_column};
 
 use super::Ddl;
-use crate::catalog::{ADMIN, Guarded, Rights};
-use crate::catalog::{FullName, Object, ObjectBody, PUBLIC, PUBLIC_COMMENT, is_system_schema};
-use crate::client::Signal;
-use crate::error::{OrSql, fail};
-use crate::syntax::{
-    Creation, ObjectAction, ObjectKind, ObjectStatement, Privileges, RoleName, Securable,
-};
+use crate::catalog::{FullName, ObjectBody, is_system_schema};
+use crate::error::fail;
+use crate::syntax::{Creation, ObjectAction, ObjectKind, ObjectStatement, RoleName};
 use find::as_relation;
 
 impl Ddl<'_> {
@@ -50,7 +45,7 @@ impl Ddl<'_> {
                 is_optional,
                 what,
             } => match what {
-                Creation::Database(owner) => self.create_database(&name[0], owner.as_ref()),
+                Creation::Database(options) => self.create_database_with(&name[0], options),
                 Creation::Schema(owner) => {
                     self.create_schema(name.first(), *is_optional, owner.as_ref())
                 }
@@ -92,68 +87,6 @@ impl Ddl<'_> {
             ObjectStatement::Role(statement) => self.run_on_roles(statement),
         }?;
         Ok(statement.tag())
-    }
-
-    /// The clients of this instance get a moment to leave the database. With `forces`, they are terminated.
-    fn drop_database(&self, names: &[Vec<String>], is_optional: bool, forces: bool) -> Result<()> {
-        const PATIENCE: Duration = Duration::from_secs(5);
-        let (name, began) = (&names[0][0], Instant::now());
-        if let Some(database) = self.objects()?.named(&FullName::new(name, "", ""))
-            && *name != self.path().database
-        {
-            self.authority()?
-                .require_owner(&Guarded::Object(database.clone()))?;
-            let clients = || {
-                self.settings
-                    .activities
-                    .iter()
-                    .flat_map(|all| all.list())
-                    .filter(|client| client.progress.lock().database == *name)
-            };
-            while clients().next().is_some() {
-                for client in clients().filter(|_| forces) {
-                    if client.progress.lock().user_oid != self.settings.identity.current().oid {
-                        self.require_superuser("another user's connection")?;
-                    }
-                    client.send(Signal::Terminate);
-                }
-                if !forces && began.elapsed() > PATIENCE {
-                    return fail(
-                        SqlState::OBJECT_IN_USE,
-                        format!(
-                            "database \"{name}\" is being accessed by other users; disconnect them, or add WITH (FORCE)"
-                        ),
-                    );
-                }
-                self.waiter.check_interrupt().or_sql()?;
-                std::thread::sleep(Duration::from_millis(10));
-            }
-        }
-        self.drop_objects(ObjectKind::Database, names, is_optional, false)
-    }
-
-    pub(in crate::schema) fn create_database(
-        &self,
-        name: &str,
-        owner: Option<&RoleName>,
-    ) -> Result<()> {
-        let name = FullName::new(name, "", "");
-        self.claim_container(&name)?;
-        // One of MySQL's grants allowed it otherwise. Ownership would outlast a REVOKE of that grant.
-        let rights = match self.require_createdb() {
-            Err(_) if owner.is_none() => Rights::owned_by(ADMIN),
-            _ => self.first_owner(owner)?,
-        };
-        let shared = rights.clone().shared(Securable::Schema, Privileges::USAGE);
-        let public = FullName::new(&name.database, PUBLIC, "");
-        self.create_owned(public.clone(), shared, |_| Ok(ObjectBody::Schema))?;
-        if let Some(schema) = self.objects()?.named(&public) {
-            self.store(&Object {
-                comment: Some(PUBLIC_COMMENT.to_owned()),
-                ..Object::clone(schema)
-            })?;
-        }
-        self.create_owned(name, rights, |_| Ok(ObjectBody::Database))
     }
 
     /// Without a name, it gets that of its owner.

@@ -52,7 +52,7 @@ impl Ddl<'_> {
     }
 
     /// A role that must exist.
-    pub(super) fn user(&self, name: &RoleName) -> Result<User> {
+    pub(in crate::schema) fn user(&self, name: &RoleName) -> Result<User> {
         let identity = &self.settings.identity;
         let name = match name {
             RoleName::Named(name) => name,

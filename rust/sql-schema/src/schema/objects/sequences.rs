@@ -161,7 +161,7 @@ impl Ddl<'_> {
         }
     }
 
-    /// The counter of a column can only be restarted, or be given a new start.
+    /// The counter of a column can only be restarted, or be given a new start. Any other change makes it a stored sequence.
     fn alter_serial(&self, table: &Table, options: &SequenceOptions) -> Result<()> {
         let Some(serial) = Serial::of(table) else {
             return Ok(());
@@ -183,9 +183,10 @@ impl Ddl<'_> {
                 )?
                 .is_some_and(|owner| owner != own)
         {
-            return Err(Error::unsupported(
-                "this change to the sequence of a serial or identity column",
-            ));
+            let own = self.detach_serial(&table.name)?;
+            return own.map_or(Ok(()), |own| {
+                self.alter_sequence(&Found::Object(own), options)
+            });
         }
         if new.start != serial.start {
             let change = Alter::SetAuto {
@@ -207,6 +208,12 @@ impl Ddl<'_> {
                 .or_sql(),
             None => Ok(()),
         }
+    }
+
+    /// Makes a new table continue the numbers of another.
+    pub(super) fn copy_counter(&self, from: &Table, to: &Table) -> Result<()> {
+        let state = self.db().counter_state(self.waiter, from.id).or_sql()?;
+        self.db().set_counter(self.waiter, to.id, state).or_sql()
     }
 
     /// TRUNCATE ... RESTART IDENTITY also restarts the sequences that a table owns.

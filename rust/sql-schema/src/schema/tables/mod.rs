@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `like` | CREATE TABLE ... LIKE |
 //! | `maintenance` | ANALYZE, VACUUM, REINDEX and CLUSTER |
-//! | `parameters`, `tuning` | what only tunes PostgreSQL, and is recorded for the catalog |
+//! | `parameters`, `statistics`, `tuning` | what only tunes PostgreSQL, and is recorded for the catalog |
 //! | `states` | NOT VALID, USING INDEX, MATCH FULL, and the switches of foreign keys |
 //! | `temporary` | where temporary objects are created, and when they are dropped |
 
@@ -12,6 +12,7 @@ mod like;
 mod maintenance;
 mod parameters;
 mod states;
+mod statistics;
 mod temporary;
 mod tuning;
 

@@ -11,7 +11,19 @@ use crate::syntax::tables::ParameterChange;
 pub(in crate::schema) enum Tuned {
     Table,
     Index,
+    BrinIndex,
     Column,
+}
+
+impl Tuned {
+    /// An index with this access method.
+    pub fn of_method(method: &str) -> Tuned {
+        if method == "brin" {
+            Tuned::BrinIndex
+        } else {
+            Tuned::Index
+        }
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -61,6 +73,10 @@ const INDEX: &[(&str, Values)] = &[
     ("fillfactor", Between(10.0, 100.0)),
     ("vacuum_cleanup_index_scale_factor", Between(0.0, 1e10)),
 ];
+const BRIN: &[(&str, Values)] = &[
+    ("autosummarize", Boolean),
+    ("pages_per_range", Between(1.0, 131_072.0)),
+];
 const COLUMN: &[(&str, Values)] = &[
     ("n_distinct", Between(-1.0, f64::MAX)),
     ("n_distinct_inherited", Between(-1.0, f64::MAX)),
@@ -72,6 +88,7 @@ fn check(of: Tuned, name: &str, value: &str) -> Result<()> {
         (Tuned::Table, Some(short)) => (&[VACUUM], short),
         (Tuned::Table, None) => (&[VACUUM, TABLE], name),
         (Tuned::Index, _) => (&[INDEX], name),
+        (Tuned::BrinIndex, _) => (&[BRIN], name),
         (Tuned::Column, _) => (&[COLUMN], name),
     };
     let Some((_, values)) = lists

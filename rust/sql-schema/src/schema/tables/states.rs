@@ -8,7 +8,7 @@ use aurora_engine::{
 use sqlparser::ast::{self, ConstraintReferenceMatchKind};
 
 use super::tuning::index_of;
-use crate::catalog::{included_columns, is_unique_constraint, note, tuning, visible_column};
+use crate::catalog::{is_unique_constraint, note, tuning, visible_column};
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::alter::{Alteration, no_constraint};
@@ -154,6 +154,7 @@ impl Alteration<'_> {
     }
 
     pub fn alter_constraint(&mut self, name: &str, timing: Timing) -> Result<()> {
+        let name = &*self.member(name);
         match self
             .table
             .table()
@@ -217,22 +218,11 @@ impl Alteration<'_> {
             if !self.declared_key().is_empty() {
                 return Err(second_primary_key(self.table.short_name()));
             }
-            let table = self.table.table();
-            let included = table
-                .index(&index)
-                .into_iter()
-                .flat_map(|of| included_columns(table, of));
-            let included = included
-                .map(|at| ast::Ident::with_quote('"', &self.table.columns[at].name))
-                .collect();
-            self.ddl.drop_index(&self.table, &index, false)?;
-            self.reload()?;
-            return self.add_constraint(&Constraint {
-                name: Some(name),
-                timing,
-                included,
-                ..Constraint::new(None, columns, Kind::PrimaryKey)
-            });
+            // The rows stay in the order of their hidden key, because the point of USING INDEX is to build nothing.
+            self.ddl.allow_format_10()?;
+            columns.iter().try_for_each(|column| {
+                self.alter_column(column, &ast::AlterColumnOperation::SetNotNull)
+            })?;
         }
         if timing != Timing::Immediate {
             // No foreign key can refer to a deferrable constraint.
@@ -250,7 +240,7 @@ impl Alteration<'_> {
             self.table.name(),
             Subject::Member(name),
             note::CONSTRAINT,
-            Some(String::new()),
+            Some(if is_primary { note::PRIMARY } else { "" }.to_owned()),
         )
     }
 

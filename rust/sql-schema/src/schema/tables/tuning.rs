@@ -5,7 +5,7 @@ use aurora_engine::{Subject, Table};
 
 use super::parameters::{Tuned, changed_text};
 use crate::catalog::{
-    FullName, SqlTable, column_subject, member_relations, tuning, visible_column,
+    FullName, SqlTable, column_subject, member_relations, note, tuning, visible_column,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
@@ -40,15 +40,14 @@ pub(super) fn index_of<'d>(
     }
 }
 
-/// The text of the note with a statistics target; `None` for the default.
-pub(super) fn statistics_target(target: i64) -> Result<Option<String>> {
-    match target {
-        ..-1 => fail(
+/// A statistics target within PostgreSQL's limit. -1 stands for the default.
+pub(super) fn statistics_target(target: i64) -> Result<i64> {
+    match target < -1 {
+        true => fail(
             SqlState::INVALID_PARAMETER_VALUE,
             format!("statistics target {target} is too low"),
         ),
-        -1 => Ok(None),
-        _ => Ok(Some(target.min(10_000).to_string())),
+        false => Ok(target.min(10_000)),
     }
 }
 
@@ -109,7 +108,13 @@ impl Ddl<'_> {
                 let old = tuning::of_index(table, index, tuning::OPTIONS);
                 (
                     tuning::OPTIONS.to_owned(),
-                    changed_text(Tuned::Index, old, change)?,
+                    changed_text(
+                        Tuned::of_method(
+                            tuning::of_index(table, index, note::METHOD).unwrap_or_default(),
+                        ),
+                        old,
+                        change,
+                    )?,
                 )
             }
             Tuning::Column(column, ColumnTuning::Statistics(target)) => {
@@ -128,7 +133,10 @@ impl Ddl<'_> {
                         ),
                     );
                 }
-                (tuning::part_statistics(number), statistics_target(*target)?)
+                (
+                    tuning::part_statistics(number),
+                    Some(statistics_target(*target)?.to_string()),
+                )
             }
             _ => {
                 return fail(
@@ -175,7 +183,10 @@ impl Ddl<'_> {
                     .annotation(subject.clone(), tuning::OPTIONS);
                 (tuning::OPTIONS, changed_text(Tuned::Column, old, change)?)
             }
-            ColumnTuning::Statistics(target) => (tuning::STATISTICS, statistics_target(*target)?),
+            ColumnTuning::Statistics(target) => (
+                tuning::STATISTICS,
+                Some(statistics_target(*target)?.to_string()),
+            ),
             ColumnTuning::Storage(given) => {
                 let choices = [
                     ("plain", "p"),

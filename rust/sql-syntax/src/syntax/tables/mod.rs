@@ -7,6 +7,7 @@ mod alter;
 mod create;
 mod elements;
 mod maintenance;
+mod statistics;
 mod tree;
 mod tuning;
 
@@ -15,17 +16,21 @@ use sqlparser::tokenizer::TokenWithSpan;
 
 pub use create::parse_element;
 pub use maintenance::{Maintenance, MaintenanceWork};
+pub use statistics::{StatisticsAction, StatisticsStatement};
 pub use tree::{
     AlterTable, Clauses, ColumnTuning, CreateTable, Element, OnCommit, ParameterChange,
     Persistence, StorageParameters, TableAction, TableSource, TableStatement, Triggers, Tuning,
 };
+pub(super) use tuning::respell_index;
 
 use super::reader::Reader;
 
 /// Returns `None` for any other kind of statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<TableStatement>> {
     let mut reader = Reader { text, rest: tokens };
-    Ok(if reader.take("create") {
+    Ok(if let Some(statement) = reader.statistics_statement()? {
+        Some(TableStatement::Statistics(statement))
+    } else if reader.take("create") {
         reader.create_table()?.map(TableStatement::Create)
     } else if reader.take("alter table") {
         reader.alter_table()?.map(TableStatement::Alter)

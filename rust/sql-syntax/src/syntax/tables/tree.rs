@@ -2,6 +2,7 @@
 
 use sqlparser::ast;
 
+use super::statistics::StatisticsStatement;
 use crate::syntax::object_tree::{ObjectAction, Path};
 
 /// It may contain expressions, so it must be dropped on a large stack.
@@ -9,6 +10,7 @@ use crate::syntax::object_tree::{ObjectAction, Path};
 pub enum TableStatement {
     Create(CreateTable),
     Alter(AlterTable),
+    Statistics(StatisticsStatement),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -135,6 +137,7 @@ impl TableStatement {
         match self {
             TableStatement::Create(create) => create.tag(),
             TableStatement::Alter(_) => "ALTER TABLE",
+            TableStatement::Statistics(statement) => statement.tag,
         }
     }
 
@@ -142,7 +145,7 @@ impl TableStatement {
     pub fn query(&self) -> Option<&ast::Statement> {
         match self {
             TableStatement::Create(create) => Some(&create.source.as_ref()?.query),
-            TableStatement::Alter(_) => None,
+            _ => None,
         }
     }
 }

@@ -1,11 +1,12 @@
 //! The clauses that only tune PostgreSQL's storage or planner.
 
 use aurora_datum::{Result, SqlState};
-use sqlparser::tokenizer::Token;
+use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::tree::{ColumnTuning, ParameterChange, StorageParameters, Tuning};
 use crate::error::fail;
 use crate::syntax::reader::Reader;
+use crate::syntax::tokens::{begins_with, is_word};
 
 impl Reader<'_> {
     /// Reads `(name = value, ...)`. A name alone stands for true.
@@ -120,4 +121,38 @@ impl Reader<'_> {
             None
         })
     }
+}
+
+/// Removes what `sqlparser` lacks from CREATE INDEX: ONLY and the tablespace. It also cannot read `on` as a value.
+pub(in crate::syntax) fn respell_index(
+    text: &str,
+    tokens: Vec<TokenWithSpan>,
+) -> Result<Vec<TokenWithSpan>> {
+    if !begins_with(&tokens, "create index") && !begins_with(&tokens, "create unique index") {
+        return Ok(tokens);
+    }
+    let (mut reader, mut kept) = (
+        Reader {
+            text,
+            rest: &tokens,
+        },
+        Vec::<TokenWithSpan>::new(),
+    );
+    while let Some((next, rest)) = reader.rest.split_first() {
+        reader.rest = rest;
+        match kept.last() {
+            Some(last) if is_word(last, "on") && is_word(next, "only") => {}
+            Some(last)
+                if (last.token == Token::RParen || is_word(last, "distinct"))
+                    && is_word(next, "tablespace") =>
+            {
+                reader.tablespace()?
+            }
+            Some(last) if last.token == Token::Eq && is_word(next, "on") => kept.push(
+                TokenWithSpan::new(Token::SingleQuotedString("on".to_owned()), next.span),
+            ),
+            _ => kept.push(next.clone()),
+        }
+    }
+    Ok(kept)
 }

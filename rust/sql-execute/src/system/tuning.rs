@@ -1,0 +1,223 @@
+//! What only tunes PostgreSQL's storage or planner, as the catalog shows it.
+
+use std::sync::Arc;
+
+use aurora_datum::{Array, Datum, quoted};
+use aurora_engine::{Subject, Table};
+
+use super::directory::{Directory, Relation, RelationKind};
+use super::rows::{Declaration, relation, row};
+use crate::catalog::tuning::{self, StatisticsObject};
+use crate::catalog::{FullName, column_subject, hashed_oid};
+use crate::syntax::{parenthesized, with_column_names};
+
+#[rustfmt::skip]
+pub(super) const RELATIONS: &[Declaration] = &[
+    relation(3381, "pg_statistic_ext",
+        "oid:oid stxrelid:oid stxname:name stxnamespace:oid stxowner:oid stxstattarget:int4 stxkeys:int2vector \
+         stxkind:\"char\"[] stxexprs:text",
+        |d| d.statistics_objects().map(|of| row![
+            of.oid, of.relation.oid, of.name.name, d.schema_oid(&of.name), d.owner(of.relation.oid), of.object.target,
+            Vec::from_iter(of.columns().map(|(number, _)| number.to_string())).join(" "),
+            text_array(of.object.kinds.chars().map(String::from)),
+            Some(of.expressions().join(", ")).filter(|text| !text.is_empty()),
+        ]).collect()),
+];
+
+/// What CREATE STATISTICS has made.
+pub struct StatisticsEntry<'d> {
+    pub oid: u32,
+    pub name: FullName,
+    pub table: &'d Arc<Table>,
+    pub object: StatisticsObject,
+    relation: &'d Relation,
+}
+
+fn text_array(items: impl Iterator<Item = String>) -> Datum {
+    Array::new(items.map(Datum::text).collect()).into()
+}
+
+/// The text of a note with parameters, as an array.
+pub(super) fn parameter_array(text: Option<&str>) -> Option<Datum> {
+    Some(text_array(text?.split(',').map(str::to_owned)))
+}
+
+impl Directory {
+    fn stored_table(&self, oid: u32) -> Option<&Table> {
+        match &self.relation(oid)?.kind {
+            RelationKind::Table(table) => Some(table),
+            _ => None,
+        }
+    }
+
+    /// The text of a note about a table or an index.
+    pub(super) fn tuned<'d>(&'d self, of: &'d Relation, label: &str) -> Option<&'d str> {
+        match &of.kind {
+            RelationKind::Table(table) => table.definition.annotation(Subject::Table, label),
+            RelationKind::Index(index) => {
+                tuning::of_index(self.stored_table(index.table)?, &of.name.name, label)
+            }
+            _ => None,
+        }
+    }
+
+    /// The text of a note about the column with this number.
+    pub(super) fn tuned_column<'d>(
+        &'d self,
+        of: &'d Relation,
+        number: usize,
+        label: &str,
+    ) -> Option<&'d str> {
+        match &of.kind {
+            // Few tables have such a note, and the search for a column takes longer than this one.
+            RelationKind::Table(table)
+                if table
+                    .definition
+                    .annotations
+                    .keys()
+                    .any(|(_, own)| own == label) =>
+            {
+                let position = table.schema.column_index(&of.attribute(number)?.name)?;
+                table
+                    .definition
+                    .annotation(column_subject(table, position), label)
+            }
+            RelationKind::Index(_) if label == tuning::STATISTICS => {
+                self.tuned(of, &tuning::part_statistics(number))
+            }
+            _ => None,
+        }
+    }
+
+    /// `attstattarget`.
+    pub(super) fn statistics_target(&self, of: &Relation, number: usize) -> i32 {
+        self.tuned_column(of, number, tuning::STATISTICS)
+            .and_then(|text| text.parse().ok())
+            .unwrap_or(-1)
+    }
+
+    /// `relpersistence`. An index and an owned sequence follow their table.
+    pub(super) fn persistence(&self, of: &Relation) -> &'static str {
+        let table = match &of.kind {
+            _ if of.name.is_temporary() => return "t",
+            RelationKind::Table(table) => return tuning::persistence(table),
+            RelationKind::Sequence(counter) if counter.sequence.is_unlogged => return "u",
+            RelationKind::Sequence(counter) => counter.owner.map(|(table, _)| table),
+            RelationKind::Index(index) => Some(index.table),
+            _ => None,
+        };
+        table
+            .and_then(|oid| self.stored_table(oid))
+            .map_or("p", tuning::persistence)
+    }
+
+    /// The WITH clause of an index, if it has parameters.
+    pub(super) fn parameter_clause(&self, index: u32) -> String {
+        let Some(text) = self
+            .relation(index)
+            .and_then(|of| self.tuned(of, tuning::OPTIONS))
+        else {
+            return String::new();
+        };
+        let items = tuning::parameters(text).map(|(name, value)| match quoted(value) == value {
+            true => format!("{name}={value}"),
+            false => format!("{name}='{value}'"),
+        });
+        format!(" WITH ({})", Vec::from_iter(items).join(", "))
+    }
+
+    /// One whose schema or column was dropped no longer exists.
+    pub fn statistics_objects(&self) -> impl Iterator<Item = StatisticsEntry<'_>> {
+        let tables = self
+            .families()
+            .filter_map(|family| Some((family.head(), family.table()?)));
+        tables.flat_map(move |(relation, table)| {
+            StatisticsObject::all_of(table).filter_map(move |object| {
+                let schema = match object.schema {
+                    Some(oid) => &self.objects.get(oid)?.name,
+                    None => &relation.name,
+                };
+                Some(StatisticsEntry {
+                    oid: hashed_oid(table, "statistics", &object.label()),
+                    name: schema.sibling(&object.name),
+                    table,
+                    object,
+                    relation,
+                })
+            })
+        })
+    }
+
+    pub fn statistics_object(&self, oid: u32) -> Option<StatisticsEntry<'_>> {
+        self.statistics_objects().find(|of| of.oid == oid)
+    }
+}
+
+impl StatisticsEntry<'_> {
+    fn column_name(&self, id: u16) -> Option<&str> {
+        Some(
+            &self
+                .table
+                .schema
+                .columns()
+                .iter()
+                .find(|column| column.id == id)?
+                .name,
+        )
+    }
+
+    /// The numbers and the names of its columns.
+    fn columns(&self) -> impl Iterator<Item = (usize, &str)> {
+        let all = (1..).zip(self.relation.attributes.iter().map(|of| of.name.as_str()));
+        all.filter(move |(_, name)| {
+            self.object
+                .columns
+                .iter()
+                .any(|id| self.column_name(*id) == Some(*name))
+        })
+    }
+
+    fn expressions(&self) -> Vec<String> {
+        let named = |text: &String| {
+            parenthesized(&with_column_names(text, &|id| {
+                self.column_name(id).map(quoted)
+            }))
+        };
+        self.object.expressions.iter().map(named).collect()
+    }
+
+    /// What follows ON in its statement.
+    pub fn parts(&self) -> String {
+        Vec::from_iter(
+            self.columns()
+                .map(|(_, name)| quoted(name))
+                .chain(self.expressions()),
+        )
+        .join(", ")
+    }
+
+    pub fn is_visible(&self, directory: &Directory) -> bool {
+        directory.is_visible(&self.name, |name| {
+            directory.statistics_objects().any(|of| of.name == *name)
+        })
+    }
+
+    /// The statement that creates it.
+    pub fn definition(&self, directory: &Directory) -> String {
+        let kinds = StatisticsObject::KINDS
+            .iter()
+            .filter(|(_, letter)| self.object.kinds.contains(*letter));
+        let kinds = Vec::from_iter(kinds.map(|(word, _)| *word));
+        let kinds = match kinds.len() {
+            1 | 2 => format!(" ({})", kinds.join(", ")),
+            _ => String::new(),
+        };
+        format!(
+            "CREATE STATISTICS {}.{}{kinds} ON {} FROM {}",
+            quoted(&self.name.schema),
+            quoted(&self.name.name),
+            self.parts(),
+            directory.relation_text(self.relation.oid)
+        )
+    }
+}

@@ -1,0 +1,159 @@
+//! Gives stored definitions other OIDs and ids for what they refer to.
+
+use aurora_datum::{Definition, Domain, EnumType, Result, Type, UserType};
+use aurora_engine::{Alter, SchemaChange, Table, TableSpec};
+use rustc_hash::FxHashMap;
+
+use crate::catalog::{
+    Object, ObjectBody, TextCollation, Used, declared_type, note, type_declaration,
+};
+use crate::schema::Ddl;
+use crate::schema::keys::replace_types;
+use crate::syntax::{relation_oids, with_relations};
+
+/// New numbers by old ones. What it does not list keeps its number.
+#[derive(Default)]
+pub(super) struct Renumbering {
+    pub oids: FxHashMap<u32, u32>,
+    /// The stable ids of tables.
+    pub tables: FxHashMap<u64, u64>,
+}
+
+impl Renumbering {
+    pub fn oid(&self, old: u32) -> u32 {
+        self.oids.get(&old).copied().unwrap_or(old)
+    }
+
+    fn table(&self, old: u64) -> u64 {
+        self.tables.get(&old).copied().unwrap_or(old)
+    }
+
+    /// Changes the `regclass` literals of a stored text.
+    fn text(&self, text: &str) -> String {
+        if relation_oids(text)
+            .iter()
+            .all(|oid| !self.oids.contains_key(oid))
+        {
+            return text.to_owned();
+        }
+        let replace = |old: &str| {
+            Ok(old
+                .parse()
+                .map_or_else(|_| old.to_owned(), |oid| self.oid(oid).to_string()))
+        };
+        with_relations(text, replace).unwrap_or_else(|_| text.to_owned())
+    }
+
+    fn ty(&self, old: Type) -> Type {
+        let new = match old.scalar() {
+            Type::Enum(of) => Type::Enum(EnumType::intern(
+                self.oid(of.oid),
+                &of.name,
+                &Vec::from_iter(of.texts().cloned()),
+            )),
+            Type::User(of) => {
+                UserType::intern(self.oid(of.oid), &of.name, &self.definition(&of.definition))
+            }
+            _ => return old,
+        };
+        old.with_scalar(new)
+    }
+
+    fn definition(&self, old: &Definition) -> Definition {
+        let mut new = old.clone();
+        for part in new.parts_mut() {
+            *part = self.ty(*part);
+        }
+        if let Definition::Domain(Domain {
+            default: Some(default),
+            ..
+        }) = &mut new
+        {
+            default.text = self.text(&default.text);
+        }
+        new
+    }
+
+    /// Changes the stored copy of a type or of a collation.
+    fn declaration(&self, text: &mut String) {
+        if let Some(old) = TextCollation::declared(text).filter(|of| !of.is_predefined()) {
+            *text = TextCollation {
+                oid: self.oid(old.oid),
+                name: old.name.clone(),
+                locale: old.locale.clone(),
+            }
+            .declaration();
+        } else if let Some((old, modifier)) = declared_type(text)
+            && self.ty(old).oid() != old.oid()
+        {
+            *text = type_declaration(self.ty(old), modifier);
+        }
+    }
+
+    /// Changes the types and collations of a table.
+    pub fn spec(&self, spec: &mut TableSpec) {
+        replace_types(spec, &|ty| self.ty(ty));
+        for (_, column) in &mut spec.declarations {
+            self.declaration(&mut column.sql_type);
+            self.declaration(&mut column.collation);
+        }
+        for ((_, label), text) in &mut spec.annotations {
+            if label.starts_with(note::COLLATION) || label.starts_with(note::PART_TYPE) {
+                self.declaration(text);
+            }
+        }
+    }
+
+    pub fn object(&self, old: &Object) -> Object {
+        let mut new = Object {
+            oid: self.oid(old.oid),
+            ..old.clone()
+        };
+        match &mut new.body {
+            ObjectBody::Sequence(_, Some((owner, _))) => *owner = self.table(*owner),
+            ObjectBody::Type(definition) => *definition = self.definition(definition),
+            ObjectBody::View(view) => {
+                view.query = self.text(&view.query);
+                view.columns
+                    .iter_mut()
+                    .for_each(|column| self.declaration(&mut column.ty));
+                for used in &mut view.uses {
+                    match &mut used.target {
+                        Used::Table(id) => *id = self.table(*id),
+                        Used::Relation(oid) | Used::Type(oid) | Used::Collation(oid) => {
+                            *oid = self.oid(*oid)
+                        }
+                        Used::System => {}
+                    }
+                }
+            }
+            _ => {}
+        }
+        new
+    }
+}
+
+impl Ddl<'_> {
+    /// Changes the sequences that the defaults of a table call.
+    pub(super) fn renumber_defaults(&self, table: &Table, numbers: &Renumbering) -> Result<()> {
+        for (position, column) in table.schema.columns().iter().enumerate() {
+            let Some(old) = table
+                .declaration(position)
+                .and_then(|of| of.default.as_ref())
+            else {
+                continue;
+            };
+            let to = numbers.text(old);
+            if to != *old {
+                self.change(
+                    &table.name,
+                    SchemaChange::Alter(Alter::SetDefaultExpression {
+                        name: column.name.clone(),
+                        to,
+                    }),
+                )?;
+            }
+        }
+        Ok(())
+    }
+}

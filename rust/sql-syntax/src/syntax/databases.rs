@@ -1,0 +1,84 @@
+//! The options of CREATE DATABASE.
+
+use aurora_datum::{Error, Result, SqlState};
+use sqlparser::tokenizer::Token;
+
+use super::reader::Reader;
+use super::roles::{DatabaseLimits, RoleName};
+use crate::error::fail;
+
+#[derive(Debug, Default)]
+pub struct DatabaseOptions {
+    pub owner: Option<RoleName>,
+    pub template: Option<String>,
+    pub icu_locale: Option<String>,
+    pub limits: DatabaseLimits,
+}
+
+impl Reader<'_> {
+    /// An option that describes what every database is has no place in the result.
+    pub(super) fn database_options(&mut self) -> Result<DatabaseOptions> {
+        let (mut options, mut seen) = (DatabaseOptions::default(), Vec::new());
+        let (mut is_icu, mut locale, mut foreign_locale) = (false, None, None);
+        self.take("with");
+        while !self.rest.is_empty() {
+            if self.database_limit(&mut options.limits)? {
+                continue;
+            }
+            let option = self.name()?;
+            if seen.contains(&option) {
+                return fail(SqlState::SYNTAX_ERROR, "conflicting or redundant options");
+            }
+            seen.push(option.clone());
+            self.take_token(&Token::Eq);
+            if self.take("default") {
+                continue;
+            } else if option == "tablespace" {
+                self.tablespace()?;
+                continue;
+            }
+            let value = self.value()?;
+            let refusal = Error::unsupported(format!("CREATE DATABASE with {option} {value}"));
+            if option == "locale" {
+                locale = Some(value.clone());
+            }
+            match (
+                option.as_str(),
+                value.to_ascii_lowercase().replace('-', "").as_str(),
+            ) {
+                ("owner", _) => options.owner = Some(RoleName::Named(value)),
+                ("template", _) => options.template = Some(value),
+                ("icu_locale", _) => options.icu_locale = Some(value),
+                ("locale_provider", "icu") => is_icu = true,
+                ("encoding", "utf8" | "unicode" | "6")
+                | ("locale_provider", "libc")
+                | ("strategy", "wal_log" | "file_copy")
+                | ("collation_version", _)
+                | ("locale" | "lc_collate" | "lc_ctype", "c" | "posix" | "c.utf8") => {}
+                ("locale" | "lc_collate" | "lc_ctype", _) => foreign_locale = Some(refusal),
+                ("encoding" | "locale_provider" | "strategy" | "oid", _) => return Err(refusal),
+                _ => {
+                    return fail(
+                        SqlState::SYNTAX_ERROR,
+                        format!("option \"{option}\" not recognized"),
+                    );
+                }
+            }
+        }
+        options.icu_locale = options.icu_locale.or(locale.filter(|_| is_icu));
+        match (is_icu, options.icu_locale.is_some(), foreign_locale) {
+            (true, false, _) => fail(
+                SqlState::INVALID_PARAMETER_VALUE,
+                "ICU locale must be specified",
+            ),
+            (false, true, _) => fail(
+                SqlState::INVALID_OBJECT_DEFINITION,
+                "ICU locale cannot be specified unless locale provider is ICU",
+            ),
+            (false, _, Some(refusal)) => {
+                Err(refusal.with_hint("Use LOCALE_PROVIDER icu with an ICU_LOCALE."))
+            }
+            _ => Ok(options),
+        }
+    }
+}
