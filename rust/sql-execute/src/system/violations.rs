@@ -45,6 +45,19 @@ pub fn in_postgres_words(
     use EngineError as E;
     let message: &str = match cause {
         E::RowBreaks { source, .. } | E::LoadRow { source, .. } => {
+            if let (
+                E::RowBreaks { .. },
+                E::CheckViolation {
+                    table, constraint, ..
+                },
+            ) = (cause, &**source)
+            {
+                let (name, constraint) = (short_name(table), constraint_name(constraint));
+                let message = format!(
+                    "check constraint \"{constraint}\" of relation \"{name}\" is violated by some row"
+                );
+                return in_postgres_words(error, source, directory).with(Field::Message, message);
+            }
             return in_postgres_words(error, source, directory);
         }
         E::Deadlock { .. } => "deadlock detected",
@@ -93,15 +106,6 @@ impl Directory {
                 table,
                 source: ValueError::Null { column, .. },
             } => not_null_violation(table, column),
-            E::CheckViolation {
-                table, constraint, ..
-            } if self.is_being_added(table, constraint) => {
-                let name = short_name(table);
-                let message = format!(
-                    "check constraint \"{constraint}\" of relation \"{name}\" is violated by some row"
-                );
-                check_violation(table, constraint).with(Field::Message, message)
-            }
             E::CheckViolation {
                 table, constraint, ..
             } => check_violation(table, constraint),

@@ -20,7 +20,7 @@ use crate::catalog::{
 };
 use crate::error::{OrSql, fail};
 use crate::syntax::tables::{AlterTable, Clauses, TableAction};
-use crate::syntax::{ObjectAction, ObjectKind, name_of};
+use crate::syntax::{ObjectAction, ObjectKind, name_of, refuse};
 
 /// An ALTER TABLE under way.
 pub(super) struct Alteration<'a> {
@@ -55,6 +55,9 @@ impl Ddl<'_> {
         };
         let mut actions: Vec<&TableAction> = alter.actions.iter().collect();
         actions.sort_by_key(|action| pass(action));
+        if let (Found::Table(table), 2..) = (&found, actions.len()) {
+            self.check_conversions(&*self.table(&table.name)?, &actions)?;
+        }
         actions.into_iter().try_for_each(|action| match action {
             TableAction::Parsed(action, clauses) => match (&**action, &found) {
                 (
@@ -68,7 +71,8 @@ impl Ddl<'_> {
                     &name_of(old_column_name),
                     &self.new_name(new_column_name)?,
                 ),
-                _ => alteration()?.act(action, clauses),
+                (Action::AlterColumn { op: AlterColumnOperation::SetDefault { .. } | AlterColumnOperation::DropDefault, .. }, Found::Object(view)) if view.as_view().is_some() => Err(Error::unsupported("a default on the column of a view")),
+_ => alteration()?.act(action, clauses),
             },
             TableAction::Object(action) => {
                 self.alter_object(ObjectKind::Table, &alter.name, false, action)
@@ -83,6 +87,42 @@ impl Ddl<'_> {
                 alteration()?.switch_triggers(which, *enables)
             }
         })
+    }
+
+    /// In PostgreSQL every USING reads the row as it was before the statement. Here the actions run one after another.
+    fn check_conversions(&self, table: &SqlTable, actions: &[&TableAction]) -> Result<()> {
+        let (position, mut changed) = (
+            |name: &ast::Ident| visible_column(&table.columns, &name_of(name)),
+            Vec::new(),
+        );
+        for action in actions {
+            let TableAction::Parsed(action, _) = action else {
+                continue;
+            };
+            match &**action {
+                Action::DropColumn { column_names, .. } => {
+                    changed.extend(column_names.iter().filter_map(position))
+                }
+                Action::AlterColumn {
+                    column_name,
+                    op: AlterColumnOperation::SetDataType { using, .. },
+                } => {
+                    if let Some(using) = using {
+                        let read = self
+                            .bind_on_row(using, table.name(), &table.columns, false)?
+                            .0
+                            .slots();
+                        refuse(&[(
+                            changed.iter().any(|position| read.contains(position)),
+                            "USING with a column that the same statement drops or has converted",
+                        )])?;
+                    }
+                    changed.extend(position(column_name));
+                }
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     /// Renames a constraint or an index.

@@ -14,9 +14,9 @@ use crate::catalog::{
 use crate::system::{Directory, constraint_definition, index_definition};
 
 /// A constraint or an index, with its table as that was before the change.
-struct Member {
-    table: Arc<Table>,
-    name: String,
+pub(super) struct Member {
+    pub table: Arc<Table>,
+    pub name: String,
     is_constraint: bool,
 }
 
@@ -30,6 +30,13 @@ fn comment_notes(table: &Table, name: &str) -> [(Subject, &'static str); 2] {
 }
 
 impl Member {
+    pub fn is_foreign_key(&self) -> bool {
+        self.table
+            .references
+            .iter()
+            .any(|key| key.def.name == self.name)
+    }
+
     /// The statement that declares it.
     fn statement(&self, directory: &Directory) -> Option<String> {
         if !self.is_constraint {
@@ -61,7 +68,7 @@ impl Member {
         }
     }
 
-    fn declare(&self, ddl: Ddl<'_>, text: &str) -> Result<()> {
+    pub fn declare(&self, ddl: Ddl<'_>, text: &str) -> Result<()> {
         // A position would refer to this text, and not to the caller's.
         let about = |error: Error| match error.position() {
             Some(_) => Error::new(error.state(), format!("in \"{}\": {error}", self.name)),
@@ -77,6 +84,25 @@ impl Member {
             ddl.annotate(&old.name, to.0, to.1, comment.map(str::to_owned))?;
         }
         Ok(())
+    }
+}
+
+impl Ddl<'_> {
+    /// Drops members, and returns the statements that declare them again.
+    pub(super) fn withdraw(&self, members: &[Member]) -> Result<Vec<String>> {
+        let directory = self.directory()?;
+        let statements: Option<Vec<_>> =
+            members.iter().map(|of| of.statement(&directory)).collect();
+        members
+            .iter()
+            .rev()
+            .try_for_each(|member| member.drop(*self))?;
+        statements.ok_or_else(|| {
+            Error::new(
+                SqlState::INTERNAL_ERROR,
+                "the catalog lacks a check or an index of this column",
+            )
+        })
     }
 }
 
@@ -104,20 +130,8 @@ impl Alteration<'_> {
         rekeys: bool,
         change: impl FnOnce(&mut Self) -> Result<()>,
     ) -> Result<()> {
-        let (members, directory) = (self.members_on(position, rekeys)?, self.ddl.directory()?);
-        let statements: Option<Vec<_>> =
-            members.iter().map(|of| of.statement(&directory)).collect();
-        let unknown = || {
-            Error::new(
-                SqlState::INTERNAL_ERROR,
-                "the catalog lacks a check or an index of this column",
-            )
-        };
-        let statements = statements.ok_or_else(unknown)?;
-        members
-            .iter()
-            .rev()
-            .try_for_each(|member| member.drop(self.ddl))?;
+        let members = self.members_on(position, rekeys)?;
+        let statements = self.ddl.withdraw(&members)?;
         self.reload()?;
         change(self)?;
         for (member, text) in members.iter().zip(statements) {
@@ -127,7 +141,7 @@ impl Alteration<'_> {
     }
 
     /// Each comes after those that it depends on.
-    fn members_on(&self, position: usize, rekeys: bool) -> Result<Vec<Member>> {
+    pub fn members_on(&self, position: usize, rekeys: bool) -> Result<Vec<Member>> {
         let (table, column, mut members) = (self.table.table(), position as u16, Vec::new());
         let mut add = |table: &Arc<Table>, name: &str, is_constraint| {
             members.push(Member {

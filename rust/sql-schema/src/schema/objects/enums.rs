@@ -131,14 +131,15 @@ impl Ddl<'_> {
             )])?;
         }
         to.clone_into(&mut labels[at]);
-        self.store_type(
-            &Object {
-                body: ObjectBody::Enum(labels),
-                ..Object::clone(object)
-            },
-            true,
-        )?;
-        self.check_views_with(label)
+        self.renaming_label(object.oid, (label, to), || {
+            self.store_type(
+                &Object {
+                    body: ObjectBody::Enum(labels),
+                    ..Object::clone(object)
+                },
+                true,
+            )
+        })
     }
 }
 

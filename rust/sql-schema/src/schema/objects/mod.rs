@@ -13,6 +13,7 @@ mod extensions;
 mod find;
 mod grants;
 mod identity;
+mod labels;
 mod owned;
 mod rename;
 mod renumber;

@@ -201,35 +201,15 @@ impl Ddl<'_> {
         self.store(&object)
     }
 
-    /// Fails if a view that has this literal cannot be bound any more.
-    pub(super) fn check_views_with(&self, literal: &str) -> Result<()> {
-        // It may also be an element of an array's literal.
-        let (objects, literal) = (self.objects()?, literal.replace('\'', "''"));
-        for object in objects.all().filter(|object| {
-            object.name.database == self.path().database
-                && object
-                    .as_view()
-                    .is_some_and(|view| !view.is_mysql && view.query.contains(&literal))
-        }) {
-            let text = format!(
-                "TABLE {}.{}",
-                quoted(&object.name.schema),
-                quoted(&object.name.name)
-            );
-            if crate::syntax::with_large_stack(|| {
-                self.binding(|names| bind_view(&text, &*parse_query(&text)?, names))
-                    .is_err()
-            }) {
-                return fail(
-                    SqlState::FEATURE_NOT_SUPPORTED,
-                    format!(
-                        "view \"{}\" uses '{literal}'; drop the view first",
-                        object.name.name
-                    ),
-                );
-            }
-        }
-        Ok(())
+    /// Whether the stored query of a view is valid.
+    pub(super) fn can_bind_view(&self, view: &Object) -> bool {
+        let text = format!(
+            "TABLE {}.{}",
+            quoted(&view.name.schema),
+            quoted(&view.name.name)
+        );
+        self.binding(|names| bind_view(&text, &*parse_query(&text)?, names))
+            .is_ok()
     }
 }
 
