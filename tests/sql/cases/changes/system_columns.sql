@@ -102,3 +102,17 @@ ROLLBACK;
 = ROLLBACK
 DELETE FROM numbered WHERE CURRENT OF c;
 ! 34000
+
+CREATE TABLE priced (price numeric PRIMARY KEY);
+= CREATE TABLE
+INSERT INTO priced VALUES (1.0);
+= INSERT 0 1
+INSERT INTO priced VALUES (1.00), (2) ON CONFLICT (price) DO UPDATE SET price = excluded.price RETURNING price, xmax = 0;
+: price numeric | ?column? boolean
+| 1.00 | f
+| 2 | t
+= INSERT 0 2
+DELETE FROM priced WHERE ctid IN (SELECT ctid FROM priced WHERE price = 2) RETURNING *;
+: price numeric
+| 2
+= DELETE 1

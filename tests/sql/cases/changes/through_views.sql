@@ -92,3 +92,18 @@ DELETE FROM every RETURNING *;
 : label text | price integer | key integer | pair integer
 | fine | 9 | 11 | 18
 = DELETE 1
+
+-- A generated column is computed before the check.
+CREATE TABLE lists (id int PRIMARY KEY, a int[], size int GENERATED ALWAYS AS (cardinality(a)) STORED);
+= CREATE TABLE
+CREATE VIEW short AS SELECT * FROM lists WHERE size < 3 WITH CHECK OPTION;
+= CREATE VIEW
+WITH new AS (INSERT INTO short VALUES (1, '{1}') ON CONFLICT (id) DO NOTHING RETURNING size) SELECT * FROM new;
+: size integer
+| 1
+UPDATE short SET a[2] = 2 RETURNING *;
+: id integer | a integer[] | size integer
+| 1 | {1,2} | 2
+= UPDATE 1
+UPDATE short SET a[3] = 3;
+! 44000

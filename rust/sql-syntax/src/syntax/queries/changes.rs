@@ -53,13 +53,28 @@ impl Edits<'_> {
         }
     }
 
-    /// The column list of INSERT, and in MERGE also DEFAULT VALUES and OVERRIDING.
+    /// The column list and the source of INSERT, and in MERGE also DEFAULT VALUES and OVERRIDING.
     pub(super) fn insert_clauses(&mut self, insert: usize) {
         let (mut at, is_merge) = (insert + 1, self.has(insert.wrapping_sub(1), "then"));
         if self.has(at, "into") {
             at = self.target_end(at + 1);
             at += 2 * usize::from(self.has(at, "as"));
         } else if !is_merge {
+            return;
+        }
+        self.whole_table(at);
+        // The parser would take these parentheses for a column list.
+        if self.has(at + 1, "values")
+            && [at, at + 2]
+                .iter()
+                .all(|at| *self.token(*at) == Token::LParen)
+        {
+            if let Some(close) = self.level(at).nth(1)
+                && (close + 1 == self.tokens.len() || self.has_any(close + 1, &["on", "returning"]))
+            {
+                self.replace(at..at + 1, []);
+                self.replace(close..close + 1, []);
+            }
             return;
         }
         if *self.token(at) == Token::LParen

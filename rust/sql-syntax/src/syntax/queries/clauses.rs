@@ -102,6 +102,38 @@ impl Edits<'_> {
         }
     }
 
+    /// `TABLE t` becomes `SELECT * FROM t`.
+    pub(super) fn whole_table(&mut self, at: usize) {
+        if self.has(at, "table") {
+            self.replace(at..at + 1, [word("SELECT"), Token::Mul, word("FROM")]);
+        }
+    }
+
+    /// After a locking clause, the parser takes LIMIT but not FETCH.
+    pub(super) fn late_fetch(&mut self, at: usize) {
+        let follows_lock = self.has_any(
+            at.wrapping_sub(2),
+            &[
+                "for update",
+                "key update",
+                "for share",
+                "key share",
+                "skip locked",
+            ],
+        ) || self.has(at.wrapping_sub(1), "nowait");
+        if follows_lock
+            && self.has_any(at + 1, &["first", "next"])
+            && let Some(end) =
+                (at + 2..at + 4).find(|end| self.has_any(*end, &["row only", "rows only"]))
+        {
+            let count = self
+                .copy(at + 2..end)
+                .pop()
+                .unwrap_or(Token::Number("1".to_owned(), false));
+            self.replace(at..end + 2, [word("LIMIT"), count]);
+        }
+    }
+
     /// `t.*::text` becomes `(t.*)::text`.
     pub(super) fn cast_of_row(&mut self, cast: usize) {
         if cast >= 3
@@ -149,6 +181,7 @@ impl Edits<'_> {
             return;
         };
         let end = self.check_option(view, body);
+        self.whole_table(body + 1);
         let list = (view..body).find(|at| *self.token(*at) == Token::LParen);
         if let Some(open) = list.filter(|_| self.has(view - 1, "recursive")) {
             let (name, after) = (self.before(open).clone(), self.after_brackets(open));

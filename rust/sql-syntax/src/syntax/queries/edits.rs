@@ -76,6 +76,7 @@ pub(in crate::syntax) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpa
             K::MERGE => edits.merge_source(at),
             K::CURRENT => edits.current_of(at),
             K::FOR => edits.locking_clause(at),
+            K::FETCH => edits.late_fetch(at),
             K::EXCLUDE => edits.exclusion(at),
             K::PRECEDING | K::FOLLOWING => edits.frame_offset(at),
             K::ROWS => edits.rows_from(at),
