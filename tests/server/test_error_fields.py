@@ -8,7 +8,8 @@ from tests.server.twins import twins_of
 SCHEMA = """
     CREATE SCHEMA app;
     SET search_path = app;
-    CREATE TABLE parent (id int PRIMARY KEY, "Name" text, day date, ok bool, n int NOT NULL CHECK (n > 0), UNIQUE (day, ok));
+    CREATE TABLE parent (id int PRIMARY KEY, "Name" text, day date, ok bool, n int NOT NULL CHECK (n > 0),
+                         UNIQUE (day, ok));
     CREATE UNIQUE INDEX lowered ON parent (lower("Name"));
     CREATE TABLE tag (name varchar(9) PRIMARY KEY, price numeric(5, 2) UNIQUE, at timestamptz UNIQUE);
     CREATE TABLE child (parent int REFERENCES parent, tag text REFERENCES tag DEFERRABLE INITIALLY DEFERRED);

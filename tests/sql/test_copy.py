@@ -216,5 +216,5 @@ def test_a_duplicate_key_names_its_line(db, tmp_path, count, repeated):
     db.sql("CREATE UNIQUE INDEX ON t (s)")
     lines = ['0,"two', 'lines"', *(f"{n},{n}" for n in range(1, count + 1)), repeated, "-2,last"]
     (tmp_path / "t").write_text("\n".join(lines))
-    with pytest.raises(au.DuplicateKey, match=f"line {count + 3}: "):
+    with pytest.raises(au.exceptions.DuplicateKey, match=f"line {count + 3}: "):
         db.sql(f"COPY t (id, s) FROM '{tmp_path}/t' CSV")

@@ -96,7 +96,7 @@ def test_the_ends_of_an_iteration(db):
         with db.listen("jobs") as listener:
             waiting = pool.submit(list, listener)
         assert waiting.result(PATIENCE_S) == []
-    with pytest.raises(au.InvalidOption):
+    with pytest.raises(au.exceptions.InvalidOption):
         db.listen()
     with db.listen("jobs", timeout=PATIENCE_S) as listener:
         db.close()
