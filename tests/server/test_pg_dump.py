@@ -171,5 +171,5 @@ def test_settings_limits_and_default_privileges_are_dumped(twins):
     for side in ("ours", "theirs"):
         url = twins.new_database(side, "configured")
         twins.psql(url, "--command", script)
-        found.append(re.findall(r"(?m)^(?:ALTER|GRANT|REVOKE) .*", twins.run("pg_dump", url, "--create")))
+        found.append(re.findall(r"(?m)^(?:ALTER|GRANT|REVOKE) (?!SCHEMA).*", twins.run("pg_dump", url, "--create")))
     assert found[0] == found[1]

@@ -213,7 +213,9 @@ impl Binder<'_> {
                 // A default is stored in PostgreSQL's dialect.
                 let dialect = std::mem::take(&mut self.dialect);
                 let value = parse_expr(text).and_then(|tree| self.expr_in(Clause::Default, &tree));
-                let value = value.and_then(|value| self.assign(value, column));
+                let value = value.and_then(|value| {
+                    self.in_clause(Clause::Default, |binder| binder.assign(value, column))
+                });
                 self.dialect = dialect;
                 value?
             }

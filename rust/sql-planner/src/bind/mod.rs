@@ -189,7 +189,8 @@ pub fn bind_new_default(
     binder.in_domain.stored = column
         .domain_default()
         .filter(|default| default.text == text);
-    let value = binder.expr_in(Clause::Default, expr)?;
+    binder.level.clause = Clause::Default;
+    let value = binder.expr(expr)?;
     Ok((binder.assign(value, column)?, binder.slot_names.len()))
 }
 

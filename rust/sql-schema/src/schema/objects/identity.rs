@@ -225,7 +225,11 @@ impl Ddl<'_> {
             let owner = Some((table.stable_id().0, table.schema.columns()[position].id));
             self.store(&Object {
                 body: ObjectBody::Sequence(*sequence, owner),
-                rights: Rights::owned_by(Rights::of_table(table).owner),
+                rights: self.first_rights(
+                    Rights::of_table(table).owner,
+                    object.securable(),
+                    &object.name,
+                )?,
                 ..object.clone()
             })?;
         }
