@@ -31,6 +31,8 @@ WITH_DETAIL = [
     "INSERT INTO child VALUES (7)",
     "BEGIN; INSERT INTO child VALUES (1, 'é, \"b\"'); COMMIT",
     "DELETE FROM parent",
+    "CREATE TABLE exact (n numeric PRIMARY KEY); INSERT INTO exact VALUES (1.5), (1.5)",
+    "CREATE TABLE docs (d jsonb UNIQUE); INSERT INTO docs VALUES ('[1]'), ('[1]')",
     "CREATE TABLE new (id int PRIMARY KEY); INSERT INTO new VALUES (1), (1)",
     "GRANT ALL ON SCHEMA app TO clerk; GRANT UPDATE ON child TO clerk; SET ROLE clerk; TABLE child",
 ]

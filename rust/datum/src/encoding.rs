@@ -18,6 +18,7 @@ enum Conversion {
     /// One byte for each character. Those bytes are printable or undefined.
     CodePage(&'static web::Encoding),
     MultiByte(&'static web::Encoding),
+    /// The library lacks it, or maps some of its characters differently from PostgreSQL.
     Unsupported,
 }
 
@@ -65,10 +66,10 @@ static ALL: [(&str, &str, Conversion); 42] = [
         "shiftjis mskanji win932 windows932",
         MultiByte(&web::SHIFT_JIS_INIT),
     ),
-    ("BIG5", "win950 windows950", MultiByte(&web::BIG5_INIT)),
+    ("BIG5", "win950 windows950", Unsupported),
     ("GBK", "win936 windows936", MultiByte(&web::GBK_INIT)),
     ("UHC", "win949 windows949", MultiByte(&web::EUC_KR_INIT)),
-    ("GB18030", "", MultiByte(&web::GB18030_INIT)),
+    ("GB18030", "", Unsupported),
     ("JOHAB", "", Unsupported),
     ("SHIFT_JIS_2004", "", Unsupported),
 ];
@@ -140,6 +141,7 @@ impl Encoding {
     fn upper_half(self) -> &'static [Option<char>] {
         let char_of = |byte: u8| match self.conversion() {
             Iso(_) if byte < 0xa0 => Some(char::from(byte)),
+            CodePage(of) if of == web::WINDOWS_1255 && byte == 0xca => None,
             Iso(of) | CodePage(of) => {
                 // Browsers have two Belarusian letters there.
                 let is_extended = of == web::KOI8_U && matches!(byte, 0xae | 0xbe);

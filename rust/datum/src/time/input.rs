@@ -167,11 +167,14 @@ fn offset_zone(text: &str) -> Parsed<Zone> {
     let (is_west, digits) = split_sign(text);
     let fields = digits
         .trim_start()
+        .trim_end_matches(':')
         .split(':')
         .map(integer)
         .collect::<Parsed<Vec<_>>>()?;
     let (hours, minutes, seconds) = match fields[..] {
-        [packed] if digits.trim_start().len() > 2 => (packed / 100, packed % 100, 0),
+        [packed] if digits.trim_start().len() > 2 && !digits.ends_with(':') => {
+            (packed / 100, packed % 100, 0)
+        }
         [hours] => (hours, 0, 0),
         [hours, minutes] => (hours, minutes, 0),
         [hours, minutes, seconds] => (hours, minutes, seconds),
@@ -320,7 +323,14 @@ impl Fields {
             "at" | "on" => Ok(()),
             "j" | "jd" | "julian" => {
                 scanner.skip_space();
-                self.set_days(integer(scanner.digits())? - EPOCH_JULIAN_DAY)
+                self.set_days(integer(scanner.digits())? - EPOCH_JULIAN_DAY)?;
+                if !scanner.eat(".") {
+                    return Ok(());
+                }
+                let fraction: f64 = format!("0.{}", scanner.digits())
+                    .parse()
+                    .map_err(|_| Fault::Syntax)?;
+                set(&mut self.time, (fraction * DAY_US as f64) as i64)
             }
             "am" | "pm" => set(&mut self.is_pm, word == "pm"),
             "ad" | "bc" => set(&mut self.is_bc, word == "bc"),

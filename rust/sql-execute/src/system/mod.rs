@@ -65,6 +65,7 @@ pub use operators::OPERATORS;
 pub use procedures::{Procedure, procedures};
 pub use row_types::find_types;
 pub use rows::Rows;
+pub use settings::settings as setting_rows;
 pub use shared::has_passwords;
 pub use standard::routine_rows;
 pub use types::default_class_name;

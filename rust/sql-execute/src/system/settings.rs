@@ -17,7 +17,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
 
 /// The rows of `pg_settings`.
 #[rustfmt::skip]
-pub(super) fn settings(d: &Directory) -> Rows {
+pub fn settings(d: &Directory) -> Rows {
     let defaults = Settings::default();
     let initial = d.settings.initial.as_deref().unwrap_or(&defaults);
     let entry = |of: &Definition| {

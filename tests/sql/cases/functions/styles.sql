@@ -271,3 +271,10 @@ SELECT convert_from('\x95', 'SJIS');
 ! 22021
 SELECT convert_to('a', 'morse');
 ! 22023
+
+-- Rare forms of input.
+SELECT timestamptz 'J2460000.25+02', timestamptz '2024-01-01 12:00+10:';
+: timestamptz timestamp with time zone | timestamptz timestamp with time zone
+| 2023-02-24 04:00:00+00 | 2024-01-01 02:00:00+00
+SELECT time '12:00 Europe/Berlin';
+! 22007

@@ -130,3 +130,7 @@ SET TRANSACTION SNAPSHOT 'none';
 ! 25001
 ROLLBACK;
 = ROLLBACK
+
+SELECT set_config(name, 'hex', false) FROM pg_show_all_settings() WHERE name = 'bytea_output';
+: set_config text
+| hex

@@ -15,6 +15,7 @@ use crate::client::{
 use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
 use crate::settings::{IDENTITY, Settings};
+use crate::system::setting_rows;
 
 const WARNING: SqlState = SqlState("01000");
 
@@ -57,18 +58,16 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     }),
 ];
 
-pub(super) const SETS: &[(&str, Set)] = &[(
-    "pg_listening_channels() pg_listening_channels:text stable",
-    |env, _| {
-        let channels = env
-            .run
-            .settings
-            .session
-            .iter()
-            .flat_map(|of| of.channels.lock().clone());
+#[rustfmt::skip]
+pub(super) const SETS: &[(&str, Set)] = &[
+    ("pg_listening_channels() pg_listening_channels:text stable", |env, _| {
+        let channels = env.run.settings.session.iter().flat_map(|of| of.channels.lock().clone());
         Ok(channels.map(|name| vec![Datum::text(name)]).collect())
-    },
-)];
+    }),
+    ("pg_show_all_settings() name:text setting:text unit:text category:text short_desc:text extra_desc:text context:text \
+      vartype:text source:text min_val:text max_val:text enumvals:text[] boot_val:text reset_val:text sourcefile:text \
+      sourceline:int4 pending_restart:bool stable", |env, _| Ok(setting_rows(&*env.directory()?))),
+];
 
 #[expect(clippy::unnecessary_wraps, reason = "it is the body of a function")]
 pub(super) fn connection_id(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {

@@ -76,7 +76,7 @@ pub(super) fn in_field(error: Error, column: &str, text: Option<&str>) -> Error 
         (Some(text), _) if text.eq_ignore_ascii_case(column) => {
             Some("add HEADER if the first line names the columns")
         }
-        (Some("" | "NULL" | "null" | "NA" | "N/A" | "\\N"), _) => {
+        (Some("" | "NULL" | "null" | "NA" | "N/A" | "n/a" | "\\N"), _) => {
             Some("if this stands for null, say so with NULL or FORCE_NULL")
         }
         (Some(_), SqlState::DATETIME_FIELD_OVERFLOW) => {
@@ -124,13 +124,12 @@ pub(super) fn wrong_width(record: &Record, names: &[String], options: &Options) 
 }
 
 /// Checks the first record for `HEADER MATCH`.
-pub(super) fn match_header(header: &Record, names: &[String]) -> Result<()> {
+pub(super) fn match_header(header: &Record, names: &[String], options: &Options) -> Result<()> {
     let (got, expected) = (header.fields.len(), names.len());
     if got != expected {
-        return fail(
-            BAD_FORMAT,
-            format!("wrong number of fields in header line: got {got}, expected {expected}"),
-        );
+        let message =
+            format!("wrong number of fields in header line: got {got}, expected {expected}");
+        return Err(wrong_width(header, names, options).with(Field::Message, message));
     }
     for (at, name) in names.iter().enumerate() {
         let (got, number) = (

@@ -267,7 +267,7 @@ impl Ddl<'_> {
                 records.next(&[], &mut record)?;
             }
             if options.header == Header::Matching {
-                faults::match_header(&record, &names)?;
+                faults::match_header(&record, &names, options)?;
             }
             while records.next(&rules, &mut record)? {
                 count += 1;
