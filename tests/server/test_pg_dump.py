@@ -93,6 +93,26 @@ def test_extensions_move_in_both_directions(twins, move):
         assert dump_of(twins, move(source, "theirs")) == dump_of(twins, theirs)
 
 
+def test_keys_and_collations_move_in_both_directions(twins, move):
+    script = """
+        CREATE COLLATION loose (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+        COMMENT ON COLLATION loose IS 'ignores case';
+        CREATE TABLE t (n numeric PRIMARY KEY, word text COLLATE loose UNIQUE NULLS NOT DISTINCT, doc jsonb,
+            name text COLLATE "de-x-icu" CHECK (name ~ '^a'), twice numeric GENERATED ALWAYS AS (n * 2) STORED);
+        CREATE TABLE u (id int, n numeric REFERENCES t, PRIMARY KEY (id) INCLUDE (n) DEFERRABLE);
+        CREATE INDEX ON t (((doc ->> 'k')::int) DESC NULLS LAST, name COLLATE "C") INCLUDE (n) WHERE doc ? 'k';
+        CREATE INDEX ON t USING hash (doc);
+        CREATE INDEX ON t (lower(name) text_pattern_ops);
+        CREATE VIEW v AS SELECT name COLLATE loose AS name FROM t ORDER BY word COLLATE "sv-x-icu";
+        INSERT INTO t VALUES (1.50, 'Word', '{"k": 1}', 'a');
+    """
+    ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
+    for url in (ours, theirs):
+        twins.psql(url, "--command", script)
+    for source in (ours, move(theirs, "ours")):
+        assert dump_of(twins, move(source, "theirs")) == dump_of(twins, theirs)
+
+
 def test_one_table_can_be_chosen(twins, move):
     ours, theirs = (move(source, "theirs", "plain", "--table=log") for source in (twins.ours, twins.theirs))
     assert twins.query(ours, "SELECT note FROM log") == [("two\nlines",)]
