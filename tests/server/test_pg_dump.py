@@ -95,6 +95,7 @@ def test_extensions_move_in_both_directions(twins, move):
 
 def test_keys_and_collations_move_in_both_directions(twins, move):
     script = """
+        ALTER SCHEMA public OWNER TO admin;
         CREATE COLLATION loose (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
         COMMENT ON COLLATION loose IS 'ignores case';
         CREATE TABLE t (n numeric PRIMARY KEY, word text COLLATE loose UNIQUE NULLS NOT DISTINCT, doc jsonb,

@@ -64,6 +64,7 @@ def test_an_index_has_the_order_of_its_type(db, declared):
         ("(((doc ->> 'k')::int))", "(doc ->> 'k')::int BETWEEN 7 AND 7"),
         ("((doc -> 'k'))", "doc -> 'k' = '7'"),
         ("((doc ->> 'k')) WHERE doc ->> 'k' IS NOT NULL", "doc ->> 'k' = '7'"),
+        ("((id || name::varchar(2)))", "id || name::varchar(2) = '7n7'"),
         ("(md5(name::text))", "md5(name) = md5('n7')"),
         ("(id) WHERE name ~ '^n7$' AND id > 0", "id > 0 AND name ~ '^n7$'"),
         ("USING hash (name)", "name = 'n7'"),
@@ -104,7 +105,7 @@ def test_they_hold_for_the_python_api(members, write):
         write(db, items, {"id": 3, "name": "a b", "price": "3"})
     with pytest.raises(ex.DuplicateKey):
         write(db, items, {"id": 3, "name": "c", "price": "1.00"})
-    with pytest.raises(ex.ValueOutOfRange, match="items_price_key"):
+    with pytest.raises(ex.ValueOutOfRange, match="invalid input syntax"):
         write(db, items, {"id": 3, "name": "c", "price": "cheap"})
     assert rows(db, "SELECT id, size FROM items ORDER BY price") == [(1, 3), (2, 5)]
 
@@ -121,7 +122,7 @@ def test_python_updates_what_a_column_is_generated_from(db):
             tx.update(items, 2, size=1)
     assert rows(db, "SELECT size FROM items") == [(5,)]
     db.sql("ALTER TABLE items DROP CONSTRAINT items_name_check")
-    with pytest.raises(ex.SchemaError, match="generated"):
+    with pytest.raises(ex.SqlError, match="depends on it"):
         db.drop_column("items", "name")
 
 

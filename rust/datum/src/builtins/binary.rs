@@ -101,6 +101,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("length(bytea, text) int4", |_, a| {
         Ok(Datum::Int(decoded(a)?.chars().count() as i64))
     }),
+    scalar("getdatabaseencoding() name stable", |_, _| {
+        Ok(Datum::text("UTF8"))
+    }),
     scalar("pg_client_encoding() name stable", |c, _| {
         Ok(Datum::text(c.styles.encoding.name()))
     }),

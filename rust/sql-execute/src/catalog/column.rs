@@ -241,6 +241,8 @@ impl SqlColumn {
                 Ok(Datum::Char(padded.into()))
             }
             (Type::Json, _) => Ok(Datum::Json(text.into())),
+            // An argument of a SQL call has no name.
+            (ty, _) if self.name.is_empty() => Datum::parse(&Context::default(), text, ty),
             (ty, _) => Datum::parse(&Context::default(), text, ty).map_err(|error| {
                 let message = format!("column \"{}\" holds an invalid value: {error}", self.name);
                 Error::new(error.state(), message)

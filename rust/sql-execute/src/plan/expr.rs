@@ -269,6 +269,13 @@ impl Expr {
     /// The volatility of this operation alone.
     pub fn own_volatility(&self) -> Volatility {
         match &self.kind {
+            // PostgreSQL expands the concatenation of a text and another value to a cast.
+            ExprKind::Call(function, of)
+                if function.name == "||"
+                    && of.iter().all(|of| cast_is_immutable(of.ty, Type::Text)) =>
+            {
+                Volatility::Immutable
+            }
             ExprKind::Call(function, _) => function.volatility,
             ExprKind::Cast(operand) if !cast_is_immutable(operand.ty, self.ty) => {
                 Volatility::Stable
@@ -280,7 +287,6 @@ impl Expr {
         }
     }
 
-    /// Whether two evaluations on one row may differ.
     /// Whether it has one value for all time. As in PostgreSQL, a literal is read once, when it is declared.
     pub fn is_fixed(&self) -> bool {
         !self.contains(&|part| {
@@ -290,6 +296,7 @@ impl Expr {
         })
     }
 
+    /// Whether two evaluations on one row may differ.
     pub fn is_volatile(&self) -> bool {
         self.contains(&|expr| expr.own_volatility() == Volatility::Volatile)
     }

@@ -156,6 +156,8 @@ impl Translator<'_> {
                 *expr = Expr::clone(operand);
                 return self.normalize(expr, slots, depth + 1);
             }
+            // A length is stored as a part of its type, and `text` takes none.
+            ExprKind::Modify(..) if expr.ty == Type::Text => expr.ty = Type::Varchar,
             ExprKind::Slot(slot) => *slot = slots.iter().rposition(|known| known == slot)?,
             ExprKind::Let(slot, ..) | ExprKind::TestArray(slot, ..) => {
                 slots.push(*slot);

@@ -35,9 +35,9 @@ fn compile(code: &str) -> Result<SqlRoutine> {
             "an expression that a newer release has stored",
         ));
     };
-    let column = |(ty, modifier)| SqlColumn::new("?column?".to_owned(), ty, modifier);
+    let column = |(ty, modifier)| SqlColumn::new(String::new(), ty, modifier);
     let arguments: Vec<SqlColumn> = arguments.into_iter().map(column).collect::<Result<_>>()?;
-    let result = column(result)?;
+    let result = SqlColumn::new("?column?".to_owned(), result.0, result.1)?;
     let compute = move |values: Vec<StoredDatum<'_>>| {
         let mut row = vec![Datum::Null; slots];
         for ((slot, column), value) in row.iter_mut().zip(&arguments).zip(values) {

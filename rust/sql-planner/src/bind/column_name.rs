@@ -6,7 +6,7 @@ use sqlparser::ast;
 use crate::syntax::{name_of, name_parts, type_of};
 
 /// The name that PostgreSQL gives a column without an alias, and whether a cast around it keeps that name.
-pub(super) fn name_for(tree: &ast::Expr) -> Option<(String, bool)> {
+pub fn name_for(tree: &ast::Expr) -> Option<(String, bool)> {
     use ast::Expr as Tree;
     let of_type = |data_type| {
         // The name of a type that is not built in is its last part.

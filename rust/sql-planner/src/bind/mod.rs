@@ -125,6 +125,7 @@ struct Binder<'a> {
 }
 
 pub use changing::writable_columns;
+pub use column_name::name_for;
 pub use names::Namespace;
 pub use partial_index::{conjuncts, stored_form, unproven_parts};
 pub use user_types::{DomainRule, bind_domain_check, bind_domain_default, bind_domain_rules};

@@ -7,6 +7,7 @@ use sqlparser::ast;
 use super::constraints::Target;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
+use crate::bind::name_for;
 use crate::catalog::{SqlTable, note, tuning};
 use crate::error::{OrSql, fail};
 use crate::syntax::name_of;
@@ -186,23 +187,8 @@ fn numbered(labels: impl Iterator<Item = String>) -> Vec<String> {
 }
 
 /// What a part contributes to the generated name of its index.
-fn label(mut expr: &ast::Expr) -> String {
-    while let ast::Expr::Nested(inner)
-    | ast::Expr::Cast { expr: inner, .. }
-    | ast::Expr::Collate { expr: inner, .. } = expr
-    {
-        expr = inner;
-    }
-    let name = match expr {
-        ast::Expr::Identifier(name) => Some(name),
-        ast::Expr::Function(function) => function
-            .name
-            .0
-            .last()
-            .and_then(ast::ObjectNamePart::as_ident),
-        _ => None,
-    };
-    name.map_or_else(|| "expr".to_owned(), name_of)
+fn label(expr: &ast::Expr) -> String {
+    name_for(expr).map_or_else(|| "expr".to_owned(), |(name, _)| name)
 }
 
 /// The name and the value of a storage parameter, which the parser reads as an expression.
