@@ -2,7 +2,7 @@
 
 import psycopg
 import pytest
-from psycopg.errors import FeatureNotSupported, InsufficientPrivilege
+from psycopg.errors import InsufficientPrivilege
 
 from tests.sql import postgres
 from tests.sql.statements import run
@@ -81,7 +81,7 @@ def test_no_setting_makes_a_role_a_superuser(shop):
         with pytest.raises(psycopg.OperationalError, match="permission denied"):
             shop.connect(user="ann", options=f"-c {name}=admin")
         with shop.connect(user="ann") as connection:
-            with pytest.raises(FeatureNotSupported):
+            with pytest.raises(InsufficientPrivilege):
                 connection.execute(f"SELECT set_config('{name}', 'admin', false)")
             connection.execute("DISCARD ALL")
             assert connection.execute("SELECT current_user, session_user").fetchall() == [("ann", "ann")]

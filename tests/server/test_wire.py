@@ -68,7 +68,7 @@ def test_a_change_runs_once_however_often_its_portal_is_executed(served, connect
         ([parse("select $1::int"), bind(b"\0", binary=1), SYNC], ["1", "ERROR 22P03"]),
         ([parse("select $1::text"), bind(b"a\0b"), SYNC], ["1", "ERROR 22021"]),
         ([parse("select 1"), bind(binary=2), SYNC], ["1", "ERROR 08P01"]),
-        ([parse("select $1", oids=(869,)), SYNC], ["ERROR 0A000"]),
+        ([parse("select $1", oids=(600,)), SYNC], ["ERROR 0A000"]),
         ([query(b"select '\xff'\0")], ["ERROR 22021"]),
         ([query(b"select 1")], ["ERROR 08P01"]),
         ([query(b"select 1\0 where false\0")], ["ERROR 08P01"]),

@@ -5,24 +5,19 @@ mod ends;
 mod faults;
 mod format;
 mod options;
+mod rows;
 
 use std::io::{self, BufRead};
 
-use aurora_datum::{
-    Coercion, Context, Datum, Modifier, Result, SqlState, Type, apply_modifier, decode_text,
-};
+use aurora_datum::{Result, SqlState};
 use aurora_engine::{LockMode, LockWaiting, Txn};
-use aurora_page::{DataType, Value};
 use aurora_session::{Engine, Waiter};
 use sqlparser::ast::{self, CopySource};
 
 use super::{Ddl, ignoring_foreign_keys};
-use crate::bind::{DomainRule, bind_default, bind_domain_rules};
-use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
+use crate::catalog::SqlTable;
 use crate::error::{OrSql, fail};
-use crate::execute::stored_value;
-use crate::plan::{Expr, ExprKind};
-use crate::syntax::{self, Parsed, copy_clauses, parse_expr, refuse};
+use crate::syntax::{self, Parsed, copy_clauses};
 use binary::Tuples;
 use ends::End;
 use faults::Lines;
@@ -31,13 +26,6 @@ use options::{Header, Options};
 
 /// Rows between two checks for an interrupt.
 const CHECK_ROWS: u64 = 256;
-
-/// Where the values of a column come from.
-enum Source {
-    Field(usize),
-    Default(Expr),
-    Number,
-}
 
 /// Reads records in either kind of format.
 enum Reader<'a> {
@@ -223,32 +211,7 @@ impl Ddl<'_> {
         let rules: Vec<_> = counts_bare
             .zip(options.chosen("force_null", &names)?)
             .collect();
-        let (mut sources, mut slots) = (Vec::new(), 0);
-        for (position, column) in table.columns.iter().enumerate() {
-            sources.push(
-                match (
-                    positions.iter().position(|listed| *listed == position),
-                    &column.effective_default(),
-                ) {
-                    (Some(field), _) => Source::Field(field),
-                    (None, ColumnDefault::Auto { .. }) => Source::Number,
-                    (None, ColumnDefault::None) => Source::Default(Expr::null(column.ty)),
-                    (None, ColumnDefault::Value(value)) => {
-                        Source::Default(Expr::constant(value.clone(), column.ty))
-                    }
-                    (None, ColumnDefault::Expression(text)) => {
-                        let (expr, needed) = bind_default(text, &parse_expr(text)?, column)?;
-                        slots = needed.max(slots);
-                        Source::Default(expr)
-                    }
-                },
-            );
-        }
-        let domains = domain_tests(table, &sources, &mut slots)?;
-        let condition = condition
-            .map(|tree| self.copy_condition(tree, table, &sources))
-            .transpose()?;
-        let slots = condition.as_ref().map_or(slots, |of| of.1.max(slots));
+        let maker = self.row_maker(table, &positions, condition, options.is_binary)?;
         let (mut input, path) = (
             end.input(self.waiter, names.len(), options.is_binary)?,
             end.name(),
@@ -261,7 +224,7 @@ impl Ddl<'_> {
         );
         rows.blame_rows();
         rows.set_bulk_numbers(self.settings.bulk_numbers);
-        let read = self.evaluating(slots, |evaluate| {
+        let read = self.evaluating(maker.slots, |evaluate| {
             let mut record = Record::default();
             if options.header != Header::Absent {
                 records.next(&[], &mut record)?;
@@ -277,60 +240,11 @@ impl Ddl<'_> {
                 if record.fields.len() != names.len() {
                     return Err(faults::wrong_width(&record, &names, options));
                 }
-                if let Some((condition, _)) = &condition {
-                    // A row that is left out need not satisfy the constraints.
-                    let values =
-                        sources
-                            .iter()
-                            .zip(&table.columns)
-                            .map(|(source, column)| match source {
-                                Source::Field(field) => {
-                                    self.read_field(record.field(*field), column, options.is_binary)
-                                }
-                                Source::Default(expr) if !expr.is_volatile() => evaluate(expr, &[]),
-                                _ => Ok(Datum::Null),
-                            });
-                    let values = values.collect::<Result<Vec<_>>>()?;
-                    if !matches!(evaluate(condition, &values)?, Datum::Bool(true)) {
-                        continue;
-                    }
+                if maker.wants(&record, evaluate)? {
+                    let row = maker.row(&record, evaluate)?;
+                    lines.add_row(records.line());
+                    rows.push(row).or_sql()?;
                 }
-                // One check of the encoding serves all fields.
-                let text = (!options.is_binary)
-                    .then(|| decode_text(&record.bytes).ok())
-                    .flatten();
-                let mut row = Vec::with_capacity(sources.len());
-                for (position, source) in sources.iter().enumerate() {
-                    let column = &table.columns[position];
-                    row.push(match source {
-                        Source::Field(field) => {
-                            let text = text.and_then(|text| record.field_in(text, *field));
-                            match text.and_then(|text| plain_value(text, column, self.context)) {
-                                Some(value) => value,
-                                None => {
-                                    let datum = self.read_field(
-                                        record.field(*field),
-                                        column,
-                                        options.is_binary,
-                                    )?;
-                                    stored_value(table, position, &datum)?
-                                }
-                            }
-                        }
-                        Source::Default(expr) => {
-                            stored_value(table, position, &evaluate(expr, &[])?)?
-                        }
-                        Source::Number => Value::Null,
-                    });
-                }
-                for (position, test) in &domains {
-                    evaluate(
-                        test,
-                        &[table.columns[*position].to_datum(row[*position].as_ref())?],
-                    )?;
-                }
-                lines.add_row(records.line());
-                rows.push(row).or_sql()?;
             }
             Ok(())
         });
@@ -352,7 +266,7 @@ impl Ddl<'_> {
             io::copy(&mut input, &mut io::sink()).map_err(|error| io_error(error, path))?;
         }
         self.settings
-            .count(table.table(), crate::client::Event::Insert, count);
+            .count(table.table(), crate::client::Event::Insert, lines.row_count);
         let written = match self.is_alone && self.settings.bulk_copy {
             true => rows.finish_before_commit(),
             false => rows.finish(),
@@ -362,95 +276,4 @@ impl Ddl<'_> {
             placed(error, line)
         })
     }
-
-    /// Binds the condition after WHERE. Returns it with the number of its slots.
-    fn copy_condition(
-        &self,
-        tree: &ast::Expr,
-        table: &SqlTable,
-        sources: &[Source],
-    ) -> Result<(Expr, usize)> {
-        let (condition, slots) = self.bind_on_row(tree, table.name(), &table.columns, true)?;
-        let is_computed_later = |slot: usize| match sources.get(slot) {
-            None | Some(Source::Field(_)) => false,
-            Some(Source::Default(expr)) => {
-                expr.is_volatile() || table.columns[slot].generation.is_some()
-            }
-            Some(_) => true,
-        };
-        let reads_one = condition
-            .contains(&|part| matches!(part.kind, ExprKind::Slot(slot) if is_computed_later(slot)));
-        refuse(&[(reads_one, "a condition of COPY on a generated value")])?;
-        Ok((condition, slots))
-    }
-
-    fn read_field(
-        &self,
-        field: Option<&[u8]>,
-        column: &SqlColumn,
-        is_binary: bool,
-    ) -> Result<Datum> {
-        let value = match field {
-            None => return Ok(Datum::Null),
-            Some(bytes) if is_binary => Datum::from_binary(self.context, bytes, column.ty),
-            Some(bytes) => {
-                decode_text(bytes).and_then(|text| Datum::parse(self.context, text, column.ty))
-            }
-        };
-        let value =
-            value.and_then(|value| apply_modifier(value, column.modifier, Coercion::Assignment));
-        value.map_err(|error| {
-            let text = field
-                .filter(|_| !is_binary)
-                .and_then(|bytes| decode_text(bytes).ok());
-            faults::in_field(error, &column.name, text)
-        })
-    }
-}
-
-/// The columns whose domains have constraints, each with an expression that fails if slot 0 violates one.
-fn domain_tests(
-    table: &SqlTable,
-    sources: &[Source],
-    slots: &mut usize,
-) -> Result<Vec<(usize, Expr)>> {
-    let mut tests = Vec::new();
-    for (position, column) in table.columns.iter().enumerate() {
-        if column.declared().0.is_constrained()
-            && matches!(sources[position], Source::Field(_) | Source::Default(_))
-            && column.generation.is_none()
-        {
-            *slots += 1;
-            tests.push((
-                position,
-                DomainRule::guard(bind_domain_rules(column, 0, slots)?, Expr::boolean(true))?,
-            ));
-        }
-    }
-    Ok(tests)
-}
-
-/// The stored value of a field, if its column takes that without rounding or padding. Any other field, and any error, is
-/// left to the general path.
-#[inline]
-fn plain_value(text: &str, column: &SqlColumn, context: &Context) -> Option<Value> {
-    let is_exact = match (column.ty, column.stored, column.modifier) {
-        (Type::Text | Type::Varchar, DataType::Text, modifier) => {
-            let fits = !matches!(modifier, Modifier::Length(most) if text.len() > most as usize);
-            return fits.then(|| Value::Text(text.to_owned()));
-        }
-        (Type::Char, DataType::Text, Modifier::Length(most)) => {
-            // It is stored without its padding.
-            let fits = text.len() <= most as usize;
-            return fits.then(|| Value::Text(text.trim_end_matches(' ').to_owned()));
-        }
-        (Type::Timestamp | Type::TimestampTz, _, Modifier::None) => column.is_native(),
-        (Type::Numeric, DataType::Decimal { precision, scale }, modifier) => {
-            let (precision, scale) = (precision.into(), scale.into());
-            modifier == Modifier::Numeric { precision, scale }
-        }
-        (ty, ..) => matches!(ty, Type::Int2 | Type::Int4 | Type::Int8 | Type::Date),
-    };
-    let datum = is_exact.then(|| Datum::parse(context, text, column.ty))?;
-    crate::catalog::key_value(column.stored, &datum.ok()?)
 }
