@@ -142,6 +142,15 @@ def test_a_rewrite_of_many_rows_computes_them(db):
     assert rows(db, "SELECT half FROM t WHERE n = 4000.0") == [(2000,)]
 
 
+def test_whole_rows_are_refused_where_a_collation_matters(db):
+    db.sql("CREATE COLLATION loose (provider = icu, locale = 'und-u-ks-level2', deterministic = false)")
+    db.sql("CREATE TABLE t AS SELECT 'a' COLLATE \"en-x-icu\" AS w")
+    db.sql("CREATE TABLE u AS SELECT w, w COLLATE loose AS v FROM t")
+    assert rows(db, "SELECT count(DISTINCT t), min(t::text) FROM t") == [(1, "(a)")]
+    for query in ["SELECT r FROM (SELECT t FROM t) s (r) ORDER BY r", "SELECT DISTINCT u FROM u"]:
+        assert state(db, query) == "0A000"
+
+
 def test_a_database_has_a_default_collation(db):
     db.sql("CREATE DATABASE d TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'de' LOCALE 'de_DE.UTF-8'")
     assert rows(db, "SELECT datlocprovider, daticulocale FROM pg_database WHERE datname = 'd'") == [("i", "de")]

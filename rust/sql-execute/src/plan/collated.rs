@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use aurora_datum::{Body, Datum, Function, Result, interrupt};
+use aurora_datum::{Body, Datum, Function, Result, Type, interrupt};
 
 use super::Expr;
 use crate::catalog::TextCollation;
@@ -14,6 +14,8 @@ pub enum Derivation {
     #[default]
     Inherited,
     Database,
+    /// The value is a row, and one of its fields has this ICU collation. A nondeterministic one is preferred.
+    Field(&'static TextCollation),
     /// From a column.
     Implicit(&'static TextCollation),
     /// From two columns that differ. That is an error only where a collation is needed.
@@ -26,7 +28,7 @@ pub enum Derivation {
 
 impl Derivation {
     pub fn merged(self, other: Derivation) -> Derivation {
-        use Derivation::{Conflict, Database, Explicit, Implicit, Mismatch};
+        use Derivation::{Conflict, Database, Explicit, Field, Implicit, Mismatch};
         match (self, other) {
             (Mismatch, _) | (_, Mismatch) => Mismatch,
             (Explicit(one), Explicit(other)) if one != other => Mismatch,
@@ -34,6 +36,8 @@ impl Derivation {
             (Conflict, _) | (_, Conflict) => Conflict,
             (Implicit(one), Implicit(other)) if one != other => Conflict,
             (Implicit(one), _) | (_, Implicit(one)) => Implicit(one),
+            (Field(one), Field(other)) if one.locale.is_deterministic => Field(other),
+            (Field(one), _) | (_, Field(one)) => Field(one),
             _ => Database,
         }
     }
@@ -67,15 +71,39 @@ impl Derivation {
 
 impl Expr {
     pub fn derivation(&self) -> Derivation {
-        match self.shape.collation {
-            _ if !TextCollation::applies_to(self.ty) => Derivation::Database,
-            Derivation::Inherited => {
-                let mut merged = Derivation::Database;
-                self.each_operand(&mut |operand| merged = merged.merged(operand.derivation()));
-                merged
-            }
-            known => known,
+        if self.ty.scalar() == Type::Record {
+            return self.row_derivation();
         }
+        let mut merged = Derivation::Database;
+        match self.shape.collation {
+            _ if !TextCollation::applies_to(self.ty) => {}
+            Derivation::Inherited => {
+                self.each_operand(&mut |operand| merged = merged.merged(operand.derivation()))
+            }
+            known => merged = known,
+        }
+        match merged {
+            Derivation::Field(_) => Derivation::Database,
+            other => other,
+        }
+    }
+
+    fn row_derivation(&self) -> Derivation {
+        let as_field = |derivation| match derivation {
+            Derivation::Field(of) | Derivation::Implicit(of) | Derivation::Explicit(of)
+                if of.locale.is_icu =>
+            {
+                Derivation::Field(of)
+            }
+            _ => Derivation::Database,
+        };
+        let mut merged = as_field(self.shape.collation);
+        if self.shape.collation == Derivation::Inherited {
+            self.each_operand(&mut |operand| {
+                merged = merged.merged(as_field(operand.derivation()))
+            });
+        }
+        merged
     }
 
     pub fn derived(mut self, from: Derivation) -> Expr {

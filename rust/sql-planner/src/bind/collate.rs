@@ -138,11 +138,21 @@ impl Binder<'_> {
         comparison: Comparison,
         values: impl IntoIterator<Item = &'e Expr> + Clone,
     ) -> Result<KeyRule> {
-        self.collation_for(values)
-            .map(|collation| match comparison {
-                Comparison::Eq | Comparison::Ne => KeyRule::for_equality(collation),
-                _ => KeyRule::for_order(collation),
-            })
+        let rule = |collation| match comparison {
+            Comparison::Eq | Comparison::Ne => KeyRule::for_equality(collation),
+            _ => KeyRule::for_order(collation),
+        };
+        let rows = values
+            .clone()
+            .into_iter()
+            .filter(|value| value.ty.scalar() == Type::Record);
+        match Derivation::of_all(rows) {
+            Derivation::Field(collation) if !rule(Some(collation)).is_plain() => Err(
+                Error::unsupported("comparing whole rows that have a collated field")
+                    .with_hint("list their fields"),
+            ),
+            _ => self.collation_for(values).map(rule),
+        }
     }
 
     /// What a value is sorted by, or with [`Comparison::Eq`] grouped by.

@@ -4,6 +4,7 @@
 
 use aurora_datum::{Result, SqlState, Type};
 
+use crate::bind::collate::unkeyed;
 use crate::bind::expr::{negated_if, record};
 use crate::bind::function::resolve;
 use crate::bind::literal::integer_constant;
@@ -77,8 +78,9 @@ impl Binder<'_> {
     fn precedes(&mut self, order: &[SortKey], row: Vec<Expr>, if_tied: bool) -> Result<Expr> {
         let mut cases = Vec::new();
         for (key, value) in order.iter().zip(row) {
-            let ty = aurora_datum::common_type(&[key.value.ty, value.ty], "WITHIN GROUP")?;
-            let (own, value) = (key.value.clone(), self.cast(value, ty)?);
+            let own = unkeyed(&key.value).clone();
+            let ty = aurora_datum::common_type(&[own.ty, value.ty], "WITHIN GROUP")?;
+            let value = self.cast(value, ty)?;
             let by_nulls = negated_if(!key.nulls_first, own.clone().tested_for_null());
             let comparison = if key.descending {
                 Comparison::Gt

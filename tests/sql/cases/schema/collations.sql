@@ -248,3 +248,7 @@ DROP COLLATION IF EXISTS ci;
 SELECT to_regclass('by_phone'), to_regclass('v'), * FROM copied WHERE de = 'a';
 : to_regclass regclass | to_regclass regclass | de text | more text
 | NULL | NULL | a | NULL
+
+SELECT rank('b') WITHIN GROUP (ORDER BY k COLLATE "en-x-icu"), getdatabaseencoding() FROM unnest('{a,B,c}'::text[]) k;
+: rank bigint | getdatabaseencoding name
+| 2 | UTF8

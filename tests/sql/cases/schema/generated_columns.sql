@@ -139,3 +139,29 @@ CREATE TABLE bad (a int DEFAULT 1 GENERATED ALWAYS AS (1) STORED);
 ! 42601
 CREATE TABLE bad (a int GENERATED ALWAYS AS (1) STORED REFERENCES t ON DELETE SET NULL);
 ! 42601
+
+CREATE TABLE written (n int PRIMARY KEY, f float8, shown text GENERATED ALWAYS AS (n || ' ' || f || f::text) STORED);
+= CREATE TABLE
+INSERT INTO written VALUES (1, 0.1) RETURNING shown;
+: shown text
+| 1 0.10.1
+= INSERT 0 1
+MERGE INTO written USING (VALUES (1), (2)) s (n) ON written.n = s.n
+    WHEN MATCHED THEN UPDATE SET f = 2 WHEN NOT MATCHED THEN INSERT VALUES (s.n, 3);
+= MERGE 2
+SELECT shown FROM written ORDER BY n;
+: shown text
+| 1 22
+| 2 33
+CREATE DOMAIN small AS int CHECK (VALUE < 10);
+= CREATE DOMAIN
+CREATE TYPE two AS (a int, b int);
+= CREATE TYPE
+CREATE TABLE typed (n int, s small GENERATED ALWAYS AS (n * 2) STORED, t two GENERATED ALWAYS AS ((n, n + 1)) STORED);
+= CREATE TABLE
+INSERT INTO typed VALUES (1) RETURNING s, t::text;
+: s integer | t text
+| 2 | (1,2)
+= INSERT 0 1
+INSERT INTO typed VALUES (5);
+! 23514

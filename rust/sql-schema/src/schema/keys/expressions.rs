@@ -35,6 +35,20 @@ fn reads_label(part: &Expr) -> bool {
     matches!(&part.kind, ExprKind::Cast(_) if part.ty.as_enum().is_some() && !part.slots().is_empty())
 }
 
+/// Whether it reads a literal, or writes a float or a `bytea` as text. PostgreSQL counts those as immutable although
+/// settings affect them. A stored call writes them in the default styles.
+fn counts_as_immutable(part: &Expr) -> bool {
+    let is_written = |of: &Expr| {
+        part.ty.is_string() && matches!(of.ty, Type::Float4 | Type::Float8 | Type::Bytea)
+    };
+    part.own_volatility() == Volatility::Immutable
+        || match &part.kind {
+            ExprKind::Cast(of) => of.ty == Type::Unknown || is_written(of),
+            ExprKind::Call(function, of) => function.name == "||" && of.iter().any(is_written),
+            _ => false,
+        }
+}
+
 /// Whether an operation can give another result for the same operands. Functions such as `concat` are stable only
 /// because they accept dates.
 fn may_vary(part: &Expr) -> bool {
@@ -42,10 +56,8 @@ fn may_vary(part: &Expr) -> bool {
         |of: &[Expr]| !of.is_empty() && of.iter().chain([part]).all(|of| ignores_settings(of.ty));
     reads_label(part)
         || match (&part.kind, part.own_volatility()) {
-            (_, Volatility::Immutable) => false,
-            (ExprKind::Cast(of), _) => {
-                of.ty != Type::Unknown && !ignores(std::slice::from_ref(&**of))
-            }
+            _ if counts_as_immutable(part) => false,
+            (ExprKind::Cast(of), _) => !ignores(std::slice::from_ref(&**of)),
             (ExprKind::Call(function, of), Volatility::Stable) => {
                 !matches!(function.body, Body::Scalar(_)) || !ignores(of)
             }
@@ -54,9 +66,9 @@ fn may_vary(part: &Expr) -> bool {
 }
 
 pub(super) fn check_immutable(bound: &Expr, message: &str) -> Result<()> {
-    match bound.is_fixed() && !bound.contains(&reads_label) {
-        true => Ok(()),
-        false => fail(SqlState::INVALID_OBJECT_DEFINITION, message),
+    match bound.contains(&|part| !counts_as_immutable(part) || reads_label(part)) {
+        false => Ok(()),
+        true => fail(SqlState::INVALID_OBJECT_DEFINITION, message),
     }
 }
 
