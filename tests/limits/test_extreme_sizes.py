@@ -74,6 +74,12 @@ VALUES: dict[str, list[Any]] = {
     "timestamp with time zone": ["4714-11-25 BC", "294246-12-31"],
     "interval": ["1 us", "2147483647 mons 2147483647 days"],
     "uuid": ["f" * 32],
+    "bit": ["10" * (TEXT_BYTES // 2), "1" * 5000 + "0"],
+    "bit varying": ["10" * (TEXT_BYTES // 2), "1"],
+    "money": ["92233720368547758.07", "-92233720368547758.08"],
+    "inet": ["255.255.255.255", "::/0"],
+    "numrange": [f"[{NUMBERS[2]},{NUMBERS[0]}]", "(,)"],
+    "nummultirange": ["{" + ",".join(f"[{n},{n}.5)" for n in range(ITEMS)) + "}", "{(,)}"],
     "citext": TEXTS[:4],
     "hstore": [",".join(f"{n}=>{n}" for n in range(ITEMS)), f"a=>{TEXTS[0]},b=>{TEXTS[4]}"],
     "jsonpath": ["$" + ".**" * 40, "$.** < $.**", "-" * 19_000 + "$", "$" + " * $" * 9000, "$.**.datetime()"],
@@ -82,8 +88,11 @@ VALUES: dict[str, list[Any]] = {
     "double precision[]": [[0.5] * ITEMS],
     "numeric[]": ["{" + ",".join(["1e100000"] * 2000) + "}", "{" + ",".join(["1e-16383"] * ITEMS) + "}"],
 }
+# The plain names of these types mean a length of 1.
+WITHOUT_LENGTH = {"character": "bpchar", "bit": '"bit"'}
 # What stands for a parameter of any type, and for an array of it.
 ELEMENTS = ["text", "numeric", "integer"]
+RANGES = {"anyrange": "numrange", "anymultirange": "nummultirange"}
 
 # MySQL converts every argument, so its functions get these whatever they declare.
 MYSQL_MOMENTS = ["9999-12-31 23:59:59", "838:59:59", TEXTS[4]]
@@ -131,8 +140,9 @@ def calls() -> Iterator[Call]:
             if name.startswith("mysql_"):
                 yield Call("mysql", f"{name.removeprefix('mysql_')}({', '.join(['{}'] * len(types))})", types)
                 continue
-            for element in ELEMENTS if any("any" in ty for ty in types) else ELEMENTS[:1]:
-                array = {"anyarray": f"{element}[]", "anycompatiblearray": f"{element}[]"}
+            elements = ELEMENTS if any("any" in ty for ty in types) else ELEMENTS[:1]
+            for element in ["numeric"] if RANGES.keys() & types else elements:
+                array = {"anyarray": f"{element}[]", "anycompatiblearray": f"{element}[]"} | RANGES
                 exact = [array.get(ty, element if "any" in ty else ty) for ty in types]
                 yield Call("postgresql", form_of(name, len(types)), exact)
     for source in ("text", "numeric", "jsonb", "bytea", "numeric[]"):
@@ -166,7 +176,7 @@ def statement(call: Call) -> str:
     def parameter(number: int, ty: str) -> str:
         if call.dialect == "mysql":
             return "?"
-        return f"ROW(${number}::text)" if ty == "record" else f"${number}::{'bpchar' if ty == 'character' else ty}"
+        return f"ROW(${number}::text)" if ty == "record" else f"${number}::{WITHOUT_LENGTH.get(ty, ty)}"
 
     expression = call.form.format(*(parameter(number, ty) for number, ty in enumerate(call.types, 1)))
     return f"SELECT count(x) FROM (SELECT {expression} AS x) s"

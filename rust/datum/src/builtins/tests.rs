@@ -47,6 +47,7 @@ fn inputs(ty: Type) -> &'static str {
             _ => inputs(Type::Text),
         },
         Type::Array(Type::Text) => "{}|{é,1}|{NULL}|{-2147483648}|{{a,b},{c,d}}",
+        Type::Array(Type::Custom(_)) => "{}|{NULL}",
         Type::Array(_) => {
             "{}|{1,NULL}|{{1,0},{0,1}}|[2147483646:2147483646]={1}|[-2147483648:-2147483648]={-1}"
         }

@@ -29,6 +29,12 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     variadic!("jsonb_extract_path_text", "(jsonb, text[]) text"),
     variadic!("num_nonnulls", "(anyarray) int4"),
     variadic!("num_nulls", "(anyarray) int4"),
+    variadic!("datemultirange", "(daterange[]) datemultirange"),
+    variadic!("int4multirange", "(int4range[]) int4multirange"),
+    variadic!("int8multirange", "(int8range[]) int8multirange"),
+    variadic!("nummultirange", "(numrange[]) nummultirange"),
+    variadic!("tsmultirange", "(tsrange[]) tsmultirange"),
+    variadic!("tstzmultirange", "(tstzrange[]) tstzmultirange"),
 ];
 
 /// Calls a function with the elements of the last argument in its place.

@@ -41,3 +41,6 @@ CREATE VIEW v AS SELECT format('%s%s', VARIADIC ARRAY[1, 2]), substring('abcd' S
 SELECT * FROM v;
 : format text | substring text | tail text | ltrim text | overlay text | normalize text | is_normalized boolean | composed boolean
 | 12 | bc | cd | "a " | axc | fi | f | t
+SELECT int4multirange(VARIADIC ARRAY[int4range(1, 3), int4range(2, 5)])::text;
+: int4multirange text
+| {[1,5)}

@@ -40,6 +40,8 @@ SELECT crypt('pw', h) = h, crypt('other', h) = h FROM unnest(ARRAY[crypt('pw', g
 | t | f
 | t | f
 SELECT left(gen_salt('bf'), 7), length(gen_salt('bf')), length(gen_salt('md5'));
+: left text | length integer | length integer
+| $2a$06$ | 29 | 11
 SELECT gen_salt('md5', 5);
 ! 22023
 SELECT gen_salt('bf', 3);

@@ -121,3 +121,5 @@ SELECT unistr('\D83D');
 SELECT parse_ident('a.');
 ! 22023
 SELECT int8send(-2), float4send(1.5), uuid_send('00010203-0405-0607-0809-0a0b0c0d0e0f');
+: int8send bytea | float4send bytea | uuid_send bytea
+| \xfffffffffffffffe | \x3fc00000 | \x000102030405060708090a0b0c0d0e0f

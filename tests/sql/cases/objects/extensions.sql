@@ -163,3 +163,22 @@ INSERT INTO t (name) VALUES ('x') RETURNING *;
 SELECT to_regclass('v'), to_regclass('t_digest'), count(*) FROM pg_extension;
 : to_regclass regclass | to_regclass regclass | count bigint
 | NULL | NULL | 1
+CREATE EXTENSION citext;
+= CREATE EXTENSION
+CREATE EXTENSION pgcrypto;
+= CREATE EXTENSION
+CREATE DOMAIN email AS citext CHECK (VALUE ~ '^[a-z]+@');
+= CREATE DOMAIN
+CREATE TABLE u (e email, name text, hash bytea GENERATED ALWAYS AS (digest(name, 'md5')) STORED);
+= CREATE TABLE
+INSERT INTO u VALUES ('ANN@x', 'a') RETURNING e = 'ann@X'::citext, hash;
+: ?column? boolean | hash bytea
+| t | \x0cc175b9c0f1b6a831c399e269772661
+= INSERT 0 1
+DROP EXTENSION citext;
+! 2BP01
+DROP EXTENSION citext, pgcrypto CASCADE;
+= DROP EXTENSION
+SELECT *, to_regtype('email') FROM u;
+: name text | to_regtype regtype
+| a | NULL

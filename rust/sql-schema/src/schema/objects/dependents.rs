@@ -123,7 +123,7 @@ pub(super) fn views_with_type(directory: &Directory, oid: u32) -> Vec<&Arc<Objec
 }
 
 /// The domains, their checks, and the fields of composite types that have one of some types or expressions.
-fn types_that(
+pub(super) fn types_that(
     directory: &Directory,
     has_type: &dyn Fn(Type) -> bool,
     has_expr: &dyn Fn(&DomainExpr) -> bool,
@@ -218,8 +218,7 @@ fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
                 .map(|object| of_object(directory, object))
                 .unwrap_or_default();
         }
-        Item::Member(..) => return Default::default(),
-        Item::TypePart(..) => return Default::default(),
+        Item::Member(..) | Item::TypePart(..) => return Default::default(),
         Item::Table(table) => (table, None),
         Item::Default(table, column) | Item::Column(table, column) => (table, Some(column)),
     };

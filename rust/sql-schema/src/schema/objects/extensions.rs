@@ -1,8 +1,8 @@
 //! CREATE EXTENSION and ALTER EXTENSION, and what depends on an extension.
 
-use aurora_datum::{Error, Extension, Result, SqlState};
+use aurora_datum::{Error, Extension, Result, SqlState, Type};
 
-use super::dependents::Item;
+use super::dependents::{Item, types_that};
 use crate::catalog::{FullName, Object, ObjectBody, is_system_schema, missing};
 use crate::error::fail;
 use crate::schema::Ddl;
@@ -62,6 +62,8 @@ pub(super) fn dependents(directory: &Directory, extension: &Object) -> Vec<Item>
     let mut items: Vec<Item> = members
         .map(|(table, name)| Item::Member(table, name))
         .collect();
+    let is_own = |ty: Type| ty.extension() == Some(extension.name.name.as_str());
+    items.extend(types_that(directory, &is_own, &|expr| names_it(&expr.text)));
     for relation in directory.relations() {
         if relation
             .as_view()
@@ -73,9 +75,10 @@ pub(super) fn dependents(directory: &Directory, extension: &Object) -> Vec<Item>
             continue;
         };
         for column in relation.attributes.iter() {
-            if column.ty.extension() == Some(extension.name.name.as_str()) {
+            let is_in_default = column.default.as_ref().is_some_and(names_it);
+            if is_own(column.ty) || is_in_default && column.generated_in.is_some() {
                 items.push(Item::Column(table.name.clone(), column.name.clone()));
-            } else if column.default.as_ref().is_some_and(names_it) {
+            } else if is_in_default {
                 items.push(Item::Default(table.name.clone(), column.name.clone()));
             }
         }
