@@ -126,6 +126,18 @@ def test_python_updates_what_a_column_is_generated_from(db):
         db.drop_column("items", "name")
 
 
+def test_python_does_not_mistake_a_key_for_a_hidden_row_id(db):
+    db.sql("CREATE TABLE t (n numeric PRIMARY KEY)")
+    db.sql("INSERT INTO t VALUES (50), (1)")
+    table = db.table("t", rows="dict")
+    with db.transaction() as tx:
+        for call in (tx.get, tx.delete):
+            with pytest.raises(ex.SchemaError, match="not stored by its primary key"):
+                call(table, 1)
+    with pytest.raises(ex.DuplicateKey):
+        db.upsert_many(table, [{"n": "1.0"}])
+
+
 def test_copy_leaves_generated_columns_out(db, tmp_path):
     db.sql(ITEMS)
     path = tmp_path / "items"

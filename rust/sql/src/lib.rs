@@ -31,7 +31,9 @@ pub use catalog::mysql::{
     MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,
     StoredColumn, collated_column, member_name, mysql_name, mysql_string, namespace_in,
 };
-pub use catalog::{DEFAULT_DATABASE, FullName, declared_type, is_domain_check, kind_of_object};
+pub use catalog::{
+    DEFAULT_DATABASE, FullName, declared_type, is_domain_check, kind_of_object, primary_index,
+};
 pub use client::{
     Activity, Client, Encryption, Notice, Notification, Signal, Transport, is_standby,
 };

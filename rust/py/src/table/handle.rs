@@ -400,6 +400,7 @@ impl PyTable {
 
     /// The encoded key of a value, or of a tuple of values for a key of several columns.
     pub fn key(&self, object: &Bound<'_, PyAny>) -> PyResult<KeyBuf> {
+        self.check_keyed(object.py())?;
         let parts = self.schema_ref().key();
         if let [part] = parts {
             let column = self.schema_ref().key_column(*part);
@@ -419,6 +420,7 @@ impl PyTable {
 
     /// The encoded bound of a range: the values of the key's first columns.
     pub fn bound(&self, object: &Bound<'_, PyAny>) -> PyResult<KeyBuf> {
+        self.check_keyed(object.py())?;
         match object.cast::<PyTuple>() {
             Ok(values) if (1..=self.schema_ref().key().len()).contains(&values.len()) => {
                 self.prefix_of(values)
@@ -426,6 +428,18 @@ impl PyTable {
             Ok(_) => Err(self.wrong_key(object, "a tuple of at most")),
             Err(_) => self.prefix_of(&PyTuple::new(object.py(), [object])?),
         }
+    }
+
+    /// Refuses a key if the declared primary key is an index, because its value would be taken for a hidden row ID.
+    fn check_keyed(&self, py: Python<'_>) -> PyResult<()> {
+        if self.hidden.is_none() || aurora_sql::primary_index(&self.table).is_none() {
+            return Ok(());
+        }
+        let message = format!(
+            "table {:?} is not stored by its primary key; find its rows with SQL or a query",
+            self.table.name
+        );
+        Err(Raise::new(py, "SchemaError", message).err())
     }
 
     fn prefix_of(&self, values: &Bound<'_, PyTuple>) -> PyResult<KeyBuf> {
