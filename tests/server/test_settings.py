@@ -29,6 +29,8 @@ def test_a_setting_that_would_change_results_is_refused(connection, setting):
 @pytest.mark.parametrize(
     "definition",
     [
+        "DOMAIN d AS date CHECK (VALUE > '{}')",
+        "DOMAIN d AS date DEFAULT '{}'::date",
         "VIEW v AS SELECT date '{}'",
         "TABLE t (d date CHECK (d > '{}'))",
         "TABLE t (n int DEFAULT current_date - '{}'::date)",

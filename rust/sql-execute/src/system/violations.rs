@@ -194,13 +194,18 @@ impl Directory {
                 self.attribute(index.table, number)
                     .map_or(Type::Text, |of| of.ty)
             };
-            self.key_text(
-                index
-                    .parts
-                    .iter()
-                    .map(|part| (&*part.text, ty(part.column))),
-                values,
-            )
+            let columns = index
+                .parts
+                .iter()
+                .map(|part| (&*part.text, ty(part.column)));
+            // The engine puts JSON in quotes.
+            let unquoted = columns.clone().zip(values).map(|((_, ty), text)| {
+                serde_json::from_str::<String>(text)
+                    .ok()
+                    .filter(|_| ty == Type::Jsonb)
+                    .unwrap_or_else(|| text.clone())
+            });
+            self.key_text(columns, &Vec::from_iter(unquoted))
         });
         let error = about_table(Error::new(SqlState::UNIQUE_VIOLATION, message), table)
             .with(Field::Constraint, name);

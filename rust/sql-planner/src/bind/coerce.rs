@@ -78,6 +78,7 @@ impl Binder<'_> {
         if value.ty == to || to == Type::Unknown {
             return Ok(value);
         }
+        let value = self.in_iso_form(&value, to).unwrap_or(value);
         match (&value.kind, value.ty, to) {
             (ExprKind::Constant(Datum::Null), ..) => return Ok(Expr::null(to)),
             (ExprKind::Constant(Datum::Text(text)), Type::Unknown, _) => {

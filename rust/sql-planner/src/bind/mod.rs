@@ -100,8 +100,8 @@ struct Binder<'a> {
     /// The views that are being expanded, innermost last, and the number of all so far.
     views: Vec<Arc<Object>>,
     view_count: usize,
-    /// Whether the text is the query of a new view.
-    defines_view: bool,
+    /// Whether the text will be stored as that of a view or a domain.
+    keeps_text: bool,
     /// Whether `t.*` in a row or in parentheses is one value, as it was for the views of earlier releases.
     keeps_rows_whole: bool,
     /// The parts of the expressions that aliases and aggregates have repeated.
@@ -158,7 +158,7 @@ pub fn bind_view(
     names: &Namespace<'_>,
 ) -> Result<(Statement, Vec<Use>)> {
     let mut binder = Binder::of_statement(text, names, &[]);
-    binder.defines_view = true;
+    binder.keeps_text = true;
     query_with_uses(binder, query)
 }
 
@@ -277,7 +277,7 @@ impl<'a> Binder<'a> {
             assumed: Vec::new(),
             views: Vec::new(),
             view_count: 0,
-            defines_view: false,
+            keeps_text: false,
             keeps_rows_whole: false,
             copied_parts: 0,
             uses: Vec::new(),

@@ -28,7 +28,7 @@ mod tables;
 
 use std::sync::Arc;
 
-use aurora_datum::{Context, Error, Result, SqlState};
+use aurora_datum::{Context, Error, Result, SqlState, Styles};
 use aurora_engine::{Attempt, SchemaChange, Subject, Table};
 use aurora_session::{Database, SchemaEditor, Transaction};
 use sqlparser::ast::{self, Statement};
@@ -123,7 +123,16 @@ impl<'a> Ddl<'a> {
 
     /// Runs a statement that was put together from the catalog's texts. The positions of its errors refer to that text.
     fn run_generated(&self, text: &str) -> Result<()> {
-        let ddl = Ddl { text, ..*self };
+        // Those texts are in the default styles.
+        let (mut settings, mut context) = (Settings::clone(self.settings), self.context.clone());
+        context.styles = Styles::default();
+        Arc::make_mut(&mut settings.path).styles = context.styles;
+        let ddl = Ddl {
+            text,
+            settings: &Arc::new(settings),
+            context: &context,
+            ..*self
+        };
         match syntax::parse(text)? {
             Parsed::Sql(tree) => ddl.run(&tree).map(drop),
             Parsed::Table(statement) => ddl.run_table(&statement, Arguments::NONE).map(drop),

@@ -278,3 +278,20 @@ SELECT timestamptz 'J2460000.25+02', timestamptz '2024-01-01 12:00+10:';
 | 2023-02-24 04:00:00+00 | 2024-01-01 02:00:00+00
 SELECT time '12:00 Europe/Berlin';
 ! 22007
+
+-- Definitions keep their meaning for a session with another order of day and month.
+CREATE VIEW instants AS SELECT '01/02/2024 1:00'::timestamptz AS a, '01/02/2024 1:00+05'::timestamptz AS b;
+= CREATE VIEW
+CREATE DOMAIN recent AS date CHECK (VALUE > '01/02/2024');
+= CREATE DOMAIN
+CREATE TABLE checked (d date CHECK (d > '01/02/2024'), r recent, z timestamptz DEFAULT least(now(), '01/02/2024'));
+= CREATE TABLE
+SET DateStyle = DMY;
+= SET
+ALTER TABLE checked ALTER d TYPE timestamp;
+= ALTER TABLE
+INSERT INTO checked VALUES ('2024-01-15', '2024-01-15');
+= INSERT 0 1
+SELECT * FROM instants, checked;
+: a timestamp with time zone | b timestamp with time zone | d timestamp without time zone | r date | z timestamp with time zone
+| 2024-01-02 01:00:00+00 | 2024-01-01 20:00:00+00 | 2024-01-15 00:00:00 | 2024-01-15 | 2024-01-02 00:00:00+00

@@ -87,6 +87,7 @@ fn new_expr(
     bind: impl FnOnce(&mut Binder<'_>, &sqlparser::ast::Expr) -> Result<Expr>,
 ) -> Result<DomainExpr> {
     let mut binder = Binder::new("", Some(names));
+    binder.keeps_text = true;
     parse_expr(&text)
         .and_then(|tree| bind(&mut binder, &tree))
         .map_err(Error::without_position)?;
