@@ -35,7 +35,7 @@ def test_defaults_and_checks_serve_the_python_api_after_a_restart(tmp_path):
             tx.insert(db.table("t"), {"tags": "a=>1"})
         with pytest.raises(au.AuroraError, match="t_tags_check"), db.transaction() as tx:
             tx.insert(db.table("t"), {"tags": "b=>1"})
-        assert db.sql("SELECT id FROM t WHERE id <> uuid_nil()").item().version == 4
+        assert db.sql("SELECT id FROM t WHERE id <> uuid_nil()").to_list()[0][0].version == 4
 
 
 def test_an_extension_belongs_to_one_database_and_one_owner():
@@ -44,7 +44,7 @@ def test_an_extension_belongs_to_one_database_and_one_owner():
             db.sql(statement)
         with db.sql_session(user="app") as guest:
             guest.sql("CREATE EXTENSION IF NOT EXISTS unaccent")
-            assert guest.sql("SELECT unaccent('é')").item() == "e"
+            assert guest.sql("SELECT unaccent('é')").to_list() == [("e",)]
             for statement in ["CREATE EXTENSION hstore", "DROP EXTENSION unaccent"]:
                 with pytest.raises(au.SqlError) as caught:
                     guest.sql(statement)

@@ -430,7 +430,8 @@ impl Objects {
     /// The enum, or the array type of one, with this OID.
     pub fn type_with(&self, oid: u32) -> Option<Type> {
         let element = self.get(EnumType::element_oid(oid))?.as_type()?;
-        if element.oid() == oid {
+        // A view names an extension's type by the OID of the extension.
+        if EnumType::element_oid(oid) == oid {
             Some(element)
         } else {
             element.array()
