@@ -199,3 +199,21 @@ def test_settings_limits_and_default_privileges_are_dumped(twins):
         twins.psql(url, "--command", script)
         found.append(re.findall(r"(?m)^(?:ALTER|GRANT|REVOKE) (?!SCHEMA).*", twins.run("pg_dump", url, "--create")))
     assert found[0] == found[1]
+
+
+def test_views_keep_their_check_options_and_rare_clauses(twins, move):
+    script = """
+        CREATE TABLE t (a int, b int);
+        CREATE VIEW own AS SELECT a, b FROM t WHERE a > 0 WITH LOCAL CHECK OPTION;
+        CREATE VIEW every AS SELECT a FROM own WITH CHECK OPTION;
+        CREATE VIEW frames AS SELECT sum(a) OVER (PARTITION BY b ORDER BY a ROWS 1 PRECEDING EXCLUDE TIES) AS total
+            FROM t, ROWS FROM (generate_series(1, 2), generate_series(1, 3)) r (x, y);
+        CREATE VIEW walk AS WITH RECURSIVE w (n) AS (SELECT 1 AS n UNION ALL SELECT b FROM t, w WHERE a = n)
+            SEARCH DEPTH FIRST BY n SET place CYCLE n SET seen USING path SELECT n, seen FROM w;
+    """
+    ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
+    for url in (ours, theirs):
+        twins.psql(url, "--command", script)
+    expected = dump_of(twins, theirs).split("CREATE TABLE")[1]
+    for source in (ours, move(theirs, "ours")):
+        assert dump_of(twins, move(source, "theirs")).split("CREATE TABLE")[1] == expected

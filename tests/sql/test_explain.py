@@ -2,6 +2,7 @@
 
 import json
 import re
+from xml.etree import ElementTree
 
 import pytest
 
@@ -125,7 +126,7 @@ def test_options_switch_figures_on_and_off(db):
 
 @pytest.mark.parametrize(
     ("options", "state"),
-    [("TIMING", "22023"), ("FORMAT x", "22023"), ("FAST", "42601"), ("COSTS 7", "42601"), ("FORMAT XML", "0A000")],
+    [("TIMING", "22023"), ("FORMAT x", "22023"), ("FAST", "42601"), ("COSTS 7", "42601"), ("SETTINGS", "0A000")],
 )
 def test_a_bad_option_is_refused(db, options, state):
     with pytest.raises(au.exceptions.SqlError) as raised:
@@ -153,3 +154,16 @@ def test_mysql_gets_the_same_figures(db):
         )
     assert db.sql(f"EXPLAIN FORMAT=JSON {query}", dialect="mysql").columns == ["EXPLAIN"]
     assert document(db, f"EXPLAIN ANALYZE FORMAT=JSON {query}", dialect="mysql")["Plan"]["Actual Rows"] == 10
+
+
+def test_yaml_and_xml_have_the_keys_of_json(db):
+    query = "(SELECT n FROM generate_series(1, 3) n WHERE n < 2) ORDER BY n"
+    assert db.sql(f"EXPLAIN {query}").to_list()[0][0].startswith("Sort")
+    [([expected],)] = db.sql(f"EXPLAIN (FORMAT JSON) {query}").to_list()
+    [(yaml,)] = db.sql(f"EXPLAIN (FORMAT YAML) {query}").to_list()
+    assert yaml.startswith('- Plan: \n    Node Type: "Sort"\n')
+    assert '\n    Plans: \n      - Parent Relationship: "Outer"\n        Node Type: ' in yaml
+    [(xml,)] = db.sql(f"EXPLAIN (FORMAT XML) {query}").to_list()
+    plan = ElementTree.fromstring(xml).find("{*}Query/{*}Plan")
+    assert [item.text for item in plan.find("{*}Sort-Key")] == expected["Plan"]["Sort Key"]
+    assert plan.findtext("{*}Plans/{*}Plan/{*}Filter") == expected["Plan"]["Plans"][0]["Filter"]

@@ -62,7 +62,7 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Context, Datum, Result, interrupt};
 use aurora_session::{Thread, Transaction};
 
-pub use explain::{Explain, Explained};
+pub use explain::{Explain, ExplainFormat, Explained};
 pub use external::{resolve_external, target_of};
 pub use host::{Host, Timed, Via};
 pub use key_ranges::intervals;

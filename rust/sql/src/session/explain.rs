@@ -5,7 +5,7 @@ use sqlparser::ast;
 
 use super::outcome::Outcome;
 use crate::error::fail;
-use crate::execute::Explain;
+use crate::execute::{Explain, ExplainFormat};
 use crate::plan::OutputColumn;
 use crate::syntax::{Dialect, refuse};
 
@@ -42,7 +42,11 @@ pub(super) fn explained(
         analyze: *analyze,
         verbose: *verbose,
         costs: true,
-        is_json,
+        format: if is_json {
+            ExplainFormat::Json
+        } else {
+            ExplainFormat::Text
+        },
         ..Explain::default()
     };
     let (mut timing, mut summary) = (None, None);
@@ -72,10 +76,14 @@ pub(super) fn explained(
             "settings" | "wal" if flag()? => return unsupported(),
             "settings" | "wal" => {}
             "format" => match argument.as_str() {
-                "text" | "json" => explain.is_json = argument == "json",
-                "xml" | "yaml" => return unsupported(),
+                "text" => explain.format = ExplainFormat::Text,
+                "json" => explain.format = ExplainFormat::Json,
+                "yaml" => explain.format = ExplainFormat::Yaml,
+                "xml" => explain.format = ExplainFormat::Xml,
                 _ => {
-                    let fault = format!("EXPLAIN has no format \"{argument}\"; use TEXT or JSON");
+                    let fault = format!(
+                        "EXPLAIN has no format \"{argument}\"; use TEXT, JSON, YAML or XML"
+                    );
                     return fail(SqlState::INVALID_PARAMETER_VALUE, fault);
                 }
             },
@@ -100,7 +108,7 @@ pub(super) fn explained(
 
 /// The only column of the result.
 pub(super) fn column(options: Explain, dialect: Dialect) -> OutputColumn {
-    match (options.is_json, dialect) {
+    match (options.format == ExplainFormat::Json, dialect) {
         (false, _) => OutputColumn::text("QUERY PLAN"),
         (true, Dialect::MySql) => OutputColumn::text("EXPLAIN"),
         (true, Dialect::Postgres) => OutputColumn {

@@ -3,11 +3,11 @@
 //! | module | contents |
 //! |---|---|
 //! | `scan`, `operators`, `change`, `identity` | what each operator does |
-//! | `report`, `json` | the described plan, as text and as JSON |
+//! | `report`, `document` | the described plan, as text and as JSON, YAML or XML |
 
 mod change;
+mod document;
 mod identity;
-mod json;
 mod operators;
 mod report;
 mod scan;
@@ -40,7 +40,16 @@ pub struct Explain {
     pub timing: bool,
     pub summary: bool,
     pub buffers: bool,
-    pub is_json: bool,
+    pub format: ExplainFormat,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum ExplainFormat {
+    #[default]
+    Text,
+    Json,
+    Yaml,
+    Xml,
 }
 
 /// What is known about a statement that is to be explained, before it runs.
@@ -89,9 +98,9 @@ pub(super) fn statement(
         planning: explained.planning,
         execution: ran.map(|(cost, _)| cost.time),
     };
-    Ok(match options.is_json {
-        true => vec![report.json(options)],
-        false => report.lines(options),
+    Ok(match options.format {
+        ExplainFormat::Text => report.lines(options),
+        _ => vec![report.document(options)],
     })
 }
 

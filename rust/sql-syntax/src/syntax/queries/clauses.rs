@@ -134,6 +134,17 @@ impl Edits<'_> {
         }
     }
 
+    /// After EXPLAIN, the parser would take a query in parentheses for the options.
+    pub(super) fn explained_query(&mut self) {
+        self.whole_table(1);
+        if *self.token(1) == Token::LParen
+            && (*self.token(2) == Token::LParen
+                || self.has_any(2, &["select", "with", "values", "table"]))
+        {
+            self.insert(1, [Token::LParen, word("COSTS"), Token::RParen]);
+        }
+    }
+
     /// `t.*::text` becomes `(t.*)::text`.
     pub(super) fn cast_of_row(&mut self, cast: usize) {
         if cast >= 3

@@ -77,6 +77,7 @@ pub(in crate::syntax) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpa
             K::CURRENT => edits.current_of(at),
             K::FOR => edits.locking_clause(at),
             K::FETCH => edits.late_fetch(at),
+            K::EXPLAIN if at == 0 => edits.explained_query(),
             K::EXCLUDE => edits.exclusion(at),
             K::PRECEDING | K::FOLLOWING => edits.frame_offset(at),
             K::ROWS => edits.rows_from(at),

@@ -1,14 +1,16 @@
-//! A described plan as JSON, with PostgreSQL's names and shape. Keys keep their order, so the text is written directly.
+//! A described plan as JSON, YAML or XML, with PostgreSQL's names and shape.
+//!
+//! Keys keep their order, so the text is written directly.
 
 use std::fmt::Display;
 
 use aurora_runtime::NodeReport;
 
-use super::Explain;
 use super::report::{Actual, Entry, Report};
+use super::{Explain, ExplainFormat};
 use crate::recurse;
 
-struct Json {
+struct Document {
     options: Explain,
     text: String,
     depth: usize,
@@ -25,41 +27,68 @@ fn list(items: &[String]) -> String {
     )
 }
 
+/// A JSON literal as the content of an XML element.
+fn xml_content(literal: &str) -> String {
+    match serde_json::from_str::<serde_json::Value>(literal) {
+        Ok(serde_json::Value::String(text)) => text
+            .replace('&', "&amp;")
+            .replace('<', "&lt;")
+            .replace('>', "&gt;"),
+        Ok(serde_json::Value::Array(items)) => items
+            .iter()
+            .map(|item| ["<Item>", &xml_content(&item.to_string()), "</Item>"].concat())
+            .collect(),
+        _ => literal.to_owned(),
+    }
+}
+
+/// What a list or an object is a part of.
+#[derive(Clone, Copy, PartialEq)]
+enum Within {
+    Nothing,
+    Array,
+    Object,
+}
+
 impl Report {
-    pub fn json(&self, options: Explain) -> String {
-        let mut json = Json {
+    pub fn document(&self, options: Explain) -> String {
+        let mut document = Document {
             options,
             text: String::new(),
             depth: 0,
         };
-        json.nested(['[', ']'], |json| {
-            json.object(|json| {
-                json.key("Plan");
-                json.nested(['{', '}'], |json| json.entry(&self.root, &self.shared));
+        document.nested("explain", Within::Nothing, ['[', ']'], |document| {
+            document.object("Query", |document| {
+                document.nested("Plan", Within::Object, ['{', '}'], |document| {
+                    document.entry(&self.root, &self.shared)
+                });
                 if self.threads > 1 {
-                    json.value("Threads", self.threads);
+                    document.value("Threads", self.threads);
                 }
                 if self.spilled_bytes > 0 {
-                    json.value("Temporary File Bytes", self.spilled_bytes);
+                    document.value("Temporary File Bytes", self.spilled_bytes);
                 }
                 for (label, time) in self.times(options) {
-                    json.value(label, format_args!("{time:.3}"));
+                    document.value(label, format_args!("{time:.3}"));
                 }
             });
         });
-        json.text
+        document.text
     }
 }
 
-impl Json {
+impl Document {
     fn new_line(&mut self) {
+        if self.text.is_empty() || self.text.ends_with("- ") {
+            return;
+        }
         self.text.push('\n');
         self.text.extend(std::iter::repeat_n("  ", self.depth));
     }
 
     /// Begins an element of an array, or a member of an object.
     fn item(&mut self) {
-        if !self.text.ends_with(['[', '{']) {
+        if self.options.format == ExplainFormat::Json && !self.text.ends_with(['[', '{']) {
             self.text.push(',');
         }
         self.new_line();
@@ -67,32 +96,73 @@ impl Json {
 
     fn key(&mut self, key: &str) {
         self.item();
-        self.text.extend([quoted(key).as_str(), ": "]);
+        self.text += &match self.options.format {
+            ExplainFormat::Xml => format!("<{}>", key.replace(' ', "-")),
+            ExplainFormat::Yaml => format!("{key}: "),
+            _ => format!("{}: ", quoted(key)),
+        };
     }
 
+    fn end_tag(&mut self, key: &str) {
+        self.text
+            .extend(["</", key.replace(' ', "-").as_str(), ">"]);
+    }
+
+    /// The value is a JSON literal, which is valid in YAML too.
     fn value(&mut self, key: &str, value: impl Display) {
         self.key(key);
-        self.text += &value.to_string();
+        if self.options.format == ExplainFormat::Xml {
+            self.text += &xml_content(&value.to_string());
+            self.end_tag(key);
+        } else {
+            self.text += &value.to_string();
+        }
     }
 
-    fn nested(&mut self, [open, close]: [char; 2], write: impl FnOnce(&mut Json)) {
-        self.text.push(open);
+    /// Outside of an object, only XML shows the name.
+    fn nested(
+        &mut self,
+        name: &str,
+        within: Within,
+        [open, close]: [char; 2],
+        write: impl FnOnce(&mut Document),
+    ) {
+        use ExplainFormat::{Json, Xml, Yaml};
+        let format = self.options.format;
+        match (format, within) {
+            (Yaml, Within::Nothing) => return write(self),
+            (Xml, Within::Nothing) => {
+                self.text += "<explain xmlns=\"http://www.postgresql.org/2009/explain\">"
+            }
+            (_, Within::Nothing) => {}
+            (Xml, _) | (_, Within::Object) => self.key(name),
+            (Yaml, Within::Array) => {
+                self.item();
+                self.text += "- ";
+            }
+            (_, Within::Array) => self.item(),
+        }
+        self.text.extend((format == Json).then_some(open));
         self.depth += 1;
         recurse(|| write(self));
         self.depth -= 1;
-        self.new_line();
-        self.text.push(close);
+        if format != Yaml {
+            self.new_line();
+            if format == Xml {
+                self.end_tag(name);
+            } else {
+                self.text.push(close);
+            }
+        }
     }
 
     /// An element of an array.
-    fn object(&mut self, write: impl FnOnce(&mut Json)) {
-        self.item();
-        self.nested(['{', '}'], write);
+    fn object(&mut self, name: &str, write: impl FnOnce(&mut Document)) {
+        self.nested(name, Within::Array, ['{', '}'], write);
     }
 
-    fn array(&mut self, key: &str, write: impl FnOnce(&mut Json)) {
-        self.key(key);
-        self.nested(['[', ']'], write);
+    fn array(&mut self, key: &str, write: impl FnOnce(&mut Document)) {
+        self.nested(key, Within::Object, ['[', ']'], write);
     }
 
     fn entry(&mut self, entry: &Entry, shared: &[(String, Entry)]) {
@@ -126,14 +196,14 @@ impl Json {
         if plans.is_empty() {
             return;
         }
-        self.array("Plans", |json| {
+        self.array("Plans", |document| {
             for (relationship, name, plan) in plans {
-                json.object(|json| {
-                    json.value("Parent Relationship", quoted(relationship));
+                document.object("Plan", |document| {
+                    document.value("Parent Relationship", quoted(relationship));
                     if let Some(name) = name {
-                        json.value("Subplan Name", quoted(name));
+                        document.value("Subplan Name", quoted(name));
                     }
-                    json.entry(plan, &[]);
+                    document.entry(plan, &[]);
                 });
             }
         });
@@ -148,9 +218,10 @@ impl Json {
         for same in lists.chunk_by(|a, b| a.0 == b.0) {
             match same {
                 [(key, items)] => self.value(key, list(items)),
-                sets => self.array("Grouping Sets", |json| {
+                sets => self.array("Grouping Sets", |document| {
                     for (key, items) in sets {
-                        json.object(|json| json.value(key, list(items)));
+                        document
+                            .object("Grouping Set", |document| document.value(key, list(items)));
                     }
                 }),
             }
@@ -206,13 +277,13 @@ impl Json {
         if nodes.is_empty() {
             return;
         }
-        self.array(key, |json| {
+        self.array(key, |document| {
             for node in nodes {
-                json.object(|json| {
-                    json.value("Name", quoted(&node.node));
-                    json.value("Pages", node.pages);
-                    if json.options.timing {
-                        json.value("Time", format_args!("{:.3}", node.took_us as f64 / 1e3));
+                document.object("Node", |document| {
+                    document.value("Name", quoted(&node.node));
+                    document.value("Pages", node.pages);
+                    if document.options.timing {
+                        document.value("Time", format_args!("{:.3}", node.took_us as f64 / 1e3));
                     }
                 });
             }
