@@ -2,7 +2,7 @@
 
 import json
 import re
-from xml.etree import ElementTree
+from xml.etree import ElementTree as ET
 
 import pytest
 
@@ -164,6 +164,6 @@ def test_yaml_and_xml_have_the_keys_of_json(db):
     assert yaml.startswith('- Plan: \n    Node Type: "Sort"\n')
     assert '\n    Plans: \n      - Parent Relationship: "Outer"\n        Node Type: ' in yaml
     [(xml,)] = db.sql(f"EXPLAIN (FORMAT XML) {query}").to_list()
-    plan = ElementTree.fromstring(xml).find("{*}Query/{*}Plan")
+    plan = ET.fromstring(xml).find("{*}Query/{*}Plan")
     assert [item.text for item in plan.find("{*}Sort-Key")] == expected["Plan"]["Sort Key"]
     assert plan.findtext("{*}Plans/{*}Plan/{*}Filter") == expected["Plan"]["Plans"][0]["Filter"]
