@@ -68,6 +68,7 @@ nav:
       - reference/sql-types.md
       - reference/keys.md
       - reference/collations.md
+      - reference/tables.md
       - reference/explain.md
       - reference/settings.md
       - reference/copy.md

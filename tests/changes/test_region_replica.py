@@ -460,3 +460,15 @@ def test_a_random_workload_reaches_a_replica_and_its_own_replica(tmp_path, seed)
             catch_up(chained, replica)
             assert contents(chained) == contents(source)
     assert au.verify(tmp_path / "eu").ok
+
+
+def test_rows_that_violate_a_constraint_which_is_not_valid_arrive(source, replica):
+    for statement in (
+        "create table u as select generate_series(1, 5000) as n",
+        "alter table u add check (n < 0) not valid, add foreign key (n) references t not valid",
+        "alter table u add primary key (n)",
+        "create database copy template aurora",
+    ):
+        source.sql(statement)
+    catch_up(replica, source)
+    assert contents(replica) == contents(source)

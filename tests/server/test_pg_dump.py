@@ -4,6 +4,7 @@ import re
 from decimal import Decimal
 from typing import Annotated
 
+import psycopg
 import pytest
 
 import aurora_engine as au
@@ -140,6 +141,37 @@ def test_a_dump_can_replace_what_it_has_restored(twins, move, tmp_path):
     twins.query(target, "DELETE FROM log")
     twins.run("pg_restore", target, "--clean", "--if-exists", "--single-transaction", tmp_path / "dump")
     assert dump_of(twins, target) == before
+
+
+STATES = """
+CREATE TABLE parent (a int, b int, PRIMARY KEY (a, b) WITH (fillfactor = 70)) WITH (autovacuum_enabled = off);
+CREATE UNLOGGED TABLE child (id serial, a int, b int, note text);
+INSERT INTO parent VALUES (1, 1);
+INSERT INTO child (a, b) VALUES (1, 1), (-1, NULL);
+ALTER TABLE child ADD CONSTRAINT link FOREIGN KEY (a, b) REFERENCES parent MATCH FULL ON DELETE SET NULL (b) NOT VALID;
+CREATE INDEX link ON child (a) WITH (fillfactor = 50);
+ALTER TABLE child CLUSTER ON link, REPLICA IDENTITY FULL, ALTER note SET STORAGE MAIN, ALTER a SET STATISTICS 5;
+CREATE STATISTICS pair (mcv) ON a, b FROM child;
+"""
+
+
+def test_tuning_and_the_states_of_constraints_are_dumped_but_no_temporary_table(twins, move):
+    ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
+    for url in (ours, theirs):
+        twins.psql(url, "--command", STATES + "ALTER TABLE child ADD CHECK (a > 0) NOT VALID")
+    with psycopg.connect(ours, autocommit=True) as other:
+        other.execute("CREATE TEMP TABLE scratch (id serial PRIMARY KEY)")
+        assert dump_of(twins, move(move(ours, "ours"), "theirs")) == dump_of(twins, theirs)
+
+
+def test_a_restore_with_disabled_triggers_keeps_orphans(twins, move, tmp_path):
+    source = twins.new_database("theirs")
+    twins.psql(source, "--command", STATES)
+    target = move(source, "ours", "custom")
+    twins.query(target, "TRUNCATE parent, child")
+    twins.run("pg_restore", target, "--data-only", "--disable-triggers", "--single-transaction", tmp_path / "dump")
+    assert twins.query(target, "SELECT a FROM child ORDER BY a") == [(-1,), (1,)]
+    assert twins.query(target, "INSERT INTO child (a, b) VALUES (2, 2)") == "23503"
 
 
 class Account(

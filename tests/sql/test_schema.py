@@ -230,10 +230,6 @@ def test_columns_are_widened_in_place(db):
     "statement",
     [
         "CREATE TEMP TABLE u (a int)",
-        "CREATE TABLE u (LIKE t)",
-        "CREATE TABLE u (a int) WITH (fillfactor = 70)",
-        "VACUUM FULL",
-        "VACUUM (ANALYZE, VERBOSE)",
         "CREATE TABLE u (a int) PARTITION BY RANGE (a)",
         "CREATE TABLE u (a point)",
         "CREATE TABLE u (a date CHECK (a < now()))",

@@ -29,6 +29,10 @@ def pytest_sessionstart(session):
             connection.exec_driver_sql("CREATE SCHEMA test_schema")
             connection.exec_driver_sql("CREATE SCHEMA test_schema_2")
 
+    @provision.temp_table_keyword_args.for_db("aurora")
+    def temporary_keywords(cfg, engine):
+        return {"prefixes": ["TEMPORARY"]}
+
     @provision.set_default_schema_on_connection.for_db("aurora")
     def set_default_schema(cfg, connection, schema):
         connection.execute(f"SET search_path = {schema}")

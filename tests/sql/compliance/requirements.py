@@ -21,15 +21,13 @@ SUPPORTED = """
     supports_bitwise_not supports_bitwise_or supports_bitwise_shift supports_bitwise_xor supports_distinct_on
     table_ddl_if_exists table_value_constructor timestamp_microseconds tuple_in unicode_ddl
     unique_constraints_reflect_as_index update_from uuid_data_type views window_functions window_range
-    window_range_non_numeric window_range_numeric
+    window_range_non_numeric window_range_numeric create_temp_table_as has_temp_table temp_table_comment_reflection
+    temp_table_names temp_table_reflection temporary_tables temporary_views
     computed_columns computed_columns_default_persisted computed_columns_reflect_persisted computed_columns_stored
     column_collation_reflection
 """.split()
 
 EXCLUDED = {
-    "temporary tables are not supported": """
-        create_temp_table_as has_temp_table temp_table_comment_reflection temp_table_names temp_table_reflection
-        temporary_tables temporary_views""",
     "materialized views are not supported": "materialized_views materialized_views_reflect_pk",
     "time with time zone is not supported": "time_timezone",
     "a constant default is stored as its value, so 3 + 5 is reflected as 8": "expression_server_defaults",
