@@ -42,3 +42,11 @@ def test_unsupported_statements_are_refused_and_change_nothing():
             states[statement] = refusal.value.sqlstate
         assert states == dict.fromkeys(REFUSED, "0A000")
         assert db.sql("TABLE t").to_list() == [(1, 1)]
+
+
+def test_no_foreign_key_is_added_while_it_would_not_be_enforced():
+    with au.open(memory=True) as db:
+        db.sql("CREATE TABLE t (id integer PRIMARY KEY, parent integer REFERENCES t)")
+        db.sql("ALTER TABLE t DISABLE TRIGGER ALL")
+        with pytest.raises(au.SqlError, match="triggers of one of its tables are disabled"):
+            db.sql("CREATE TABLE u (id integer REFERENCES t)")

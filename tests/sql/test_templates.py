@@ -7,8 +7,8 @@ CONTENTS = [
     "CREATE SCHEMA s",
     "CREATE TYPE s.mood AS ENUM ('bad', 'good')",
     "CREATE DOMAIN happy AS s.mood CHECK (VALUE > 'bad')",
-    "CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",
-    "CREATE TABLE s.parent (id serial PRIMARY KEY, n bigserial, m happy DEFAULT 'good', t text COLLATE caseless UNIQUE)",
+    "CREATE COLLATION folded (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",
+    "CREATE TABLE s.parent (id serial PRIMARY KEY, n bigserial, m happy DEFAULT 'good', t text COLLATE folded UNIQUE)",
     "CREATE TABLE child (id int DEFAULT nextval('s.parent_id_seq'), parent int, m s.mood CHECK (m > 'bad'))",
     "INSERT INTO s.parent (t) VALUES ('a')",
     "INSERT INTO child (parent) VALUES (1), (99)",
@@ -35,7 +35,7 @@ def test_a_copy_works_without_its_template(members):
             "INSERT INTO child (parent) VALUES (98)": "23503",
             "DROP TYPE s.mood": "2BP01",
             "DROP DOMAIN happy": "2BP01",
-            "DROP COLLATION caseless": "2BP01",
+            "DROP COLLATION folded": "2BP01",
         }
         assert {statement: state(copy, statement) for statement in refused} == refused
         run(copy, "ALTER TYPE s.mood ADD VALUE 'great'", "UPDATE child SET m = 'great'", "DELETE FROM s.parent")

@@ -30,7 +30,7 @@ pub enum Control {
     },
     /// Without names, all deferrable constraints are meant.
     SetConstraints {
-        names: Option<Vec<String>>,
+        names: Option<Vec<Vec<String>>>,
         deferred: bool,
     },
     ResetAll,
@@ -241,9 +241,7 @@ impl Reader<'_> {
             .as_mut()
             .filter(|names| names.is_empty() || self.take_token(&Token::Comma))
         {
-            names.push(self.name()?);
-        }
-        let deferred = self.take("deferred");
+            names.push(self.path()?); } let deferred = self.take("deferred");
         match deferred || self.take("immediate") {
             true => Ok(Control::SetConstraints { names, deferred }),
             false => Err(self.unexpected()),

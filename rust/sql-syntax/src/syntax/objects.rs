@@ -92,7 +92,7 @@ impl Reader<'_> {
                     .take("authorization")
                     .then(|| self.role_name())
                     .transpose()?;
-                self.refuse(&["create", "grant"])?;
+                if self.take("create") || self.take("grant") { return Err(Error::unsupported("CREATE SCHEMA with its contents")); }
                 Creation::Schema(owner)
             }
         };

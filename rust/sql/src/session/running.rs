@@ -359,7 +359,7 @@ impl SqlDatabase {
 pub(super) fn set_constraints(
     txn: &Transaction,
     host: &dyn Host,
-    names: Option<&[String]>,
+    names: Option<&[Vec<String>]>,
     deferred: bool,
 ) -> Result<Outcome> {
     schema::set_constraints(txn, host, names, deferred)
