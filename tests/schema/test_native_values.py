@@ -168,3 +168,16 @@ def test_a_load_makes_a_table_with_lists_durations_and_nulls(db, source):
 def test_create_table_takes_such_a_frame(db, frame):
     db.load(db.create_table("made", frame(COLUMNS), key="id"), frame(COLUMNS))
     assert db.sql("SELECT * FROM made ORDER BY id").to_list() == list(zip(*COLUMNS.values(), strict=True))
+
+
+@pytest.mark.parametrize(("column", "text"), [("host", "junk"), ("counts", "[1]"), ("state", "lost"), ("level", "3")])
+def test_a_load_checks_the_text_of_native_columns(db, jobs, tmp_path, column, text):
+    (tmp_path / "jobs.csv").write_text(f"id,tags,{column}\n2,{{a}},{text}\n")
+    with pytest.raises(InvalidValue, match="line 2"):
+        db.load(jobs, tmp_path / "jobs.csv")
+    assert list(db.scan(jobs)) == [JOB]
+
+
+def test_addresses_are_not_ordered_by_their_text():
+    with pytest.raises(InvalidValue, match="use SQL"):
+        col("host").is_between(IPv4Address("9.0.0.0"), IPv4Address("10.0.0.0"))

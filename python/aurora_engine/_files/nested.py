@@ -21,7 +21,7 @@ def flat_arrow(data: Any, encoders: Mapping[str, Convert]) -> Any:
         if arrow.types.is_nested(values.type) or (arrow.types.is_duration(values.type) and field.name in encoders):
             if any(_arrow_loses_digits(arrow, chunk) for chunk in values.chunks):
                 raise _nanoseconds(field.name)
-            plain, encode = _marking_maps(arrow, values.type), encoders.get(field.name, json_text)
+            plain, encode = _marking_maps(arrow, values.type), _encoder(encoders, field.name)
             texts = [None if value is None else encode(plain(value)) for value in values.to_pylist()]
             data = data.set_column(index, field.name, arrow.array(texts, arrow.large_string()))
     return data
@@ -34,7 +34,7 @@ def flat_polars(frame: Any, encoders: Mapping[str, Convert]) -> Any:
         if values.dtype.is_nested() or (values.dtype == polars.Duration and values.name in encoders):
             if _polars_loses_digits(polars, values):
                 raise _nanoseconds(values.name)
-            encode = encoders.get(values.name, json_text)
+            encode = _encoder(encoders, values.name)
             texts = [None if value is None else encode(value) for value in values.to_list()]
             frame = frame.with_columns(polars.Series(values.name, texts, polars.String))
     return typed_nulls(frame)
@@ -44,6 +44,10 @@ def typed_nulls(frame: Any) -> Any:
     """Makes text of the Polars columns that have no type. Polars exports them with a buffer, which Arrow refuses."""
     polars = library("polars")
     return frame.with_columns(polars.col(polars.Null).cast(polars.String))
+
+
+def _encoder(encoders: Mapping[str, Convert], column: str) -> Convert:
+    return encoders.get(column) or json_text
 
 
 def _arrow_loses_digits(arrow: Any, values: Any) -> bool:

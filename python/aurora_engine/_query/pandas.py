@@ -26,16 +26,14 @@ def to_pandas(table: Any, nullable_integers: bool) -> Any:
 
 
 class _NamedRow(tuple[Any, ...]):
-    # It is a list, so that `insert` does not take the row for a named tuple and match it by name.
     _fields: list[str]
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return tuple, (tuple(self),)
 
 
 def named_row(row: tuple[Any, ...], result: Any) -> tuple[Any, ...]:
     """Gives the first row of a SQL result the attribute from which ``pd.DataFrame(result)`` takes the column names."""
-    if "pandas" not in sys.modules:
+    # Other readers must get a plain tuple: YAML's safe dumper, for one, refuses a subclass.
+    reader = sys._getframe().f_back  # noqa: SLF001 - a documented function
+    if reader is None or reader.f_globals.get("__name__") != "pandas.core.frame":
         return row
     named = _NamedRow(row)
     named._fields = result.columns

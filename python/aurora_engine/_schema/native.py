@@ -25,6 +25,7 @@ from aurora_engine.exceptions import AuroraError, InvalidValue, TypeMismatch, Va
 
 Convert = Callable[[Any], Any]
 
+_ADDRESS_TYPES = ("inet", "cidr")
 _JSON = Stored("json")
 _ACCEPTED: dict[Any, Any] = {int: numbers.Integral, float: numbers.Real, Decimal: (Decimal, int)}
 _NOT_ACCEPTED: dict[Any, Any] = {int: bool, float: bool, Decimal: bool, dt.date: dt.datetime}
@@ -42,13 +43,32 @@ def annotations_of(cls: type | None) -> dict[str, Any]:
     return _ANNOTATIONS[cls]
 
 
-def encoder(cls: type | None, column: str, sql_type: str = "") -> Convert | None:
-    """Returns the function that gives what a column stores for a native value, if the column takes such values."""
+class Encoder:
+    """Converts the values of one column. The annotation is ``Any`` if only the column's SQL type is known."""
+
+    def __init__(self, column: str, annotation: Any, sql_type: str | None) -> None:
+        self._column, self._annotation, self._sql_type = column, annotation, sql_type
+        # Earlier releases stored any text in an array or interval column.
+        self._keeps_text = annotation is Any and not str(sql_type).startswith(_ADDRESS_TYPES)
+
+    def __call__(self, value: Any) -> Any:
+        """Returns what the column stores for a native value."""
+        if self._keeps_text and isinstance(value, str):
+            return value
+        return encode(self._column, self._annotation, self._sql_type, value)
+
+    def check(self, stored: str | int) -> Any:
+        """Validates a value that a file or a frame has in the stored form, and returns its usual spelling."""
+        return encode(self._column, Any, self._sql_type, stored) if self._sql_type else self(stored)
+
+
+def encoder(cls: type | None, column: str, sql_type: str = "") -> Encoder | None:
+    """Returns the encoder of a column, if it takes native values."""
     annotation = annotations_of(cls).get(column)
     if annotation is not None:
-        return functools.partial(encode, column, annotation, sql_type or declared_type(annotation, column))
-    if sql_type.endswith("[]") or sql_type.startswith(("interval", "inet", "cidr")):
-        return lambda value: value if isinstance(value, str) else encode(column, Any, sql_type, value)
+        return Encoder(column, annotation, sql_type or declared_type(annotation, column))
+    if sql_type.endswith("[]") or sql_type.startswith(("interval", *_ADDRESS_TYPES)):
+        return Encoder(column, Any, sql_type)
     return None
 
 

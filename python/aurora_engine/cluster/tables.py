@@ -375,7 +375,7 @@ def _check_key(name: str, schema: _engine.Schema, sql_types: Mapping[str, str]) 
     for column, _ in schema.key:
         if column in sql_types:
             fault = f"a key of the Python API cannot have the type {sql_types[column]}"
-            remedy = "choose another key and give this column a unique index"
+            remedy = "choose another key, or create the table with SQL"
             raise SchemaError(f'table "{name}", column "{column}": {fault}; {remedy}', column=column)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import Any, NamedTuple, Self
@@ -13,6 +14,7 @@ from aurora_engine.exceptions import AuroraError
 
 Row = tuple[Any, ...]
 
+_BEGIN = re.compile(r"(?>\s+|--.*|/\*(?s:.*?)\*/)*(?:BEGIN|START)\b", re.IGNORECASE)
 _NO_ROWS: Iterator[Row] = iter(())
 
 
@@ -46,7 +48,7 @@ class Cursor:
     def execute(self, operation: str, parameters: Parameters | None = None) -> Self:
         """Runs a statement and returns the cursor. With ``parameters``, write ``%%`` for a percent sign.
 
-        Without ``parameters``, it takes several statements too, like ``executescript``.
+        Without ``parameters``, it takes several statements too, which commit together as on a server.
         """
         session = self._session
         if session is None:
@@ -58,7 +60,7 @@ class Cursor:
                 if names or (type(values) is not tuple and type(values) is not list):
                     values = ordered(values, names)
             elif isinstance(operation, str) and ";" in operation and len(sql_statements(operation)) > 1:
-                return self.executescript(operation)
+                return self._execute_together(session, operation)
             self._result = result = session.sql(operation, values)
         except BaseException as error:
             self._forget()
@@ -66,6 +68,19 @@ class Cursor:
                 raise translated(error) from error
             raise
         self._rows = result._plain_rows()  # noqa: SLF001 - made for this
+        return self
+
+    def _execute_together(self, session: SqlSession, script: str) -> Self:
+        is_in_transaction = not session.autocommit or session.transaction_status != "idle"
+        if is_in_transaction or any(map(_BEGIN.match, sql_statements(script))):
+            return self.executescript(script)
+        session.autocommit = False
+        try:
+            self.executescript(script)
+            session.commit()
+        finally:
+            session.rollback()
+            session.autocommit = True
         return self
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Parameters]) -> None:

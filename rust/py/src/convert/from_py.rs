@@ -40,17 +40,21 @@ pub fn to_value(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<Value> {
     }
 }
 
+/// Whether an object is an address, an interface or a network of `ipaddress`.
+pub fn is_address(object: &Bound<'_, PyAny>) -> bool {
+    object
+        .get_type()
+        .module()
+        .is_ok_and(|module| module == "ipaddress")
+}
+
 /// The value of an enum's member, or the text of an IP address. Keys and expressions use it to find such rows.
 pub fn stored_form<'py>(object: &Bound<'py, PyAny>) -> PyResult<Option<Bound<'py, PyAny>>> {
     let py = object.py();
     if object.is_instance(types(py)?.enumeration.bind(py))? {
         return object.getattr(intern!(py, "value")).map(Some);
     }
-    match object
-        .get_type()
-        .module()
-        .is_ok_and(|module| module == "ipaddress")
-    {
+    match is_address(object) {
         true => hooks(py)?.address_text.bind(py).call1((object,)).map(Some),
         false => Ok(None),
     }

@@ -18,7 +18,7 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyFloat, PyInt, PyString};
 
-use crate::convert::from_py::{datetime_us, stored_form};
+use crate::convert::from_py::{datetime_us, is_address, stored_form};
 use crate::convert::iterable::bounded;
 use crate::convert::pytypes::types;
 use crate::convert::scalars::{
@@ -220,6 +220,10 @@ impl Expr {
         let comparison = match op {
             CompareOp::Eq => Comparison::Eq,
             CompareOp::Ne => Comparison::Ne,
+            _ if is_address(other) => {
+                let expected = "== or != with an IP address (use SQL to compare their order)";
+                return Err(refuse_literal(other, "TypeMismatch", expected));
+            }
             CompareOp::Lt => Comparison::Lt,
             CompareOp::Le => Comparison::Le,
             CompareOp::Gt => Comparison::Gt,

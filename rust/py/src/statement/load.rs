@@ -244,7 +244,7 @@ impl Job<'_> {
         for first in (0..rows.len()).step_by(ROWS_UNTOLD) {
             let some = (first..rows.len().min(first + ROWS_UNTOLD)).map(|row| rows.values(row));
             let mut some = some.collect::<Result<Vec<_>, _>>()?;
-            if left_out.has_defaults() {
+            if left_out.needs_fill() {
                 let mut numbered = some.iter_mut().zip(self.load.rows()..);
                 attached(|py| numbered.try_for_each(|(row, n)| left_out.fill(py, row, n)))
                     .map_err(Failure::Python)?;

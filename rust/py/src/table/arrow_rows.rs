@@ -30,12 +30,12 @@ impl<'t> LeftOut<'t> {
 
     /// Whether the rows are stored as they come.
     pub fn is_nothing(&self) -> bool {
-        !self.has_defaults() && self.table.table.filled_columns().next().is_none()
+        !self.needs_fill() && self.table.table.filled_columns().next().is_none()
     }
 
     /// Whether [`LeftOut::fill`] has something to do.
-    pub fn has_defaults(&self) -> bool {
-        !self.defaulted.is_empty()
+    pub fn needs_fill(&self) -> bool {
+        !self.defaulted.is_empty() || !self.table.encoders.is_empty()
     }
 
     /// The schema by which the batch is read: what is left out is null at first.
@@ -52,13 +52,16 @@ impl<'t> LeftOut<'t> {
             .map_or(Cow::Borrowed(&table.schema), Cow::Owned)
     }
 
-    /// Gives a row its defaults. `number` is its place in the stream, for errors.
+    /// Checks a row's native columns, and gives it its defaults. `number` is its place in the stream, for errors.
     pub fn fill(&self, py: Python<'_>, row: &mut [Value], number: u64) -> PyResult<()> {
         let table = self.table;
+        let located = |error| in_table(py, at_row(py, error, number), &table.table.name, None);
+        table
+            .encoders
+            .check(py, table.columns(), row)
+            .map_err(located)?;
         for &index in &self.defaulted {
-            row[index] = table.default(py, index).map_err(|error| {
-                in_table(py, at_row(py, error, number), &table.table.name, None)
-            })?;
+            row[index] = table.default(py, index).map_err(located)?;
         }
         Ok(())
     }

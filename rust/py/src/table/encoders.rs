@@ -2,6 +2,7 @@
 
 use aurora_engine::Table;
 use aurora_page::{Column, Value};
+use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyType};
 
@@ -46,6 +47,23 @@ impl Encoders {
             }
             _ => to_value(column, object),
         }
+    }
+
+    /// Validates the values that a row of Arrow data has in their stored form.
+    pub fn check(&self, py: Python<'_>, columns: &[Column], row: &mut [Value]) -> PyResult<()> {
+        for ((encoder, column), value) in self.0.iter().zip(columns).zip(row) {
+            let checked = match (encoder, &*value) {
+                (Some(encoder), Value::Text(text)) => {
+                    encoder.call_method1(py, intern!(py, "check"), (text,))?
+                }
+                (Some(encoder), Value::Int(number)) => {
+                    encoder.call_method1(py, intern!(py, "check"), (number,))?
+                }
+                _ => continue,
+            };
+            *value = to_value(column, checked.bind(py))?;
+        }
+        Ok(())
     }
 
     pub fn by_name<'py>(
