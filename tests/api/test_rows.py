@@ -156,7 +156,7 @@ def test_a_row_class_is_made_from_a_schema() -> None:
 @pytest.mark.parametrize(
     ("annotation", "message"),
     [
-        ("list[int]", r'column "x": expected bool, int, float, .*, got list\[int\]'),
+        ("set[int]", r'column "x": expected bool, int, float, .*, got set\[int\]'),
         ("int | str", r'column "x": expected bool'),
         ("Decimal", r"Decimal needs a precision; use Annotated\[Decimal, au.precision\(digits, scale\)\]"),
         ("Annotated[str, au.zoned]", "expected a marker for str"),

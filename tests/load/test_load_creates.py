@@ -177,8 +177,8 @@ def test_arrays_keep_their_values(db):
 def test_sources_without_types_are_refused(db):
     with pytest.raises(ex.SchemaError, match="create_table"):
         db.load("made", [{"id": 1}], key="id")
-    with pytest.raises(ex.SchemaError, match=r'"wait".*Duration'):
-        db.load("made", {"id": [1], "wait": [dt.timedelta(1)]}, key="id")
+    with pytest.raises(ex.SchemaError, match=r'"wait".*Interval'):
+        db.load("made", {"id": [1], "wait": pa.array([(1, 2, 3)], pa.month_day_nano_interval())}, key="id")
     with pytest.raises(ex.InvalidOption, match="delimiter"):
         db.load("made", COLUMNS, key="id", delimiter=";")
 
