@@ -15,6 +15,7 @@
 
 mod change;
 mod draft;
+mod level_10;
 mod mirror;
 mod scan;
 mod scratch;

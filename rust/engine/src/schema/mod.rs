@@ -10,7 +10,6 @@ pub(crate) mod enforcement;
 pub(crate) mod evolve;
 pub(crate) mod generated;
 pub(crate) mod index;
-pub(crate) mod level_10;
 pub(crate) mod statistics;
 pub(crate) mod table;
 pub(crate) mod table_list;
