@@ -144,6 +144,7 @@ def test_a_dump_can_replace_what_it_has_restored(twins, move, tmp_path):
 
 
 STATES = """
+ALTER SCHEMA public OWNER TO admin;
 CREATE TABLE parent (a int, b int, PRIMARY KEY (a, b) WITH (fillfactor = 70)) WITH (autovacuum_enabled = off);
 CREATE UNLOGGED TABLE child (id serial, a int, b int, note text);
 INSERT INTO parent VALUES (1, 1);

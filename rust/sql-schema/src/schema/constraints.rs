@@ -9,7 +9,10 @@ use super::keys::needs_key;
 use super::names::Names;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
-use crate::catalog::{NAMESAKE_SUFFIX, SqlColumn, SqlTable, constraint_name, note, tuning, visible_column, FullName, PG_TEMP};
+use crate::catalog::{
+    FullName, NAMESAKE_SUFFIX, PG_TEMP, SqlColumn, SqlTable, constraint_name, note, tuning,
+    visible_column,
+};
 use crate::error::{OrSql, fail};
 use crate::execute::{Host, Via};
 use crate::syntax::tables::Clauses;
@@ -214,8 +217,18 @@ pub fn set_constraints(
     names: Option<&[Vec<String>]>,
     deferred: bool,
 ) -> Result<()> {
-    for (name, qualifiers) in names.unwrap_or_default().iter().filter_map(|parts| parts.split_last()) { let mut tables = txn.schema(Via(host)).tables().or_sql()?;
-if let Some(schema) = qualifiers.last() { tables.retain(|table| { let own = FullName::of_stored(&table.name); own.schema == *schema || schema == PG_TEMP && own.is_temporary() }); }
+    for (name, qualifiers) in names
+        .unwrap_or_default()
+        .iter()
+        .filter_map(|parts| parts.split_last())
+    {
+        let mut tables = txn.schema(Via(host)).tables().or_sql()?;
+        if let Some(schema) = qualifiers.last() {
+            tables.retain(|table| {
+                let own = FullName::of_stored(&table.name);
+                own.schema == *schema || schema == PG_TEMP && own.is_temporary()
+            });
+        }
         let definitions = || tables.iter().map(|table| &table.definition);
         let indexes = definitions()
             .flat_map(|of| &of.indexes)
@@ -247,7 +260,14 @@ if let Some(schema) = qualifiers.last() { tables.retain(|table| { let own = Full
         }
     }
     let with_namesake = |name: &String| [name.clone(), format!("{name}{NAMESAKE_SUFFIX}")];
-    let members = names.map(|names| Vec::from_iter(names.iter().filter_map(|parts| parts.last()).flat_map(with_namesake)));
+    let members = names.map(|names| {
+        Vec::from_iter(
+            names
+                .iter()
+                .filter_map(|parts| parts.last())
+                .flat_map(with_namesake),
+        )
+    });
     let set = txn.step(Via(host), |engine, txn| {
         engine.begin_statement(txn);
         txn.set_deferred(members.as_deref(), deferred);

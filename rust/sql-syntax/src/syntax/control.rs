@@ -241,7 +241,9 @@ impl Reader<'_> {
             .as_mut()
             .filter(|names| names.is_empty() || self.take_token(&Token::Comma))
         {
-            names.push(self.path()?); } let deferred = self.take("deferred");
+            names.push(self.path()?);
+        }
+        let deferred = self.take("deferred");
         match deferred || self.take("immediate") {
             true => Ok(Control::SetConstraints { names, deferred }),
             false => Err(self.unexpected()),

@@ -92,7 +92,9 @@ impl Reader<'_> {
                     .take("authorization")
                     .then(|| self.role_name())
                     .transpose()?;
-                if self.take("create") || self.take("grant") { return Err(Error::unsupported("CREATE SCHEMA with its contents")); }
+                if self.take("create") || self.take("grant") {
+                    return Err(Error::unsupported("CREATE SCHEMA with its contents"));
+                }
                 Creation::Schema(owner)
             }
         };

@@ -16,8 +16,8 @@ use crate::schema::constraints::{Constraint, Kind, Target, timing};
 use crate::schema::create::second_primary_key;
 use crate::schema::names::Names;
 use crate::schema::objects::no_column;
-use crate::syntax::{name_of, refuse};
 use crate::syntax::tables::{Clauses, Triggers};
+use crate::syntax::{name_of, refuse};
 
 impl Ddl<'_> {
     /// Checks and records what a new foreign key declares beyond its spec.
@@ -29,9 +29,15 @@ impl Ddl<'_> {
         names: &mut Names<'_>,
     ) -> Result<()> {
         self.check_persistence(table.name, &spec.parent, names)?;
-// PostgreSQL would enforce the new key, but the switch covers all keys of a table.
-let is_disabled = |name: &str| self.table(name).is_ok_and(|of| !of.table().enforces_foreign_keys);
-refuse(&[(is_disabled(table.name) || is_disabled(&spec.parent), "a new foreign key while the triggers of one of its tables are disabled")])?;
+        // PostgreSQL would enforce the new key, but the switch covers all keys of a table.
+        let is_disabled = |name: &str| {
+            self.table(name)
+                .is_ok_and(|of| !of.table().enforces_foreign_keys)
+        };
+        refuse(&[(
+            is_disabled(table.name) || is_disabled(&spec.parent),
+            "a new foreign key while the triggers of one of its tables are disabled",
+        )])?;
         if matches!(constraint.kind, Kind::ForeignKey(key) if key.match_kind == Some(ConstraintReferenceMatchKind::Full))
         {
             self.allow_format_10()?;

@@ -112,7 +112,7 @@ impl<'a> Reader<'a> {
                 .any(|token| words.iter().any(|word| is_word(token, word)))
         };
         let follows_check = before.iter().take(3).any(|token| is_word(token, "check"));
-let is_key = || has(&["unique", "primary", "exclude"]);
+        let is_key = || has(&["unique", "primary", "exclude"]);
         if self.is_at_list() && (follows("set null") || follows("set default")) {
             if follows("update set null") || follows("update set default") {
                 return Err(Error::unsupported(
@@ -132,9 +132,12 @@ let is_key = || has(&["unique", "primary", "exclude"]);
         {
             self.take("with");
             clauses.parameters = self.storage_parameters()?;
-        } else if is_constraint && follows_check && (self.take("not deferrable") || self.take("initially immediate")) {
-// Every check is immediate.
-} else if self.take("using index tablespace") {
+        } else if is_constraint
+            && follows_check
+            && (self.take("not deferrable") || self.take("initially immediate"))
+        {
+            // Every check is immediate.
+        } else if self.take("using index tablespace") {
             self.tablespace()?;
         } else if begins_with(self.rest, "compression")
             && before.len() > 1
