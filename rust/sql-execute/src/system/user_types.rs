@@ -34,7 +34,7 @@ pub(super) const VIEWS: &[Declaration] = &[
          interval_precision:int4 domain_default:varchar udt_catalog:name udt_schema:name udt_name:name scope_catalog:name \
          scope_schema:name scope_name:name maximum_cardinality:int4 dtd_identifier:name",
         |d| d.domains().map(|(of, domain)| [
-            parts(&of.name), described(d, domain.base, domain.modifier), row![domain.default.as_ref().map(|default| d.domain_text(default)), "1"],
+            parts(&of.name), described(d, domain.base, domain.modifier, base_name(domain.base)), row![domain.default.as_ref().map(|default| d.domain_text(default)), "1"],
         ].concat()).collect())
         .filling("domain_catalog domain_schema domain_name udt_catalog udt_schema udt_name data_type character_maximum_length \
             character_octet_length numeric_precision numeric_precision_radix numeric_scale datetime_precision domain_default \
@@ -61,7 +61,7 @@ pub(super) const VIEWS: &[Declaration] = &[
          scope_catalog:name scope_schema:name scope_name:name maximum_cardinality:int4 dtd_identifier:name \
          is_derived_reference_attribute:varchar",
         |d| d.all_attributes().filter(|(of, ..)| matches!(of.kind, RelationKind::Composite)).map(|(of, number, field)| [
-            parts(&of.name), described(d, field.ty, field.modifier),
+            parts(&of.name), described(d, field.ty, field.modifier, standard_type_name(field.ty)),
             row![field.name, number, if field.ty.as_domain().is_some_and(|of| of.not_null) { "NO" } else { "YES" }, number.to_string(), "NO"],
         ].concat()).collect())
         .filling("udt_catalog udt_schema udt_name attribute_udt_catalog attribute_udt_schema attribute_udt_name data_type \
@@ -88,20 +88,20 @@ fn type_parts(d: &Directory, ty: Type) -> Vec<Datum> {
     parts(&d.type_name(ty).sibling(ty.name()))
 }
 
-fn described(d: &Directory, ty: Type, modifier: Modifier) -> Vec<Datum> {
+/// Unlike that of a column, the array type of a domain has its own name.
+fn base_name(ty: Type) -> String {
+    match ty.is_defined() || ty.extension().is_some() {
+        true => standard_type_name(ty.scalar()),
+        false => ty.to_string(),
+    }
+}
+
+fn described(d: &Directory, ty: Type, modifier: Modifier, name: String) -> Vec<Datum> {
     let ([precision, radix, scale], (length, octets, fraction)) =
         (digits(ty, modifier), lengths(ty, modifier));
     [
         type_parts(d, ty),
-        row![
-            standard_type_name(ty),
-            length,
-            octets,
-            precision,
-            radix,
-            scale,
-            fraction
-        ],
+        row![name, length, octets, precision, radix, scale, fraction],
     ]
     .concat()
 }

@@ -227,6 +227,7 @@ impl Binder<'_> {
         // Rows are compared field by field, so they must stay visible.
         if is_small
             || matches!(value.kind, ExprKind::Record(..))
+                && !value.ty.is_defined()
                 && !value.has_subquery()
                 && !value.is_volatile()
         {

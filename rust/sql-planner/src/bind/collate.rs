@@ -129,7 +129,8 @@ impl Binder<'_> {
         let names = self.names.filter(|_| types().all(|ty| ty != Type::Name));
         Ok(derivation
             .collation()
-            .or_else(|| names?.objects.database_collation(&names?.path.database)))
+            .or_else(|| names?.objects.database_collation(&names?.path.database))
+            .or(self.in_domain.collation))
     }
 
     /// How some values are compared.

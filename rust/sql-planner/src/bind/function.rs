@@ -230,7 +230,11 @@ impl Binder<'_> {
         Ok(Some(match (name, arguments) {
             ("coalesce", [_, ..]) => {
                 let (values, ty) = self.unify(arguments.to_vec(), "COALESCE")?;
-                Expr::new(ExprKind::Coalesce(values), ty)
+                let shape = crate::plan::Shape {
+                    domain: values[0].shape.domain,
+                    ..Default::default()
+                };
+                Expr::new(ExprKind::Coalesce(values), ty).with_shape(shape)
             }
             ("greatest" | "least", [_, ..]) => {
                 let (values, ty) = self.unify(arguments.to_vec(), &name.to_uppercase())?;

@@ -115,6 +115,8 @@ struct Binder<'a> {
     /// The names and types of the fields of the records that select lists have put into slots.
     records: FxHashMap<Slot, Vec<(String, Type)>>,
     in_domain: user_types::InDomain,
+    /// Whether an expression on a row casts a column to a domain.
+    casts_to_domain: bool,
     /// Where the columns of MySQL's FROM clauses come from.
     origins: Vec<Arc<ColumnOrigin>>,
     /// The innermost query, and those around it, outermost first.
@@ -240,6 +242,29 @@ pub fn bind_on_row(
     condition: bool,
 ) -> Result<(Expr, usize)> {
     let mut binder = Binder::new(text, names);
+    on_row(&mut binder, expr, table, columns, condition)
+}
+
+/// The same for an expression that the table will store.
+pub fn bind_stored(
+    (text, names): Written<'_>,
+    expr: &ast::Expr,
+    table: &str,
+    columns: &[SqlColumn],
+    condition: bool,
+) -> Result<(Expr, usize)> {
+    let mut binder = Binder::new(text, names);
+    let bound = on_row(&mut binder, expr, table, columns, condition)?;
+    binder.check_stored_types(columns).map(|()| bound)
+}
+
+fn on_row(
+    binder: &mut Binder<'_>,
+    expr: &ast::Expr,
+    table: &str,
+    columns: &[SqlColumn],
+    condition: bool,
+) -> Result<(Expr, usize)> {
     let table = short_name(table);
     let (visible, _) = binder.table_columns(table, columns);
     binder.level.scope = Scope::of(Relation::new(table.to_owned(), visible));
@@ -285,6 +310,7 @@ impl<'a> Binder<'a> {
             scanned: Vec::new(),
             records: FxHashMap::default(),
             in_domain: user_types::InDomain::default(),
+            casts_to_domain: false,
             origins: Vec::new(),
             slot_names: Vec::new(),
             shared: Vec::new(),

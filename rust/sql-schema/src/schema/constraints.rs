@@ -434,7 +434,7 @@ impl Ddl<'_> {
         expr: &ast::Expr,
         names: &mut Names<'_>,
     ) -> Result<CheckSpec> {
-        let (bound, slots) = self.bind_on_row(expr, table.name, table.columns, true)?;
+        let (bound, slots) = self.bind_stored(expr, table.name, table.columns, true)?;
         let condition = self
             .stored_expr(table.columns, &bound, slots)
             .ok_or_else(|| unstorable(expr, "a CHECK constraint"))?;

@@ -181,6 +181,19 @@ impl<'a> Ddl<'a> {
         })
     }
 
+    /// The same for an expression that the table will store.
+    fn bind_stored(
+        &self,
+        expr: &ast::Expr,
+        table: &str,
+        columns: &[SqlColumn],
+        is_condition: bool,
+    ) -> Result<(Expr, usize)> {
+        self.binding(|names| {
+            crate::bind::bind_stored((self.text, Some(names)), expr, table, columns, is_condition)
+        })
+    }
+
     /// Lets `work` compute expressions without tables, which may use sequences.
     fn evaluating<'e, T>(
         &self,

@@ -384,11 +384,7 @@ fn foreign_key(
 
 fn checks(table: &Table) -> Vec<MySqlCheck> {
     let own = table.checks.iter();
-    let own = own.filter(|of| {
-        !of.is_implied
-            && !crate::catalog::is_domain_check(&of.name)
-            && !notes::has(table, &of.name, notes::LIMIT)
-    });
+    let own = own.filter(|of| !of.is_implied && !notes::has(table, &of.name, notes::LIMIT));
     own.map(|check| {
         let noted = notes::of_member(table, &check.name, notes::CHECK);
         let is_adopted = noted.is_none();

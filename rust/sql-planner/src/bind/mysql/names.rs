@@ -214,7 +214,7 @@ impl Binder<'_> {
     }
 
     /// Counts an expression that is repeated. Copies of copies could make a huge plan of a short text.
-    pub(super) fn count_copy(&mut self, value: &Expr) -> Result<()> {
+    pub(in crate::bind) fn count_copy(&mut self, value: &Expr) -> Result<()> {
         const COPIED_PARTS_MAX: usize = 100_000;
         let parts = std::cell::Cell::new(self.copied_parts);
         let is_too_large = value.contains(&|_| parts.replace(parts.get() + 1) > COPIED_PARTS_MAX);

@@ -142,9 +142,13 @@ impl Binder<'_> {
             }
             _ => return Ok(None),
         };
-        self.named_fields(&row)
-            .map(Some)
-            .ok_or_else(|| not_composite(row.ty))
+        let fields = self
+            .named_fields(&row)
+            .ok_or_else(|| not_composite(row.ty))?;
+        fields
+            .iter()
+            .try_for_each(|(_, field)| self.count_copy(field))?;
+        Ok(Some(fields))
     }
 
     /// Converts an anonymous row to a composite type, field by field. Any other value or type is left to a plain cast.

@@ -9,10 +9,10 @@ use crate::bind::function::resolve;
 use crate::bind::literal::text_constant;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, Namespace};
-use crate::catalog::{SqlColumn, Used};
+use crate::catalog::{SqlColumn, TextCollation, Used};
 use crate::execute::evaluate_constant;
 use crate::plan::{Expr, ExprKind, Quantifier, Shape};
-use crate::syntax::{Dialect, parse_expr};
+use crate::syntax::{Dialect, parse_expr, refuse};
 
 /// What the names stand for while a check or the default of a domain is bound.
 #[derive(Default)]
@@ -20,6 +20,8 @@ pub(in crate::bind) struct InDomain {
     pub stored: Option<&'static DomainExpr>,
     /// `VALUE`
     pub value: Option<Expr>,
+    /// That of the database, which cannot be looked up there.
+    pub collation: Option<&'static TextCollation>,
 }
 
 /// One constraint of a domain, on a value that has the domain as its type or within its type.
@@ -50,11 +52,12 @@ impl DomainRule {
 
 /// The rules on the column in a slot. `slots` has the number of slots in use, before and afterwards.
 pub fn bind_domain_rules(
+    names: &Namespace<'_>,
     column: &SqlColumn,
     slot: usize,
     slots: &mut usize,
 ) -> Result<Vec<DomainRule>> {
-    let mut binder = Binder::new("", None);
+    let mut binder = Binder::new("", Some(names));
     binder.slot_names.resize(*slots, String::new());
     let rules = binder.rules(&Expr::slot(slot, column.ty), column.declared().0)?;
     *slots = binder.slot_names.len();
@@ -117,6 +120,9 @@ impl Binder<'_> {
             domain: declared.scalar_domain(),
             ..value.shape
         };
+        self.casts_to_domain |= (shape.domain.is_some() || declared.is_constrained())
+            && !self.is_statement
+            && !value.slots().is_empty();
         if !declared.is_constrained() {
             return Ok(value.with_shape(shape));
         }
@@ -133,6 +139,37 @@ impl Binder<'_> {
             _ => guarded,
         }
         .with_shape(shape))
+    }
+
+    fn database_collation(&self) -> Option<&'static TextCollation> {
+        let own = self
+            .names
+            .and_then(|names| names.objects.database_collation(&names.path.database));
+        own.or(self.in_domain.collation)
+    }
+
+    /// Refuses an expression of a table's definition that would not follow a change of a type. Only columns lead to a table.
+    pub(in crate::bind) fn check_stored_types(&self, columns: &[SqlColumn]) -> Result<()> {
+        let is_foreign = |oid| {
+            matches!(
+                self.names.and_then(|names| names.objects.type_with(oid)),
+                Some(Type::User(_))
+            ) && columns.iter().all(|column| !column.declared().0.uses(oid))
+        };
+        let names_foreign = self
+            .uses
+            .iter()
+            .any(|(used, _)| matches!(used.target, Used::Type(oid) if is_foreign(oid)));
+        refuse(&[
+            (
+                self.casts_to_domain,
+                "casting a column to a domain in the definition of a table",
+            ),
+            (
+                names_foreign,
+                "naming a type that no column has in an expression of a table",
+            ),
+        ])
     }
 
     fn rules(&mut self, value: &Expr, declared: Type) -> Result<Vec<DomainRule>> {
@@ -188,7 +225,8 @@ impl Binder<'_> {
         for check in &domain.checks {
             let names = InDomain {
                 stored: Some(&check.condition),
-                value: Some(value.clone()),
+                value: Some(value.clone().with_shape(Shape::default())),
+                collation: self.database_collation(),
             };
             let holds = self.within_domain(names, |binder| {
                 binder.condition(Clause::Plain("CHECK"), &parse_expr(&check.condition.text)?)
@@ -204,6 +242,10 @@ impl Binder<'_> {
 
     /// The value of a column that has no default of its own.
     pub(in crate::bind) fn default_of_type(&mut self, column: &SqlColumn) -> Result<Expr> {
+        // The engine computes the value, and tests it.
+        if column.generation.is_some() {
+            return Ok(Expr::null(column.ty));
+        }
         let Some(default) = column.domain_default() else {
             return self.constrained(Expr::null(column.ty), column.declared().0);
         };
@@ -211,6 +253,7 @@ impl Binder<'_> {
             InDomain {
                 stored: Some(default),
                 value: None,
+                collation: self.database_collation(),
             },
             |binder| {
                 let value = binder.expr_in(Clause::Default, &parse_expr(&default.text)?)?;

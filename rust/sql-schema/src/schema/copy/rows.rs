@@ -61,7 +61,7 @@ impl Ddl<'_> {
                 },
             );
         }
-        let domains = domain_tests(table, &sources, &mut slots)?;
+        let domains = domain_tests(self, table, &sources, &mut slots)?;
         let condition = condition
             .map(|tree| self.copy_condition(tree, table, &sources))
             .transpose()?;
@@ -176,6 +176,7 @@ impl RowMaker<'_> {
 
 /// The columns whose domains have constraints, each with an expression that fails if slot 0 violates one.
 fn domain_tests(
+    ddl: &Ddl<'_>,
     table: &SqlTable,
     sources: &[Source],
     slots: &mut usize,
@@ -189,7 +190,10 @@ fn domain_tests(
             *slots += 1;
             tests.push((
                 position,
-                DomainRule::guard(bind_domain_rules(column, 0, slots)?, Expr::boolean(true))?,
+                DomainRule::guard(
+                    ddl.binding(|names| bind_domain_rules(names, column, 0, slots))?,
+                    Expr::boolean(true),
+                )?,
             ));
         }
     }

@@ -129,7 +129,7 @@ impl Ddl<'_> {
         table: &Target<'_>,
         tree: &sqlparser::ast::Expr,
     ) -> Result<Stored> {
-        let (bound, slots) = self.bind_on_row(tree, table.name, table.columns, true)?;
+        let (bound, slots) = self.bind_stored(tree, table.name, table.columns, true)?;
         check_immutable(
             &bound,
             "functions in index predicate must be marked IMMUTABLE",

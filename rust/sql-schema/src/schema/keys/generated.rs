@@ -57,7 +57,7 @@ impl Ddl<'_> {
     ) -> Result<Arc<Generation>> {
         let (column, value) = (
             &table.columns[position],
-            self.bind_on_row(tree, table.name, table.columns, false)?,
+            self.bind_stored(tree, table.name, table.columns, false)?,
         );
         if let Some(read) = value
             .0

@@ -121,7 +121,7 @@ impl Ddl<'_> {
                 format!("access method \"{method}\" does not support ASC/DESC options"),
             );
         }
-        let (value, slots) = self.bind_on_row(expr, table.name, table.columns, false)?;
+        let (value, slots) = self.bind_stored(expr, table.name, table.columns, false)?;
         check_immutable(
             &value,
             "functions in index expression must be marked IMMUTABLE",

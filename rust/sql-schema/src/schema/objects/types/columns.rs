@@ -78,7 +78,9 @@ impl Alteration<'_> {
         self.ddl.allow_format_10()?;
         let (column, mut slots, mut others) =
             (&table.columns[position], table.columns.len(), Vec::new());
-        let mut rules = bind_domain_rules(column, position, &mut slots)?;
+        let mut rules = self
+            .ddl
+            .binding(|names| bind_domain_rules(names, column, position, &mut slots))?;
         rules.retain(|rule| rule.check.is_none_or(|check| check.is_valid));
         for (number, rule) in rules.into_iter().enumerate() {
             let stored = self.ddl.stored_expr(&table.columns, &rule.holds, slots);
