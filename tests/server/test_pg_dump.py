@@ -250,3 +250,35 @@ def test_views_keep_their_check_options_and_rare_clauses(twins, move):
     expected = dump_of(twins, theirs).split("CREATE TABLE")[1]
     for source in (ours, move(theirs, "ours")):
         assert dump_of(twins, move(source, "theirs")).split("CREATE TABLE")[1] == expected
+
+
+TYPES = """
+    ALTER SCHEMA public OWNER TO admin;
+    CREATE SCHEMA kinds;
+    CREATE TYPE kinds.size AS ENUM ('s', 'm', 'l');
+    CREATE DOMAIN big AS kinds.size DEFAULT 'l'::kinds.size CHECK (VALUE::kinds.size > 's');
+    CREATE SEQUENCE tickets;
+    CREATE DOMAIN kinds.ticket AS numeric(6) NOT NULL DEFAULT nextval('tickets') CONSTRAINT above CHECK (VALUE > 0);
+    CREATE TYPE a_box AS (size big, label varchar(5));
+    COMMENT ON CONSTRAINT above ON DOMAIN kinds.ticket IS 'check';
+    COMMENT ON COLUMN a_box.label IS 'field';
+    CREATE TABLE t (
+        id kinds.ticket PRIMARY KEY, size big DEFAULT NULL, box a_box DEFAULT '(m,x)', boxes a_box[], ip inet UNIQUE,
+        flags bit(3) DEFAULT B'101', span tstzrange, price money, at timetz(2), until date DEFAULT 'infinity'
+    );
+    INSERT INTO t (boxes, ip, span, price, at) VALUES ('{"(l,y)"}', '::1/64', '[2024-01-01,)', 12.5, '10:00+02');
+    ALTER DOMAIN kinds.ticket ADD CONSTRAINT later CHECK (VALUE < 100) NOT VALID;
+    CREATE VIEW v AS SELECT id, (box).label, (json_populate_record(NULL::t, '{"id": 5}')).ip FROM t;
+    CREATE VIEW w AS SELECT (box).* FROM t;
+"""
+
+
+def test_domains_and_composite_types_move_both_ways(twins, move):
+    ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
+    for url in (ours, theirs):
+        twins.psql(url, "--command", TYPES)
+    for moved in (move(ours, "theirs", "custom"), move(move(theirs, "ours"), "theirs")):
+        assert twins.query(moved, "SELECT * FROM w") == [("m", "x")]
+        # A star is dumped as a subquery.
+        dumps = [re.sub(r"CREATE VIEW public.w [^;]*", "", dump_of(twins, url)) for url in (moved, theirs)]
+        assert dumps[0] == dumps[1]

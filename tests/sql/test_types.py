@@ -15,6 +15,12 @@ DOMAINS = [
 ]
 
 
+@pytest.fixture
+def db():
+    with au.open(memory=True) as opened:
+        yield opened
+
+
 def run(db: au.Cluster, statements: list[str]) -> None:
     for statement in statements:
         db.sql(statement)
@@ -44,12 +50,12 @@ def test_the_row_api_follows_a_domain_after_a_restart(tmp_path):
     with au.open(tmp_path / "db") as db:
         run(db, DOMAINS)
     with au.open(tmp_path / "db") as db:
-        db.insert("t", {"id": 1, "pairs": '{"(a,1)"}'})
+        db.insert_many("t", [{"id": 1, "pairs": '{"(a,1)"}'}])
         for bad in ({"code": "A"}, {"code": None}, {"pairs": '{"(A,1)"}'}):
             with pytest.raises(au.AuroraError, match="domain"):
-                db.insert("t", {"id": 2, **bad})
+                db.insert_many("t", [{"id": 2, **bad}])
         db.sql("ALTER DOMAIN code DROP CONSTRAINT code_check")
-        db.insert("t", {"id": 2, "code": "A"})
+        db.insert_many("t", [{"id": 2, "code": "A"}])
         assert db.sql("SELECT code, pairs FROM t ORDER BY id").to_list() == [("new", [("a", 1)]), ("A", None)]
 
 
@@ -69,6 +75,12 @@ def test_copy_follows_a_domain(db, tmp_path):
     file.write_text("1\n")
     db.sql(f"COPY t (id) FROM '{file}'")
     assert db.sql("SELECT code FROM t").to_list() == [("new",)]
+
+
+@pytest.mark.parametrize("check", ["a::code IS NOT NULL", "ROW(a, 1)::pair IS NOT NULL", "a <> 'x'::code"])
+def test_a_check_that_would_not_follow_its_domain_is_refused(db, check):
+    run(db, DOMAINS)
+    assert failure(db, f"CREATE TABLE u (a text CHECK ({check}))") == "0A000"
 
 
 def test_types_nest_only_so_deeply(db):

@@ -8,7 +8,8 @@ SUPPORTED = """
     array_type autocommit check_constraint_reflection comment_reflection comment_reflection_full_unicode
     constraint_comment_reflection create_or_replace_view create_table_as cross_schema_fk_reflection ctes
     ctes_with_update_delete ctes_with_values date_historic datetime_historic datetime_interval datetime_literals
-    datetime_timezone datetime_timezone_historic default_schema_name_switch delete_from fetch_expression fetch_first
+    datetime_timezone datetime_timezone_historic
+    time_timezone default_schema_name_switch delete_from fetch_expression fetch_first
     fetch_no_order_by fetch_offset_with_options fetch_ties fk_constraint_option_reflection_ondelete_noaction
     fk_constraint_option_reflection_ondelete_restrict fk_constraint_option_reflection_onupdate_restrict
     float_or_double_precision_behaves_generically foreign_key_constraint_name_reflection
@@ -29,7 +30,6 @@ SUPPORTED = """
 
 EXCLUDED = {
     "materialized views are not supported": "materialized_views materialized_views_reflect_pk",
-    "time with time zone is not supported": "time_timezone",
     "a constant default is stored as its value, so 3 + 5 is reflected as 8": "expression_server_defaults",
     "a foreign key cannot have a column twice": "repeated_column_foreign_keys repeated_remote_col_foreign_keys",
     "PostgreSQL does not have it either": """

@@ -119,6 +119,14 @@ ALTER TABLE copied ALTER id TYPE int;
 = ALTER TABLE
 INSERT INTO copied VALUES (0);
 = INSERT 0 1
+CREATE TABLE derived (a text, b code GENERATED ALWAYS AS (lower(a)) STORED);
+= CREATE TABLE
+INSERT INTO derived VALUES ('AB') RETURNING b, pg_typeof(coalesce(b, b));
+: b character varying | pg_typeof regtype
+| ab | code
+= INSERT 0 1
+INSERT INTO derived VALUES ('12');
+! 23514
 
 -- Changes.
 ALTER DOMAIN digit SET NOT NULL;
@@ -131,10 +139,10 @@ UPDATE items SET code = 'z' WHERE rank = 9;
 = UPDATE 1
 UPDATE items SET rank = 9;
 ! 23514
-SELECT conname, convalidated, pg_get_constraintdef(oid) FROM pg_constraint WHERE contypid = 'digit'::regtype;
-: conname name | convalidated boolean | pg_get_constraintdef text
-| digit_check | t | CHECK (((VALUE)::integer < 10))
-| small | f | CHECK (((VALUE)::integer <> 9)) NOT VALID
+SELECT conname, convalidated, replace(pg_get_constraintdef(oid), '(VALUE)::integer', 'VALUE') FROM pg_constraint WHERE contypid = 'digit'::regtype;
+: conname name | convalidated boolean | replace text
+| digit_check | t | CHECK ((VALUE < 10))
+| small | f | CHECK ((VALUE <> 9)) NOT VALID
 ALTER DOMAIN digit VALIDATE CONSTRAINT small;
 ! 23514
 DELETE FROM items WHERE rank = 9;

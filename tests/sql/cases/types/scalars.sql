@@ -67,7 +67,10 @@ SELECT amount > 1 FROM prices;
 
 -- Time with time zone.
 SELECT at, at + interval '3 hours', at - interval '11 hours', at AT TIME ZONE 'UTC', date '2024-01-01' + at, at::time, extract(epoch FROM at), date_part('timezone_hour', at) FROM prices ORDER BY 1;
-! 42725
+: at time with time zone | ?column? time with time zone | ?column? time with time zone | timezone time with time zone | ?column? timestamp with time zone | at time without time zone | extract numeric | date_part double precision
+| 10:00:00.3+02 | 13:00:00.3+02 | 23:00:00.3+02 | 08:00:00.3+00 | 2024-01-01 08:00:00.3+00 | 10:00:00.3 | 28800.300000 | 2
+| 08:00:00.3+00 | 11:00:00.3+00 | 21:00:00.3+00 | 08:00:00.3+00 | 2024-01-01 08:00:00.3+00 | 08:00:00.3 | 28800.300000 | 0
+| 23:00:00-05 | 02:00:00-05 | 12:00:00-05 | 04:00:00+00 | 2024-01-02 04:00:00+00 | 23:00:00 | 100800.000000 | -5
 SELECT extract(day FROM timetz '10:00');
 ! 0A000
 SELECT '25:00+01'::timetz;
