@@ -24,6 +24,8 @@ pub mod note {
     pub const METHOD: &str = "method";
     pub const PART_TYPE: &str = "type";
     pub const COLLATION: &str = "collation";
+    /// A column's default as it was written, before the column's scale added zeros to it.
+    pub const DEFAULT_DIGITS: &str = "default_digits";
     /// The text of a check, or of the condition of a partial index.
     pub const CONDITION: &str = "condition";
     /// The auto-increment column is an identity column, and not a serial one.

@@ -159,7 +159,16 @@ impl Binder<'_> {
         tree: &ast::Expr,
         data_type: &ast::DataType,
     ) -> Result<Expr> {
-        let value = match (tree, self.type_of(data_type)?.0.element()) {
+        let ty = self.type_of(data_type)?.0;
+        let value = match (tree, ty.vector_as_array().element()) {
+            // Only a constructor becomes a vector, whose value is its text.
+            (ast::Expr::Array(array), element) if ty.is_vector() => {
+                let items = self.array(&array.elem, element)?;
+                self.call(
+                    "array_to_string",
+                    vec![items, text_constant(" "), text_constant("NULL")],
+                )?
+            }
             (ast::Expr::Array(array), Some(element)) => self.array(&array.elem, Some(element))?,
             _ => self.expr(tree)?,
         };

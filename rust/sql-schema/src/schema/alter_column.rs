@@ -46,6 +46,8 @@ impl Alteration<'_> {
         if !is_added {
             self.rewrite(|rewrite| rewrite.add(new.column, new.start))?;
         }
+        self.ddl.note_new_digits(self.table.name(), def)?;
+        self.reload()?;
         self.ddl.note_compression(self.table.name(), def, clauses)?;
         self.enforce_type(&name)?;
         new.constraints
@@ -126,7 +128,9 @@ impl Alteration<'_> {
             Action::DropNotNull if !column.nullable => self.allow_null(position, column),
             Action::SetNotNull | Action::DropNotNull => Ok(()),
             Action::SetDefault { value } => {
-                self.set_default(position, self.ddl.default(value, &column)?)
+                self.set_default(position, self.ddl.default(value, &column)?)?;
+                self.ddl.note_digits(self.table.name(), ident, value)?;
+                self.reload()
             }
             Action::DropDefault => self.set_default(position, ColumnDefault::None),
             Action::SetDataType {

@@ -129,6 +129,8 @@ impl Ddl<'_> {
         declared
             .iter()
             .try_for_each(|(def, clauses)| self.note_compression(name, def, clauses))?;
+        defs.iter()
+            .try_for_each(|def| self.note_new_digits(name, def))?;
         self.enforce_types(name)?;
         sequences
             .iter()

@@ -10,12 +10,12 @@ use sqlparser::ast;
 
 use super::Ddl;
 use crate::bind::{bind_assigned, bind_default, bind_new_default};
-use crate::catalog::{ColumnDefault, FullName, SqlColumn};
+use crate::catalog::{ColumnDefault, FullName, SqlColumn, column_subject, note, visible_column};
 use crate::error::OrSql;
 use crate::execute::{Host, Via, evaluate_constant, evaluating};
 use crate::plan::{Expr, ExprKind};
 use crate::settings::Settings;
-use crate::syntax::{parse_expr, refuse, with_large_stack};
+use crate::syntax::{name_of, parse_expr, refuse, with_large_stack};
 
 /// A column's default expression, for inserts that do not come through SQL.
 pub struct ComputedDefault(Result<(SqlColumn, Expr, usize), (SqlState, String)>);
@@ -131,6 +131,42 @@ impl Ddl<'_> {
             "a literal that depends on DateStyle or IntervalStyle in a computed default",
         )])?;
         self.with_oids(&text).map(ColumnDefault::Expression)
+    }
+
+    /// Records the digits of a `numeric(p, s)` column's default, because migration tools compare them with their own.
+    pub(super) fn note_digits(
+        &self,
+        table: &str,
+        column: &ast::Ident,
+        default: &ast::Expr,
+    ) -> Result<()> {
+        let written = default.to_string();
+        let digits = written.trim_matches('\'');
+        if digits.is_empty() || digits.contains(|next: char| !next.is_ascii_digit() && next != '.')
+        {
+            return Ok(());
+        }
+        let found = self.table(table)?;
+        match visible_column(&found.columns, &name_of(column)) {
+            Some(at) if matches!(found.columns[at].modifier, Modifier::Numeric { .. }) => {
+                let subject = column_subject(found.table(), at);
+                self.annotate(
+                    table,
+                    subject,
+                    note::DEFAULT_DIGITS,
+                    Some(digits.to_owned()),
+                )
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The same for a new column.
+    pub(super) fn note_new_digits(&self, table: &str, def: &ast::ColumnDef) -> Result<()> {
+        def.options.iter().try_for_each(|of| match &of.option {
+            ast::ColumnOption::Default(default) => self.note_digits(table, &def.name, default),
+            _ => Ok(()),
+        })
     }
 
     /// Whether a constant has lost digits in becoming `value`, a value of the column.

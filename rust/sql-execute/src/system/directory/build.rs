@@ -53,12 +53,6 @@ fn literal(value: &Datum, column: &SqlColumn) -> String {
         .all(|byte| byte.is_ascii_digit() || byte == b'.');
     match value {
         Datum::Bool(value) => value.to_string(),
-        // The column's scale has added zeros. Tools compare the text with their own, which mostly has none.
-        Datum::Numeric(_)
-            if is_number && column.modifier != Modifier::None && text.contains('.') =>
-        {
-            text.trim_end_matches('0').trim_end_matches('.').to_owned()
-        }
         Datum::Int(_) | Datum::Numeric(_) | Datum::Float4(_) | Datum::Float8(_) if is_number => {
             text
         }
@@ -69,6 +63,19 @@ fn literal(value: &Datum, column: &SqlColumn) -> String {
             format_type(column.ty, Modifier::None)
         ),
     }
+}
+
+/// A default without the zeros that its column's scale has added. The note may be that of an earlier default.
+fn as_written(table: &Table, position: usize, shown: String) -> String {
+    let is_same = |written: &String| {
+        shown.find('.').is_some_and(|point| point <= written.len())
+            && shown
+                .strip_prefix(written.as_str())
+                .is_some_and(|rest| rest.trim_matches(['.', '0']).is_empty())
+    };
+    let written =
+        noted(table, column_subject(table, position), note::DEFAULT_DIGITS).filter(is_same);
+    written.unwrap_or(shown)
 }
 
 /// The family of a table while its parts are added.
@@ -257,7 +264,10 @@ impl Builder<'_> {
                     .map(|of| with_usual_types(&named_text(table, &of.text))),
                 "",
             ),
-            ColumnDefault::Value(value) => (Some(literal(value, &column)), ""),
+            ColumnDefault::Value(value) => (
+                Some(as_written(table, position, literal(value, &column))),
+                "",
+            ),
             ColumnDefault::Expression(_) if column.generated == Some(true) => (None, "a"),
             ColumnDefault::Expression(_) if column.generated.is_some() => (None, "d"),
             ColumnDefault::Expression(text) => (Some(with_usual_types(text)), ""),
