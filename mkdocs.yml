@@ -69,6 +69,7 @@ nav:
       - reference/keys.md
       - reference/collations.md
       - reference/tables.md
+      - reference/catalog.md
       - reference/explain.md
       - reference/settings.md
       - reference/copy.md

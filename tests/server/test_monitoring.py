@@ -1,0 +1,85 @@
+"""An operator finds who blocks a statement, and how tables are used."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import aurora_engine as au
+from tests.server.running import serving
+from tests.support import PATIENCE_S, eventually
+
+WAIT = "select wait_event_type, wait_event, pg_blocking_pids(pid) from pg_stat_activity where pid = %s"
+PAIRS = """
+    select waiter.pid, holder.pid from pg_locks waiter join pg_locks holder
+    on (waiter.locktype, waiter.database, waiter.relation, waiter.transactionid, waiter.objid)
+        is not distinct from (holder.locktype, holder.database, holder.relation, holder.transactionid, holder.objid)
+    where holder.granted and not waiter.granted"""
+CONFLICTS = [
+    ("update t set b = 2", "delete from t", "transactionid"),
+    ("update t set b = 2", "alter table t add c int", "relation"),
+    ("lock t", "insert into t values (2)", "relation"),
+    ("select pg_advisory_xact_lock(1)", "select pg_advisory_xact_lock(1)", "advisory"),
+    ("select pg_advisory_lock(1)", "select pg_advisory_lock(1)", "advisory"),
+]
+
+
+def waits(observer, pid, *expected):
+    return eventually(lambda: observer.execute(WAIT, [pid]).fetchone() == expected)
+
+
+@pytest.mark.parametrize("options", [{}, {"shared": True, "lease": PATIENCE_S}], ids=["exclusive", "shared"])
+def test_a_blocked_statement_leads_to_its_blocker(tmp_path, options):
+    with au.open(tmp_path, **options) as db, serving(db) as served, served.connect() as observer:
+        observer.execute("create table t (a int primary key, b int)")
+        for held, wanted, event in CONFLICTS:
+            observer.execute("insert into t values (1) on conflict do nothing")
+            with served.connect() as waiter, ThreadPoolExecutor(1) as pool, served.connect() as holder:
+                pids = (waiter.info.backend_pid, holder.info.backend_pid)
+                holder.execute(f"begin; {held}")
+                pool.submit(waiter.execute, wanted)
+                assert waits(observer, pids[0], "Lock", event, [pids[1]]), wanted
+                assert waits(observer, pids[1], "Client", "ClientRead", [])
+                assert observer.execute(PAIRS).fetchall() == [pids]
+        assert eventually(lambda: observer.execute("table pg_locks").fetchall() == [])
+
+
+def test_a_blocker_in_another_process_has_no_pid(tmp_path):
+    options = {"shared": True, "lease": PATIENCE_S}
+    with au.open(tmp_path, **options) as owner, au.open(tmp_path, **options) as member, serving(member) as served:
+        owner.sql("create table t (a int primary key)")
+        with (
+            served.connect() as observer,
+            served.connect() as waiter,
+            ThreadPoolExecutor(1) as pool,
+            owner.transaction() as tx,
+        ):
+            tx.sql("insert into t values (1)")
+            held = observer.execute("select pid, mode from pg_locks where relation = 't'::regclass")
+            assert held.fetchall() == [(None, "RowExclusiveLock")]
+            pool.submit(waiter.execute, "insert into t values (1) on conflict do nothing")
+            assert waits(observer, waiter.info.backend_pid, "Lock", "transactionid", [0])
+
+
+def test_scans_and_writes_are_counted(connection):
+    connection.execute("create table t (a int primary key, b int unique, c int)")
+    connection.execute("insert into t select n, n from generate_series(1, 9) n")
+    with connection.cursor().copy("copy t (a) from stdin") as copy:
+        copy.write("10\n")
+    for mode in ("off", "force"):
+        connection.execute(f"set aurora_parallel_query = {mode}")
+        connection.execute("select sum(c) from t")
+    connection.execute("set aurora_parallel_query = off; set aurora_access_paths = force")
+    connection.execute("update t set c = 1 where a < 4; delete from t where b = 5")
+    counts = "seq_scan, seq_tup_read, idx_scan, idx_tup_fetch, n_tup_ins, n_tup_upd, n_tup_del, n_live_tup"
+    assert connection.execute(f"select {counts} from pg_stat_user_tables").fetchall() == [(2, 20, 2, 4, 10, 3, 1, 9)]
+    indexes = connection.execute("select indexrelname, idx_scan, idx_tup_read from pg_stat_user_indexes order by 1")
+    assert indexes.fetchall() == [("t_b_key", 1, 1), ("t_pkey", 1, 3)]
+    database = "select numbackends, tup_inserted, xact_commit > 0 from pg_stat_database where datname = 'aurora'"
+    assert connection.execute(database).fetchone() == (1, 10, True)
+    connection.execute("select pg_stat_reset()")
+    assert connection.execute(f"select {counts} from pg_stat_user_tables").fetchall() == [(0, 0, 0, 0, 0, 0, 0, 9)]
+
+
+def test_a_connection_knows_its_addresses(served, connection):
+    query = "select host(inet_client_addr()), host(inet_server_addr()), inet_server_port(), ssl from pg_stat_ssl"
+    assert connection.execute(query).fetchall() == [("127.0.0.1", "127.0.0.1", served.port, False)]
