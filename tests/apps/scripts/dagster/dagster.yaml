@@ -1,0 +1,5 @@
+telemetry:
+  enabled: false
+storage:
+  postgres:
+    postgres_url: postgresql+psycopg2://
