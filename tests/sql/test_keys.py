@@ -138,6 +138,16 @@ def test_python_does_not_mistake_a_key_for_a_hidden_row_id(db):
         db.upsert_many(table, [{"n": "1.0"}])
 
 
+def test_they_hold_for_the_dialect_of_mysql(db):
+    db.sql(ITEMS)
+    db.sql("INSERT INTO items (id, name) VALUES (1, 'ab'), (2, 'c')", dialect="mysql")
+    db.sql("UPDATE items SET name = 'abc' WHERE id = 1", dialect="mysql")
+    for change, fault in [("name = '1'", "items_name_check"), ("price = 1", "items_price_key"), ("size = 1", "size")]:
+        with pytest.raises(au.AuroraError, match=fault):
+            db.sql(f"UPDATE items SET {change}", dialect="mysql")
+    assert rows(db, "SELECT size FROM items ORDER BY id") == [(4,), (3,)]
+
+
 def test_copy_leaves_generated_columns_out(db, tmp_path):
     db.sql(ITEMS)
     path = tmp_path / "items"

@@ -199,7 +199,8 @@ impl Binder<'_> {
 
     /// The default of a column; `None` for the next number of the auto-increment column.
     pub(super) fn mysql_default(&mut self, column: &SqlColumn) -> Result<Option<Expr>> {
-        Ok(Some(match (&column.default, column.nullable) {
+        let is_optional = column.nullable || column.generation.is_some();
+        Ok(Some(match (&column.default, is_optional) {
             (ColumnDefault::None, false) if matches!(column.mysql_type(), MySqlType::Enum(_)) => {
                 self.mysql_store(zero(column), column)?
             }
