@@ -85,6 +85,9 @@ impl Ddl<'_> {
             view.check_option.is_some() && view.writable.is_empty(),
             "WITH CHECK OPTION on a view that is not updatable",
         )])?;
+        if view.check_option.is_some() {
+            self.allow_format_10()?;
+        }
         match objects
             .named(&name)
             .filter(|_| *or_replace)
