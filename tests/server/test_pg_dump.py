@@ -79,7 +79,7 @@ def test_a_dump_restores_here_too(twins, move):
 
 def test_extensions_move_in_both_directions(twins, move, tmp_path):
     script = """
-        CREATE SCHEMA ext; SET search_path = public, ext;
+        ALTER SCHEMA public OWNER TO admin; CREATE SCHEMA ext; SET search_path = public, ext;
         CREATE EXTENSION citext; CREATE EXTENSION hstore SCHEMA ext; CREATE EXTENSION "uuid-ossp" SCHEMA ext;
         CREATE TABLE t (id uuid DEFAULT uuid_generate_v4(), email citext UNIQUE, tags hstore DEFAULT 'a=>1',
             CHECK (email LIKE 'a%' AND email <> 'ab' AND tags ? 'a'));
