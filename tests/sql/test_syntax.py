@@ -133,3 +133,12 @@ def test_an_unsupported_statement_is_refused_by_name(db, statement, name):
     with pytest.raises(au.exceptions.SqlError, match=f"{name} is not supported") as caught:
         db.sql(statement)
     assert caught.value.sqlstate == "0A000"
+
+
+def test_the_checks_of_domains_cannot_multiply_without_limit(db):
+    db.sql("CREATE DOMAIN d0 AS int CHECK (VALUE > 0)")
+    for level in (1, 2):
+        casts = ", ".join([f"VALUE::d{level - 1}"] * 150)
+        db.sql(f"CREATE DOMAIN d{level} AS int CHECK (coalesce({casts}) > 0)")
+    assert outcome(db, "SELECT n::d1 FROM generate_series(1, 2) n") == "ok"
+    assert outcome(db, "SELECT n::d2 FROM generate_series(1, 2) n") == "54001"

@@ -275,8 +275,17 @@ impl Binder<'_> {
             self.names.take(),
             std::mem::take(&mut self.views),
         );
-        let bound = bind(self).map_err(Error::without_position);
+        let bound = if before.0.stored.is_some() {
+            // Each cast to another domain copies the checks of that one, so they multiply with each level.
+            bind(self).and_then(|copy| self.count_copy(&copy).map(|()| copy))
+        } else {
+            // The limit applies to each value, because an INSERT may have any number of rows.
+            let copied = std::mem::take(&mut self.copied_parts);
+            let bound = bind(self);
+            self.copied_parts = copied;
+            bound
+        };
         (self.in_domain, self.dialect, self.names, self.views) = before;
-        bound
+        bound.map_err(Error::without_position)
     }
 }
