@@ -82,7 +82,7 @@ VALUES: dict[str, list[Any]] = {
     "nummultirange": ["{" + ",".join(f"[{n},{n}.5)" for n in range(ITEMS)) + "}", "{(,)}"],
     "citext": TEXTS[:4],
     "hstore": [",".join(f"{n}=>{n}" for n in range(ITEMS)), f"a=>{TEXTS[0]},b=>{TEXTS[4]}"],
-    "jsonpath": ["$" + ".**" * 40, "$.** < $.**", "-" * 19_000 + "$", "$" + " * $" * 9000, "$.**.datetime()"],
+    "jsonpath": ["$" + ".**" * 40, "$.** < $.**", "-" * 6600 + "$", "$" + " * $" * 4900, "$.**.datetime()"],
     "text[]": [[str(n) for n in range(ITEMS)], ["0"] * ITEMS, ["a" * TEXT_BYTES] * 2],
     "integer[]": [[2147483647], [3000, 3000], list(range(ITEMS))],
     "double precision[]": [[0.5] * ITEMS],

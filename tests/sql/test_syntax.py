@@ -142,3 +142,10 @@ def test_the_checks_of_domains_cannot_multiply_without_limit(db):
         db.sql(f"CREATE DOMAIN d{level} AS int CHECK (coalesce({casts}) > 0)")
     assert outcome(db, "SELECT n::d1 FROM generate_series(1, 2) n") == "ok"
     assert outcome(db, "SELECT n::d2 FROM generate_series(1, 2) n") == "54001"
+
+
+def test_a_jsonpath_is_stored_only_if_it_can_be_read_again(db):
+    db.sql("CREATE TABLE t (path jsonpath)")
+    db.sql(f"INSERT INTO t VALUES ('${' * $' * 4_900}')")
+    assert outcome(db, f"INSERT INTO t VALUES ('${' * $' * 5_100}')") == "54001"
+    assert db.sql("SELECT jsonb_path_exists('1', path) FROM t").to_list() == [(True,)]

@@ -5,7 +5,7 @@ use crate::interrupt::spend;
 use crate::scanner::{Scanner, surrogate_pair};
 
 /// This also bounds every recursion over a path.
-const TOKENS_MAX: usize = 20_000;
+pub(super) const TOKENS_MAX: usize = 20_000;
 
 /// A symbol comes before those that it starts with.
 #[rustfmt::skip]

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use super::lexer::{TOKENS_MAX, tokens};
 use crate::error::{Result, check_size};
 use crate::json::jsonb::{Jsonb, Node};
 use crate::json::{descend, write_string};
@@ -82,7 +83,12 @@ pub(super) fn priority(symbol: &str) -> Option<u8> {
 impl Path {
     pub fn text(&self) -> Result<String> {
         let mut out = String::from(if self.is_lax { "" } else { "strict " });
-        self.expr.write(&mut out, true).map(|()| out)
+        self.expr.write(&mut out, true)?;
+        // A column stores this text, so it must stay within the limit despite its added parentheses.
+        if out.len() > TOKENS_MAX {
+            tokens(&out)?;
+        }
+        Ok(out)
     }
 }
 
