@@ -94,3 +94,14 @@ def test_a_budget_that_is_too_small_is_refused(options: dict[str, int]) -> None:
     with pytest.raises(InvalidOption) as raised:
         au.open(memory=True, **options)
     assert raised.value.option == "memory_bytes"
+
+
+def test_printing_a_large_hstore_is_no_internal_error(tmp_path: Path) -> None:
+    program = """
+db.sql("CREATE EXTENSION hstore")
+try:
+    db.sql(f"COPY (SELECT hstore('k', repeat(chr(34), 14000000))) TO '{sys.argv[1]}/out'")
+except SqlError as error:
+    assert error.sqlstate == "53200"
+"""
+    run(tmp_path, program)

@@ -379,7 +379,6 @@ impl CustomValue for Hstore {
                 None => out.push_str("NULL"),
             }
             spend(PAIR_BYTES)?;
-            check_size(out.len())?;
         }
         Ok(out)
     }
