@@ -134,3 +134,20 @@ def test_an_exported_snapshot_lasts_as_long_as_its_transaction(served, connectio
             other.execute("DELETE FROM t")
     with pytest.raises(psycopg.errors.InvalidParameterValue):
         connection.execute(begin)
+
+
+@pytest.mark.parametrize(
+    ("ty", "text", "binary"),
+    [
+        ("citext", "é", b"\xe9"),
+        ("jsonpath", '$."é"', b'\x01$."\xe9"'),
+        ("hstore", '"é"=>NULL', b"\0\0\0\x01\0\0\0\x01\xe9\xff\xff\xff\xff"),
+    ],
+)
+def test_text_within_a_binary_value_has_the_clients_encoding(served, ty, text, binary):
+    with served.connect(client_encoding="LATIN1") as connection:
+        connection.execute("CREATE EXTENSION citext")
+        connection.execute("CREATE EXTENSION hstore")
+        query = f"SELECT $1::{ty}, $1::{ty}::text".encode()
+        result = connection.pgconn.exec_params(query, [binary], param_formats=[1], result_format=1)
+        assert [result.get_value(0, 0), result.get_value(0, 1)] == [binary, text.encode("latin1")]

@@ -9,7 +9,6 @@ use crate::builtins::json_access::keys;
 use crate::builtins::json_build::alternating;
 use crate::builtins::strings::replaced;
 use crate::cast::rules::Coercion::Explicit;
-use crate::encoding::decode_text;
 use crate::error::{Result, SqlState, check_size};
 use crate::function::{Declaration, rows, scalar, set};
 use crate::interrupt::spend;
@@ -258,11 +257,11 @@ fn read_string(scanner: &mut Scanner, end: char) -> Option<Arc<str>> {
     Some(out.into())
 }
 
-fn receive(_: &Context, input: &mut Input<'_>, _: Type) -> Result<Datum> {
+fn receive(context: &Context, input: &mut Input<'_>, _: Type) -> Result<Datum> {
     let string = |input: &mut Input<'_>| -> Result<Option<Arc<str>>> {
         let length = usize::try_from(input.i32()?).ok();
         length
-            .map(|length| Ok(decode_text(input.bytes(length)?)?.into()))
+            .map(|length| Ok(context.styles.encoding.decode(input.bytes(length)?)?.into()))
             .transpose()
     };
     let mut pairs = Vec::new();
@@ -383,11 +382,10 @@ impl CustomValue for Hstore {
         Ok(out)
     }
 
-    fn send(&self, _: &Context, out: &mut Vec<u8>) -> Result<()> {
+    fn send(&self, context: &Context, out: &mut Vec<u8>) -> Result<()> {
         out.extend((self.0.len() as i32).to_be_bytes());
-        for string in self.strings() {
-            out.extend(string.map_or(-1, |text| text.len() as i32).to_be_bytes());
-            out.extend_from_slice(string.unwrap_or_default().as_bytes());
+        for string in self.rows().flatten() {
+            string.write_field(Some(Type::Text), context, out)?;
         }
         Ok(())
     }

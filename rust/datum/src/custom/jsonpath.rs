@@ -23,7 +23,7 @@ const VERSION: u8 = 1;
 pub(crate) static JSONPATH: CustomType = CustomType {
     is_comparable: false,
     receive: |context, input, ty| match input.take()? {
-        [VERSION] => parse(context, input.text()?, ty),
+        [VERSION] => parse(context, &input.text(context)?, ty),
         _ => Err(input.invalid()),
     },
     functions: FUNCTIONS,
@@ -132,10 +132,9 @@ impl CustomValue for JsonPath {
         Ok(self.text.clone())
     }
 
-    fn send(&self, _: &Context, out: &mut Vec<u8>) -> Result<()> {
+    fn send(&self, context: &Context, out: &mut Vec<u8>) -> Result<()> {
         out.push(VERSION);
-        out.extend_from_slice(self.text.as_bytes());
-        Ok(())
+        context.styles.encoding.encode(&self.text, out)
     }
 
     fn sort_key(&self, _: &mut Vec<u8>) -> Result<()> {

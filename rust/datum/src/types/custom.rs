@@ -74,7 +74,7 @@ impl CustomType {
             extension: None,
             handlers,
             parse,
-            receive: |context, input, ty| Datum::parse(context, input.text()?, ty),
+            receive: |context, input, ty| Datum::parse(context, &input.text(context)?, ty),
             casts: &[],
             functions: &[],
         }

@@ -1,10 +1,10 @@
 //! The binary form of values in PostgreSQL's protocol and in COPY.
 
+use std::borrow::Cow;
 use std::fmt::Write;
 
 use super::Datum;
 use super::array::{Array, check_dimension_count};
-use crate::encoding::decode_text;
 use crate::error::{Error, Result, SqlState};
 use crate::numeric::Numeric;
 use crate::time::Context;
@@ -44,9 +44,9 @@ impl<'a> Input<'a> {
         std::mem::take(&mut self.0)
     }
 
-    /// Takes all that is left, as text.
-    pub fn text(&mut self) -> Result<&'a str> {
-        decode_text(self.rest())
+    /// Takes all that is left, as text in the client's encoding.
+    pub fn text(&mut self, context: &Context) -> Result<Cow<'a, str>> {
+        context.styles.encoding.decode(self.rest())
     }
 
     pub fn take<const N: usize>(&mut self) -> Result<[u8; N]> {

@@ -27,8 +27,7 @@ pub trait CustomValue: Any + Debug + Send + Sync {
 
     /// Appends its binary form. The default is the text.
     fn send(&self, context: &Context, out: &mut Vec<u8>) -> Result<()> {
-        out.extend_from_slice(self.text(context)?.as_bytes());
-        Ok(())
+        context.styles.encoding.encode(&self.text(context)?, out)
     }
 
     /// Appends bytes that compare as the values do. One key may be a prefix of another. Indexes store these bytes, so they
