@@ -14,7 +14,7 @@ pub enum Maker {
     /// A function of the row class.
     Python(Py<PyAny>),
     /// An expression that SQL has stored with the table.
-    Sql(ComputedDefault),
+    Sql(Box<ComputedDefault>),
 }
 
 /// The default of each column. The class's defaults are matched by name, because column ids are reused after a backtrack.
@@ -29,7 +29,7 @@ pub fn of_columns(class: &Bound<'_, PyType>, table: &Table) -> PyResult<Defaults
         let position = (table.schema.columns().iter()).position(|other| other.id == column.id);
         Ok(position
             .and_then(|position| computed_default(table, position))
-            .map(Maker::Sql))
+            .map(|default| Maker::Sql(Box::new(default))))
     })
 }
 

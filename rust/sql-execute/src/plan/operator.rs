@@ -277,6 +277,7 @@ pub enum FrameUnit {
 }
 
 #[derive(Clone, Debug, PartialEq)]
+#[allow(clippy::large_enum_variant, reason = "a window has only two bounds")]
 pub enum FrameBound {
     /// The start or the end of the partition.
     Unbounded,

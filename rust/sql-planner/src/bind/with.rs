@@ -26,6 +26,10 @@ pub(super) struct CommonTable {
     source: Source,
 }
 
+#[allow(
+    clippy::large_enum_variant,
+    reason = "a statement has few WITH queries"
+)]
 enum Source {
     /// The positions of its copies among the statement's shared queries. The first serves all remaining readers.
     Shared(Vec<usize>),

@@ -48,15 +48,17 @@ impl Weighter<ObjectId, Entry> for BySize {
 /// The samples of a database's tables.
 pub struct SampleCache(Mutex<Cache<ObjectId, Entry, BySize>>);
 
-impl SampleCache {
-    pub fn new() -> SampleCache {
+impl Default for SampleCache {
+    fn default() -> SampleCache {
         SampleCache(Mutex::new(Cache::with_weighter(
             CACHE_TABLES,
             CACHE_BYTES,
             BySize,
         )))
     }
+}
 
+impl SampleCache {
     /// A fork may inherit the mutex locked, and must then do without the cache.
     fn lock(&self) -> Option<MutexGuard<'_, Cache<ObjectId, Entry, BySize>>> {
         self.0.try_lock_for(Duration::from_millis(1))

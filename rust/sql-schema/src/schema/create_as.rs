@@ -140,7 +140,7 @@ impl Ddl<'_> {
         let statistics = Statistics {
             db: self.txn.database(),
             waiter: self.waiter,
-            samples: &SampleCache::new(),
+            samples: &SampleCache::default(),
         };
         let values = Values {
             parameters: Some(parameters),

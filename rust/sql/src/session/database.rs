@@ -54,7 +54,7 @@ impl SqlDatabase {
             other_plans: Mutex::default(),
             temporary_plans: Mutex::default(),
             past: None,
-            samples: SampleCache::new(),
+            samples: SampleCache::default(),
             relay: SharedRelay::default(),
             claims,
             mysql_defaults: Arc::new(Settings {

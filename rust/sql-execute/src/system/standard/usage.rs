@@ -21,11 +21,11 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| vec![row![(), (), "UTF8", "UCS", "UTF8", d.database(), PG_CATALOG, "ucs_basic"]]),
     relation(FIRST + 2, "collations",
         "collation_catalog:name collation_schema:name collation_name:name pad_attribute:varchar",
-        |d| collations(d, &row!["NO PAD"])),
+        |d| collations(d, row!["NO PAD"])),
     relation(FIRST + 3, "collation_character_set_applicability",
         "collation_catalog:name collation_schema:name collation_name:name character_set_catalog:name \
          character_set_schema:name character_set_name:name",
-        |d| collations(d, &row![(), (), "UTF8"])),
+        |d| collations(d, row![(), (), "UTF8"])),
     relation(FIRST + 4, "column_udt_usage",
         "udt_catalog:name udt_schema:name udt_name:name table_catalog:name table_schema:name table_name:name \
          column_name:name",
@@ -82,12 +82,12 @@ fn columns(d: &Directory) -> impl Iterator<Item = (&Relation, usize, &Attribute)
     d.all_attributes().filter(|(of, ..)| has_rows(of))
 }
 
-fn collations(d: &Directory, rest: &[Datum]) -> Rows {
+fn collations(d: &Directory, rest: Vec<Datum>) -> Rows {
     let all = select(d, "pg_collation", ["collnamespace", "collname"]).into_iter();
     all.map(|[schema, name]| {
         [
             row![d.database(), d.schema_name(&schema), name],
-            rest.to_vec(),
+            rest.clone(),
         ]
         .concat()
     })
