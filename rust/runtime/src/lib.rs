@@ -44,6 +44,7 @@
 //! | `load` | bulk loads, as a client of the facade | |
 //! | `shared` | several processes on one cluster: the owner's server, and members that follow it | [`Owner`], [`Member`] |
 //! | `storage_node` | a storage server of a distributed cluster | [`StorageNode`] |
+//! | `thread_safety` | declares the largest types `Send` and `Sync`, which shortens builds | |
 //!
 //! # Lock order
 //!
@@ -84,6 +85,7 @@ mod sync;
 mod telemetry;
 #[cfg(test)]
 mod testing;
+mod thread_safety;
 mod timeline;
 mod util;
 mod volume;
