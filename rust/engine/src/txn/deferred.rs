@@ -68,6 +68,13 @@ pub(crate) struct Acting {
     pub has_waited: bool,
 }
 
+/// Whether constraints wait for the commit: the choice for all deferrable ones, and then for single ones by name.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(crate) struct Choices {
+    all: Option<bool>,
+    named: FxHashMap<String, bool>,
+}
+
 #[derive(Default)]
 pub(crate) struct Deferred {
     /// The actions of foreign keys wait for the end of the statement, whose later writes still have the old values.
@@ -82,9 +89,7 @@ pub(crate) struct Deferred {
     pub acted: u64,
     /// Foreign keys and deferrable unique indexes are checked at the end of the present statement.
     pub until_statement_ends: bool,
-    /// The transaction's choice for all deferrable constraints, and then for single ones by name.
-    all: Option<bool>,
-    named: FxHashMap<String, bool>,
+    pub choices: Choices,
     pub pending: Mutex<Vec<Pending>>,
     /// So many of `pending` were seen by the last check, and wait for the commit.
     pub seen: usize,
@@ -99,7 +104,8 @@ pub(crate) struct Deferred {
 impl Deferred {
     /// Whether a constraint waits for the commit.
     pub fn defers(&self, constraint: &str, timing: Timing) -> bool {
-        let chosen = self.named.get(constraint).copied().or(self.all);
+        let Choices { all, named } = &self.choices;
+        let chosen = named.get(constraint).copied().or(*all);
         timing != Timing::Immediate && chosen.unwrap_or(timing == Timing::Deferred)
     }
 }
@@ -107,16 +113,16 @@ impl Deferred {
 impl Txn {
     /// Chooses whether deferrable constraints wait for the commit: those with these names, or all.
     ///
-    /// Call `Engine::check_constraints` afterwards. A rollback to a savepoint does not take the choice back.
+    /// Call `Engine::check_constraints` afterwards. A rollback to a savepoint takes the choice back.
     pub fn set_deferred(&mut self, names: Option<&[String]>, is_deferred: bool) {
-        let deferred = &mut self.deferred;
+        let choices = &mut self.deferred.choices;
         match names {
-            Some(names) => deferred
+            Some(names) => choices
                 .named
                 .extend(names.iter().map(|name| (name.clone(), is_deferred))),
-            None => (deferred.all, deferred.named) = (Some(is_deferred), FxHashMap::default()),
+            None => (choices.all, choices.named) = (Some(is_deferred), FxHashMap::default()),
         }
-        deferred.seen = 0;
+        self.deferred.seen = 0;
     }
 
     /// Lets the writes of the present statement violate foreign keys and deferrable unique indexes. The caller must end

@@ -4,6 +4,7 @@ use aurora_page::{KeyBuf, ObjectId};
 use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
+use crate::txn::deferred::Choices;
 use crate::txn::drafts::Draft;
 use crate::txn::{Txn, Write, Writes, Written};
 
@@ -18,6 +19,7 @@ pub(crate) struct Mark {
     replaced: FxHashMap<(ObjectId, KeyBuf), Option<Write>>,
     /// [`Writes::unbuffered`] when it was made.
     unbuffered: usize,
+    choices: Choices,
     /// The definitions before the first schema change since.
     pub schema: Option<(Vec<Draft>, FxHashMap<ObjectId, Written>)>,
 }
@@ -49,6 +51,7 @@ impl Txn {
             name,
             replaced: FxHashMap::default(),
             unbuffered: self.writes.unbuffered,
+            choices: self.deferred.choices.clone(),
             schema: None,
         });
         Ok(Savepoint(id))
@@ -85,6 +88,10 @@ impl Txn {
             losses.truncate(losses.partition_point(|(_, savepoints)| *savepoints < savepoint.0));
         }
         self.deferred.acting = None;
+        let choices = &self.writes.marks[at].choices;
+        if self.deferred.choices != *choices {
+            (self.deferred.choices, self.deferred.seen) = (choices.clone(), 0);
+        }
         Ok(())
     }
 
