@@ -70,6 +70,7 @@ nav:
       - reference/collations.md
       - reference/tables.md
       - reference/catalog.md
+      - reference/compatibility.md
       - reference/explain.md
       - reference/settings.md
       - reference/copy.md
