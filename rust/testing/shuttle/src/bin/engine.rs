@@ -29,6 +29,8 @@ mod engine;
 mod error;
 #[path = "../../../../engine/src/index/mod.rs"]
 mod index;
+#[path = "../../../../engine/src/ddl/level_10.rs"]
+mod level_10;
 #[path = "../../../../engine/src/load/mod.rs"]
 mod load;
 #[path = "../../../../engine/src/lock_wait.rs"]
