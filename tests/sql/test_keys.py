@@ -169,6 +169,8 @@ def test_whole_rows_are_refused_where_a_collation_matters(db):
     db.sql("CREATE TABLE t AS SELECT 'a' COLLATE \"en-x-icu\" AS w")
     db.sql("CREATE TABLE u AS SELECT w, w COLLATE loose AS v FROM t")
     assert rows(db, "SELECT count(*), min(r::text) FROM (SELECT DISTINCT t FROM t) s (r)") == [(1, "(a)")]
+    assert rows(db, "SELECT count(DISTINCT t) FROM t") == [(1,)]
+    assert state(db, "SELECT count(DISTINCT u) FROM u") == "0A000"
     for query in ["SELECT r FROM (SELECT t FROM t) s (r) ORDER BY r", "SELECT DISTINCT u FROM u"]:
         assert state(db, query) == "0A000"
 

@@ -287,13 +287,13 @@ impl Binder<'_> {
         if call.distinct
             && let Some(first) = call.arguments.first_mut()
         {
-            let (equal, sorted) = (
-                self.collated(Comparison::Eq, first.clone())?,
-                self.collated(Comparison::Lt, first.clone())?,
-            );
+            let equal = self.collated(Comparison::Eq, first.clone())?;
             if call.function.name == "count" {
                 *first = equal;
-            } else if sorted != *first {
+                return Ok(self.add_aggregate(call, ty).derived(derivation));
+            }
+            let sorted = self.collated(Comparison::Lt, first.clone())?;
+            if sorted != *first {
                 refuse(&[(
                     equal != *first,
                     "DISTINCT with a nondeterministic collation in an aggregate other than count",
