@@ -56,6 +56,15 @@ def test_a_binary_number_keeps_its_scale(connection):
         assert [str(value) for value in cursor.fetchone()] == [text, text]
 
 
+def test_a_binary_parameter_of_a_domain_keeps_its_digits(connection):
+    connection.execute("CREATE DOMAIN ratio AS float8")
+    connection.execute("SET extra_float_digits = -5")
+    (oid,) = connection.execute("SELECT 'ratio'::regtype::oid").fetchone()
+    third = bytes.fromhex("3fd5555555555555")
+    result = connection.pgconn.exec_params(b"SELECT $1::float8", [third], [oid], [1], 1)
+    assert result.get_value(0, 0) == third
+
+
 def test_columns_are_described(connection):
     connection.execute("create table t (a int, b varchar(7), c numeric(5, 2))")
     description = connection.execute("select * from t").description

@@ -104,8 +104,13 @@ impl PreparedStatement {
     }
 }
 
+/// A text that the session reads as the same value. Its own output styles may drop digits.
 fn as_text(value: &Datum, context: &Context) -> Datum {
-    value.to_text(context).map_or(Datum::Null, Datum::text)
+    let exact = Context {
+        styles: context.styles.for_input(),
+        ..context.clone()
+    };
+    value.to_text(&exact).map_or(Datum::Null, Datum::text)
 }
 
 /// The prepared statements of a session. The protocol's unnamed one has the empty name.
