@@ -1,5 +1,7 @@
 //! The forms of calls that the parser lacks.
 
+use std::cmp::Reverse;
+
 use sqlparser::ast::{Expr, Ident};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
@@ -42,21 +44,41 @@ pub(super) fn respell(tokens: &mut Vec<TokenWithSpan>) {
         };
         match name.keyword {
             Keyword::SUBSTRING => respell_substring(&mut tokens[open..]),
-            Keyword::TRIM => respell_trim(tokens, open),
             // In quotes, it is a plain function.
             Keyword::OVERLAY
                 if find(&tokens[open..], |rest| begins_with(rest, "placing")).is_none() =>
             {
                 tokens[open - 1].token = Token::make_word("overlay", Some('"'));
             }
-            _ if name
-                .value
-                .get(..4)
-                .is_some_and(|start| start.eq_ignore_ascii_case("json")) =>
-            {
-                name_record_columns(tokens, open)
-            }
             _ => {}
+        }
+    }
+    add_and_drop_words(tokens);
+}
+
+/// Applies the changes together, because each one alone would move all later tokens.
+fn add_and_drop_words(tokens: &mut Vec<TokenWithSpan>) {
+    let mut changes = Vec::new();
+    for open in 1..tokens.len() {
+        let (Token::Word(name), Token::LParen) = (&tokens[open - 1].token, &tokens[open].token)
+        else {
+            continue;
+        };
+        if name.keyword == Keyword::TRIM {
+            changes.extend(needless_from(tokens, open).map(|at| (at, None)));
+        } else if let Some(at) = missing_alias(&name.value, &tokens[open..]) {
+            changes.push((open + at, Some(tokens[open - 1].clone())));
+        }
+    }
+    if changes.is_empty() {
+        return;
+    }
+    changes.sort_by_key(|change| Reverse(change.0));
+    for (at, token) in std::mem::take(tokens).into_iter().enumerate() {
+        match changes.pop_if(|change| change.0 == at) {
+            Some((_, Some(added))) => tokens.extend([added, token]),
+            Some((_, None)) => {}
+            None => tokens.push(token),
         }
     }
 }
@@ -98,28 +120,28 @@ fn respell_substring(tokens: &mut [TokenWithSpan]) {
     }
 }
 
-/// Drops the FROM of `(FROM a)` and `(LEADING FROM a)`.
-fn respell_trim(tokens: &mut Vec<TokenWithSpan>, open: usize) {
+/// The position of FROM in `(FROM a)` and `(LEADING FROM a)`.
+fn needless_from(tokens: &[TokenWithSpan], open: usize) -> Option<usize> {
     let has_side = ["both", "leading", "trailing"]
         .iter()
         .any(|side| begins_with(&tokens[open + 1..], side));
     let at = open + 1 + usize::from(has_side);
-    if begins_with(&tokens[at..], "from") {
-        tokens.remove(at);
-    }
+    begins_with(&tokens[at..], "from").then_some(at)
 }
 
-/// `f(x) AS (a int)` becomes `f(x) AS f (a int)`.
-fn name_record_columns(tokens: &mut Vec<TokenWithSpan>, open: usize) {
-    if tokens[open - 1].token.to_string().to_ascii_lowercase().contains("_record")
-        && let Some(close) = closing(&tokens[open..])
-        && let [word, list, first, ..] = &tokens[open + close + 1..]
+/// Where `f(x) AS (a int)` lacks the alias of `f(x) AS f (a int)`. The tokens start after the function's name.
+fn missing_alias(name: &str, tokens: &[TokenWithSpan]) -> Option<usize> {
+    if name.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("json"))
+        && name.to_ascii_lowercase().contains("_record")
+        && let Some(close) = closing(tokens)
+        && let [word, list, first, ..] = &tokens[close + 1..]
         && is_word(word, "as")
         && list.token == Token::LParen
         // A WITH query or a view can look the same up to here.
         && !["select", "values", "with", "table", "insert", "update", "delete"].iter().any(|verb| is_word(first, verb))
         && first.token != Token::LParen
     {
-        tokens.insert(open + close + 2, tokens[open - 1].clone());
+        return Some(close + 2);
     }
+    None
 }

@@ -44,3 +44,8 @@ SELECT * FROM v;
 SELECT int4multirange(VARIADIC ARRAY[int4range(1, 3), int4range(2, 5)])::text;
 : int4multirange text
 | {[1,5)}
+
+-- Calls with keywords within each other.
+SELECT substring(trim(FROM a) FOR length(trim(BOTH FROM ' xy ')) FROM 2) FROM json_to_record(trim(FROM ' {"a": " abcd"}')::json) AS (a text);
+: substring text
+| bc

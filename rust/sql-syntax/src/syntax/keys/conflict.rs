@@ -26,15 +26,25 @@ pub fn conflict_elements<'t>(
 }
 
 pub(in crate::syntax) fn respell_conflict_targets(tokens: &mut Vec<TokenWithSpan>) {
-    for open in (2..tokens.len()).rev() {
-        if tokens[open].token == Token::LParen
-            && is_word(&tokens[open - 1], "conflict")
-            && is_word(&tokens[open - 2], "on")
+    let (mut out, mut next) = (Vec::new(), 0);
+    for open in 2..tokens.len() {
+        if open >= next
+            && begins_target(&tokens[open - 2..])
             && let Some((count, new)) = respelled(&tokens[open..])
         {
-            tokens.splice(open..open + count, new);
+            out.extend_from_slice(&tokens[next..open]);
+            out.extend(new);
+            next = open + count;
         }
     }
+    if next > 0 {
+        tokens.splice(..next, out);
+    }
+}
+
+fn begins_target(tokens: &[TokenWithSpan]) -> bool {
+    matches!(tokens, [on, conflict, open, ..]
+        if open.token == Token::LParen && is_word(conflict, "conflict") && is_word(on, "on"))
 }
 
 /// The number of tokens of a target and their replacement, unless it lists only names.
@@ -50,9 +60,11 @@ fn respelled(tokens: &[TokenWithSpan]) -> Option<(usize, Vec<TokenWithSpan>)> {
     {
         return None;
     }
-    let end = (close..tokens.len()).find(|at| {
-        begins_with(&tokens[*at..], "do nothing") || begins_with(&tokens[*at..], "do update")
-    })?;
+    let end = (close..tokens.len())
+        .take_while(|at| !begins_target(&tokens[*at..]))
+        .find(|at| {
+            begins_with(&tokens[*at..], "do nothing") || begins_with(&tokens[*at..], "do update")
+        })?;
     let made = |token| TokenWithSpan::new(token, tokens[0].span);
     let head = [
         Token::LParen,
@@ -61,11 +73,12 @@ fn respelled(tokens: &[TokenWithSpan]) -> Option<(usize, Vec<TokenWithSpan>)> {
         Token::make_keyword("WHERE"),
     ];
     let mut new = Vec::from(head.map(made));
-    new.extend(
-        (0..close)
-            .filter(|at| !is_operator_class(tokens, *at))
-            .map(|at| tokens[at].clone()),
-    );
+    for (at, next) in tokens[..close].iter().enumerate() {
+        if depth != 1 || !is_operator_class(tokens, at) {
+            new.push(next.clone());
+        }
+        depth += i32::from(next.token == Token::LParen) - i32::from(next.token == Token::RParen);
+    }
     new.push(made(Token::Comma));
     match &tokens[close + 1..end] {
         [] => new.push(made(Token::make_keyword("TRUE"))),
@@ -78,8 +91,6 @@ fn respelled(tokens: &[TokenWithSpan]) -> Option<(usize, Vec<TokenWithSpan>)> {
 
 /// All operator classes of a type agree on which values are equal, so a class selects no index.
 fn is_operator_class(tokens: &[TokenWithSpan], at: usize) -> bool {
-    let count = |wanted: Token| tokens[..at].iter().filter(|of| of.token == wanted).count();
     matches!(&tokens[at].token, Token::Word(word) if word.value.ends_with("_ops"))
         && matches!(tokens[at - 1].token, Token::Word(_) | Token::RParen)
-        && count(Token::LParen) == count(Token::RParen) + 1
 }
