@@ -5,7 +5,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Instant;
 
-use aurora_datum::{Datum, Error, Result, SqlState, Warnings};
+use aurora_datum::{Datum, Error, Result, SqlState, Type, Warnings};
 use aurora_engine::{Attempt, RowView, Table, Txn};
 use aurora_page::{Lsn, ValueRef};
 use aurora_session::{Engine, LongValues, Transaction};
@@ -117,6 +117,8 @@ pub(super) struct CatalogCaches {
     pub objects: Option<Arc<Objects>>,
     pub directory: Option<Arc<Directory>>,
     pub waits: Option<Arc<Locks>>,
+    /// The latest name that was cast to each type like `regproc`, and the result. A filter repeats its cast for each row.
+    pub conversions: FxHashMap<Type, (Datum, Datum)>,
     /// The rows of the catalog's own relations, by their number.
     pub relations: FxHashMap<usize, Arc<Kept>>,
     /// How many values it has looked up in each of them.

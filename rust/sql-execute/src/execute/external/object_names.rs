@@ -51,11 +51,27 @@ pub(super) fn convert(env: &mut Env<'_, '_>, value: &Datum, ty: Type) -> Result<
             let items = items.map(|item| env.tick().and_then(|()| convert(env, item, ty)));
             return Ok(Array::with_bounds(&array.bounds(), items.collect::<Result<_>>()?)?.into());
         }
-        Datum::Text(name) => oid_of(env, name, ty)?,
+        Datum::Text(name) => match env.caches.catalog.conversions.get(&ty) {
+            Some((known, result)) if known == value => return Ok(result.clone()),
+            _ => oid_of(env, name, ty)?,
+        },
         number => oid(number),
     };
     let name = name_of(env, oid, ty)?.unwrap_or_else(|| oid.to_string());
-    Ok(Datum::label(oid.into(), name))
+    let result = Datum::label(oid.into(), name);
+    // These searches read all functions or operators.
+    if matches!(value, Datum::Text(_))
+        && matches!(
+            ty,
+            Type::RegProc | Type::RegProcedure | Type::RegOper | Type::RegOperator
+        )
+    {
+        env.caches
+            .catalog
+            .conversions
+            .insert(ty, (value.clone(), result.clone()));
+    }
+    Ok(result)
 }
 
 /// A dash stands for no object, except where it is the name of an operator.
