@@ -25,6 +25,8 @@ FORMAT_5 = FORMAT_2.with_name("5")
 FORMAT_6 = FORMAT_2.with_name("6")
 # A cluster of format version 7, whose timelines share their intervals. Each of 25 opens has added the next row to
 # `t (n int PRIMARY KEY)`, and made a snapshot that has the row's number as its name.
+# "hidden_enum" is from a release without the type `money`. It has the enum `money ('a', 'b')`, and the view `v` as
+# `SELECT 'a'::money AS one, '{b}'::money[]::text AS many`.
 FORMAT_7 = FORMAT_2.with_name("7")
 # A cluster of format version 8 and feature level 10: `create_sample` of tests/compat/test_stored_sql.py.
 FORMAT_8 = FORMAT_2.with_name("8")

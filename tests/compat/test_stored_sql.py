@@ -3,7 +3,7 @@
 import pytest
 
 import aurora_engine as au
-from tests.compat.releases import FORMAT_8, unpack
+from tests.compat.releases import FORMAT_7, FORMAT_8, unpack
 from tests.sql.test_schema import level, rows, state
 
 DEFINITIONS = """
@@ -141,3 +141,9 @@ def test_roles_and_databases_keep_their_options(db):
     assert rows(db, "SELECT defaclobjtype FROM pg_default_acl") == [("r",)]
     with db.sql_session(database="swedish") as session:
         assert rows(session, "SELECT 'a' < 'B', 'z' < 'ä'") == [(True, True)]
+
+
+def test_an_older_view_keeps_an_enum_that_a_built_in_type_now_hides(tmp_path):
+    with au.open(unpack(FORMAT_7, "hidden_enum", tmp_path), create=False) as db:
+        assert rows(db, "SELECT * FROM v") == [("a", "{b}")]
+        assert "'a'::public.money" in rows(db, "SELECT pg_get_viewdef('v')")[0][0]

@@ -36,9 +36,15 @@ impl Directory {
         let text = with_from_items(&text, &|written, has_alias| {
             self.item_text(used(written, false)?, has_alias, &mentions)
         });
-        let text = self.with_type_names(&text, &|written, _| match used(written, true)?.target {
-            Used::Type(oid) => self.type_with(oid),
-            _ => None,
+        let is_recorded = |written: &[String]| used(written, true).is_some();
+        let defined = |written: &[String]| match used(written, true).map(|used| used.target) {
+            Some(Used::Type(oid)) => Ok(self.type_with(oid)),
+            _ => Ok(None),
+        };
+        let text = crate::syntax::with_types(&text, &|data_type, _| {
+            let (ty, modifier) =
+                crate::syntax::type_in_view(data_type, &is_recorded, &defined).ok()?;
+            Some(self.type_text(ty, modifier))
         });
         // The row type of a relation has its name.
         let text = crate::syntax::with_types(&text, &|data_type, _| {

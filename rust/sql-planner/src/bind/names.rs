@@ -120,7 +120,8 @@ impl<'a> Binder<'a> {
             found.replace(object.map(used));
             Ok(object.and_then(|object| object.as_type()))
         };
-        let ty = match syntax::type_of(data_type, &defined) {
+        let is_recorded = |parts: &[String]| self.recorded(parts, true).is_some();
+        let ty = match syntax::type_in_view(data_type, &is_recorded, &defined) {
             Err(error)
                 if error.state() == SqlState::UNDEFINED_OBJECT
                     && !asked.borrow().is_empty()

@@ -59,7 +59,7 @@ pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
     with_column_names, with_literals, with_relations, with_types, with_usual_case,
 };
-pub use types::type_of;
+pub use types::{type_in_view, type_of};
 pub use user_types::{ALL_FIELDS, DomainAction, FieldAction};
 
 use dialect::Postgres;

@@ -14,8 +14,21 @@ const REFUSED: &str = "box circle line lseg path point polygon tsquery tsvector 
 /// Finds a type that is not built in, by the parts of its name.
 type Defined<'a> = &'a dyn Fn(&[String]) -> Result<Option<Type>>;
 
+/// Finds any type whose name is no keyword.
+type Named<'a> = &'a dyn Fn(&[String]) -> Result<Type>;
+
 /// The type that a name stands for, and its modifier.
 pub fn type_of(data_type: &DataType, defined: Defined<'_>) -> Result<(Type, Modifier)> {
+    type_in_view(data_type, &|_| false, defined)
+}
+
+/// The same in a view. A name that it has recorded keeps its meaning, even if a later release has such a built-in type.
+pub fn type_in_view(
+    data_type: &DataType,
+    is_recorded: &dyn Fn(&[String]) -> bool,
+    defined: Defined<'_>,
+) -> Result<(Type, Modifier)> {
+    let named = |parts: &[String]| named_type(parts, is_recorded(parts), defined);
     let (mut element, mut is_array) = (data_type, false);
     while let DataType::Array(
         ArrayElemTypeDef::SquareBracket(inner, _) | ArrayElemTypeDef::Qualified(inner, _),
@@ -23,7 +36,7 @@ pub fn type_of(data_type: &DataType, defined: Defined<'_>) -> Result<(Type, Modi
     {
         (element, is_array) = (inner, true);
     }
-    let (mut ty, arguments) = scalar_type(element, defined)?;
+    let (mut ty, arguments) = scalar_type(element, &named)?;
     if is_array {
         if ty.as_domain().is_some() && ty.base().element().is_some() {
             return Err(Error::unsupported("an array of a domain over an array"));
@@ -33,7 +46,7 @@ pub fn type_of(data_type: &DataType, defined: Defined<'_>) -> Result<(Type, Modi
     Ok((ty, Modifier::new(ty, &arguments)?))
 }
 
-fn scalar_type(data_type: &DataType, defined: Defined<'_>) -> Result<(Type, Vec<i64>)> {
+fn scalar_type(data_type: &DataType, named: Named<'_>) -> Result<(Type, Vec<i64>)> {
     use DataType as D;
     let ty = match data_type {
         D::Bool | D::Boolean => Type::Bool,
@@ -54,12 +67,12 @@ fn scalar_type(data_type: &DataType, defined: Defined<'_>) -> Result<(Type, Vec<
         D::Uuid => Type::Uuid,
         D::JSON => Type::Json,
         D::JSONB => Type::Jsonb,
-        _ => return type_with_arguments(data_type, defined),
+        _ => return type_with_arguments(data_type, named),
     };
     Ok((ty, Vec::new()))
 }
 
-fn type_with_arguments(data_type: &DataType, defined: Defined<'_>) -> Result<(Type, Vec<i64>)> {
+fn type_with_arguments(data_type: &DataType, named: Named<'_>) -> Result<(Type, Vec<i64>)> {
     use DataType as D;
     use TimezoneInfo::{Tz, WithTimeZone};
     let number = |number: &u64| i64::try_from(*number).unwrap_or(i64::MAX);
@@ -108,7 +121,7 @@ fn type_with_arguments(data_type: &DataType, defined: Defined<'_>) -> Result<(Ty
                 _ => Err(invalid(data_type)),
             };
             (
-                named_type(&name_parts(name)?, defined)?,
+                named(&name_parts(name)?)?,
                 arguments.iter().map(argument).collect::<Result<_>>()?,
             )
         }
@@ -125,14 +138,15 @@ fn type_with_arguments(data_type: &DataType, defined: Defined<'_>) -> Result<(Ty
         }
         // The parser knows the types of other dialects, whose names are free here.
         _ => (
-            named_type(&[data_type.to_string().to_ascii_lowercase()], defined)?,
+            named(&[data_type.to_string().to_ascii_lowercase()])?,
             Vec::new(),
         ),
     })
 }
 
-fn named_type(parts: &[String], defined: Defined<'_>) -> Result<Type> {
+fn named_type(parts: &[String], is_recorded: bool, defined: Defined<'_>) -> Result<Type> {
     let built_in = match parts {
+        _ if is_recorded => None,
         [name] => Some(name),
         [schema, name] if schema == "pg_catalog" => Some(name),
         _ => None,
