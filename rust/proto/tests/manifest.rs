@@ -108,7 +108,7 @@ fn bytes_that_are_no_manifest() {
     );
     assert_eq!(
         newer.to_string(),
-        "the manifest has format 99, but this release reads formats up to 9; upgrade aurora-engine"
+        "the manifest has format 99, but this release reads formats up to 10; upgrade aurora-engine"
     );
 }
 
