@@ -115,7 +115,11 @@ def test_a_table_from_an_arrow_schema(db: au.Cluster) -> None:
 @pytest.mark.parametrize(
     ("schema", "key", "message"),
     [
-        (pa.schema([("x", pa.list_(pa.int8()))]), "x", 'column "x": unsupported Arrow type: expected .*, got List'),
+        (
+            pa.schema([("x", pa.month_day_nano_interval())]),
+            "x",
+            'column "x": unsupported Arrow type: expected .*, got Interval',
+        ),
         (pa.schema([("x", pa.int8())]), "y", 'key column "y" does not exist'),
         (pa.schema([]), (), "a table must have 1 to 1024 columns, got 0"),
         (pa.schema([("x", pa.int8())]), None, "has no primary key; pass key="),
