@@ -34,24 +34,14 @@ struct Forwarded<'b> {
     bytes: u64,
 }
 
-/// Encoded rows, one after the other.
+/// Encoded rows, one after the other. The owner derives their keys.
 #[derive(Default, Serialize, Deserialize)]
 struct Batch {
-    /// Whether each row follows its key. Only the member in the owner's process sends keys, because its rows need no more
-    /// checks than those of an exclusive open. The owner decodes the rows of other members, and derives their keys.
-    has_keys: bool,
     lengths: Vec<usize>,
     #[serde(with = "wire::bytes")]
     bytes: Vec<u8>,
     /// With the end of the rows: the rest of the member's auto-increment range, which the load would make it skip.
     unused: Option<UnusedNumbers>,
-}
-
-impl Batch {
-    fn push(&mut self, bytes: &[u8]) {
-        self.lengths.push(bytes.len());
-        self.bytes.extend_from_slice(bytes);
-    }
 }
 
 impl Backend {
@@ -84,10 +74,7 @@ impl Backend {
             table: table.clone(),
             conversation: member.converse(&(LoadRows::NAME, call), interrupt)?,
             _courier: courier,
-            batch: Batch {
-                has_keys: member.own_cluster().is_some(),
-                ..Batch::default()
-            },
+            batch: Batch::default(),
             rows: 0,
             bytes: 0,
         }))))
@@ -133,10 +120,8 @@ impl Load<'_> {
         };
         load.rows += 1;
         load.bytes += (key.len() + row.len()) as u64;
-        if load.batch.has_keys {
-            load.batch.push(key);
-        }
-        load.batch.push(row);
+        load.batch.lengths.push(row.len());
+        load.batch.bytes.extend_from_slice(row);
         match load.batch.bytes.len() < BATCH_BYTES {
             true => Ok(()),
             false => load.send(interrupt),
@@ -208,14 +193,8 @@ fn receive_rows(at: AtOwner<'_>, table: &TableRef, options: LoadOptions) -> Resu
     let mut highest = None;
     while !batch.lengths.is_empty() {
         let (mut rest, mut values) = (&batch.bytes[..], Vec::new());
-        let mut parts = batch.lengths.iter().map(|length| rest.split_off(..*length));
-        while let Some(part) = parts.next() {
-            if batch.has_keys {
-                let (key, row) = part.zip(parts.next().flatten()).ok_or_else(unfit)?;
-                ingest.push(&KeyBuf::from_slice(key), row, at.interrupt)?;
-                continue;
-            }
-            let row = part.ok_or_else(unfit)?;
+        for length in &batch.lengths {
+            let row = rest.split_off(..*length).ok_or_else(unfit)?;
             values.clear();
             for value in read_row(&table.schema, row) {
                 values.push(value.map_err(|_| unfit())?);
