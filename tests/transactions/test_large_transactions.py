@@ -61,3 +61,25 @@ def test_a_conflict_in_a_large_commit_leaves_no_row_and_no_page(cluster_dir):
         db.insert_many(table, [(key, key, bytes(100)) for key in range(ROWS - 1)])
         assert db.scan(table).count() == ROWS
     assert au.verify(cluster_dir).ok
+
+
+@pytest.mark.parametrize("shared", [False, True])
+def test_staged_commits_are_atomic_beside_writers_and_schema_changes(cluster_dir, shared):
+    with au.open(cluster_dir, shared=shared) as db, ThreadPoolExecutor(2) as pool:
+        table, other = db.create_table("items", Item), db.create_table("other", Item)
+
+        def large(first):
+            db.insert_many(table, [(key, key, bytes(1_000)) for key in range(first, first + ROWS)])
+
+        commits, count = [pool.submit(large, first) for first in (0, ROWS)], 0
+        while not all(commit.done() for commit in commits):
+            count += 1
+            db.insert_many(other, [Item(count, count, b"")])
+            assert db.scan(table).count() % ROWS == 0
+            if count % 10 == 0:
+                db.create_table(f"t{count}", Item)
+        for commit in commits:
+            commit.result()
+    with au.open(cluster_dir) as db:
+        assert (db.scan("items").count(), db.scan("other").count()) == (2 * ROWS, count)
+    assert au.verify(cluster_dir).ok

@@ -21,6 +21,7 @@ mod repack;
 mod replica;
 mod rules;
 mod space;
+mod staging;
 mod threads;
 mod transactions;
 mod write_many;

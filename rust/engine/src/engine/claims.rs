@@ -2,11 +2,12 @@
 //!
 //! The large commit claims each page before it first reads it. An MTR that would change a claimed page waits. So all that
 //! the large commit has read is still true when it takes the lock to be numbered, as if it had been built then.
+//! The claims also last while it stages its new pages (`storage::staging`).
 
 use std::cell::RefCell;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
-use aurora_page::{Geometry, ObjectId, Page, PageId, inject_bug};
+use aurora_page::{Geometry, Lsn, ObjectId, Page, PageId, inject_bug};
 use aurora_proto::Volume;
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -15,6 +16,16 @@ use crate::error::{Attempt, Stop};
 use crate::storage::deferred::{Claimant, Reservation};
 use crate::storage::edit::Edit;
 use crate::txn::Txn;
+
+/// The claims of the large commit.
+pub(crate) struct Claimed {
+    /// The pages that it has read.
+    pages: FxHashSet<PageId>,
+    /// The claims lapse when the commit drops this.
+    holder: Weak<()>,
+    /// The end of the last stage that it has logged.
+    staged_to: Lsn,
+}
 
 /// How an MTR relates to a large commit that is being built.
 #[derive(Clone, Copy)]
@@ -32,7 +43,7 @@ impl Turn {
     #[inline]
     pub fn take<T>(
         self,
-        claimed: Option<&FxHashSet<PageId>>,
+        claimed: Option<&Claimed>,
         edit: &mut Edit<'_>,
         make: impl FnOnce(&mut Edit<'_>) -> Attempt<T>,
     ) -> Attempt<T> {
@@ -46,7 +57,9 @@ impl Turn {
         };
         inject_bug!("a claimed page is changed" => return made);
         match made {
-            Ok(_) if edit.work.pages().any(|page| claimed.contains(&page)) => Err(Stop::WaitCommit),
+            Ok(_) if edit.work.pages().any(|page| claimed.pages.contains(&page)) => {
+                Err(Stop::WaitCommit)
+            }
             // The last free extents may only be reserved.
             Err(Stop::NeedSegment) => Err(Stop::WaitCommit),
             made => made,
@@ -55,6 +68,23 @@ impl Turn {
 }
 
 impl Committing {
+    /// Ends the claims of a large commit that has been completed or dropped.
+    #[inline]
+    pub fn end_lapsed_claims(&mut self, geometry: &Geometry) {
+        if self
+            .claimed
+            .as_ref()
+            .is_some_and(|it| it.holder.strong_count() == 0)
+        {
+            self.end_claims(geometry);
+        }
+    }
+
+    fn claims(&mut self, geometry: &Geometry) -> Option<&Claimed> {
+        self.end_lapsed_claims(geometry);
+        self.claimed.as_ref()
+    }
+
     /// Ends the claims and reservations of the large commit, if there is one.
     pub fn end_claims(&mut self, geometry: &Geometry) {
         self.claimed = None;
@@ -62,7 +92,7 @@ impl Committing {
     }
 }
 
-/// The claims of the large commit. Dropping it ends them.
+/// Makes the claims while the large commit is built.
 struct Claims<'e, V: Volume> {
     engine: &'e Engine<V>,
     now_us: i64,
@@ -76,7 +106,7 @@ impl<V: Volume> Claimant for Claims<'_, V> {
         }
         let mut committing = self.engine.committing.lock();
         let claimed = committing.claimed.as_mut().ok_or(Stop::WaitCommit)?;
-        claimed.insert(page);
+        claimed.pages.insert(page);
         let head = self.engine.pool.head(page, self.engine.volume.vdl())?;
         drop(committing);
         self.heads.borrow_mut().insert(page, head.clone());
@@ -90,13 +120,6 @@ impl<V: Volume> Claimant for Claims<'_, V> {
     }
 }
 
-impl<V: Volume> Drop for Claims<'_, V> {
-    fn drop(&mut self) {
-        let engine = self.engine;
-        engine.committing.lock().end_claims(&engine.geometry);
-    }
-}
-
 impl<V: Volume> Engine<V> {
     /// Whether the transaction's commit takes long, and lets other commits pass meanwhile.
     #[inline]
@@ -105,18 +128,59 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Answers [`Stop::WaitCommit`]. It waits for another thread's computation, never for I/O.
-    pub fn wait_for_large_commit(&self) {
-        drop(self.large_commit.lock());
+    ///
+    /// If the large commit waits for storage, this returns how far it has come. The caller asks again a little later.
+    pub fn wait_for_large_commit(&self) -> Option<Lsn> {
+        let _between_steps = self.large_commit.lock();
+        Some(self.committing.lock().claims(&self.geometry)?.staged_to)
     }
 
-    /// Runs a large commit. Its claims last until it returns.
-    pub(crate) fn claiming<T>(&self, now_us: i64, commit: impl FnOnce(&dyn Claimant) -> T) -> T {
-        let _only_one = self.large_commit.lock();
-        self.committing.lock().claimed = Some(FxHashSet::default());
-        commit(&Claims {
+    /// Ends the claims of a large commit that has come no further than `staged_to`. The commit then starts again.
+    ///
+    /// This breaks the cycle in which the commit waits for storage, and storage for an MTR that waits for the commit.
+    pub fn restart_large_commit(&self, staged_to: Lsn) {
+        let _between_steps = self.large_commit.lock();
+        let mut committing = self.committing.lock();
+        if (committing.claims(&self.geometry)).is_some_and(|it| it.staged_to == staged_to) {
+            committing.end_claims(&self.geometry);
+        }
+    }
+
+    /// Whether a large commit has begun to stage its pages.
+    pub fn is_staging(&self) -> bool {
+        (self.committing.lock().claims(&self.geometry)).is_some_and(|it| it.staged_to != Lsn::NONE)
+    }
+
+    /// Begins claims that last as long as `holder`. The caller has the lock of the large commit.
+    pub(crate) fn begin_claims(
+        &self,
+        holder: &Arc<()>,
+        now_us: i64,
+    ) -> Attempt<impl Claimant + use<'_, V>> {
+        let mut committing = self.committing.lock();
+        if committing.claims(&self.geometry).is_some() {
+            return Err(Stop::WaitCommit);
+        }
+        committing.claimed = Some(Claimed {
+            pages: FxHashSet::default(),
+            holder: Arc::downgrade(holder),
+            staged_to: Lsn::NONE,
+        });
+        Ok(Claims {
             engine: self,
             now_us,
             heads: RefCell::default(),
         })
+    }
+
+    /// Tells waiters how far the holder has come. Returns false if its claims have been ended.
+    pub(crate) fn renew_claims(&self, holder: &Arc<()>, staged_to: Lsn) -> bool {
+        match &mut self.committing.lock().claimed {
+            Some(claimed) if claimed.holder.ptr_eq(&Arc::downgrade(holder)) => {
+                claimed.staged_to = staged_to;
+                true
+            }
+            _ => false,
+        }
     }
 }

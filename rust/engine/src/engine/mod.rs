@@ -11,9 +11,8 @@ use std::sync::{Arc, OnceLock};
 use aurora_page::{Geometry, KeyBuf, Lsn, Page, PageId, inject_bug};
 use aurora_proto::Volume;
 use aurora_redo::History;
-use rustc_hash::FxHashSet;
 
-use crate::engine::claims::Turn;
+use crate::engine::claims::{Claimed, Turn};
 use crate::engine::counters::{RowCounts, Sequences};
 use crate::engine::feed::{BranchUpdate, Feed};
 use crate::engine::log_head::LogHead;
@@ -47,6 +46,8 @@ pub struct EngineConfig {
     pub tx_records_max: u64,
     /// From this many changes on, or as many KiB, a commit builds its pages without the commit lock.
     pub large_changes: u64,
+    /// From this many bytes of new pages on, a large commit logs them ahead in small MTRs.
+    pub staged_bytes: u64,
     /// Bytes for remembering which keys were changed lately.
     pub conflict_bytes: u64,
     /// The latest commit time in any kept History: commits are later.
@@ -64,6 +65,7 @@ impl Default for EngineConfig {
             tx_bytes_max: 128 * 1024 * 1024,
             tx_records_max: 1_000_000,
             large_changes: 4096,
+            staged_bytes: 4 * 1024 * 1024,
             conflict_bytes: 16 * 1024 * 1024,
             last_time_us: 0,
             replication: false,
@@ -85,8 +87,8 @@ pub(crate) struct Committing {
     pub sweep_from: KeyBuf,
     /// Which branch of the volume commits are of.
     pub branch: u64,
-    /// Set while a large commit is being built: the pages that it has read.
-    pub claimed: Option<FxHashSet<PageId>>,
+    /// Set while a large commit is being built or staged.
+    pub claimed: Option<Claimed>,
     /// `None` until it is read from the volume.
     pub log: Option<LogHead>,
 }
@@ -147,8 +149,8 @@ pub struct Engine<V: Volume> {
     pub(crate) branch: Arc<AtomicU64>,
     pub(crate) role: RoleCell,
     pub(crate) committing: Mutex<Committing>,
-    /// Held by the one large commit that is being built.
-    large_commit: Mutex<()>,
+    /// Held for each step of a large commit.
+    pub(crate) large_commit: Mutex<()>,
     /// Who fetches pages that will be wanted soon.
     pub(crate) prefetch: OnceLock<Arc<dyn Prefetch>>,
     /// Pages that a change outside of transactions is waiting for.
@@ -523,6 +525,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<(T, Option<Commit>)> {
         let mut committing = self.committing.lock();
         let making = self.begin_change()?;
+        committing.end_lapsed_claims(&self.geometry);
         let Committing {
             space,
             conflicts,

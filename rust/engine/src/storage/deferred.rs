@@ -19,6 +19,7 @@ pub(crate) trait Claimant {
 }
 
 /// A reserved extent, which is free or belongs to the object.
+#[derive(Clone, Copy)]
 pub(crate) struct Reservation {
     pub object: ObjectId,
     pub extent: u64,
@@ -26,6 +27,8 @@ pub(crate) struct Reservation {
     pub used: u64,
     /// A bit for each page that the MTR has taken.
     pub taken: u64,
+    /// A bit for each of those that is logged ahead of the MTR (`storage::staging`).
+    pub staged: u64,
 }
 
 impl Reservation {

@@ -100,6 +100,7 @@ impl Edit<'_> {
             extent,
             used,
             taken: 0,
+            staged: 0,
         })
     }
 
@@ -107,21 +108,42 @@ impl Edit<'_> {
     pub fn apply_deferred(&mut self, deferred: Deferred) -> Attempt<()> {
         for reservation in deferred.reservations {
             let (object, extent) = (reservation.object, reservation.extent);
-            // Another commit may have freed the extent's last page, and its whole segment may have been released.
-            let (map, _) = self.geometry.map_place(extent);
-            if self.page(map)?.kind() == PageKind::Free {
-                self.format_maps(self.geometry.segment_of(map))?;
+            if reservation.staged == 0 {
+                self.restore_map_of(extent)?;
+                self.own_extent(object, extent)?;
+            } else {
+                self.unlist_run(object, extent)?;
+                self.link_extent(object, extent)?;
             }
-            self.own_extent(object, extent)?;
-            for (bit, page) in self.geometry.page_range(extent).enumerate() {
-                if reservation.taken >> bit & 1 == 1 {
-                    self.mark_used(PageId(page))?;
-                }
-            }
+            self.mark_all_used(extent, reservation.taken & !reservation.staged)?;
             self.space.fills(object, extent);
         }
         let mut freed = deferred.freed.into_iter();
         freed.try_for_each(|page| self.release(page))
+    }
+
+    /// Since the extent was reserved, another commit may have freed its last page, and its whole segment may have been released.
+    pub(super) fn restore_map_of(&mut self, extent: u64) -> Attempt<()> {
+        let (map, _) = self.geometry.map_place(extent);
+        if self.page(map)?.kind() == PageKind::Free {
+            self.format_maps(self.geometry.segment_of(map))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn mark_all_used(&mut self, extent: u64, bits: u64) -> Attempt<()> {
+        for (bit, page) in self.geometry.page_range(extent).enumerate() {
+            if bits >> bit & 1 == 1 {
+                self.mark_used(PageId(page))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn link_extent(&mut self, object: ObjectId, extent: u64) -> Attempt<()> {
+        let run = Run::linked(extent, 1);
+        self.set_run(run, object, ExtentState::Linked)?;
+        self.list_run(object, run)
     }
 
     /// An extent of the object with a free page, or else a free extent. Also returns the bits of its used pages.
@@ -145,11 +167,7 @@ impl Edit<'_> {
     fn own_extent(&mut self, object: ObjectId, extent: u64) -> Attempt<()> {
         let entry = self.extent(extent)?;
         match entry.state {
-            ExtentState::Free => {
-                let run = Run::linked(extent, 1);
-                self.set_run(run, object, ExtentState::Linked)?;
-                self.list_run(object, run)
-            }
+            ExtentState::Free => self.link_extent(object, extent),
             ExtentState::Linked if entry.owner == object => Ok(()),
             _ => Err(self.no_entry(extent, "was chosen for a new page, but has another owner")),
         }

@@ -9,3 +9,4 @@ pub(crate) mod free_space;
 pub(crate) mod mtr;
 pub(crate) mod overflow;
 pub(crate) mod row;
+pub(crate) mod staging;

@@ -29,6 +29,7 @@ const OFFERED_PAGES_MIN: usize = 64;
 const OFFERED_BYTES_MIN: usize = 8 << 10;
 
 /// A page that this MTR changes.
+#[derive(Clone)]
 struct Draft {
     page: Page,
     /// The head that the MTR began with; `None` where it starts the page's life.
@@ -74,9 +75,43 @@ impl Deref for PageRef<'_> {
 }
 
 /// What a [`Work`] has built, on its way to the one that appends it.
+#[derive(Clone, Default)]
 pub(crate) struct Built {
     drafts: FxHashMap<PageId, Draft>,
     records: Vec<MtrRecord>,
+}
+
+impl Built {
+    /// The pages as it has left them.
+    pub fn pages(&self) -> impl Iterator<Item = &Page> {
+        self.drafts.values().map(|draft| &draft.page)
+    }
+
+    /// Divides it into `count` MTRs. `part_of` names the one that gets a page with all its records.
+    pub fn split(
+        self,
+        origin: VolumeId,
+        count: usize,
+        part_of: impl Fn(PageId) -> usize,
+    ) -> Vec<Built> {
+        let mut parts = vec![Built::default(); count];
+        let mut new_index: Vec<u32> = Vec::with_capacity(self.records.len());
+        for mut record in self.records {
+            if let Prev::InMtr(earlier) = &mut record.prev {
+                *earlier = new_index[*earlier as usize];
+            }
+            let records = &mut parts[part_of(record.page)].records;
+            new_index.push(records.len() as u32);
+            records.push(record);
+        }
+        for (id, mut draft) in self.drafts {
+            restamp(&mut draft.page, origin, |index| {
+                Lsn(UNNUMBERED + u64::from(new_index[index as usize]))
+            });
+            parts[part_of(id)].drafts.insert(id, draft);
+        }
+        parts
+    }
 }
 
 /// The leaf in which the last search ended, and the way to it.
@@ -385,7 +420,9 @@ impl<'p> Work<'p> {
         for (id, records) in by_page {
             match self.drafts.remove(&id) {
                 Some(mut draft) => {
-                    self.number(&mut draft.page, numbered.base);
+                    restamp(&mut draft.page, self.origin, |index| {
+                        numbered.base.offset(index)
+                    });
                     let head = Arc::new(draft.page);
                     offered.extend(offers.then(|| head.clone()));
                     self.pool.publish(draft.before, head, records, vdl);
@@ -396,17 +433,12 @@ impl<'p> Work<'p> {
         }
         offered
     }
+}
 
-    /// Replaces the provisional LSNs of a page's header: what stamping each record with its number would have left.
-    fn number(&self, page: &mut Page, base: Lsn) {
-        let number = |lsn: Lsn| {
-            lsn.0
-                .checked_sub(UNNUMBERED)
-                .map_or(lsn, |index| base.offset(index))
-        };
-        let (prev, last) = (number(page.prev_lsn()), number(page.lsn()));
-        page.stamp(self.origin, prev);
-        page.stamp(self.origin, last);
+/// Replaces the provisional LSNs in a page's header. `lsn_of` gives the LSN of the record with an index.
+fn restamp(page: &mut Page, origin: VolumeId, lsn_of: impl Fn(u64) -> Lsn) {
+    for lsn in [page.prev_lsn(), page.lsn()] {
+        page.stamp(origin, lsn.0.checked_sub(UNNUMBERED).map_or(lsn, &lsn_of));
     }
 }
 

@@ -3,6 +3,7 @@
 pub(crate) mod conflicts;
 pub(crate) mod deferred;
 pub(crate) mod drafts;
+pub(crate) mod prepared;
 pub(crate) mod read_set;
 pub(crate) mod savepoint;
 mod writes;
@@ -25,6 +26,7 @@ use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::txn::deferred::Deferred;
 use crate::txn::drafts::Draft;
+use crate::txn::prepared::Prepared;
 use crate::txn::read_set::Reads;
 
 pub use writes::OwnChange;
@@ -106,6 +108,10 @@ pub struct Txn {
     pub(crate) applied: Option<Box<Applied>>,
     /// How far its commit has logged the tables that it has built. The type belongs to a higher layer.
     pub(crate) spools: Option<Box<dyn Any + Send + Sync>>,
+    /// Set while its large commit waits between two steps.
+    pub(crate) prepared: Option<Box<Prepared>>,
+    /// How often its commit has begun to stage pages.
+    pub(crate) stagings: u8,
     pub(crate) deferred: Deferred,
     /// See [`Txn::require_level_10`].
     pub(crate) needs_level_10: bool,
@@ -145,6 +151,8 @@ impl Txn {
             forwarded: None,
             applied: None,
             spools: None,
+            prepared: None,
+            stagings: 0,
             deferred: Deferred::default(),
             needs_level_10: false,
             tables_read: Mutex::default(),
@@ -297,6 +305,7 @@ impl Txn {
         self.kept = None;
         self.spares = None;
         self.spools = None;
+        self.prepared = None;
         self.pins.release();
         self.locks.release();
     }

@@ -17,7 +17,7 @@
 //!
 //! A commit with schema changes rewrites the catalog first (`publish`).
 //!
-//! A large commit changes its drafts before it takes the lock (`engine::claims`).
+//! A large commit changes its drafts before it takes the lock (`write::large`).
 //!
 //! A page that is missing stops the attempt; nothing has changed then. It is fetched, stays pinned until the commit has
 //! come through, and the attempt starts again. Before that all other pages that it will need are gathered, without the lock
@@ -33,10 +33,7 @@ use crate::engine::Engine;
 use crate::engine::claims::Turn;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::{Table, same_definition};
-use crate::storage::deferred::Claimant;
 use crate::storage::edit::Edit;
-use crate::storage::effects::Effects;
-use crate::storage::free_space::Space;
 use crate::storage::overflow::Chains;
 use crate::txn::conflicts::{ChangedKeys, Conflicts, Verdict};
 use crate::txn::read_set::Reads;
@@ -47,10 +44,10 @@ use crate::write::tokens;
 
 /// One attempt to commit a transaction.
 #[derive(Clone, Copy)]
-struct Request<'r> {
-    txn: &'r Txn,
-    now_us: i64,
-    token: Option<&'r str>,
+pub(super) struct Request<'r> {
+    pub txn: &'r Txn,
+    pub now_us: i64,
+    pub token: Option<&'r str>,
 }
 
 impl<V: Volume> Engine<V> {
@@ -58,6 +55,7 @@ impl<V: Volume> Engine<V> {
     /// With a token, the commit can be asked for later (`token_status`), and happens once however often it is tried.
     ///
     /// After an error the transaction is as it was; its caller drops it, or tries again if the error was the volume's.
+    /// It must not write in between, because a large commit keeps the pages that it has built.
     pub fn commit(&self, txn: &mut Txn, now_us: i64, token: Option<&str>) -> Attempt<Commit> {
         txn.check_open("commit")?;
         if txn.commits_nothing(token) {
@@ -69,13 +67,20 @@ impl<V: Volume> Engine<V> {
         }
         self.spool_drafts(txn, now_us)?;
         let mut chains = std::mem::take(&mut txn.chains);
-        let attempt = self.try_commit(Request { txn, now_us, token }, &mut chains);
+        let mut attempt = Ok(None);
+        if self.is_large(txn) && !txn.has_drafts() {
+            attempt = self.commit_large((txn, &mut chains), now_us, token);
+        }
+        if let Ok(None) = attempt {
+            attempt = self.try_commit(Request { txn, now_us, token }, &mut chains);
+        }
         txn.chains = chains;
         match attempt {
             Err(stop) => {
                 self.keep_awaited(txn, &stop);
                 // Where one page is missing, others may be.
-                txn.gathering = matches!(stop, Stop::NeedPage { .. }).then(Box::default);
+                let is_cold = matches!(stop, Stop::NeedPage { .. }) && txn.prepared.is_none();
+                txn.gathering = is_cold.then(Box::default);
                 Err(stop)
             }
             Ok(None) => Ok(self.close_unchanged(txn, now_us)),
@@ -109,12 +114,6 @@ impl<V: Volume> Engine<V> {
                 Ok((keys, published))
             });
         }
-        if self.is_large(txn) {
-            let commit = |claimant: &dyn Claimant| self.commit_large(request, chains, claimant);
-            if let Some(commit) = self.claiming(request.now_us, commit)? {
-                return Ok(Some(commit));
-            }
-        }
         self.commit_with(Turn::Beside, request, |edit, _, heads| {
             let nothing = Published::default();
             Ok((
@@ -124,45 +123,9 @@ impl<V: Volume> Engine<V> {
         })
     }
 
-    /// Builds the pages without the commit lock, and takes that only to validate, number and publish them.
-    ///
-    /// Returns `None` if the build fails. Only an attempt under the lock can name the commit that caused the error.
-    fn commit_large(
-        &self,
-        request: Request<'_>,
-        chains: &mut Chains,
-        claimant: &dyn Claimant,
-    ) -> Attempt<Option<Commit>> {
-        let (txn, mut unused) = (request.txn, Space::default());
-        let mut build = || {
-            let mut edit = self.edit(&mut unused, request.now_us, txn.branch);
-            edit.effects = Effects::under(self.policy(Turn::Large, request.now_us)?);
-            edit.work.detach(claimant);
-            // No definition changes while there are claims.
-            let heads = self.heads_of(&txn.writes, edit.at)?;
-            let keys =
-                self.apply_writes(&mut edit, (txn, chains), &heads, &Published::default())?;
-            let rest = (edit.deferred, edit.counted, edit.effects);
-            Ok((edit.work.suspend()?, rest, keys))
-        };
-        if !self.is_writer() || txn.branch != self.branch() {
-            return Ok(None);
-        }
-        let (built, (deferred, counted, effects), keys) = match build() {
-            Err(Stop::Failed(_)) => return Ok(None),
-            built => built?,
-        };
-        self.commit_with(Turn::Large, request, |edit, _, _| {
-            edit.work.resume(built);
-            (edit.counted, edit.effects) = (counted, effects);
-            edit.apply_deferred(deferred)?;
-            Ok((keys, Published::default()))
-        })
-    }
-
     /// The part of a commit under the lock. `change` puts the transaction's writes into the MTR.
     #[inline]
-    fn commit_with(
+    pub(super) fn commit_with(
         &self,
         turn: Turn,
         Request { txn, now_us, token }: Request<'_>,

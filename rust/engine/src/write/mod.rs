@@ -6,6 +6,7 @@ pub(crate) mod batch;
 pub(crate) mod commit;
 pub(crate) mod for_update;
 pub(crate) mod foreign_keys;
+mod large;
 pub(crate) mod marks;
 pub(crate) mod publish;
 mod repeatable;

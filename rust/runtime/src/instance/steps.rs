@@ -21,6 +21,25 @@ use crate::util::clock::wall_us;
 const INTERRUPT_EVERY: Duration = Duration::from_millis(50);
 /// How long a step waits under back-pressure before it asks again.
 const PRESSURE_WAIT: Duration = Duration::from_millis(2);
+/// A large commit that logs nothing for this long has to let a waiter pass.
+const STAGE_WAIT_MAX: Duration = Duration::from_secs(3);
+
+fn wait_for_large_commit(instance: &Instance, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    let mut progress: Option<(Lsn, Instant)> = None;
+    while let Some(staged_to) = instance.wait_for_large_commit() {
+        if interrupt() {
+            return Err(Error::Interrupted);
+        }
+        match progress.filter(|(known, _)| *known == staged_to) {
+            None => progress = Some((staged_to, Instant::now())),
+            Some((_, since)) if since.elapsed() > STAGE_WAIT_MAX => {
+                instance.restart_large_commit(staged_to)
+            }
+            Some(_) => std::thread::sleep(PRESSURE_WAIT),
+        }
+    }
+    Ok(())
+}
 
 impl Instances {
     pub(crate) fn run<T>(
@@ -77,10 +96,7 @@ impl Instances {
                 Ok(instance.install_of(branch, page, found, at)?)
             }
             Stop::NeedSegment => self.grow(seen, interrupt),
-            Stop::WaitCommit => {
-                instance.wait_for_large_commit();
-                Ok(())
-            }
+            Stop::WaitCommit => wait_for_large_commit(instance, interrupt),
             Stop::NeedNumbers { .. } => {
                 Err(Error::corrupt("the owner's engine acted as a follower"))
             }

@@ -362,13 +362,20 @@ impl Maintenance {
         self.storage.is_closed() || !has_writer
     }
 
+    /// Whether upkeep should be left to a later turn. A commit that stages its pages may need this thread to flush.
+    fn must_postpone_upkeep(&self) -> bool {
+        self.must_not_commit() || self.instances.writer().is_staging()
+    }
+
     /// The engine's own chores: old commit tokens and changes, and extents that nobody uses. Returns whether more of these are left.
     fn engine_upkeep(&self) -> bool {
         self.storage.discard_abandoned_blobs();
         let before_us = aged_us() - TOKEN_KEPT_US;
-        let purged = self.instances.run(&|| self.must_not_commit(), |engine| {
-            engine.purge_tokens(before_us, wall_us())
-        });
+        let purged = self
+            .instances
+            .run(&|| self.must_postpone_upkeep(), |engine| {
+                engine.purge_tokens(before_us, wall_us())
+            });
         let swept = self
             .sweep_until(Instant::now() + SWEEP_MAX, &|| false)
             .and_then(|has_more| {

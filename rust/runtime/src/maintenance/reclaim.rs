@@ -60,7 +60,7 @@ impl Maintenance {
         deadline: Instant,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<bool, Error> {
-        let ends = || self.must_not_commit() || interrupt();
+        let ends = || self.must_postpone_upkeep() || interrupt();
         while self
             .instances
             .run(&ends, |engine| engine.sweep(wall_us()))?
@@ -76,7 +76,7 @@ impl Maintenance {
     ///
     /// A new owner first runs this after its members have had the time to claim their locks again.
     pub(super) fn sweep_temporary_until(&self, deadline: Instant) -> Result<bool, Error> {
-        let ends = || self.must_not_commit();
+        let ends = || self.must_postpone_upkeep();
         while self
             .instances
             .run(&ends, |engine| engine.sweep_temporary(wall_us()))?
@@ -91,7 +91,7 @@ impl Maintenance {
     /// Deletes entries of the change log that are older than its retention. Returns whether more may be left.
     pub(super) fn purge_changes_until(&self, deadline: Instant) -> Result<bool, Error> {
         let before = aurora_engine::PurgeBefore::RetentionAt(aged_us());
-        let ends = || self.must_not_commit();
+        let ends = || self.must_postpone_upkeep();
         while (self.instances)
             .run(&ends, |engine| engine.purge_changes(before, wall_us()))?
             .is_some()

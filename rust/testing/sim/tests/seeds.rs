@@ -262,6 +262,15 @@ fn occur(kind: Kind, seeds: Range<u64>, expected: &[Occurrence]) {
 }
 
 #[test]
+fn large_commits_stage_their_pages_under_faults() {
+    occur(
+        Kind::Database(Workload::Large),
+        300..304,
+        &[Occurrence::StagingAwaited],
+    );
+}
+
+#[test]
 fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
     occur(
         Kind::Managed,

@@ -29,12 +29,15 @@ impl World {
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
+        // In every fourth hundred of the seeds, each commit that takes a new extent stages it.
+        let stages = self.config.seed / 100 % 4 == 3;
         let config = EngineConfig {
             cache_bytes,
             conflict_bytes,
             last_time_us,
-            // The workloads then use both ways to commit.
-            large_changes: 12,
+            // With 12, the workloads make both small and large commits.
+            large_changes: if stages { 1 } else { 12 },
+            staged_bytes: if stages { 1 } else { u64::MAX },
             ..EngineConfig::default()
         };
         let engine = match Engine::new(writing.volume.clone(), config) {

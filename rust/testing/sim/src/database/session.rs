@@ -316,7 +316,15 @@ impl Client {
             let request = match stop {
                 Stop::NeedPage { page, at } => Request::Page(session.clone(), member, page, at),
                 Stop::NeedSegment => Request::Grow(session.clone(), seen),
-                Stop::WaitCommit => unreachable!("a large commit ends within its step"),
+                Stop::WaitCommit => {
+                    self.count(Occurrence::StagingAwaited);
+                    let staged_to = member.wait_for_large_commit();
+                    self.pause(1_000, 20_000).await;
+                    if let Some(staged_to) = staged_to.filter(|_| self.chance(100)) {
+                        member.restart_large_commit(staged_to);
+                    }
+                    continue;
+                }
                 Stop::NeedNumbers { .. } => unreachable!("only a follower asks for numbers"),
                 Stop::WaitLsn(lsn) => Request::Durable(session.clone(), lsn),
                 Stop::WaitLock(wait) => {

@@ -159,6 +159,8 @@ pub enum Occurrence {
     ValidationTooOld,
     /// A member had applied a commit that a recovery dropped.
     AppliedCommitLost,
+    /// An MTR waited for a large commit that was staging its pages.
+    StagingAwaited,
 }
 
 /// What the drivers and their checkers remember. It outlives writers.

@@ -1,0 +1,30 @@
+//! What a large commit keeps between its steps.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use aurora_page::{Lsn, ObjectId, PageId};
+
+use crate::storage::deferred::Deferred;
+use crate::storage::effects::Effects;
+use crate::storage::mtr::Built;
+use crate::storage::staging::Stage;
+use crate::txn::conflicts::ChangedKeys;
+
+/// A large commit whose pages are built.
+pub(crate) struct Prepared {
+    /// Dropping it ends the commit's claims.
+    pub claims: Arc<()>,
+    /// The stages that are not logged yet.
+    pub stages: VecDeque<Stage>,
+    /// The end of the last stage that is logged.
+    pub staged_to: Lsn,
+    /// Its leaves that have no record in `built` yet.
+    pub untouched: Vec<PageId>,
+    /// The commit's own MTR. The other fields complete it.
+    pub built: Built,
+    pub deferred: Deferred,
+    pub counted: Vec<(ObjectId, i64)>,
+    pub effects: Effects,
+    pub keys: ChangedKeys,
+}

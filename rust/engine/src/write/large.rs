@@ -1,0 +1,132 @@
+//! A large commit, which lets other commits pass.
+//!
+//! It builds its pages without the commit lock (`engine::claims`), and logs the new ones ahead (`storage::staging`). Then it
+//! takes the lock to validate, number and publish the rest.
+
+use std::sync::Arc;
+
+use aurora_page::Lsn;
+use aurora_proto::{Refused, Volume};
+
+use crate::engine::Engine;
+use crate::engine::claims::Turn;
+use crate::error::{Attempt, EngineError, Stop};
+use crate::storage::edit::Edit;
+use crate::storage::effects::Effects;
+use crate::storage::free_space::Space;
+use crate::storage::mtr::Work;
+use crate::storage::overflow::Chains;
+use crate::txn::prepared::Prepared;
+use crate::txn::{Commit, Txn};
+use crate::write::commit::Request;
+use crate::write::publish::Published;
+
+/// A commit that has had to start again this often becomes one MTR, so that it ends.
+const STAGINGS_MAX: u8 = 2;
+
+/// Whether the shell answers a stop without an MTR of its own, which would wait for the claims.
+fn waits_for_storage(stop: &Stop) -> bool {
+    matches!(
+        stop,
+        Stop::WaitLsn(_)
+            | Stop::NeedPage { .. }
+            | Stop::Failed(EngineError::Volume(Refused::BackPressure { .. }))
+    )
+}
+
+impl<V: Volume> Engine<V> {
+    /// Returns `None` if the build fails. Only an attempt under the lock can name the commit that caused the error.
+    pub(super) fn commit_large(
+        &self,
+        (txn, chains): (&mut Txn, &mut Chains),
+        now_us: i64,
+        token: Option<&str>,
+    ) -> Attempt<Option<Commit>> {
+        let _only_one = self.large_commit.lock();
+        let kept = (txn.prepared.take()).filter(|it| self.renew_claims(&it.claims, it.staged_to));
+        let mut prepared = match kept {
+            Some(kept) => *kept,
+            None if !self.is_writer() || txn.branch != self.branch() => return Ok(None),
+            None => match self.build_large(txn, chains, now_us) {
+                Err(Stop::Failed(_)) => return Ok(None),
+                built => built?,
+            },
+        };
+        if let Err(stop) = self.log_stages(&mut prepared, now_us) {
+            txn.prepared = waits_for_storage(&stop).then(|| Box::new(prepared));
+            return Err(stop);
+        }
+        self.commit_with(Turn::Large, Request { txn, now_us, token }, |edit, _, _| {
+            edit.work.resume(prepared.built);
+            (edit.counted, edit.effects) = (prepared.counted, prepared.effects);
+            edit.apply_deferred(prepared.deferred)?;
+            Ok((prepared.keys, Published::default()))
+        })
+    }
+
+    fn build_large(&self, txn: &mut Txn, chains: &mut Chains, now_us: i64) -> Attempt<Prepared> {
+        let (claims, mut unused) = (Arc::new(()), Space::default());
+        let claimant = self.begin_claims(&claims, now_us)?;
+        let mut edit = self.edit(&mut unused, now_us, txn.branch);
+        edit.effects = Effects::under(self.policy(Turn::Large, now_us)?);
+        edit.work.detach(&claimant);
+        // No definition changes while there are claims.
+        let heads = self.heads_of(&txn.writes, edit.at)?;
+        let keys = self.apply_writes(&mut edit, (txn, chains), &heads, &Published::default())?;
+        let mut built = edit.work.suspend()?;
+        let min_bytes = match txn.stagings < STAGINGS_MAX {
+            true => self.config.staged_bytes,
+            false => u64::MAX,
+        };
+        let volume = (&self.geometry, self.volume.origin());
+        let stages = edit.deferred.take_stages(&mut built, volume, min_bytes);
+        txn.stagings += u8::from(!stages.is_empty());
+        Ok(Prepared {
+            claims,
+            stages,
+            staged_to: Lsn::NONE,
+            untouched: Vec::new(),
+            built,
+            deferred: edit.deferred,
+            counted: edit.counted,
+            effects: edit.effects,
+            keys,
+        })
+    }
+
+    /// Logs each stage once the one before is durable, so that another commit waits for one stage at most.
+    fn log_stages(&self, prepared: &mut Prepared, now_us: i64) -> Attempt<()> {
+        loop {
+            self.touch_staged_leaves(prepared)?;
+            if self.volume.vdl() < prepared.staged_to {
+                return Err(Stop::WaitLsn(prepared.staged_to));
+            }
+            let Some(stage) = prepared.stages.front() else {
+                return Ok(());
+            };
+            let log = |edit: &mut Edit<'_>, _: &_| edit.log_stage(stage);
+            self.mutate(Turn::Large, now_us, log, |_, lsn, _| {
+                prepared.staged_to = lsn
+            })?;
+            prepared.untouched.extend(stage.leaves());
+            prepared.stages.pop_front();
+            if !self.renew_claims(&prepared.claims, prepared.staged_to) {
+                return Err(Stop::WaitCommit);
+            }
+        }
+    }
+
+    /// It needs neither the commit lock nor claims, because no other MTR can reach these leaves.
+    fn touch_staged_leaves(&self, prepared: &mut Prepared) -> Attempt<()> {
+        let (vdl, origin) = (self.volume.vdl(), self.volume.origin());
+        while let Some(&leaf) = prepared.untouched.last() {
+            let mut work = Work::new(&self.pool, vdl, origin, self.geometry.page_bytes);
+            work.resume(std::mem::take(&mut prepared.built));
+            let touched = work.touch_leaf(leaf);
+            prepared.built = work.suspend()?;
+            touched?;
+            prepared.untouched.pop();
+        }
+        Ok(())
+    }
+}
