@@ -21,6 +21,9 @@ use crate::util::interrupt::Interrupt;
 /// What the threads of one scan share. Dropping it ends the scan at the owner.
 pub(super) struct OwnerRows {
     scan: Box<RowScan>,
+    /// The connection with which the owner counts the request. It reads no part, because one that does is closed when a
+    /// limit ends the scan, and the request would then count as failed.
+    counted: Mutex<Option<Channel>>,
     /// Connections on which the scan is open, and that no thread is using.
     idle: Mutex<Vec<Channel>>,
 }
@@ -38,37 +41,24 @@ impl OwnerRows {
             encoded => encoded.flatten(),
         };
         let (table, (low, high)) = (walk.table(), walk.range());
-        let rows = OwnerRows {
-            scan: Box::new(RowScan {
-                table: table.id,
-                schema: table.schema.clone(),
-                at: walk.at(),
-                job,
-                bounds: [low, high].map(|key| key.map(|key| key.to_vec())),
-            }),
-            idle: Mutex::default(),
-        };
-        let Some(first) = rows.connect(core, true, interrupt)? else {
+        let mut scan = Box::new(RowScan {
+            table: table.id,
+            schema: table.schema.clone(),
+            at: walk.at(),
+            job: None,
+            bounds: [low, high].map(|key| key.map(|key| key.to_vec())),
+        });
+        let Some(counted) = connect(core, &scan, true, interrupt)? else {
             return Ok(None);
         };
-        rows.idle.lock().push(first);
-        Ok(Some(rows))
-    }
-
-    fn connect(
-        &self,
-        core: &Core,
-        is_first: bool,
-        interrupt: Interrupt<'_>,
-    ) -> Result<Option<Channel>, Error> {
-        let scan = self.scan.clone();
-        let call = Call::Scan(ScanCall::OpenRows { scan, is_first });
-        let hear = |channel: &mut Channel| core.hear_scan::<()>(channel, interrupt, &|_| ());
-        match core.until_answered(&call, interrupt, hear)? {
-            (channel, Ok(())) => Ok(Some(channel)),
-            (_, Err(ScanFault::Cluster(error))) => Err(*error),
-            (_, Err(_)) => Ok(None),
-        }
+        scan.job = job;
+        Ok(
+            connect(core, &scan, false, interrupt)?.map(|first| OwnerRows {
+                scan,
+                counted: Mutex::new(Some(counted)),
+                idle: Mutex::new(vec![first]),
+            }),
+        )
     }
 
     /// The batches of a part. `None` if the caller must make them.
@@ -84,7 +74,8 @@ impl OwnerRows {
             return Ok(None);
         }
         let idle = self.idle.lock().pop();
-        let connected = idle.map_or_else(|| self.connect(core, false, gone), |it| Ok(Some(it)));
+        let connected =
+            idle.map_or_else(|| connect(core, &self.scan, false, gone), |it| Ok(Some(it)));
         let Some(mut channel) = connected? else {
             return Ok(None);
         };
@@ -114,7 +105,8 @@ impl OwnerRows {
     /// Ends the scan at the owner, and adds what the nodes have read to its report.
     pub fn finish(&self, core: &Core, report: &mut ScanReport) {
         let channels = std::mem::take(&mut *self.idle.lock());
-        for mut channel in channels {
+        let counted = self.counted.lock().take();
+        for mut channel in channels.into_iter().chain(counted) {
             let end = ScanCall::EndRows(Box::new(report.clone()));
             // The rows have all come, so a failure only leaves the report incomplete.
             if let Ok(Ok(read)) = ask::<ScanReport>(core, &mut channel, end, &|| false) {
@@ -122,6 +114,22 @@ impl OwnerRows {
                 core.keep(channel);
             }
         }
+    }
+}
+
+fn connect(
+    core: &Core,
+    scan: &RowScan,
+    is_first: bool,
+    interrupt: Interrupt<'_>,
+) -> Result<Option<Channel>, Error> {
+    let scan = Box::new(scan.clone());
+    let call = Call::Scan(ScanCall::OpenRows { scan, is_first });
+    let hear = |channel: &mut Channel| core.hear_scan::<()>(channel, interrupt, &|_| ());
+    match core.until_answered(&call, interrupt, hear)? {
+        (channel, Ok(())) => Ok(Some(channel)),
+        (_, Err(ScanFault::Cluster(error))) => Err(*error),
+        (_, Err(_)) => Ok(None),
     }
 }
 
