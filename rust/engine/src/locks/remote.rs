@@ -219,6 +219,7 @@ impl RemoteLocks {
             let wants = table.into_iter().chain([want]).chain(ahead).collect();
             let direct = DirectRequest { txn, wants };
             if self.channel.take_directly(&direct) {
+                locks.granted.reserve(direct.wants.len());
                 direct
                     .wants
                     .iter()
@@ -286,6 +287,7 @@ impl RemoteLocks {
         let Some(open) = open.as_mut().filter(is_awaited) else {
             return false;
         };
+        granted.reserve(open.take.ahead.len());
         let mut note = |want| note_granted(granted, want);
         let take = &open.take;
         if let Outcome::Granted(_) | Outcome::Skipped = reply.outcome {

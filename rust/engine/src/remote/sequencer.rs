@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    KeyBuf, Lsn, ObjectId, Value, ValueRef, decode_row, encode_key_from, inject_bug, read_row,
-    row_heap_max,
+    KeyBuf, Lsn, Value, ValueRef, decode_row, encode_key_from, inject_bug, read_row, row_heap_max,
 };
 use aurora_proto::Volume;
 use rustc_hash::FxHashMap;
@@ -24,13 +23,13 @@ use crate::locks::{
 };
 use crate::pool::read_points::{ReadPoint, ReadPoints};
 use crate::remote::follower::OldestPoints;
-use crate::remote::write_set::{CommitId, RowChange, RowWrite, TableRef, WriteSet};
+use crate::remote::write_set::{CommitId, RowChange, RowWrite, SetRows, TableRef, WriteSet};
 use crate::schema::table::Table;
 use crate::storage::overflow::Spill;
 use crate::sync::Mutex;
 use crate::txn::conflicts::{Watch, key_hash};
 use crate::txn::{Commit, Forwarded, Row, Txn, Write, check_limits};
-use crate::write::{buffered_row, check_length, check_outside_key, check_values_of};
+use crate::write::{buffered_row, check_outside_key, check_values_of, check_whole_row};
 
 /// A follower has sent what no correct one does.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
@@ -234,8 +233,6 @@ impl<V: Volume> Engine<V> {
         let mut txn = self.begin_txn(set.isolation, true, || set.snapshot);
         (txn.branch, txn.writes.since) = (branch, Some(set.validated));
         txn.applied.clone_from(&set.applied);
-        let limits = self.limits_of(&txn);
-        let (mut keys, mut numbers) = (Vec::new(), Vec::new());
         let mut wants: Vec<Want> = set.scratch.iter().map(|name| scratch_lock(name)).collect();
         if !set
             .scratch
@@ -258,25 +255,16 @@ impl<V: Volume> Engine<V> {
             }
             txn.writes.drafts.push(draft);
         }
-        for (table, rows) in &set.tables {
-            let table = match txn.writes.drafted_tree(table.id) {
-                Some(tree) => tree.clone(),
-                None => self.resolve(table)?,
-            };
-            let needs_locks = !txn.has_drafted(&table);
-            if !rows.is_sorted_by(|a, b| a.key < b.key) {
-                return Ok(Err(Violation("rows that are not in key order")));
+        if let Err(violation) = self.buffer_rows(&mut txn, &set.rows)? {
+            return Ok(Err(violation));
+        }
+        let (mut keys, mut numbers) = (Vec::with_capacity(txn.changes()), Vec::new());
+        for table in txn.writes.tables() {
+            let needs_locks = !txn.has_drafted(table);
+            for (key, write) in txn.writes.of(table.id) {
+                keys.extend(needs_locks.then(|| key_hash(table.id, key)));
+                numbers.extend(number_of(table, write).map(|number| (table.id, number)));
             }
-            let mut writes = Vec::with_capacity(rows.len());
-            for row in rows {
-                let Some(write) = self.checked_write(&table, row, &mut numbers) else {
-                    return Ok(Err(Violation("a row that does not fit its table")));
-                };
-                writes.push((KeyBuf::from_slice(&row.key), write));
-                keys.extend(needs_locks.then(|| key_hash(table.id, &row.key)));
-            }
-            txn.writes.put_rows(&table, writes.into_iter())?;
-            check_limits(txn.bytes(), txn.changes() as u64, limits)?;
         }
         let is_own = set.txn.follower() == guest.follower;
         let locks = self.locks.table.lock();
@@ -311,19 +299,43 @@ impl<V: Volume> Engine<V> {
         Ok(Ok(Received { txn, of_follower }))
     }
 
-    /// The write, unless it would corrupt the table. It adds the row's auto-increment value to `numbers`.
-    fn checked_write(
-        &self,
-        table: &Table,
-        write: &RowWrite,
-        numbers: &mut Vec<(ObjectId, i64)>,
-    ) -> Option<Write> {
-        let mut put = |values: Vec<Value>, new| {
-            if let Some(Value::Int(number)) =
-                table.auto.and_then(|auto| values.get(usize::from(auto)))
-            {
-                numbers.push((table.id, *number));
+    /// Puts a follower's rows into the buffer of a transaction that has its drafts.
+    fn buffer_rows(&self, txn: &mut Txn, rows: &SetRows) -> Attempt<Result<(), Violation>> {
+        let resolve = |txn: &Txn, table: &TableRef| match txn.writes.drafted_tree(table.id) {
+            Some(tree) => Ok(tree.clone()),
+            None => self.resolve(table),
+        };
+        let tables = match rows {
+            SetRows::Listed(tables) => tables,
+            SetRows::Shared(tables, rows) => {
+                let tables = tables.iter().map(|table| resolve(txn, table));
+                let mut tables = tables.collect::<Attempt<Vec<_>>>()?;
+                tables.retain(|table| rows.of(table.id).next().is_some());
+                txn.writes.adopt(rows, &tables);
+                return Ok(Ok(()));
             }
+        };
+        for (table, rows) in tables {
+            let table = resolve(txn, table)?;
+            if !rows.is_sorted_by(|a, b| a.key < b.key) {
+                return Ok(Err(Violation("rows that are not in key order")));
+            }
+            let mut writes = Vec::with_capacity(rows.len());
+            for row in rows {
+                let Some(write) = self.checked_write(&table, row) else {
+                    return Ok(Err(Violation("a row that does not fit its table")));
+                };
+                writes.push((KeyBuf::from_slice(&row.key), write));
+            }
+            txn.writes.put_rows(&table, writes.into_iter())?;
+            check_limits(txn.bytes(), txn.changes() as u64, self.limits_of(txn))?;
+        }
+        Ok(Ok(()))
+    }
+
+    /// The write, unless it would corrupt the table.
+    fn checked_write(&self, table: &Table, write: &RowWrite) -> Option<Write> {
+        let put = |values: Vec<Value>, new| {
             let key = self.check_row(table, &values).ok()?;
             let row = buffered_row(table, &key, values, self.geometry.page_bytes).ok()?;
             (key == write.key).then_some(Write::Put { row, new })
@@ -332,20 +344,20 @@ impl<V: Volume> Engine<V> {
             RowChange::PutEncoded { row, new }
                 if row.len() <= row_heap_max(self.geometry.page_bytes) =>
             {
-                let row = checked_short_row(table, &write.key, row, numbers)?;
-                Some(Write::Put { row, new: *new })
+                // It needs no overflow pages, so the follower's encoding stays.
+                let values: Result<SmallVec<[ValueRef<'_>; 16]>, _> =
+                    read_row(&table.schema, row).collect();
+                let values = values.ok()?;
+                check_whole_row(table, values.iter().copied()).ok()?;
+                let key = encode_key_from(&table.schema, &values).ok()?;
+                let row = Row::Inline(row.clone());
+                (key == write.key).then_some(Write::Put { row, new: *new })
             }
             RowChange::PutEncoded { row, new } => put(decode_row(&table.schema, row).ok()?, *new),
             RowChange::Put { values, new } => put(values.clone(), *new),
             RowChange::Update { changes, spill } => {
                 check_outside_key(table, changes).ok()?;
                 check_values_of(table, changes).ok()?;
-                let auto = changes
-                    .iter()
-                    .find(|(column, _)| Some(*column) == table.auto);
-                if let Some((_, Value::Int(number))) = auto {
-                    numbers.push((table.id, *number));
-                }
                 let (changes, spill) = (changes.clone(), Spill::from_slice(spill));
                 let ascends = changes.is_sorted_by(|a, b| a.0 < b.0);
                 ascends.then_some(Write::Update { changes, spill })
@@ -375,22 +387,19 @@ impl<V: Volume> Engine<V> {
     }
 }
 
-/// Checks an encoded row that needs no overflow pages. It borrows the values, and keeps the follower's encoding.
-fn checked_short_row(
-    table: &Table,
-    key: &KeyBuf,
-    row: &[u8],
-    numbers: &mut Vec<(ObjectId, i64)>,
-) -> Option<Row> {
-    let mut values = SmallVec::<[ValueRef<'_>; 16]>::new();
-    for value in read_row(&table.schema, row) {
-        let value = value.ok()?;
-        check_length(table, values.len(), value).ok()?;
-        values.push(value);
+/// The auto-increment value that a write gives its row.
+fn number_of(table: &Table, write: &Write) -> Option<i64> {
+    let auto = table.auto?;
+    let value = match write {
+        Write::Put { row, .. } => match row {
+            Row::Inline(row) => return table.number_in(row),
+            Row::Spilled { values, .. } => values.get(usize::from(auto))?,
+        },
+        Write::Update { changes, .. } => &changes.iter().find(|(column, _)| *column == auto)?.1,
+        Write::Delete => return None,
+    };
+    match value {
+        Value::Int(number) => Some(*number),
+        _ => None,
     }
-    table.schema.check_values(values.iter().copied()).ok()?;
-    if let Some(ValueRef::Int(number)) = table.auto.and_then(|auto| values.get(usize::from(auto))) {
-        numbers.push((table.id, *number));
-    }
-    (encode_key_from(&table.schema, &values).ok()? == *key).then(|| Row::Inline(row.to_vec()))
 }

@@ -1,11 +1,12 @@
 //! A transaction as it travels from a follower to the sequencer.
 
+use std::borrow::Cow;
 use std::convert::Infallible;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId, Value, wire};
 use aurora_proto::Volume;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::engine::Engine;
 use crate::engine::feed::StoredTable;
@@ -13,7 +14,7 @@ use crate::error::{Attempt, EngineError};
 use crate::lock_wait::TxnId;
 use crate::schema::table::{Table, schema_changed};
 use crate::txn::drafts::Draft;
-use crate::txn::{Applied, Isolation, Row, Txn, Write, value_weight};
+use crate::txn::{Applied, Isolation, Row, SharedRows, Txn, Write, value_weight};
 
 /// A follower's name for one of its commits [17].
 ///
@@ -77,13 +78,70 @@ pub struct WriteSet {
     pub(crate) snapshot: Lsn,
     /// See `Forwarded::validated`.
     pub(crate) validated: Lsn,
-    pub(crate) tables: Vec<(TableRef, Vec<RowWrite>)>,
+    pub(crate) rows: SetRows,
     pub(crate) drafts: Vec<Draft<StoredTable>>,
     pub(crate) scratch: Vec<String>,
     pub(crate) applied: Option<Box<Applied>>,
     pub(crate) read_keys: Vec<u64>,
     pub(crate) read_ranges: Vec<ReadRange>,
     pub(crate) has_ignored_foreign_keys: bool,
+}
+
+type ListedTable = (TableRef, Vec<RowWrite>);
+
+/// The rows of a write set. Both forms have one encoding, which decodes as a list.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "Vec<ListedTable>")]
+pub(crate) enum SetRows {
+    /// The sequencer checks each of these, because they may come from another process.
+    Listed(Vec<ListedTable>),
+    /// The follower's own buffer, and the tables in it that a commit applies.
+    Shared(Vec<TableRef>, SharedRows),
+}
+
+impl From<Vec<ListedTable>> for SetRows {
+    fn from(tables: Vec<ListedTable>) -> SetRows {
+        SetRows::Listed(tables)
+    }
+}
+
+impl Serialize for SetRows {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        self.listed().serialize(to)
+    }
+}
+
+impl SetRows {
+    /// Index entries stay behind: the sequencer derives them from the rows.
+    fn of(txn: &Txn) -> SetRows {
+        let tables = txn.writes.applied_tables().map(|table| TableRef::of(table));
+        match txn.writes.shared() {
+            Some(rows) => SetRows::Shared(tables.collect(), rows),
+            None => SetRows::Listed(
+                tables
+                    .map(|table| list(txn.writes.of(table.id), table))
+                    .collect(),
+            ),
+        }
+    }
+
+    fn listed(&self) -> Cow<'_, [ListedTable]> {
+        match self {
+            SetRows::Listed(tables) => Cow::Borrowed(tables),
+            SetRows::Shared(tables, rows) => tables
+                .iter()
+                .map(|table| list(rows.of(table.id), table.clone()))
+                .collect(),
+        }
+    }
+}
+
+fn list<'w>(rows: impl Iterator<Item = (&'w KeyBuf, &'w Write)>, table: TableRef) -> ListedTable {
+    let row = |(key, write): (&KeyBuf, &Write)| RowWrite {
+        key: KeyBuf::from_slice(key),
+        change: RowChange::of(write),
+    };
+    (table, rows.map(row).collect())
 }
 
 /// A tree, and the bounds of a range in it.
@@ -129,22 +187,13 @@ impl WriteSet {
     /// Whether it has this many rows, or as many KiB.
     pub fn reaches(&self, size: usize) -> bool {
         let (mut rows, mut bytes) = (0, 0);
-        self.tables.iter().flat_map(|(_, of)| of).any(|row| {
+        self.rows.listed().iter().flat_map(|(_, of)| of).any(|row| {
             (rows, bytes) = (rows + 1, bytes + row.change.bytes());
             rows.max(bytes >> 10) >= size
         })
     }
 
-    /// Index entries stay behind: the sequencer derives them from the rows.
     pub(crate) fn of(txn: &Txn, validated: Lsn) -> WriteSet {
-        let rows_of = |table: &Arc<Table>| {
-            let row = |(key, write): (&KeyBuf, &Write)| RowWrite {
-                key: KeyBuf::from_slice(key),
-                change: RowChange::of(write),
-            };
-            let rows = txn.writes.of(table.id).map(row).collect();
-            (TableRef::of(table), rows)
-        };
         let stored = |draft: &Draft| {
             let Ok(stored) = draft.convert(|table| Ok::<_, Infallible>(StoredTable::of(table)));
             stored
@@ -161,7 +210,7 @@ impl WriteSet {
             isolation: txn.isolation,
             snapshot: txn.snapshot(),
             validated,
-            tables: txn.writes.applied_tables().map(rows_of).collect(),
+            rows: SetRows::of(txn),
             drafts: txn.writes.drafts.iter().map(stored).collect(),
             scratch: txn.writes.scratch.clone(),
             applied: txn.applied.clone(),

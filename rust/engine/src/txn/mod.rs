@@ -6,6 +6,7 @@ pub(crate) mod drafts;
 pub(crate) mod prepared;
 pub(crate) mod read_set;
 pub(crate) mod savepoint;
+mod shareable;
 mod writes;
 
 use std::any::Any;
@@ -30,7 +31,9 @@ use crate::txn::prepared::Prepared;
 use crate::txn::read_set::Reads;
 
 pub use writes::OwnChange;
-pub(crate) use writes::{EntryWrites, Row, Write, Writes, Written, check_limits, value_weight};
+pub(crate) use writes::{
+    EntryWrites, Row, SharedRows, Write, Writes, Written, check_limits, value_weight,
+};
 
 /// What a transaction may do, and what it reads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -267,6 +270,11 @@ impl Txn {
             || (self.writes.is_empty()
                 && token.is_none()
                 && !self.writes.drafts.iter().any(Draft::is_changed))
+    }
+
+    /// Lets a sequencer in this process commit the write buffer as it is, without a copy and a second check of each row.
+    pub fn share_writes(&mut self) {
+        self.writes.share();
     }
 
     /// Bytes of its write buffer.

@@ -14,6 +14,7 @@ use crate::storage::overflow::Spill;
 use crate::txn::conflicts;
 use crate::txn::drafts::Draft;
 use crate::txn::savepoint::Mark;
+use crate::txn::shareable::Shareable;
 
 /// A change of one row, not yet committed.
 #[derive(Clone, Debug, PartialEq)]
@@ -88,10 +89,33 @@ impl Written {
     }
 }
 
+type Rows = BTreeMap<(ObjectId, KeyBuf), Write>;
+
+fn rows_of(rows: &Rows, object: ObjectId) -> impl Iterator<Item = (&KeyBuf, &Write)> {
+    let first = |object| (object, KeyBuf::new());
+    let all = first(object)..first(ObjectId(object.0 + 1));
+    rows.range(all).map(|((_, key), write)| (key, write))
+}
+
+/// The changes in a follower's buffer, for a sequencer in the same process.
+#[derive(Clone, Debug)]
+pub(crate) struct SharedRows {
+    rows: Arc<Rows>,
+    bytes: u64,
+    unbuffered: usize,
+}
+
+impl SharedRows {
+    /// See [`Writes::of`].
+    pub fn of(&self, object: ObjectId) -> impl Iterator<Item = (&KeyBuf, &Write)> {
+        rows_of(&self.rows, object)
+    }
+}
+
 /// The changes of a transaction by table and key.
 #[derive(Default)]
 pub(crate) struct Writes {
-    rows: BTreeMap<(ObjectId, KeyBuf), Write>,
+    rows: Shareable<Rows>,
     pub(super) tables: FxHashMap<ObjectId, Written>,
     pub(super) bytes: u64,
     /// The index entries that the commit will remove and that `rows` lacks. They count towards the limit on changes.
@@ -182,6 +206,33 @@ impl Writes {
         self.rows.is_empty()
     }
 
+    /// Prepares for [`Writes::shared`].
+    pub fn share(&mut self) {
+        self.rows.share();
+    }
+
+    /// The changes without a copy, after [`Writes::share`].
+    pub fn shared(&self) -> Option<SharedRows> {
+        let Shareable::Shared(rows) = &self.rows else {
+            return None;
+        };
+        Some(SharedRows {
+            rows: rows.clone(),
+            bytes: self.bytes,
+            unbuffered: self.unbuffered,
+        })
+    }
+
+    /// Takes the changes of another buffer in place of its own. A commit applies only those of `tables`.
+    pub fn adopt(&mut self, shared: &SharedRows, tables: &[Arc<Table>]) {
+        self.rows = Shareable::Shared(shared.rows.clone());
+        (self.bytes, self.unbuffered) = (shared.bytes, shared.unbuffered);
+        self.tables = tables
+            .iter()
+            .map(|table| (table.id, Written::new(table)))
+            .collect();
+    }
+
     /// How many rows and entries of indexes are changed.
     pub fn len(&self) -> usize {
         self.rows.len() + self.unbuffered
@@ -255,7 +306,7 @@ impl Writes {
         self.edits += 1;
         let bytes = &mut self.bytes;
         // A tree that is made at once is not searched for each row.
-        self.rows = rows
+        *self.rows = rows
             .map(|(key, write)| {
                 *bytes += weight(&key, &write);
                 ((table.id, key), write)
@@ -361,9 +412,7 @@ impl Writes {
 
     /// The changes of a table, or those of an index's entries, by key.
     pub fn of(&self, object: ObjectId) -> impl Iterator<Item = (&KeyBuf, &Write)> {
-        let first = |object| (object, KeyBuf::new());
-        let all = first(object)..first(ObjectId(object.0 + 1));
-        self.rows.range(all).map(|((_, key), write)| (key, write))
+        rows_of(&self.rows, object)
     }
 
     /// All changes by table and key.

@@ -139,13 +139,12 @@ impl NewRows {
 
     fn push_complete(&mut self, values: &[ValueRef<'_>]) -> Result<(), EngineError> {
         let table = &self.table;
-        let checked = table.schema.check_values(values.iter().copied());
-        checked.map_err(|source| table.value_error(source))?;
-        let mut bytes = 0;
-        for (column, value) in values.iter().enumerate() {
-            crate::write::check_length(table, column, *value)?;
-            bytes += var_bytes(*value).map_or(0, <[u8]>::len);
-        }
+        super::check_whole_row(table, values.iter().copied())?;
+        let bytes: usize = values
+            .iter()
+            .filter_map(|value| var_bytes(*value))
+            .map(<[u8]>::len)
+            .sum();
         if let Some(ValueRef::Int(number)) =
             table.auto.and_then(|auto| values.get(usize::from(auto)))
         {

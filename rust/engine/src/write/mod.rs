@@ -14,7 +14,7 @@ pub(crate) mod tokens;
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Value, ValueRef, encode_row};
+use aurora_page::{KeyBuf, Value, ValueRef, encode_row, read_row};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -29,6 +29,16 @@ use crate::storage::row::RowView;
 use crate::txn::{Row, Txn, Write};
 
 impl Table {
+    /// The auto-increment value of an encoded row.
+    #[inline]
+    pub fn number_in(&self, row: &[u8]) -> Option<i64> {
+        let column = usize::from(self.auto?);
+        match read_row(&self.schema, row).nth(column)? {
+            Ok(ValueRef::Int(number)) => Some(number),
+            _ => None,
+        }
+    }
+
     /// Whether an update sets a column of the key, or another one that a foreign key may refer to.
     pub fn is_referable_change(&self, changes: &[(u16, Value)]) -> bool {
         changes.iter().any(|(column, _)| {
@@ -223,11 +233,7 @@ impl<V: Volume> Engine<V> {
 
     /// Checks the values of a row, and returns its key.
     pub fn check_row(&self, table: &Table, row: &[Value]) -> Attempt<KeyBuf> {
-        table
-            .schema
-            .check_row(row)
-            .map_err(|source| table.value_error(source))?;
-        (0..row.len()).try_for_each(|column| check_length(table, column, row[column].as_ref()))?;
+        check_whole_row(table, row.iter().map(Value::as_ref))?;
         Ok(table.key_of(row)?)
     }
 
@@ -378,11 +384,7 @@ pub(crate) fn check_values_of(table: &Table, changes: &[(u16, Value)]) -> Attemp
 }
 
 /// Callers bring values, not references to pages, and none longer than values may be.
-pub(crate) fn check_length(
-    table: &Table,
-    column: usize,
-    value: ValueRef<'_>,
-) -> Result<(), EngineError> {
+fn check_length(table: &Table, column: usize, value: ValueRef<'_>) -> Result<(), EngineError> {
     let got = match value {
         ValueRef::Overflow(reference) => reference.len.max(VALUE_BYTES_MAX + 1),
         value => var_bytes(value).map_or(0, |bytes| bytes.len() as u64),
@@ -397,6 +399,17 @@ pub(crate) fn check_length(
         limit: VALUE_BYTES_MAX,
         got,
     })
+}
+
+/// Checks that each column of a table takes its value.
+#[inline]
+pub(crate) fn check_whole_row<'v>(
+    table: &Table,
+    values: impl ExactSizeIterator<Item = ValueRef<'v>> + Clone,
+) -> Result<(), EngineError> {
+    let checked = table.schema.check_values(values.clone());
+    checked.map_err(|source| table.value_error(source))?;
+    (values.enumerate()).try_for_each(|(column, value)| check_length(table, column, value))
 }
 
 fn duplicate(txn: &Txn, table: &Table, key: &[u8]) -> EngineError {

@@ -352,7 +352,7 @@ struct Diverted {
 /// A diverted message.
 pub(super) enum Kept {
     Encoded(Frame),
-    /// A part of the feed that nobody else needs.
+    /// A part of the feed.
     Feed(Update),
 }
 

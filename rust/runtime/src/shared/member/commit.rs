@@ -100,13 +100,14 @@ impl Member {
     /// Sends a transaction that has changes or a token to the owner. It never blocks.
     ///
     /// In the owner's process the commit starts with [`ForwardedCommit::wait`] or [`ForwardedCommit::send`].
-    pub fn forward(&self, txn: Txn, token: Option<String>) -> ForwardedCommit {
+    pub fn forward(&self, mut txn: Txn, token: Option<String>) -> ForwardedCommit {
         let (core, progress) = (&*self.core, Arc::<Mutex<Progress>>::default());
         let (mut commits, mut held) = (core.commits.lock(), None);
         let checked = self.check_writable();
         let checked = checked.and_then(|()| core.check_owner(&core.link.lock()));
         match (checked, core.sender.direct_route()) {
             (Ok(()), Some(route)) => {
+                txn.share_writes();
                 let request = commits.prepare(core, txn, token, progress.clone());
                 held = Some(Box::new(HeldCommit {
                     core: self.core.clone(),

@@ -181,24 +181,26 @@ impl Subscriber for Hub {
 
     fn publish(&self, update: Update) {
         let mut feed = self.lock();
-        if let Some(own) = feed.alone().filter(|_| !feed.publisher.keeps_frames()) {
-            feed.note(&update, None);
-            if own.outbox.push_diverted(update) > QUEUE_BYTES_MAX {
-                own.outbox.close();
-            }
-            return;
-        }
+        let needs_frame = feed.alone().is_none() || feed.publisher.keeps_frames();
         let message = ToMember::Feed(update);
         // Replies need the lock, and a large update takes long to encode.
-        let frame = MutexGuard::unlocked(&mut feed, || frame_of(&message).ok());
+        let encode = || MutexGuard::unlocked(&mut feed, || frame_of(&message).ok());
+        let frame = needs_frame.then(encode).flatten();
+        let ToMember::Feed(update) = message else {
+            return;
+        };
+        feed.note(&update, frame.as_ref());
+        // The member in this process needs no frame, and takes the pages that come with the update.
+        let mut update = Some(update);
         for peer in &feed.peers {
+            let waiting = match update.take_if(|_| peer.outbox.is_diverted()) {
+                Some(update) => Some(peer.outbox.push_diverted(update)),
+                None => frame.clone().map(|frame| peer.queue(frame)),
+            };
             // Nobody may continue without the update.
-            if (frame.clone()).is_none_or(|frame| peer.queue(frame) > QUEUE_BYTES_MAX) {
+            if waiting.is_none_or(|bytes| bytes > QUEUE_BYTES_MAX) {
                 peer.outbox.close();
             }
-        }
-        if let ToMember::Feed(update) = &message {
-            feed.note(update, frame.as_ref());
         }
     }
 }
