@@ -133,6 +133,7 @@ pub use shared::member::commit::ForwardedCommit;
 pub use shared::member::courier::Courier;
 pub use shared::owner::Owner;
 pub use shared::owner::call::{Served, Service};
+pub use shared::owner::own_call::OwnCall;
 pub use storage::nodes::NodeName;
 pub use storage_node::{
     ClusterState, MetadataServer, NodeOptions, ServerState, StorageNode, make_certificates,

@@ -1,12 +1,14 @@
 //! Bulk loads. A member encodes its rows and streams them to the owner, which sorts them and builds the pages.
-//! In a distributed cluster the member then sends those to the nodes.
+//! In a distributed cluster the member then sends those to the nodes. In the owner's process, the caller's thread does
+//! the owner's part too.
 
 use std::sync::Arc;
 
 use aurora_engine::{Table, TableRef, UnusedNumbers};
-use aurora_page::{KeyBuf, Value, ValueRef, encode_key_from, read_row, wire};
+use aurora_page::{KeyBuf, Value, encode_key_from, read_row, wire};
 use aurora_runtime::{
-    Conversation, Courier, Error, Heard, Ingest, LoadOptions, LoadPhase, Loaded, Member, wall_us,
+    Cluster, Conversation, Courier, Error, Heard, Ingest, LoadOptions, LoadPhase, Loaded, Member,
+    OwnCall, wall_us,
 };
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +23,25 @@ pub struct Load<'b>(Kind<'b>);
 
 enum Kind<'b> {
     Local(Box<Ingest>),
+    Own(Box<Own<'b>>),
     Forwarded(Box<Forwarded<'b>>),
+}
+
+/// A load of the member in the owner's process.
+struct Own<'b> {
+    member: &'b Member,
+    table: Arc<Table>,
+    rows: MemberRows,
+    /// It is dropped last, so that a hand-over waits for the clean-up of an aborted load.
+    call: OwnCall,
+}
+
+/// The owner's part of a member's load.
+struct MemberRows {
+    table: Arc<Table>,
+    ingest: Ingest,
+    /// The highest auto-increment value so far.
+    highest: Option<i64>,
 }
 
 struct Forwarded<'b> {
@@ -61,6 +81,15 @@ impl Backend {
             Backend::Member(member) => member,
         };
         member.check_writable()?;
+        if let Some(call) = member.own_call() {
+            let rows = MemberRows::begin(call.cluster(), &TableRef::of(table), options, interrupt);
+            return Ok(Load(Kind::Own(Box::new(Own {
+                member,
+                table: table.clone(),
+                rows: rows.map_err(|error| unless_lost(&call, error, Error::WriterCrashed))?,
+                call,
+            }))));
+        }
         let courier = member.courier(interrupt)?;
         let call = LoadRows {
             table: TableRef::of(table),
@@ -86,6 +115,7 @@ impl Load<'_> {
     pub fn rows(&self) -> u64 {
         match &self.0 {
             Kind::Local(ingest) => ingest.rows(),
+            Kind::Own(load) => load.rows.ingest.rows(),
             Kind::Forwarded(load) => load.rows,
         }
     }
@@ -93,18 +123,21 @@ impl Load<'_> {
     pub fn bytes(&self) -> u64 {
         match &self.0 {
             Kind::Local(ingest) => ingest.bytes(),
+            Kind::Own(load) => load.rows.ingest.bytes(),
             Kind::Forwarded(load) => load.bytes,
         }
     }
 
     pub fn number(&self, row: &mut [Value], interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        match &self.0 {
-            Kind::Local(ingest) => ingest.number(row, interrupt),
-            Kind::Forwarded(load) => (load.member).run(interrupt, |engine| {
-                engine.number_row(&load.table, row, wall_us())?;
-                Ok(load.table.generate(row)?)
-            }),
-        }
+        let (member, table) = match &self.0 {
+            Kind::Local(ingest) => return ingest.number(row, interrupt),
+            Kind::Own(load) => (load.member, &load.table),
+            Kind::Forwarded(load) => (load.member, &load.table),
+        };
+        member.run(interrupt, |engine| {
+            engine.number_row(table, row, wall_us())?;
+            Ok(table.generate(row)?)
+        })
     }
 
     #[inline]
@@ -116,6 +149,11 @@ impl Load<'_> {
     ) -> Result<(), Error> {
         let load = match &mut self.0 {
             Kind::Local(ingest) => return ingest.push(key, row, interrupt),
+            Kind::Own(load) => {
+                let pushed = load.rows.push(key, row, interrupt);
+                return pushed
+                    .map_err(|error| unless_lost(&load.call, error, Error::WriterCrashed));
+            }
             Kind::Forwarded(load) => load,
         };
         load.rows += 1;
@@ -135,6 +173,7 @@ impl Load<'_> {
     ) -> Result<Loaded, Error> {
         let mut load = match self.0 {
             Kind::Local(ingest) => return ingest.finish(tell, interrupt),
+            Kind::Own(load) => return load.finish(tell, interrupt),
             Kind::Forwarded(load) => load,
         };
         if !load.batch.lengths.is_empty() {
@@ -163,6 +202,89 @@ impl Load<'_> {
     }
 }
 
+impl Own<'_> {
+    fn finish(
+        self,
+        tell: &dyn Fn(LoadPhase, u64, u64) -> bool,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Loaded, Error> {
+        if self.call.has_lost_owner() {
+            return Err(Error::WriterCrashed);
+        }
+        let unused = self.member.engine().give_up_range(self.table.id);
+        let loaded = self
+            .rows
+            .finish(self.call.cluster(), unused, tell, interrupt);
+        let loaded = loaded.map_err(|error| unless_lost(&self.call, error, Error::CallUnknown))?;
+        drop(self.call);
+        catch_up_after_write(self.member, interrupt)?;
+        Ok(loaded)
+    }
+}
+
+/// The error of a call, or `lost` if its owner has left: the member itself is still open then.
+#[cold]
+fn unless_lost(call: &OwnCall, error: Error, lost: Error) -> Error {
+    match call.has_lost_owner() && !matches!(error, Error::Interrupted) {
+        true => lost,
+        false => error,
+    }
+}
+
+impl MemberRows {
+    fn begin(
+        cluster: &Cluster,
+        table: &TableRef,
+        options: LoadOptions,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<MemberRows, Error> {
+        let table = cluster.run(interrupt, |engine| engine.resolve(table))?;
+        Ok(MemberRows {
+            ingest: cluster.ingest(&table, options, interrupt)?,
+            table,
+            highest: None,
+        })
+    }
+
+    #[inline]
+    fn push(
+        &mut self,
+        key: &KeyBuf,
+        row: &[u8],
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Error> {
+        self.highest = self.highest.max(self.table.number_in(row));
+        self.ingest.push(key, row, interrupt)
+    }
+
+    /// `unused` is the rest of the member's auto-increment range.
+    fn finish(
+        self,
+        cluster: &Cluster,
+        unused: Option<UnusedNumbers>,
+        tell: &dyn Fn(LoadPhase, u64, u64) -> bool,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Loaded, Error> {
+        let table = self.table.id;
+        // A failure only skips numbers.
+        let take_back = |unused: Option<UnusedNumbers>| {
+            let _ = unused.map(|unused| cluster.take_back_numbers(&unused));
+        };
+        let own_range = || cluster.engine().give_up_range(table);
+        // The rows have made the owner reserve a range above the member's. They may also have numbers from the member's rest.
+        take_back(own_range());
+        take_back(unused);
+        if let Some(number) = self.highest {
+            cluster.run(interrupt, |engine| {
+                engine.pass_number(table, number, wall_us())
+            })?;
+        }
+        let loaded = self.ingest.finish(tell, interrupt);
+        take_back(own_range());
+        loaded
+    }
+}
+
 impl Forwarded<'_> {
     fn send(&mut self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         let sent = self.conversation.send(&self.batch, interrupt);
@@ -180,17 +302,14 @@ fn receive_rows(at: AtOwner<'_>, table: &TableRef, options: LoadOptions) -> Resu
     let served = at.served.ok_or(Error::Closed)?;
     // The first receive makes the connection end with this call, whatever the member sends meanwhile.
     let mut batch: Batch = served.receive()?;
-    let table = at
-        .cluster
-        .run(at.interrupt, |engine| engine.resolve(table))?;
-    let mut ingest = at.cluster.ingest(&table, options, at.interrupt)?;
+    let mut rows = MemberRows::begin(at.cluster, table, options, at.interrupt)?;
+    let table = rows.table.clone();
     let unfit = || Error::Corrupt {
         detail: format!(
             "a member sent a row that does not fit table {:?}",
             table.name
         ),
     };
-    let mut highest = None;
     while !batch.lengths.is_empty() {
         let (mut rest, mut values) = (&batch.bytes[..], Vec::new());
         for length in &batch.lengths {
@@ -199,30 +318,11 @@ fn receive_rows(at: AtOwner<'_>, table: &TableRef, options: LoadOptions) -> Resu
             for value in read_row(&table.schema, row) {
                 values.push(value.map_err(|_| unfit())?);
             }
-            if let Some(ValueRef::Int(number)) =
-                table.auto.and_then(|auto| values.get(usize::from(auto)))
-            {
-                highest = highest.max(Some(*number));
-            }
             let key = encode_key_from(&table.schema, &values).map_err(|_| unfit())?;
-            ingest.push(&key, row, at.interrupt)?;
+            rows.push(&key, row, at.interrupt)?;
         }
         batch = served.receive()?;
     }
-    // A failure only skips numbers.
-    let take_back = |unused: Option<UnusedNumbers>| {
-        let _ = unused.map(|unused| at.cluster.take_back_numbers(&unused));
-    };
-    let own_range = || at.cluster.engine().give_up_range(table.id);
-    // The rows have made the owner reserve a range above the member's. They may also have numbers from the member's rest.
-    take_back(own_range());
-    take_back(batch.unused);
-    if let Some(number) = highest {
-        (at.cluster).run(at.interrupt, |engine| {
-            engine.pass_number(table.id, number, wall_us())
-        })?;
-    }
-    let loaded = ingest.finish(&|_, rows, bytes| served.report(rows, bytes), at.interrupt);
-    take_back(own_range());
-    loaded
+    let tell = |_, rows, bytes| served.report(rows, bytes);
+    rows.finish(at.cluster, batch.unused, &tell, at.interrupt)
 }

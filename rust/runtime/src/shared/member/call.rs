@@ -18,6 +18,7 @@ use crate::failover::Failover;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::{Bytes, Call, Opening, Reply};
 use crate::shared::owner::call::{PAGES_MAX, read_pages};
+use crate::shared::owner::own_call::OwnCall;
 use crate::shared::socket::{Inbox, Socket, decode, frame_of};
 
 /// Connections that are kept for later calls.
@@ -141,6 +142,12 @@ impl Member {
         })?;
         let channel = Some(channel);
         Ok(Conversation { core, channel })
+    }
+
+    /// Starts a call that this thread runs itself. `None` unless this process is the owner, and is not handing over.
+    pub fn own_call(&self) -> Option<OwnCall> {
+        let owner = self.core.owner.lock().clone();
+        owner?.own_call()
     }
 
     /// Has another process take over. `start` asks the owner to hand over.

@@ -296,6 +296,23 @@ impl Server {
         Ok(range)
     }
 
+    /// Counts a call, for which a hand-over will wait. Returns false instead if the next owner must run it.
+    pub(super) fn begin_call(&self) -> bool {
+        self.gate.pass();
+        // In this order: a hand-over changes the stage before it looks at the count.
+        self.calls.fetch_add(1, Ordering::SeqCst);
+        let is_serving = self.stage() == Stage::Serving && !self.is_replaced();
+        if !is_serving {
+            self.calls.fetch_sub(1, Ordering::SeqCst);
+        }
+        is_serving
+    }
+
+    /// Makes all members see the commits of a call, before its caller hears of them [18].
+    pub(super) fn publish_durable(&self) {
+        self.hub.lock().publisher.note_durable(self.cluster.vdl());
+    }
+
     /// `Interrupted` closes the connection. An owner that is handing over does that at once, and the member calls the next one.
     fn run_service(
         &self,
@@ -309,12 +326,10 @@ impl Server {
                 self.0.calls.fetch_sub(1, Ordering::SeqCst);
             }
         }
-        self.gate.pass();
-        self.calls.fetch_add(1, Ordering::SeqCst);
-        let _running = Running(self);
-        if self.stage() != Stage::Serving || self.is_replaced() {
+        if !self.begin_call() {
             return Ok(Err(Error::Interrupted));
         }
+        let _running = Running(self);
         self.send(socket, &Reply::Accepted)?;
         let served = Served {
             server: self,
@@ -326,7 +341,7 @@ impl Server {
         };
         let reply = (self.service)(&served, request);
         *inbox = served.inbox.take();
-        self.hub.lock().publisher.note_durable(self.cluster.vdl());
+        self.publish_durable();
         if served.has_received.get() && !matches!(reply, Err(Error::Interrupted)) {
             // What the member has sent meanwhile is no call, so the connection ends with this reply.
             socket.shut_down(Shutdown::Read);

@@ -4,6 +4,7 @@ pub(crate) mod call;
 mod gate;
 mod hub;
 mod link;
+pub(crate) mod own_call;
 pub(super) mod own_link;
 mod replies;
 mod roster;
