@@ -4,13 +4,14 @@
 //! synced, so that [`MemDisk::crash`] can lose it the way a power cut does: names not synced by `sync_dir` go from some
 //! point on, unsynced writes survive sector by sector as a seeded coin decides.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::disk::mem_file::{Inode, MemFile};
 use crate::disk::{Disk, DiskFile, OpenMode};
@@ -27,14 +28,26 @@ struct Inner {
     pub(crate) faults: Arc<FaultState>,
 }
 
+/// Hashed, because paths are slow to compare.
+type Files = FxHashMap<PathBuf, Arc<Inode>>;
+
 /// Directory entries as they are, as they would be after a crash, and what lies between.
 #[derive(Debug, Default)]
 struct Names {
-    live: BTreeMap<PathBuf, Arc<Inode>>,
-    durable: BTreeMap<PathBuf, Arc<Inode>>,
+    live: Files,
+    durable: Files,
     pending: Vec<NameChange>,
-    dirs: BTreeSet<PathBuf>,
+    dirs: FxHashSet<PathBuf>,
     devices: Vec<(PathBuf, u64)>,
+}
+
+impl Names {
+    fn sorted_files(&self, below: &Path) -> Vec<PathBuf> {
+        let found = self.live.keys().filter(|p| p.starts_with(below));
+        let mut found: Vec<PathBuf> = found.cloned().collect();
+        found.sort();
+        found
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -52,7 +65,7 @@ impl NameChange {
         }
     }
 
-    fn apply(&self, names: &mut BTreeMap<PathBuf, Arc<Inode>>) {
+    fn apply(&self, names: &mut Files) {
         match self {
             NameChange::Put(p, inode) => drop(names.insert(p.clone(), inode.clone())),
             NameChange::Remove(p) => drop(names.remove(p)),
@@ -128,15 +141,15 @@ impl Default for MemDisk {
 impl MemDisk {
     /// A disk that never fails and does not remember what was unsynced.
     pub fn new() -> MemDisk {
-        MemDisk::with(false, BTreeMap::new(), BTreeSet::new())
+        MemDisk::with(false, Files::default(), FxHashSet::default())
     }
 
     /// A disk for tests and the simulator: crashes and faults can be asked for.
     pub fn faulty() -> MemDisk {
-        MemDisk::with(true, BTreeMap::new(), BTreeSet::new())
+        MemDisk::with(true, Files::default(), FxHashSet::default())
     }
 
-    fn with(track: bool, names: BTreeMap<PathBuf, Arc<Inode>>, dirs: BTreeSet<PathBuf>) -> MemDisk {
+    fn with(track: bool, names: Files, dirs: FxHashSet<PathBuf>) -> MemDisk {
         let faults = Arc::new(FaultState {
             track,
             countdown: AtomicU64::new(u64::MAX),
@@ -228,14 +241,7 @@ impl MemDisk {
 
     /// The files at and below a path.
     pub fn files(&self, below: &Path) -> Vec<PathBuf> {
-        self.inner
-            .names
-            .lock()
-            .live
-            .keys()
-            .filter(|p| p.starts_with(below))
-            .cloned()
-            .collect()
+        self.inner.names.lock().sorted_files(below)
     }
 
     /// What is left after a power cut: a new disk without faults set. `seed` decides which unsynced parts survive.
@@ -248,7 +254,8 @@ impl MemDisk {
             change.apply(&mut kept);
         }
         let mut copies: BTreeMap<*const Inode, Arc<Inode>> = BTreeMap::new();
-        for inode in kept.values_mut() {
+        // In the order of the names, so that a seed means the same on every platform.
+        for inode in BTreeMap::from_iter(&mut kept).into_values() {
             let copy = copies
                 .entry(Arc::as_ptr(inode))
                 .or_insert_with(|| Arc::new(inode.crash(&mut coin)));
@@ -407,13 +414,7 @@ impl Disk for MemDisk {
         if !names.dirs.contains(path) {
             return Err(not_found(path));
         }
-        let gone: Vec<_> = names
-            .live
-            .keys()
-            .filter(|p| p.starts_with(path))
-            .cloned()
-            .collect();
-        for file in gone {
+        for file in names.sorted_files(path) {
             if let Some(inode) = names.live.get(&file).cloned() {
                 self.forget(&inode);
             }

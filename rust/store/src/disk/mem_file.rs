@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use crate::disk::DiskFile;
 use crate::disk::mem_disk::{Coin, FaultState};
 
-const CHUNK_BYTES: usize = 16 << 10;
+const CHUNK_BYTES: usize = 4 << 10;
 const SECTOR_BYTES: usize = 512;
 /// Some disks lose runs of sectors together.
 const RUN_BYTES: usize = 4096;

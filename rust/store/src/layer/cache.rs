@@ -1,17 +1,19 @@
 //! Decoded blocks of layers, within a byte budget: first in, first out, with a second chance for what was used.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
-use bytes::Bytes;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+
+use super::entry::Block;
 
 /// A layer and an offset in it.
 type Key = (u64, u64);
 
 #[derive(Debug)]
 struct Slot {
-    block: Bytes,
+    block: Arc<Block>,
     used: bool,
 }
 
@@ -37,22 +39,22 @@ impl BlockCache {
         }
     }
 
-    pub(crate) fn get(&self, key: Key) -> Option<Bytes> {
+    pub(crate) fn get(&self, key: Key) -> Option<Arc<Block>> {
         let mut slots = self.slots.lock();
         let slot = slots.by_key.get_mut(&key)?;
         slot.used = true;
         Some(slot.block.clone())
     }
 
-    pub(crate) fn put(&self, key: Key, block: Bytes) {
-        if block.len() > self.bytes_max / 4 {
+    pub(crate) fn put(&self, key: Key, block: Arc<Block>) {
+        if block.bytes.len() > self.bytes_max / 4 {
             return;
         }
         let mut guard = self.slots.lock();
         let slots = &mut *guard;
-        slots.bytes += block.len();
+        slots.bytes += block.bytes.len();
         if let Some(old) = slots.by_key.insert(key, Slot { block, used: false }) {
-            slots.bytes -= old.block.len();
+            slots.bytes -= old.block.bytes.len();
         } else {
             slots.queue.push_back(key);
         }
@@ -67,7 +69,7 @@ impl BlockCache {
                 }
                 Some(_) => {
                     if let Some(gone) = slots.by_key.remove(&oldest) {
-                        slots.bytes -= gone.block.len();
+                        slots.bytes -= gone.block.bytes.len();
                     }
                 }
                 None => {}
@@ -82,7 +84,7 @@ impl BlockCache {
         let bytes = &mut slots.bytes;
         slots.by_key.retain(|key, slot| {
             if key.0 == layer {
-                *bytes -= slot.block.len();
+                *bytes -= slot.block.bytes.len();
             }
             key.0 != layer
         });
@@ -103,7 +105,7 @@ mod tests {
     fn keeps_its_budget_and_what_is_used() {
         let cache = BlockCache::new(1000);
         for i in 0..100 {
-            cache.put((1, i), Bytes::from(vec![0; 100]));
+            cache.put((1, i), Arc::new(Block::new(vec![0; 100].into())));
             assert!(cache.bytes() <= 1000);
             assert!(
                 i == 0 || cache.get((1, 0)).is_some(),

@@ -12,6 +12,7 @@ use aurora_page::{Lsn, PageId, VolumeId};
 use aurora_redo::varint::{Reader, put_i64, put_u64};
 use aurora_redo::{Record, RedoError};
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use crate::types::CommitPoint;
 
@@ -23,6 +24,9 @@ const SAME_PAGE: u8 = 1 << 3;
 const CHAINED: u8 = 1 << 4;
 const ORIGIN: u8 = 1 << 5;
 const KNOWN: u8 = CPL | NO_PREV_PAGE | NO_PREV_PG | SAME_PAGE | CHAINED | ORIGIN;
+
+/// The least distance between bookmarks. They add about a twentieth to a block, which the cache does not count.
+const BOOKMARK_BYTES: usize = 1 << 10;
 
 /// What an entry is packed against.
 #[derive(Clone, Debug, Default)]
@@ -87,6 +91,89 @@ pub(crate) fn put_record(out: &mut Vec<u8>, r: &Record, last: &mut Last) {
     last.advance(r);
 }
 
+/// A block of records or images that is searched repeatedly.
+#[derive(Debug)]
+pub(crate) struct Block {
+    pub(crate) bytes: Bytes,
+    /// Ascending offsets of records that searches have reached, each with the record before it. Decoding can resume there.
+    bookmarks: Mutex<Vec<(usize, Last)>>,
+}
+
+impl Block {
+    pub(crate) fn new(bytes: Bytes) -> Block {
+        Block {
+            bytes,
+            bookmarks: Mutex::default(),
+        }
+    }
+
+    /// Adds the records up to `upto` of some pages, which ascend, each with the LSN after which its records are wanted.
+    pub(crate) fn select_records(
+        &self,
+        mut wanted: &[(PageId, Lsn)],
+        upto: Lsn,
+        out: &mut Vec<Record>,
+    ) -> Result<(), RedoError> {
+        let Some((page, after)) = wanted.first() else {
+            return Ok(());
+        };
+        let mut reader = self.reader_near(*page, *after);
+        let mut bookmark_due = reader.at + BOOKMARK_BYTES;
+        while reader.at < self.bytes.len() && !wanted.is_empty() {
+            if reader.at >= bookmark_due {
+                self.bookmark(&reader);
+                bookmark_due = reader.at + BOOKMARK_BYTES;
+            }
+            let record = reader.read(|page, lsn| {
+                while wanted
+                    .first()
+                    .is_some_and(|(next, _)| (*next, upto) < (page, lsn))
+                {
+                    wanted = &wanted[1..];
+                }
+                let first = wanted.first();
+                first.is_some_and(|(next, after)| *next == page && *after < lsn)
+            })?;
+            if let Some(record) = record {
+                out.push(record);
+            }
+        }
+        Ok(())
+    }
+
+    /// A reader that has passed no record above this page and LSN.
+    fn reader_near(&self, page: PageId, lsn: Lsn) -> RecordReader {
+        let bookmarks = self.bookmarks.lock();
+        let passed =
+            bookmarks.partition_point(|(_, last)| (last.page, last.lsn) <= (page.0, lsn.0));
+        let (at, last) = bookmarks[..passed].last().cloned().unwrap_or_default();
+        let block = self.bytes.clone();
+        RecordReader { block, at, last }
+    }
+
+    fn bookmark(&self, reader: &RecordReader) {
+        let mut bookmarks = self.bookmarks.lock();
+        if bookmarks.last().is_none_or(|(at, _)| *at < reader.at) {
+            bookmarks.push((reader.at, reader.last.clone()));
+        }
+    }
+
+    /// Adds the images of a page up to `upto`.
+    pub(crate) fn select_images(
+        &self,
+        page: PageId,
+        upto: Lsn,
+        out: &mut Vec<ImageEntry>,
+    ) -> Result<(), RedoError> {
+        read_images_while(&self.bytes, |image| {
+            if image.page == page && image.lsn <= upto {
+                out.push(image);
+            }
+            image.page <= page
+        })
+    }
+}
+
 /// Reads the records of a block one after another; their ops share its memory.
 #[derive(Debug)]
 pub(crate) struct RecordReader {
@@ -113,26 +200,6 @@ impl RecordReader {
             self.at = self.block.len();
         }
         Some(read)
-    }
-
-    /// Adds the records up to `upto` of some pages, which ascend, each with the LSN after which its records are wanted.
-    pub(crate) fn select(
-        mut self,
-        mut wanted: &[(PageId, Lsn)],
-        upto: Lsn,
-        out: &mut Vec<Record>,
-    ) -> Result<(), RedoError> {
-        while self.at < self.block.len() && !wanted.is_empty() {
-            let record = self.read(|page, lsn| {
-                while wanted.first().is_some_and(|(next, _)| *next < page) {
-                    wanted = &wanted[1..];
-                }
-                let first = wanted.first();
-                first.is_some_and(|(next, after)| *next == page && *after < lsn && lsn <= upto)
-            })?;
-            out.extend(record);
-        }
-        Ok(())
     }
 
     /// Reads the next record, or passes over it unless it `is_wanted`.
@@ -262,20 +329,34 @@ pub(crate) fn put_images(out: &mut Vec<u8>, entries: &[ImageEntry]) {
 }
 
 pub(crate) fn read_images(block: &[u8]) -> Result<Vec<ImageEntry>, RedoError> {
-    let mut reader = Reader::new("layer images", block);
     let mut out = Vec::new();
+    read_images_while(block, |image| {
+        out.push(image);
+        true
+    })?;
+    Ok(out)
+}
+
+fn read_images_while(
+    block: &[u8],
+    mut visit: impl FnMut(ImageEntry) -> bool,
+) -> Result<(), RedoError> {
+    let mut reader = Reader::new("layer images", block);
     let mut page = 0u64;
     while reader.remaining() > 0 {
         page = page.wrapping_add(reader.u64()?);
-        out.push(ImageEntry {
+        let image = ImageEntry {
             page: PageId(page),
             lsn: Lsn(reader.u64()?),
             origin: VolumeId(reader.u64()?),
             offset: reader.u64()?,
             len: reader.narrow("image length")?,
-        });
+        };
+        if !visit(image) {
+            break;
+        }
     }
-    Ok(out)
+    Ok(())
 }
 
 #[cfg(test)]
@@ -312,6 +393,34 @@ mod tests {
             .collect::<Result<_, _>>()
             .expect("readable");
         assert_eq!(back, records);
+    }
+
+    #[test]
+    fn a_search_from_a_bookmark_finds_what_a_filter_finds() {
+        let of_page = |page| (1..90).map(move |lsn| record(page, lsn, lsn - 1, Some(lsn as i64)));
+        let records: Vec<Record> = (0..6).flat_map(of_page).collect();
+        let (mut bytes, mut last) = (Vec::new(), Last::default());
+        for record in &records {
+            put_record(&mut bytes, record, &mut last);
+        }
+        let block = Block::new(bytes.into());
+        for page in [2, 0, 6, 5, 1, 4, 3] {
+            for after in 0..90 {
+                let wanted = [(PageId(page), Lsn(after)), (PageId(page + 2), Lsn(7))];
+                let (upto, mut found) = (Lsn(after + 5), Vec::new());
+                block
+                    .select_records(&wanted, upto, &mut found)
+                    .expect("readable");
+                let is_wanted = |r: &&Record| {
+                    r.lsn <= upto && wanted.iter().any(|it| r.page == it.0 && r.lsn > it.1)
+                };
+                assert!(records.iter().filter(is_wanted).eq(&found), "{wanted:?}");
+            }
+        }
+        assert_eq!(
+            block.bookmarks.lock().len(),
+            block.bytes.len() / BOOKMARK_BYTES
+        );
     }
 
     #[test]

@@ -10,7 +10,7 @@ use aurora_redo::{BlobId, Record, RedoError};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::entry::{self, ImageEntry, RecordReader};
+use super::entry::{self, Block, ImageEntry, RecordReader};
 use super::footer::{BlockEntry, CommitBlock, Footer, Meta};
 use super::frame;
 use super::writer::LayerDir;
@@ -151,11 +151,11 @@ impl Layer {
         frame::read_block(&*self.file, &self.path, offset, len as usize)
     }
 
-    fn cached(&self, cache: &BlockCache, offset: u64, len: u32) -> Result<Bytes, StoreError> {
+    fn cached(&self, cache: &BlockCache, offset: u64, len: u32) -> Result<Arc<Block>, StoreError> {
         if let Some(block) = cache.get((self.layer, offset)) {
             return Ok(block);
         }
-        let block = self.block(offset, len)?;
+        let block = Arc::new(Block::new(self.block(offset, len)?));
         cache.put((self.layer, offset), block.clone());
         Ok(block)
     }
@@ -199,8 +199,8 @@ impl Layer {
             for entry in Layer::blocks_of(&meta, *page, *after, upto) {
                 if read < Some(entry.offset) {
                     read = Some(entry.offset);
-                    let reader = RecordReader::new(self.cached(cache, entry.offset, entry.len)?);
-                    let found = reader.select(wanted, upto, out);
+                    let block = self.cached(cache, entry.offset, entry.len)?;
+                    let found = block.select_records(wanted, upto, out);
                     found.map_err(|e| self.unreadable(entry.offset, &e))?;
                 }
             }
@@ -220,13 +220,8 @@ impl Layer {
         let meta = self.meta()?;
         for entry in Layer::blocks_of(&meta, page, Lsn::NONE, upto) {
             let block = self.cached(cache, entry.offset, entry.len)?;
-            let listing =
-                entry::read_images(&block).map_err(|e| self.unreadable(entry.offset, &e))?;
-            out.extend(
-                listing
-                    .into_iter()
-                    .filter(|i| i.page == page && i.lsn <= upto),
-            );
+            let found = block.select_images(page, upto, out);
+            found.map_err(|e| self.unreadable(entry.offset, &e))?;
         }
         Ok(())
     }
