@@ -10,6 +10,10 @@ use aurora_sim::scale::{GROUPS_OF_128_TIB, Scale, measure};
 use aurora_sim::shrink::shrink;
 use aurora_sim::{Config, InjectedBug, Kind, Report, World};
 
+/// Faster than the system's allocator. The library cannot choose it, because the fuzzer links it and has its own.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const USAGE: &str =
     "usage: aurora-sim [--seeds A..B] [--kind NAME] [--planted NAME | --mutations] [options]
   --seeds A..B     the worlds to run (default 0..100)

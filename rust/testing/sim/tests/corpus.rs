@@ -5,6 +5,9 @@
 
 use aurora_sim::{Config, Kind, Workload, World};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 struct Past {
     kind: Kind,
     seed: u64,

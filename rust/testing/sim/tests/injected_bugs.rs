@@ -4,6 +4,9 @@ use aurora_page::injected_bug::Bug;
 use aurora_sim::shrink::shrink;
 use aurora_sim::{Config, InjectedBug, Kind, Workload, World};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// A world that shows a mistake.
 struct Known {
     bug: InjectedBug,

@@ -5,6 +5,9 @@ use std::ops::Range;
 
 use aurora_sim::{Config, Kind, Occurrence, Report, Workload, World};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn is_quick() -> bool {
     std::env::var("AURORA_TEST_TIER").as_deref() == Ok("quick")
 }

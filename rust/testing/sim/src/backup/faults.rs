@@ -126,7 +126,7 @@ impl World {
         let latest = self.meta.latest();
         let window_us = WINDOW_DAYS * DAY_US * CLOCK as u64;
         let before_us = forget_before_us(clock_us, window_us);
-        let kept = latest.forgetting(before_us).unwrap_or(latest.clone());
+        let kept = latest.forgetting(before_us).unwrap_or((*latest).clone());
         let vdl = writing.writer().vdl();
         let roots = Roots {
             vdl,

@@ -438,7 +438,7 @@ impl World {
     /// Promises that hold for a while yet.
     fn promises(&mut self) -> Vec<Promise> {
         let clock_us = self.clock_us();
-        let snapshots = self.meta.latest().snapshots;
+        let snapshots = self.meta.latest().snapshots.clone();
         let Some(backup) = &mut self.backup else {
             return Vec::new();
         };
@@ -455,7 +455,7 @@ impl World {
 
     fn begin_some_restore(&mut self) {
         let promises = self.promises();
-        let present = self.meta.latest().history;
+        let present = self.meta.latest().history.clone();
         let is_left = |promise: &Promise| !present.includes(&promise.history);
         let Some(backup) = &mut self.backup else {
             return;
@@ -541,7 +541,7 @@ impl World {
                 if let Some(backup) = &mut self.backup {
                     backup.rng.shuffle(&mut promises);
                 }
-                let present = self.meta.latest().history;
+                let present = self.meta.latest().history.clone();
                 // What backtracks have left first.
                 promises.sort_by_key(|promise| present.includes(&promise.history));
                 promises.truncate(RESTORES_AT_END);

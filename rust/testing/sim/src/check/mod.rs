@@ -138,7 +138,7 @@ impl World {
 
     /// A machine came back: its copies must have what they told [8].
     pub(crate) fn check_told(&mut self, machine: usize) {
-        let history = self.meta.latest().history;
+        let history = self.meta.latest().history.clone();
         let lacks = |pg: PgId, scl: Lsn, told: Lsn| {
             self.model.tail(self.pages_of(pg), told, &history) > scl
         };
@@ -209,7 +209,7 @@ impl World {
         let readable = writing.writer().readable(pg, at).difference(self.tails);
         let epoch = writing.writer().epoch();
         let expected = self.model.content(page, at, history);
-        let mut same: Option<(NodeId, Vec<u8>)> = None;
+        let mut same: Option<(NodeId, Page)> = None;
         // A newcomer to a group without records gets its copy with the first message.
         let has_copy = |id: &NodeId| {
             self.machines[self.home[id]]
@@ -217,10 +217,10 @@ impl World {
                 .get(id)
                 .is_some_and(|it| it.copies.contains_key(&pg))
         };
-        let is_empty = self.model.tail(self.pages_of(pg), at, history).is_none();
+        let is_empty = || self.model.tail(self.pages_of(pg), at, history).is_none();
         for node in readable
             .iter()
-            .filter(|id| !is_empty || has_copy(id))
+            .filter(|id| has_copy(id) || !is_empty())
             .collect::<NodeSet>()
         {
             match self.materialise(node, page, at, epoch) {
@@ -238,6 +238,9 @@ impl World {
                 }
                 Some(Ok(got)) => {
                     self.report.compared += 1;
+                    if same.as_ref().is_some_and(|(_, checked)| *checked == got) {
+                        continue;
+                    }
                     let got_content = match self.is_database() {
                         false => read(&got),
                         true => read_logged(&got, &expected.1),
@@ -257,15 +260,14 @@ impl World {
                             return self.fail(format!("page {page} at {at} of {node}: {what}"));
                         }
                     }
-                    let form = canonical(&got);
                     match &same {
-                        Some((other, first)) if *first != form => {
+                        Some((other, first)) if canonical(first) != canonical(&got) => {
                             return self.fail(format!(
                                 "copies {other} and {node} of page {page} at {at} differ"
                             ));
                         }
                         Some(_) => {}
-                        None => same = Some((node, form)),
+                        None => same = Some((node, got)),
                     }
                 }
             }

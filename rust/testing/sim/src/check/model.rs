@@ -3,7 +3,9 @@
 //! The model shares no code with pages and `apply`: a leaf is a `Vec` of rows, a change edits it. What storage
 //! materialises is compared with it row by row.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Included};
 
 use aurora_page::{
     Column, DataType, KeyPart, LeafRef, Lsn, ObjectId, OverflowView, Page, PageId, PageKind,
@@ -73,6 +75,15 @@ impl Change {
             Change::Logged(record, _) | Change::Loaded(record, _) => record.starts_life(),
             Change::FormatLeaf | Change::FormatOverflow(_) | Change::Refer(..) => true,
             _ => false,
+        }
+    }
+
+    /// The blob that it refers to.
+    fn blob(&self) -> Option<BlobId> {
+        match self {
+            Change::Loaded(record, _) => Some(aurora_node::reference(record)?.0),
+            Change::Refer(_, blob, _) => Some(*blob),
+            _ => None,
         }
     }
 
@@ -272,12 +283,24 @@ pub struct Numbered {
     pub acknowledged: bool,
 }
 
+/// Changes of a page from one checkpoint to the next.
+const CHECKPOINT_CHANGES: usize = 16;
+
+/// Some versions of a page in one History, so that a check need not replay all of its changes.
+#[derive(Debug, Default)]
+struct Checkpoints {
+    history: History,
+    versions: BTreeMap<Lsn, Content>,
+}
+
 /// All that was ever numbered.
 #[derive(Debug, Default)]
 pub struct Model {
     /// By the LSN of the last record. The simulator has one origin, and no LSN is ever given twice [3].
     mtrs: BTreeMap<Lsn, Numbered>,
     changes: BTreeMap<PageId, BTreeMap<Lsn, (VolumeId, Change)>>,
+    references: BTreeMap<(PageId, Lsn), BlobId>,
+    checkpoints: RefCell<BTreeMap<PageId, Checkpoints>>,
 }
 
 impl Model {
@@ -293,7 +316,21 @@ impl Model {
         }
         for (index, (page, change)) in changes.iter().enumerate() {
             let entries = self.changes.entry(*page).or_default();
-            entries.insert(mtr.base.offset(index as u64), (mtr.origin, change.clone()));
+            let lsn = mtr.base.offset(index as u64);
+            entries.insert(lsn, (mtr.origin, change.clone()));
+            if let Some(blob) = change.blob() {
+                self.references.insert((*page, lsn), blob);
+            }
+            // A writer that was overtaken still numbers changes, below those of its successor.
+            if let Some(checkpoints) = self.checkpoints.get_mut().get_mut(page) {
+                while let Some(stale) = checkpoints
+                    .versions
+                    .last_entry()
+                    .filter(|it| *it.key() >= lsn)
+                {
+                    stale.remove();
+                }
+            }
         }
         self.mtrs.insert(mtr.last, mtr);
         Ok(())
@@ -336,6 +373,12 @@ impl Model {
         self.mtrs.values()
     }
 
+    /// The MTRs that end in `(after, upto]`.
+    pub fn mtrs_between(&self, after: Lsn, upto: Lsn) -> impl Iterator<Item = &Numbered> {
+        let found = self.mtrs.range((Excluded(after), Included(upto)));
+        found.map(|(_, mtr)| mtr)
+    }
+
     /// Pages that were ever written.
     pub fn pages(&self) -> impl Iterator<Item = PageId> + '_ {
         self.changes.keys().copied()
@@ -343,17 +386,8 @@ impl Model {
 
     /// Every reference to a blob that was ever numbered, with its page and its blob.
     pub fn references(&self) -> impl Iterator<Item = (Lsn, PageId, BlobId)> + '_ {
-        let of = |(lsn, (_, change)): (&Lsn, &(VolumeId, Change))| match change {
-            Change::Loaded(record, _) => Some((*lsn, aurora_node::reference(record)?.0)),
-            Change::Refer(_, blob, _) => Some((*lsn, *blob)),
-            _ => None,
-        };
-        self.changes.iter().flat_map(move |(page, changes)| {
-            changes
-                .iter()
-                .filter_map(of)
-                .map(move |(lsn, blob)| (lsn, *page, blob))
-        })
+        let all = self.references.iter();
+        all.map(|((page, lsn), blob)| (*lsn, *page, *blob))
     }
 
     /// What a page must hold at a read point, and the LSN it must have.
@@ -362,10 +396,22 @@ impl Model {
         let Some(changes) = self.changes.get(&page) else {
             return out;
         };
-        for (lsn, (origin, change)) in changes.range(..=at) {
-            if history.contains(*origin, *lsn) {
-                change.apply(&mut out.1);
-                out.0 = *lsn;
+        let mut checkpoints = self.checkpoints.borrow_mut();
+        let checkpoints = checkpoints.entry(page).or_default();
+        if checkpoints.history != *history {
+            checkpoints.history = history.clone();
+            checkpoints.versions.clear();
+        }
+        if let Some((lsn, content)) = checkpoints.versions.range(..=at).next_back() {
+            out = (*lsn, content.clone());
+        }
+        let later = changes.range((Excluded(out.0), Included(at)));
+        let later = later.filter(|(lsn, (origin, _))| history.contains(*origin, **lsn));
+        for (index, (lsn, (_, change))) in later.enumerate() {
+            change.apply(&mut out.1);
+            out.0 = *lsn;
+            if (index + 1).is_multiple_of(CHECKPOINT_CHANGES) {
+                checkpoints.versions.insert(*lsn, out.1.clone());
             }
         }
         out

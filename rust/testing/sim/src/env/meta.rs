@@ -1,6 +1,7 @@
 //! The metadata store of a world: one cell with compare-and-swap, and every version that it ever held.
 
 use std::cell::{Cell, RefCell};
+use std::rc::Rc;
 
 use aurora_coordinator::Register;
 use aurora_page::crc32c;
@@ -11,7 +12,7 @@ use crate::env::digest::Contents;
 /// All manifests that were ever written, in order.
 #[derive(Debug, Default)]
 pub struct SimMeta {
-    versions: RefCell<Vec<Manifest>>,
+    versions: RefCell<Vec<Rc<Manifest>>>,
     /// It has lost its data, and only the checkers still see the versions.
     is_lost: Cell<bool>,
     contents: Contents,
@@ -28,7 +29,7 @@ impl SimMeta {
     }
 
     /// The manifest as it is. A world begins by writing one.
-    pub fn latest(&self) -> Manifest {
+    pub fn latest(&self) -> Rc<Manifest> {
         self.versions
             .borrow()
             .last()
@@ -65,7 +66,7 @@ impl SimMeta {
     pub fn restore(&self, manifest: Manifest) {
         self.is_lost.set(false);
         self.contents.add(crc32c(&manifest.encode()).into());
-        self.versions.borrow_mut().push(manifest);
+        self.versions.borrow_mut().push(Rc::new(manifest));
     }
 
     /// How many there were.
@@ -76,7 +77,7 @@ impl SimMeta {
 
 impl MetaStore for SimMeta {
     fn read_latest(&self) -> Result<Option<Manifest>, MetaError> {
-        Ok(self.versions.borrow().last().cloned())
+        Ok(self.versions.borrow().last().map(|it| Manifest::clone(it)))
     }
 
     fn cas(&self, expected: u64, next: &Manifest) -> Result<(), MetaError> {
@@ -91,7 +92,7 @@ impl MetaStore for SimMeta {
         // The bytes are what a real store keeps, so they must come back as they were.
         let bytes = next.encode();
         self.contents.add(crc32c(&bytes).into());
-        versions.push(Manifest::decode(&bytes)?);
+        versions.push(Rc::new(Manifest::decode(&bytes)?));
         Ok(())
     }
 }

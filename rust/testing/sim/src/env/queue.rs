@@ -14,7 +14,8 @@ pub struct Queue<E> {
 #[derive(Debug)]
 struct Entry<E> {
     key: (u64, u64),
-    event: E,
+    /// Boxed, because the heap moves its entries many times.
+    event: Box<E>,
 }
 
 impl<E> PartialEq for Entry<E> {
@@ -55,7 +56,7 @@ impl<E> Queue<E> {
         self.asked += 1;
         self.heap.push(Reverse(Entry {
             key: (self.now_us + delay_us, self.asked),
-            event,
+            event: Box::new(event),
         }));
     }
 
@@ -63,7 +64,7 @@ impl<E> Queue<E> {
     pub fn pop(&mut self) -> Option<E> {
         let Reverse(entry) = self.heap.pop()?;
         self.now_us = entry.key.0;
-        Some(entry.event)
+        Some(*entry.event)
     }
 
     /// Nothing is to come any more.

@@ -79,7 +79,7 @@ impl World {
         let is_late = loss.stage == Stage::Doomed { late: true };
         for info in (latest.nodes.iter()).filter(|_| latest.state != VolumeState::Recovering) {
             if is_for_all || !is_late && !silent.contains(info.id) {
-                (loss.copies).insert((info.id, info.incarnation), latest.clone());
+                (loss.copies).insert((info.id, info.incarnation), (*latest).clone());
             }
         }
     }

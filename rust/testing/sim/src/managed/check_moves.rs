@@ -47,7 +47,7 @@ impl World {
     pub(super) fn count_second_failures(&mut self) {
         let earlier = self.managed.seen.mute.above(1);
         let now = self.managed.seen.mute.above(0).difference(earlier);
-        for members in self.meta.latest().pgs {
+        for members in &self.meta.latest().pgs {
             let replaces = members.moves().any(|(from, _)| earlier.contains(from));
             if replaces && !members.nodes().intersection(now).is_empty() {
                 self.count(Occurrence::SecondFailureInStep);

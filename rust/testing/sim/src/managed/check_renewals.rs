@@ -55,7 +55,7 @@ impl World {
         else {
             return NodeSet::EMPTY;
         };
-        let mut groups = (0..).map(PgId).zip(self.meta.latest().pgs);
+        let mut groups = (0..).map(PgId).zip(self.meta.latest().pgs.clone());
         let is_safe = groups.all(|(pg, members)| {
             let pgcl = writing.writer().pgcl(pg);
             let has_all =
@@ -77,7 +77,7 @@ impl World {
             return;
         };
         let vdl = writing.writer().vdl();
-        for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs) {
+        for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs.clone()) {
             let tail = self
                 .model
                 .tail(self.pages_of(pg), vdl, &writing.roster.history);

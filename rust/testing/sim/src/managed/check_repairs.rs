@@ -72,7 +72,7 @@ impl World {
             return;
         }
         let no_source = self.presence().lost.union(self.tails);
-        for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs) {
+        for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs.clone()) {
             let full = members.nodes().difference(no_source);
             let most = full.iter().filter_map(|id| self.scl(pg, id)).max();
             let in_vain = |repair: &&Job| repair.pg == pg && most < Some(repair.upto);

@@ -60,7 +60,7 @@ impl World {
             }
         }
         let overdue = self.overdue(hanging).difference(self.managed.disks.silent);
-        let groups = self.meta.latest().pgs;
+        let groups = self.meta.latest().pgs.clone();
         let is_blocked = |without| groups.iter().any(|pg| pg.write_quorum().blocked(without));
         for id in newly_hung(overdue, self.presence().mute, is_blocked) {
             self.note(format_args!("{id} is silent"));

@@ -106,7 +106,7 @@ impl World {
     fn next_change(&mut self, writer: InstanceId) -> Option<Change> {
         let (mut manifest, nodes) = (self.meta.latest(), self.presence());
         if self.config.has(InjectedBug::DrainIgnored) {
-            manifest = manifest.with_draining(NodeSet::EMPTY);
+            manifest = (*manifest).clone().with_draining(NodeSet::EMPTY).into();
         }
         let writing = self.instances[&writer].written()?;
         let scls = self.scls(nodes.mute);

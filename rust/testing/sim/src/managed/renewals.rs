@@ -51,7 +51,7 @@ impl World {
         let mut rebuilt = Rebuilt {
             world: self,
             writer,
-            manifest,
+            manifest: (*manifest).clone(),
             unchecked: successors.iter().map(|it| it.id).collect(),
         };
         // A later look tries again.

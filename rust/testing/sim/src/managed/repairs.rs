@@ -79,7 +79,7 @@ impl World {
 
     /// The same of all members of all groups, but for these nodes.
     pub(super) fn scls(&self, without: NodeSet) -> BTreeMap<(PgId, NodeId), Lsn> {
-        let groups = (0..).map(PgId).zip(self.meta.latest().pgs);
+        let groups = (0..).map(PgId).zip(self.meta.latest().pgs.clone());
         let copies = groups.flat_map(|(pg, members)| {
             members
                 .nodes()

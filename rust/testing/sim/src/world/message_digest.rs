@@ -16,6 +16,7 @@ use crate::backup::objects::{Content, Request};
 pub struct Letters {
     crc: u32,
     scratch: Vec<u8>,
+    text: String,
     /// One batch goes to all members of a group, one after the other.
     batch: Option<(Arc<PgBatch>, u32)>,
 }
@@ -125,8 +126,10 @@ impl Letters {
     }
 
     fn text(&mut self, text: fmt::Arguments<'_>) {
-        // Adding to a checksum does not fail.
-        let _ = self.write_fmt(text);
+        self.text.clear();
+        // Writing to a `String` does not fail.
+        let _ = self.text.write_fmt(text);
+        self.crc = crc32c_append(self.crc, self.text.as_bytes());
     }
 
     fn records(&mut self, batch: &PgBatch) {
@@ -147,20 +150,13 @@ impl Letters {
                     self.text(format_args!("{} {:?}", image.lsn, image.origin));
                     self.bytes(&image.sealed);
                 }
+                self.scratch.clear();
                 for record in &chain.records {
-                    self.scratch.clear();
                     record.encode_into(&mut self.scratch);
-                    self.crc = crc32c_append(self.crc, &self.scratch);
                 }
+                self.crc = crc32c_append(self.crc, &self.scratch);
             }
         }
-    }
-}
-
-impl Write for Letters {
-    fn write_str(&mut self, text: &str) -> fmt::Result {
-        self.bytes(text.as_bytes());
-        Ok(())
     }
 }
 

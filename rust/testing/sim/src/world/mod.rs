@@ -352,9 +352,8 @@ impl World {
         self.wake_durable(id, to);
         // A late acknowledgement of a writer that was overtaken is right only if the successor found the commit [12].
         let latest = self.meta.latest();
-        let lost = self.model.mtrs().find(|mtr| {
-            let acknowledged = mtr.epoch == epoch && mtr.last > from && mtr.last <= to;
-            acknowledged && !latest.histories().any(|h| h.contains(mtr.origin, mtr.last))
+        let lost = self.model.mtrs_between(from, to).find(|mtr| {
+            mtr.epoch == epoch && !latest.histories().any(|h| h.contains(mtr.origin, mtr.last))
         });
         if let Some(mtr) = lost {
             self.fail(format!(

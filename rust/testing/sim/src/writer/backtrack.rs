@@ -106,7 +106,7 @@ impl World {
             return None;
         }
         let (_, vdl, _) = self.writer_position()?;
-        Some((self.meta.latest(), vdl))
+        Some((Manifest::clone(&self.meta.latest()), vdl))
     }
 
     /// A recent commit of a place that can be gone to.

@@ -163,7 +163,7 @@ impl Instance {
     /// Reads the manifest, unless it has done so for its next epoch.
     pub fn read_manifest(&mut self, meta: MetaLink<'_>) {
         if self.read.is_none() && self.manifests.read(&meta).is_ok() {
-            self.read = Some(meta.0.latest());
+            self.read = Some(Manifest::clone(&meta.0.latest()));
         }
     }
 

@@ -160,7 +160,7 @@ impl World {
         (epoch == manifest.epoch).then_some(Changed {
             world: self,
             writer,
-            manifest,
+            manifest: (*manifest).clone(),
         })
     }
 
@@ -266,7 +266,7 @@ impl World {
             coming.unwrap_or_default(),
             self.home.keys().copied().collect(),
         );
-        for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs) {
+        for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs.clone()) {
             let elsewhere = all.difference(members.nodes()).iter();
             for node in elsewhere.filter(|id| !coming.contains(&(pg, *id))) {
                 self.drop_copy(pg, node);

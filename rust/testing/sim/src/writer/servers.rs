@@ -40,7 +40,7 @@ impl World {
                 && !silent.contains(id)
                 && servers.rng.chance(400)
             {
-                manifests.insert(id, (boot, latest.clone()));
+                manifests.insert(id, (boot, Manifest::clone(latest)));
             }
             if let Some((_, manifest)) = manifests.get(&id) {
                 self.leave_by(id, manifest);
