@@ -43,7 +43,7 @@ pub enum Stop {
     },
     /// Wait until the VDL has reached this LSN, call again.
     WaitLsn(Lsn),
-    /// A large commit is in the way: call `Engine::wait_for_large_commit`, call again.
+    /// A large commit is in the way: call again once `Engine::wait_for_large_commit` returns `None`.
     WaitCommit,
     /// Another transaction has locked the row: wait until the waker is told of this one, call again. Its place in the
     /// queue is kept meanwhile; `Engine::leave_lock` gives it up.

@@ -18,7 +18,7 @@
 //! 1. [`Stop::NeedPage`]: fetch the page as of that LSN and [`Engine::install`] it.
 //! 2. [`Stop::NeedSegment`]: grow the volume.
 //! 3. [`Stop::WaitLsn`]: wait for the VDL. [`Stop::WaitLock`]: wait for its [`LockWaker`] to hear of the transaction, or
-//!    end the wait with [`Engine::leave_lock`]. [`Stop::WaitCommit`]: call [`Engine::wait_for_large_commit`].
+//!    end the wait with [`Engine::leave_lock`]. [`Stop::WaitCommit`]: poll [`Engine::wait_for_large_commit`].
 //! 4. Tell a caller of a commit only after the VDL has reached [`Commit::lsn`], and of an error only after it has
 //!    reached [`EngineError::rests_on`].
 //! 5. Keep what [`Engine::oldest_read_point`] needs; call [`Engine::sweep`], [`Engine::purge_tokens`] and

@@ -35,7 +35,7 @@ fn create(db: &Db, name: &str) -> Arc<Table> {
 
 /// Logs one stage durably, and returns its end. Returns `None` once the transaction has committed.
 fn stage(db: &Db, txn: &mut Txn) -> Option<Lsn> {
-    let staged = db.run(|engine| match engine.commit(txn, db.now(), None) {
+    let staged = db.run(|engine| match engine.commit(txn, db.now(), Some("token")) {
         Err(Stop::WaitLsn(lsn)) => Ok(Some(lsn)),
         other => other.map(|_| None),
     });
@@ -119,10 +119,32 @@ fn a_commit_that_is_restarted_at_every_stage_ends() {
 }
 
 #[test]
-fn staged_pages_may_be_evicted_before_the_commit() {
+fn a_used_token_is_refused_before_any_stage() {
     let (db, _, mut txn) = filled();
-    while stage(&db, &mut txn).is_some() {
-        db.engine.evict_all();
-    }
-    assert_clean_with_rows(&db, ROWS);
+    let mut earlier = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
+    assert_eq!(stage(&db, &mut earlier), None);
+    let before = db.volume.record_count();
+    let refused = db.run(|engine| engine.commit(&mut txn, db.now(), Some("token")));
+    assert!(
+        matches!(refused, Err(EngineError::TokenUsed { .. })),
+        "{refused:?}"
+    );
+    assert_eq!(db.volume.record_count(), before);
+}
+
+#[test]
+fn evicted_pages_do_not_make_a_commit_stage_twice() {
+    let [warm, cold] = [false, true].map(|evicts| {
+        let (db, _, mut txn) = filled();
+        let mut stages = 0;
+        while stage(&db, &mut txn).is_some() {
+            stages += 1;
+            if evicts {
+                db.engine.evict_all();
+            }
+        }
+        assert_clean_with_rows(&db, ROWS);
+        stages
+    });
+    assert_eq!(cold, warm);
 }

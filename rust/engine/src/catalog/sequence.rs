@@ -237,7 +237,9 @@ impl<V: Volume> Engine<V> {
             }
             Ok(())
         };
-        Ok(self.mutate_system(now_us, store, |_, _, _| {})?.1)
+        Ok(self
+            .mutate_pinning(Turn::Beside, now_us, store, |_, _, _| {})?
+            .1)
     }
 
     /// Lets a new clone continue with the ranges of its source's writer. The clone has the source's commits up to `at`.

@@ -137,7 +137,7 @@ impl<V: Volume> Engine<V> {
 
     /// Ends the claims of a large commit that has come no further than `staged_to`. The commit then starts again.
     ///
-    /// This breaks the cycle in which the commit waits for storage, and storage for an MTR that waits for the commit.
+    /// This breaks a cycle: back-pressure stops the commit, and the thread that would relieve it waits for the claims.
     pub fn restart_large_commit(&self, staged_to: Lsn) {
         let _between_steps = self.large_commit.lock();
         let mut committing = self.committing.lock();

@@ -42,7 +42,7 @@ impl Reservation {
 }
 
 /// The changes that the extent maps have yet to get.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Deferred {
     pub reservations: Vec<Reservation>,
     pub freed: Vec<PageId>,

@@ -122,7 +122,7 @@ impl Edit<'_> {
         freed.try_for_each(|page| self.release(page))
     }
 
-    /// Since the extent was reserved, another commit may have freed its last page, and its whole segment may have been released.
+    /// Formats the maps of a reserved extent's segment, if another commit has emptied the segment and it was released.
     pub(super) fn restore_map_of(&mut self, extent: u64) -> Attempt<()> {
         let (map, _) = self.geometry.map_place(extent);
         if self.page(map)?.kind() == PageKind::Free {

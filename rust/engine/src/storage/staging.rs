@@ -41,7 +41,7 @@ impl Stage {
     }
 }
 
-/// An extent with older pages is in use, and the sweep does not find those of the system's tables.
+/// Only empty extents of user objects are staged, because the sweep frees whole extents, and finds no others.
 fn can_stage(reservation: &Reservation) -> bool {
     reservation.used == 0 && reservation.object.0 >= FIRST_USER_OBJECT
 }

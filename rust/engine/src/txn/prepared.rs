@@ -19,7 +19,7 @@ pub(crate) struct Prepared {
     pub stages: VecDeque<Stage>,
     /// The end of the last stage that is logged.
     pub staged_to: Lsn,
-    /// Its leaves that have no record in `built` yet.
+    /// The leaves of that stage which have no record in `built` yet.
     pub untouched: Vec<PageId>,
     /// The commit's own MTR. The other fields complete it.
     pub built: Built,

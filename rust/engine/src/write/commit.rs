@@ -1,4 +1,4 @@
-//! Commit: a transaction's changes become one MTR [6].
+//! Commit: a transaction's changes take effect in one MTR [6].
 //!
 //! ```text
 //!   under the commit lock                              without it
@@ -19,7 +19,7 @@
 //!
 //! A large commit changes its drafts before it takes the lock (`write::large`).
 //!
-//! A page that is missing stops the attempt; nothing has changed then. It is fetched, stays pinned until the commit has
+//! A page that is missing stops the attempt; no row has changed then. It is fetched, stays pinned until the commit has
 //! come through, and the attempt starts again. Before that all other pages that it will need are gathered, without the lock
 //! (`read::prefetch`): an attempt for each of them would cost the square of their number.
 
@@ -61,7 +61,9 @@ impl<V: Volume> Engine<V> {
         if txn.commits_nothing(token) {
             return Ok(self.close_unchanged(txn, now_us));
         }
-        self.check_deferred(txn)?;
+        if txn.prepared.is_none() {
+            self.check_deferred(txn)?;
+        }
         if txn.gathering.is_some() {
             self.gather(txn)?;
         }
@@ -173,7 +175,12 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Checks all that does not depend on pages.
-    fn check_commit(&self, txn: &Txn, conflicts: &Conflicts, at: Lsn) -> Attempt<Definitions> {
+    pub(super) fn check_commit(
+        &self,
+        txn: &Txn,
+        conflicts: &Conflicts,
+        at: Lsn,
+    ) -> Attempt<Definitions> {
         if let Some(forwarded) = &txn.forwarded {
             skip_if_bug!(
                 ForwardedNotValidated,

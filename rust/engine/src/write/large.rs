@@ -20,11 +20,12 @@ use crate::txn::prepared::Prepared;
 use crate::txn::{Commit, Txn};
 use crate::write::commit::Request;
 use crate::write::publish::Published;
+use crate::write::tokens;
 
 /// A commit that has had to start again this often becomes one MTR, so that it ends.
 const STAGINGS_MAX: u8 = 2;
 
-/// Whether the shell answers a stop without an MTR of its own, which would wait for the claims.
+/// Whether the commit keeps its claims across this stop. The answer to another stop may need an MTR that waits for them.
 fn waits_for_storage(stop: &Stop) -> bool {
     matches!(
         stop,
@@ -52,7 +53,7 @@ impl<V: Volume> Engine<V> {
                 built => built?,
             },
         };
-        if let Err(stop) = self.log_stages(&mut prepared, now_us) {
+        if let Err(stop) = self.stage(&mut prepared, Request { txn, now_us, token }) {
             txn.prepared = waits_for_storage(&stop).then(|| Box::new(prepared));
             return Err(stop);
         }
@@ -92,6 +93,43 @@ impl<V: Volume> Engine<V> {
             effects: edit.effects,
             keys,
         })
+    }
+
+    fn stage(&self, prepared: &mut Prepared, request: Request<'_>) -> Attempt<()> {
+        if prepared.staged_to == Lsn::NONE {
+            if prepared.stages.is_empty() {
+                return Ok(());
+            }
+            self.rehearse(prepared, request)?;
+        }
+        self.log_stages(prepared, request.now_us)?;
+        self.rehearse(prepared, request)
+    }
+
+    /// Meets the likely errors and missing pages of the last MTR beforehand, because a stop there wastes all stages.
+    fn rehearse(
+        &self,
+        prepared: &Prepared,
+        Request { txn, now_us, token }: Request<'_>,
+    ) -> Attempt<()> {
+        let committing = &mut *self.committing.lock();
+        if committing.claimed.is_none() {
+            return Err(Stop::WaitCommit);
+        }
+        if !prepared.stages.is_empty() {
+            self.check_commit(txn, &committing.conflicts, self.published())?;
+        }
+        let mut edit = self.edit(&mut committing.space, now_us, txn.branch);
+        let mut write = || {
+            if prepared.stages.is_empty() {
+                edit.apply_deferred(prepared.deferred.clone())?;
+            }
+            token.map_or(Ok(()), |token| tokens::insert(&mut edit, token))?;
+            (txn.forwarded.as_ref()).map_or(Ok(()), |it| tokens::stamp(&mut edit, &it.identity))
+        };
+        let written = write();
+        edit.abandon();
+        written
     }
 
     /// Logs each stage once the one before is durable, so that another commit waits for one stage at most.

@@ -31,6 +31,8 @@ fn wait_for_large_commit(instance: &Instance, interrupt: &dyn Fn() -> bool) -> R
             return Err(Error::Interrupted);
         }
         match progress.filter(|(known, _)| *known == staged_to) {
+            // A restart gains nothing while storage is slow: the waiter's commit would follow that stage.
+            _ if instance.volume().vdl() < staged_to => std::thread::sleep(PRESSURE_WAIT),
             None => progress = Some((staged_to, Instant::now())),
             Some((_, since)) if since.elapsed() > STAGE_WAIT_MAX => {
                 instance.restart_large_commit(staged_to)

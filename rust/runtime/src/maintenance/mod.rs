@@ -382,7 +382,8 @@ impl Maintenance {
                 Ok(self.sweep_temporary_until(Instant::now() + SWEEP_MAX)? || has_more)
             });
         let trimmed = self.purge_changes_until(Instant::now() + SWEEP_MAX);
-        let has_more = matches!(swept, Ok(true)) || matches!(trimmed, Ok(true));
+        let has_more =
+            matches!(swept, Ok(true) | Err(Error::Interrupted)) || matches!(trimmed, Ok(true));
         for error in [purged.err(), swept.err(), trimmed.err()]
             .into_iter()
             .flatten()

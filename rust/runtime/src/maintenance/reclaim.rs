@@ -91,7 +91,7 @@ impl Maintenance {
     /// Deletes entries of the change log that are older than its retention. Returns whether more may be left.
     pub(super) fn purge_changes_until(&self, deadline: Instant) -> Result<bool, Error> {
         let before = aurora_engine::PurgeBefore::RetentionAt(aged_us());
-        let ends = || self.must_postpone_upkeep();
+        let ends = || self.must_not_commit();
         while (self.instances)
             .run(&ends, |engine| engine.purge_changes(before, wall_us()))?
             .is_some()

@@ -22,7 +22,12 @@ impl Maintenance {
     /// Repacks some leaves unless it is before `next`, which it then moves on by the time that their bytes take.
     pub(super) fn repack_some(&self, next: &mut Instant) {
         let (loose, now) = (&self.instances.scans.loose, Instant::now());
-        if now < *next || loose.is_empty() || !self.is_sound() || self.is_tight() {
+        if now < *next
+            || loose.is_empty()
+            || !self.is_sound()
+            || self.is_tight()
+            || self.must_postpone_upkeep()
+        {
             return;
         }
         let leaves = loose.take(LEAVES_A_ROUND, now, |leaf| self.volume.changes.newest(leaf));
@@ -56,7 +61,7 @@ impl Maintenance {
                 continue;
             };
             let begun = Instant::now();
-            let gives_up = || self.must_not_commit() || begun.elapsed() > WAIT_MAX;
+            let gives_up = || self.must_postpone_upkeep() || begun.elapsed() > WAIT_MAX;
             self.instances.run(&gives_up, |engine| {
                 engine.repack_stored(&mut repack, blob, &is_unchanged, wall_us())
             })?;

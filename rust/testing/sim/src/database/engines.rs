@@ -29,7 +29,7 @@ impl World {
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
-        // In every fourth hundred of the seeds, each commit that takes a new extent stages it.
+        // With seeds 300 to 399, 700 to 799 and so on, each commit that takes a new extent stages it.
         let stages = self.config.seed / 100 % 4 == 3;
         let config = EngineConfig {
             cache_bytes,
