@@ -1,15 +1,16 @@
-"""Changes of many rows through `aurora-engine serve`: a tenth of a table beside PostgreSQL, and the first batch."""
+"""Changes of many rows through `aurora-engine serve`: a tenth of a table, the first batch, and stalls of others."""
 
 from __future__ import annotations
 
 import random
+from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from typing import TYPE_CHECKING, Any
 
 import psycopg
 
 from benches.measure import in_turns, paired_row
-from benches.peers.servers import FOR_SSD, Single, our_server
+from benches.peers.servers import FOR_SSD, Single, our_command, our_server
 from benches.queries import timed
 from benches.report import Budget, Row
 
@@ -97,9 +98,38 @@ def _first_batches(context: Context, rounds: int) -> Iterator[Row]:
         yield paired_row(GROUP, what, "ms", first, ("the next insert", following, Budget("<=", 4)))
 
 
+def _stall(url: str, where: str, rows: int, rounds: int) -> Row:
+    """Copy rows into a table that has some, while a second client commits to another table."""
+    with (
+        psycopg.connect(url, autocommit=True) as loader,
+        psycopg.connect(url, autocommit=True) as other,
+        ThreadPoolExecutor(1) as pool,
+    ):
+        loader.execute("create table events (id bigserial primary key, body text); create table beats (n integer)")
+        loader.execute("insert into events (body) values ('')")
+        text = (random.Random(1).randbytes(60 * rows).hex("\n", 60) + "\n").encode()
+
+        def load() -> None:
+            with loader.cursor().copy("copy events (body) from stdin") as copy:
+                copy.write(text)
+
+        def longest_and_whole() -> tuple[float, float]:
+            loading, longest = pool.submit(timed, load), 0.0
+            while not (longest and loading.done()):
+                longest = max(longest, timed(lambda: other.execute("insert into beats values (1)")))
+            return 1e3 * longest, 1e3 * loading.result()
+
+        longest, whole = zip(*(longest_and_whole() for _ in range(rounds)), strict=True)
+    what = f"longest commit on another table during a COPY of {len(text) / 1e6:.0f} MB, {where}"
+    return paired_row(GROUP, what, "ms", longest, ("the COPY", whole, Budget("<=", 0.2)))
+
+
 def run(context: Context) -> Iterator[Row]:
     """Time each change with its commit."""
     context.folder.chmod(0o755)
     rounds = min(context.rounds, ROUNDS_MAX)
     yield from _tenths(context, rounds)
     yield from _first_batches(context, rounds)
+    for command, where in (("serve", "in a directory"), ("up", "on six storage processes")):
+        with our_command(command, str(context.folder / command)) as (served, _):
+            yield _stall(served["url"], where, context.scaled(ROWS // 5), rounds)
