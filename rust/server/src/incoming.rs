@@ -41,20 +41,25 @@ impl Incoming {
     /// Reads until it has this many bytes.
     pub fn fill(&mut self, source: &mut Source<'_>, wanted: usize) -> Result<()> {
         while self.bytes.len() < wanted {
-            let known = self.bytes.len();
-            let more = (2 * wanted - known).clamp(READ_BYTES_MIN, READ_BYTES_MAX);
-            self.has_grown |= more > READ_BYTES_MIN;
-            // A full buffer moves to one of twice its size.
-            if known + more > self.bytes.capacity() {
-                aurora_memory::reserve(2 * known)?;
-            }
-            self.bytes.resize(known + more, 0);
-            let read = source(&mut self.bytes[known..]);
-            self.bytes
-                .truncate(known + read.as_ref().map_or(0, |count| *count));
-            read?;
+            let more = 2 * wanted - self.bytes.len();
+            self.read(source, more.clamp(READ_BYTES_MIN, READ_BYTES_MAX))?;
         }
         Ok(())
+    }
+
+    /// Reads once, at most `more` bytes.
+    pub fn read(&mut self, source: &mut Source<'_>, more: usize) -> Result<()> {
+        let known = self.bytes.len();
+        self.has_grown |= more > READ_BYTES_MIN;
+        // A full buffer moves to one of twice its size.
+        if known + more > self.bytes.capacity() {
+            aurora_memory::reserve(2 * known)?;
+        }
+        self.bytes.resize(known + more, 0);
+        let read = source(&mut self.bytes[known..]);
+        self.bytes
+            .truncate(known + read.as_ref().map_or(0, |count| *count));
+        read.map(drop)
     }
 
     /// Discards so many bytes. A client reads no error before it has sent its message.

@@ -46,15 +46,51 @@ impl Fault {
     }
 }
 
+/// The value of a few decimal digits.
+fn number(digits: &[u8]) -> Option<i64> {
+    digits.iter().try_fold(0, |sum, digit| {
+        Some(sum * 10 + i64::from(char::from(*digit).to_digit(10)?))
+    })
+}
+
+/// The days, the time of day and the offset in microseconds of a timestamp as dumps and drivers write it:
+/// `YYYY-MM-DD HH:MM:SS[.FFFFFF][+HH[:MM]]`.
+fn plain_timestamp(text: &str) -> Option<(i64, i64, Option<i64>)> {
+    let (date, rest) = text.split_at_checked(10)?;
+    let (&[b' ' | b'T', h1, h2, b':', m1, m2, b':', s1, s2], mut rest) =
+        rest.as_bytes().split_first_chunk::<9>()?
+    else {
+        return None;
+    };
+    let below = |digits: [u8; 2], end: i64| number(&digits).filter(|value| *value < end);
+    let mut time = below([h1, h2], 24)? * HOUR_US
+        + below([m1, m2], 60)? * MINUTE_US
+        + below([s1, s2], 60)? * SECOND_US;
+    if let [b'.', fraction @ ..] = rest {
+        let count = fraction
+            .iter()
+            .take(6)
+            .take_while(|byte| byte.is_ascii_digit())
+            .count();
+        time += number(&fraction[..count]).filter(|_| count > 0)? * 10_i64.pow(6 - count as u32);
+        rest = &fraction[count..];
+    }
+    let distance = match *rest {
+        [] => None,
+        [b'+' | b'-', h1, h2] => Some(below([h1, h2], 16)? * HOUR_US),
+        [b'+' | b'-', h1, h2, b':', m1, m2] => {
+            Some(below([h1, h2], 16)? * HOUR_US + below([m1, m2], 60)? * MINUTE_US)
+        }
+        _ => return None,
+    };
+    let sign = if rest.starts_with(b"-") { -1 } else { 1 };
+    Some((plain_date(date)?, time, distance.map(|us| sign * us)))
+}
+
 /// The days of a valid date that is written as `YYYY-MM-DD`, as nearly all in bulk data are.
 fn plain_date(text: &str) -> Option<i64> {
     let &[y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2] = text.as_bytes() else {
         return None;
-    };
-    let number = |digits: &[u8]| {
-        digits.iter().try_fold(0, |sum, digit| {
-            Some(sum * 10 + i64::from(char::from(*digit).to_digit(10)?))
-        })
     };
     let date = Civil::new(
         number(&[y1, y2, y3, y4]).filter(|year| *year > 0)?,
@@ -97,6 +133,13 @@ pub(crate) fn time_with_zone(context: &Context, text: &str) -> Result<(i64, i64)
 }
 
 pub(crate) fn timestamp(context: &Context, text: &str, ty: Type) -> Result<i64> {
+    if let Some((days, time, offset)) = plain_timestamp(text) {
+        return match offset {
+            _ if ty == Type::Timestamp => UTC.join(days, time),
+            Some(offset) => UTC.join(days, time - offset),
+            None => context.zone.join(days, time),
+        };
+    }
     let fields = Fields::read(context, text, ty)?;
     if let Some(is_negative) = fields.infinite {
         return Ok(if is_negative { i64::MIN } else { i64::MAX });

@@ -1,13 +1,46 @@
 //! A client's messages.
 
 use aurora_datum::{Encoding, Result, decode_text};
-use bytes::BytesMut;
+use bytes::{Buf, BytesMut};
 use pgwire::messages::{DecodeContext, PgWireFrontendMessage, ProtocolVersion};
 
 use crate::incoming::{Incoming, LOGIN_BYTES_MAX, is_shortage, violation};
 use crate::socket::Socket;
 
+/// Many clients send each row of a COPY as a message, so a read takes many messages.
+const COPY_READ_BYTES: usize = 64 << 10;
+
 impl Incoming {
+    /// The bytes of the next message, with its type, if all of them have arrived.
+    fn whole_length(&self) -> Option<usize> {
+        let length = word(&self.bytes, 1)? as usize;
+        (length < self.bytes.len()).then_some(length + 1)
+    }
+
+    /// Whether the next message is yet to arrive, and may be a short one of a COPY's data.
+    pub fn awaits_copy_data(&self, bytes_max: usize) -> bool {
+        let is_short = |length: u32| length as usize <= bytes_max.min(COPY_READ_BYTES / 4);
+        self.whole_length().is_none() && word(&self.bytes, 1).is_none_or(is_short)
+    }
+
+    pub fn read_copy_data(&mut self, socket: &mut Socket) -> Result<()> {
+        self.read(&mut |into| socket.read(into), COPY_READ_BYTES)
+    }
+
+    /// Joins `first` with the data of the valid CopyData messages that have arrived whole, and removes those.
+    pub fn join_copy_data(&mut self, first: &[u8], bytes_max: usize) -> Vec<u8> {
+        let mut data = Vec::with_capacity(first.len() + self.bytes.len());
+        data.extend_from_slice(first);
+        while let Some(length @ 5..) = self.whole_length()
+            && self.bytes[0] == b'd'
+            && length <= bytes_max
+        {
+            data.extend_from_slice(&self.bytes[5..length]);
+            self.bytes.advance(length);
+        }
+        data
+    }
+
     /// The type of the next message.
     pub fn peek(&mut self, socket: &mut Socket) -> Result<u8> {
         self.fill(&mut |into| socket.read(into), 1)

@@ -55,14 +55,24 @@ impl Client for Peer {
     fn receive(&self, check: &dyn Fn() -> Result<()>) -> Result<Option<Vec<u8>>> {
         loop {
             check()?;
-            if self.incoming.borrow().is_empty()
-                && !self.socket.borrow().is_readable(CHECK_INTERVAL)
+            if self
+                .incoming
+                .borrow()
+                .awaits_copy_data(self.max_message_bytes)
             {
+                let mut socket = self.socket.borrow_mut();
+                if socket.is_readable(CHECK_INTERVAL) {
+                    let read = self.incoming.borrow_mut().read_copy_data(&mut socket);
+                    read.inspect_err(|error| self.is_out_of_step.set(!is_shortage(error)))?;
+                }
                 continue;
             }
             let frame = self.frame()?;
             match (frame[0], &frame[5..]) {
-                (b'd', data) => return Ok(Some(data.to_vec())),
+                (b'd', data) => {
+                    let mut incoming = self.incoming.borrow_mut();
+                    return Ok(Some(incoming.join_copy_data(data, self.max_message_bytes)));
+                }
                 (b'c', _) => return Ok(None),
                 (b'f', reason) => {
                     let message = format!(

@@ -178,12 +178,28 @@ impl<R: BufRead> Records<'_, R> {
             return Ok(false);
         }
         let escape = self.format.csv.map_or(b'\\', |(quote, _)| quote);
-        match self.ending != Some(b'\n') || memchr::memchr2(escape, b'\r', &record.bytes).is_some()
-        {
-            true => self.unescape(rules, record),
-            false => self.split(rules, record),
+        let line = &record.bytes;
+        let is_plain = self.ending == Some(b'\n')
+            && memchr::memchr2_iter(escape, b'\r', line).all(|at| self.is_usual_null(line, at));
+        match is_plain {
+            true => self.split(rules, record),
+            false => self.unescape(rules, record),
         }
         .map(|()| true)
+    }
+
+    /// Whether a whole field at this position is `\N`, and that means null.
+    fn is_usual_null(&self, line: &[u8], at: usize) -> bool {
+        let Format {
+            delimiter,
+            null,
+            csv,
+            ..
+        } = self.format;
+        csv.is_none()
+            && null == "\\N"
+            && line[..at].last().is_none_or(|before| before == delimiter)
+            && matches!(&line[at..], [b'\\', b'N', after, ..] if after == delimiter || *after == b'\n')
     }
 
     /// Splits a line whose fields stand in it as they are.

@@ -200,6 +200,14 @@ fn domain_tests(
     Ok(tests)
 }
 
+/// Padding is often most of a value, so it is removed a word at a time.
+fn without_padding(mut text: &str) -> &str {
+    while let Some(rest) = text.strip_suffix("        ") {
+        text = rest;
+    }
+    text.trim_end_matches(' ')
+}
+
 /// The stored value of a field, if its column takes that without rounding or padding. Any other field, and any error, is
 /// left to the general path.
 #[inline]
@@ -212,13 +220,14 @@ fn plain_value(text: &str, column: &SqlColumn, context: &Context) -> Option<Valu
         (Type::Char, DataType::Text, Modifier::Length(most)) => {
             // It is stored without its padding.
             let fits = text.len() <= most as usize;
-            return fits.then(|| Value::Text(text.trim_end_matches(' ').to_owned()));
+            return fits.then(|| Value::Text(without_padding(text).to_owned()));
         }
         (Type::Timestamp | Type::TimestampTz, _, Modifier::None) => column.is_native(),
         (Type::Numeric, DataType::Decimal { precision, scale }, modifier) => {
             let (precision, scale) = (precision.into(), scale.into());
             modifier == Modifier::Numeric { precision, scale }
         }
+        (Type::Bool | Type::Uuid | Type::Enum(_), ..) => true,
         (ty, ..) => matches!(ty, Type::Int2 | Type::Int4 | Type::Int8 | Type::Date),
     };
     let datum = is_exact.then(|| Datum::parse(context, text, column.ty))?;
