@@ -92,7 +92,7 @@ pub use changes::tables::{
     Chunk, LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, RETENTION, STARTED, chunk_schema,
 };
 pub use constraint_build::RuleBuild;
-pub use ddl::{RowScan, SchemaChange};
+pub use ddl::{EncodedRows, RowScan, SchemaChange};
 pub use engine::counters::{CounterState, Range as NumberRange, UnusedNumbers};
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};

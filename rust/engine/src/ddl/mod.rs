@@ -15,10 +15,12 @@
 
 mod change;
 mod draft;
+mod encoded_rows;
 mod level_10;
 mod mirror;
 mod scan;
 mod scratch;
 
 pub use change::SchemaChange;
+pub use encoded_rows::EncodedRows;
 pub use scan::RowScan;

@@ -3,14 +3,15 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::{Column, KeyBuf, Value};
+use aurora_page::{Column, KeyBuf, Value, ValueRef, encode_part};
 use aurora_proto::Volume;
+use smallvec::SmallVec;
 
+use super::EncodedRows;
 use crate::constraint_build::row_breaks;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::index::maintain::long_value;
-use crate::load::LoadEntry;
 use crate::read::cursor::{Cursor, RangeSpec};
 use crate::schema::constraints::{Check, Reference, check_values};
 use crate::schema::evolve::NewRule;
@@ -75,15 +76,16 @@ impl RowScan {
         engine: &Engine<V>,
         txn: &Txn,
         index: &Index,
-        entries: &mut Vec<LoadEntry>,
+        entries: &mut EncodedRows,
     ) -> Attempt<bool> {
         let table = self.tree.clone();
         self.step(engine, txn, |row| {
-            entries.extend(
-                engine
-                    .entry_of(txn, &table, index, row)?
-                    .map(|entry| LoadEntry::of(index, entry)),
-            );
+            let (schema, mut values) = (&index.tree.schema, SmallVec::new());
+            if let Some(key) = index.plain_entry(|column| row.value(column).ok(), &mut values) {
+                entries.push(schema, key, values.iter().copied());
+            } else if let Some(entry) = engine.entry_of(txn, &table, index, row)? {
+                entries.push(schema, entry.key, entry.values.iter().map(Value::as_ref));
+            }
             Ok(())
         })
     }
@@ -98,16 +100,18 @@ impl RowScan {
     ) -> Attempt<bool> {
         let mut last = self.last.take();
         let step = self.step(engine, txn, |row| {
-            let values = row.values()?;
-            let own = &values[..index.def.parts.len()];
-            let prefix = index
-                .is_unique_for(own)
-                .then(|| index.tree.key(own))
-                .transpose()?;
+            let (mut prefix, mut has_null) = (KeyBuf::new(), false);
+            let columns = &index.tree.schema.columns()[..index.def.parts.len()];
+            for (position, column) in columns.iter().enumerate() {
+                let value = row.value(position)?;
+                has_null |= matches!(value, ValueRef::Null);
+                encode_part(&mut prefix, column.data_type, value, column.nullable, false);
+            }
+            let prefix = (index.def.nulls_equal || !has_null).then_some(prefix);
             if prefix.is_some() && prefix == last {
                 let entry = Entry {
                     key: KeyBuf::new(),
-                    values,
+                    values: row.values()?,
                     unique: None,
                 };
                 return Err(engine.duplicate_of(txn, table, index, &entry)?.into());

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use aurora_page::{Lsn, ObjectId};
 use aurora_proto::Volume;
 
+use super::EncodedRows;
 use super::change::{children, parents};
 use crate::catalog::index_exists;
 use crate::catalog::naming::SCRATCH_PREFIX;
 use crate::catalog::spec::TableSpec;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
-use crate::load::LoadEntry;
 use crate::lock_wait::LockName;
 use crate::locks::{LockWaiting, scratch_lock};
 use crate::schema::constraints::{Reference, ReferenceSpec};
@@ -151,7 +151,7 @@ impl<V: Volume> Engine<V> {
         txn: &mut Txn,
         name: &str,
         (spec, scratch): (&IndexSpec, &str),
-        more: &[LoadEntry],
+        more: &EncodedRows,
     ) -> Attempt<Arc<Index>> {
         let before = self.draft_existing(txn, name)?;
         let scratch = self.scratch(txn, scratch)?;
@@ -165,8 +165,8 @@ impl<V: Volume> Engine<V> {
         let position = self.redraft(txn, Some(&before), Some(after))?;
         txn.writes.drafts[position].fresh.push(scratch.id);
         let limits = self.limits_of(txn);
-        for LoadEntry { key, row, .. } in more {
-            let row = Row::Inline(row.clone());
+        for (key, row) in more.rows() {
+            let row = Row::Inline(row.to_vec());
             txn.writes.put(
                 &index.tree,
                 key.clone(),

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use aurora_page::{
     Column, KEY_BYTES_MAX, KeyBuf, KeyError, KeyPart, Lsn, ObjectId, Schema, Value, ValueRef,
-    encode_key_values, row_heap_max,
+    encode_key_from, encode_key_values, row_heap_max,
 };
 use aurora_scan::expr::{BoundExpr, EvalError, Expr, Function, Node};
 use serde::{Deserialize, Serialize};
@@ -322,6 +322,25 @@ impl Index {
             values,
             unique,
         }))
+    }
+
+    /// The key of a row's entry, whose values it borrows into `values`. `None` leaves the row to [`Index::entry`]: there
+    /// is a condition, an expression, a long value or an error.
+    #[inline]
+    pub(crate) fn plain_entry<'v>(
+        &self,
+        value: impl Fn(usize) -> Option<ValueRef<'v>>,
+        values: &mut SmallVec<[ValueRef<'v>; 6]>,
+    ) -> Option<KeyBuf> {
+        values.clear();
+        for source in &self.sources {
+            let (IndexSource::Column(position), None) = (source, &self.filter) else {
+                return None;
+            };
+            values.push(value(usize::from(*position))?);
+        }
+        let key = encode_key_from(&self.tree.schema, values).ok();
+        key.filter(|key| key.len() <= ENTRY_BYTES_MIN)
     }
 
     /// Whether no two rows may have these values in its own columns.

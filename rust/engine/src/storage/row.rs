@@ -118,7 +118,11 @@ impl RowView {
 
     /// All values, owned.
     pub fn values(&self) -> Attempt<Vec<Value>> {
-        let mut values = Vec::new();
+        let mut values = Vec::with_capacity(match &self.0 {
+            Inner::Stored { page, .. } => LeafRef::new(page)?.column_count(),
+            Inner::Mapped { map, .. } => map.len(),
+            Inner::Own(values) => values.len(),
+        });
         self.for_each(|_, value| values.push(value.to_owned()))?;
         Ok(values)
     }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use aurora_engine::{
-    Annotations, Attempt, EngineError, Index, IndexSpec, NewRule, RowScan, SchemaChange, Subject,
-    Table, TableSpec, Txn,
+    Annotations, Attempt, EncodedRows, EngineError, Index, IndexSpec, NewRule, RowScan,
+    SchemaChange, Subject, Table, TableSpec, Txn,
 };
 use aurora_page::Value;
 
@@ -156,11 +156,11 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
                 self.txn.database().allow_format_10(self.waiter)?;
             }
             let mut fill = Fill::new(self, name, &TableSpec::new(planned.tree.schema.clone()))?;
-            let (mut rows, mut entries) = (RowScan::new(table), Vec::new());
+            let (mut rows, mut entries) = (RowScan::new(table), EncodedRows::default());
             while self.scan(|engine, txn| rows.index(engine, txn, &planned, &mut entries))? {
-                fill.load_if_many(&mut entries, |entry| Ok((entry.key, entry.row)))?;
+                fill.load_if_many(&mut entries)?;
             }
-            let scratch = fill.finish(&mut entries, |entry| Ok((entry.key, entry.row)))?;
+            let scratch = fill.finish()?;
             let index = self.step(|engine, txn| {
                 engine.adopt_index(txn, name, (spec, &scratch.name), &entries)
             })?;

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Table, TableSpec};
-use aurora_page::KeyBuf;
+use aurora_engine::{EncodedRows, Table, TableSpec};
 use aurora_runtime::LoadOptions;
 
 use crate::ddl::editor::SchemaEditor;
@@ -53,55 +52,35 @@ impl<'t, W: Waiter> Fill<'t, W> {
         self.load.is_some()
     }
 
-    pub fn load_if_many<T: Send>(
-        &mut self,
-        rows: &mut Vec<T>,
-        encode: impl FnMut(T) -> Result<(KeyBuf, Vec<u8>)>,
-    ) -> Result<()> {
-        match rows.len() < LOAD_ROWS_MIN {
-            true => Ok(()),
-            false => self.load(rows, encode),
+    pub fn load_if_many(&mut self, rows: &mut EncodedRows) -> Result<()> {
+        match self.is_loading() || rows.rows().len() >= LOAD_ROWS_MIN {
+            true => self.load(rows),
+            false => Ok(()),
         }
     }
 
-    /// Moves rows into the load. `encode` gives the key and the bytes of each.
-    pub fn load<T: Send>(
-        &mut self,
-        rows: &mut Vec<T>,
-        encode: impl FnMut(T) -> Result<(KeyBuf, Vec<u8>)>,
-    ) -> Result<()> {
+    /// Moves rows into the load.
+    pub fn load(&mut self, rows: &mut EncodedRows) -> Result<()> {
         let (cluster, waiter) = (self.editor.txn.database().cluster()?, self.editor.waiter);
         let (load, scratch) = (&mut self.load, &self.scratch);
         let options = LoadOptions {
             sort: self.sort,
             ..LoadOptions::default()
         };
-        let pushed = rows
-            .drain(..)
-            .map(encode)
-            .collect::<Result<Vec<_>>>()
-            .and_then(|rows| {
-                waiter.block(|interrupt| {
-                    let load = match load {
-                        Some(load) => load,
-                        none => none.insert(cluster.load(scratch, options, interrupt)?),
-                    };
-                    rows.iter()
-                        .try_for_each(|(key, row)| load.push(key, row, interrupt))
-                })
-            });
+        let pushed = waiter.block(|interrupt| {
+            let load = match load {
+                Some(load) => load,
+                none => none.insert(cluster.load(scratch, options, interrupt)?),
+            };
+            rows.rows()
+                .try_for_each(|(key, row)| load.push(key, row, interrupt))
+        });
+        rows.clear();
         pushed.map_err(|error| about(&self.name, error))
     }
 
-    /// Ends the load with these rows, if one has begun. Otherwise they stay.
-    pub fn finish<T: Send>(
-        mut self,
-        rows: &mut Vec<T>,
-        encode: impl FnMut(T) -> Result<(KeyBuf, Vec<u8>)>,
-    ) -> Result<Arc<Table>> {
-        if self.is_loading() {
-            self.load(rows, encode)?;
-        }
+    /// Ends the load, if one has begun.
+    pub fn finish(self) -> Result<Arc<Table>> {
         if let Some(load) = self.load {
             let loaded = self
                 .editor

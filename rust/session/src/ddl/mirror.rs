@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, IndexDef, LogEvent, RowImages, Table, TableSpec};
-use aurora_page::{KeyBuf, Value, encode_row};
+use aurora_engine::{Attempt, EncodedRows, IndexDef, LogEvent, RowImages, Table, TableSpec};
+use aurora_page::{KeyBuf, Value};
 
 use crate::ddl::editor::SchemaEditor;
 use crate::ddl::fill::Fill;
@@ -151,7 +151,7 @@ impl SchemaEditor<'_, Interruptible<'_>> {
             more,
             changes: VecDeque::new(),
             has_ended: false,
-            rows: Vec::new(),
+            rows: EncodedRows::default(),
         };
         self.visit_rows(own, &mut |row| {
             let key = own.key_of(&row)?;
@@ -161,8 +161,8 @@ impl SchemaEditor<'_, Interruptible<'_>> {
             }
         })?;
         merge.push_changes(None)?;
-        merge.fill.load(&mut merge.rows, Ok)?;
-        let scratch = merge.fill.finish(&mut merge.rows, Ok)?;
+        merge.fill.load(&mut merge.rows)?;
+        let scratch = merge.fill.finish()?;
         if own.auto.is_some() {
             let next = self.next_number(own)?;
             self.step(|_, txn| {
@@ -196,15 +196,17 @@ struct Merge<'m, 't, 'i> {
     /// Keys, whether they had a row, and their new rows.
     changes: VecDeque<(KeyBuf, bool, Option<Vec<Value>>)>,
     has_ended: bool,
-    rows: Vec<(KeyBuf, Vec<u8>)>,
+    rows: EncodedRows,
 }
 
 impl Merge<'_, '_, '_> {
     fn push(&mut self, key: KeyBuf, row: &[Value]) -> Result<()> {
-        self.rows.push((key, encode_row(&self.table.schema, row)));
-        match self.rows.len() < LOAD_STEP_ROWS {
+        self.rows
+            .push(&self.table.schema, key, row.iter().map(Value::as_ref));
+        let count = self.rows.rows().len();
+        match count < LOAD_STEP_ROWS {
             true => Ok(()),
-            false => self.fill.load(&mut self.rows, Ok),
+            false => self.fill.load(&mut self.rows),
         }
     }
 

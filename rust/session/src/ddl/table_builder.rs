@@ -6,10 +6,10 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use aurora_engine::{
-    CounterState, EngineError, LockMode, LockWaiting, NewRule, RowScan, Stop, Table, TableSpec,
-    Timing, Txn,
+    CounterState, EncodedRows, EngineError, LockMode, LockWaiting, NewRule, RowScan, Stop, Table,
+    TableSpec, Timing, Txn,
 };
-use aurora_page::{KeyBuf, Value, encode_row};
+use aurora_page::Value;
 
 use crate::database::Database;
 use crate::ddl::editor::SchemaEditor;
@@ -31,6 +31,8 @@ const WRITTEN_BYTES_MAX: usize = 48 << 20;
 /// Under a small memory budget the load begins sooner, because it can spill.
 const BUDGET_PER_CHANGE: usize = 4096;
 const BUDGET_PER_BYTE: usize = 32;
+/// Each range of numbers waits for the disks. Nobody sees a gap among hidden ones, so their ranges grow this much faster.
+const HIDDEN_ROW_WEIGHT: u64 = 64;
 
 fn weight(row: &[Value]) -> usize {
     let bytes = |value: &Value| match value {
@@ -60,7 +62,11 @@ fn number(
     db.step(waiter, |engine| {
         engine.number_later_row(table, row, *earlier, now_us)
     })?;
-    *earlier += 1;
+    *earlier += if shows_numbers(table) {
+        1
+    } else {
+        HIDDEN_ROW_WEIGHT
+    };
     Ok(())
 }
 
@@ -126,6 +132,7 @@ pub struct TableBuilder<'t, W> {
     name: String,
     spec: TableSpec,
     fill: Fill<'t, W>,
+    encoded: EncodedRows,
     rows: Vec<Vec<Value>>,
     bytes: usize,
     numbered: u64,
@@ -146,6 +153,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             editor,
             name: name.to_owned(),
             spec,
+            encoded: EncodedRows::default(),
             rows: Vec::new(),
             bytes: 0,
             numbered: 0,
@@ -199,6 +207,12 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             (&mut row, &mut self.numbered),
         )
         .map_err(|error| about(&self.name, error))?;
+        self.push_numbered(row)
+    }
+
+    /// Adds a row that has its number. The caller moves the counter past that.
+    fn push_numbered(&mut self, mut row: Vec<Value>) -> Result<()> {
+        let scratch = &self.fill.scratch;
         scratch
             .generate(&mut row)
             .map_err(|error| error.about_table(&self.name))?;
@@ -216,19 +230,24 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
         if self.rows.len() < due && self.bytes < LOAD_BYTES_MIN {
             return Ok(());
         }
-        self.bytes = 0;
-        let encode = self.encoder();
-        self.fill.load(&mut self.rows, encode)
+        self.load()
     }
 
-    fn encoder(&self) -> impl FnMut(Vec<Value>) -> Result<(KeyBuf, Vec<u8>)> + use<'t, W> {
-        let (SchemaEditor { txn, waiter }, scratch) = (self.editor, self.fill.scratch.clone());
-        move |row| {
-            let key = txn
-                .database()
-                .step(waiter, |engine| engine.check_row(&scratch, &row))?;
-            Ok((key, encode_row(&scratch.schema, &row)))
-        }
+    fn load(&mut self) -> Result<()> {
+        let (SchemaEditor { txn, waiter }, scratch) = (self.editor, &self.fill.scratch);
+        let checked = txn.database().step(waiter, |engine| {
+            self.encoded.clear();
+            for row in &self.rows {
+                let key = engine.check_row(scratch, row)?;
+                self.encoded
+                    .push(&scratch.schema, key, row.iter().map(Value::as_ref));
+            }
+            Ok::<_, Stop>(())
+        });
+        checked.map_err(|error| about(&self.name, error))?;
+        self.rows.clear();
+        self.bytes = 0;
+        self.fill.load(&mut self.encoded)
     }
 
     /// Gives the table its name, and checks all foreign keys from and to it.
@@ -264,8 +283,10 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
 
     pub(super) fn adopt(mut self) -> Result<Arc<Table>> {
         let is_numbered = self.fill.is_loading() && self.spec.auto.is_some();
-        let encode = self.encoder();
-        let scratch = self.fill.finish(&mut self.rows, encode)?;
+        if self.fill.is_loading() {
+            self.load()?;
+        }
+        let scratch = self.fill.finish()?;
         let db = self.editor.txn.database();
         if is_numbered && db.is_member() {
             // A member gives up its reserved numbers at a load, and would skip them.
@@ -333,7 +354,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
             (&mut row, &mut self.numbered),
         )?;
         if let Some(builder) = &mut self.builder {
-            return builder.push(row);
+            return builder.push_numbered(row);
         }
         self.bytes += weight(&row);
         self.rows.push(row);
@@ -356,7 +377,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
         }
         std::mem::take(&mut self.rows)
             .into_iter()
-            .try_for_each(|row| builder.push(row))?;
+            .try_for_each(|row| builder.push_numbered(row))?;
         self.builder = Some(builder);
         Ok(())
     }

@@ -256,14 +256,15 @@ pub(super) fn copy_rows(
             for position in &read {
                 data[*position] = table.columns[*position].to_datum(old[*position].as_ref())?;
             }
-            let values = sources.iter().zip(columns).map(|(source, column)| {
+            let mut row = Vec::with_capacity(columns.len());
+            for (source, column) in sources.iter().zip(columns) {
                 let value = match source {
                     Source::Stored(position) => std::mem::replace(&mut old[*position], Value::Null),
                     Source::Computed((expr, _)) => column.to_value(&evaluate(expr, &data)?)?,
-                    Source::Constant(value) => return Ok(value.clone()),
+                    Source::Constant(value) => value.clone(),
                     Source::Listed(numbers) => Value::Int(numbers[count - 1]),
                 };
-                if value.is_null() && !column.nullable {
+                if value.is_null() && !column.nullable && !matches!(source, Source::Constant(_)) {
                     let message = format!(
                         "column \"{}\" of relation \"{}\" contains null values",
                         column.name,
@@ -271,9 +272,9 @@ pub(super) fn copy_rows(
                     );
                     return fail(aurora_datum::SqlState::NOT_NULL_VIOLATION, message);
                 }
-                Ok(value)
-            });
-            values.collect()
+                row.push(value);
+            }
+            Ok(row)
         };
         let mut failure: Option<Error> = None;
         let rewritten = ddl
