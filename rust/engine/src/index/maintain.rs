@@ -14,6 +14,7 @@ use aurora_page::{
     DataType, KEY_BYTES_MAX, KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageId, Value, ValueRef,
     encode_row, inject_bug,
 };
+use smallvec::SmallVec;
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::Reference;
@@ -164,12 +165,12 @@ impl<'t> Derived<'t> {
         noted.reserve(self.leaving.len() + self.coming.len());
         for (index, key) in &self.leaving {
             edit.remove_entry(index, key)?;
-            noted.push(TreeKey(index.tree.id, key.clone()));
+            noted.push(TreeKey(index.tree.id, KeyBuf::from_slice(key)));
         }
         for (table, index, entry) in &self.coming {
             edit.check_unique(table, index, entry, snapshot)?;
             edit.add_entry(index, entry)?;
-            noted.push(TreeKey(index.tree.id, entry.key.clone()));
+            noted.push(TreeKey(index.tree.id, KeyBuf::from_slice(&entry.key)));
         }
         for (reference, values) in &self.parents {
             let parent = heads(edit, &reference.def.parent)?;
@@ -216,6 +217,34 @@ impl Edit<'_> {
             .map(|index| self.entry_at(table, index, found, strict))
             .collect::<Attempt<_>>()?;
         Ok(Seen { exists, entries })
+    }
+
+    /// The same for a row that is about to be deleted. Entries may lack their values unless a foreign key can refer to them.
+    pub fn seen_leaving(&self, table: &Table, found: &Found) -> Attempt<Seen> {
+        let page = self.page(found.leaf)?;
+        let (Ok(rank), true) = (found.rank, page.schema_version() == table.schema.version) else {
+            return self.seen_at(table, found, false);
+        };
+        let (leaf, mut values) = (LeafRef::new(&page)?, SmallVec::new());
+        let mut entries = Vec::with_capacity(table.indexes.len());
+        for index in &table.indexes {
+            let key = match index.def.unique && !table.definition.referenced.is_empty() {
+                true => None,
+                false => index.plain_entry(|column| Some(leaf.value_at(rank, column)), &mut values),
+            };
+            entries.push(match key {
+                Some(key) => Some(Entry {
+                    key,
+                    values: Vec::new(),
+                    unique: None,
+                }),
+                None => self.entry_at(table, index, found, false)?,
+            });
+        }
+        Ok(Seen {
+            exists: true,
+            entries,
+        })
     }
 
     /// The row that is referred to is there. The transaction has seen it, so that its end is a conflict.

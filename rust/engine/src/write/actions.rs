@@ -103,14 +103,17 @@ impl<V: Volume> Engine<V> {
         done
     }
 
-    /// Deletes a row, and deletes or changes those that refer to it.
+    /// Deletes a locked row, and deletes or changes those that refer to it.
     pub(crate) fn delete_with_actions(
         &self,
         txn: &mut Txn,
         table: &Arc<Table>,
         key: &[u8],
     ) -> Attempt<bool> {
-        self.with_actions(txn, |txn| self.delete_parent(txn, table, key))
+        self.with_actions(txn, |txn| match self.current(txn, table, key)? {
+            Some(row) => self.delete_parent(txn, table, key, &row),
+            None => Ok(false),
+        })
     }
 
     /// Changes any columns of a row, and the rows that refer to them.
@@ -261,7 +264,7 @@ impl<V: Volume> Engine<V> {
         };
         let changes: Vec<(u16, Value)> = match (loss.action().0, &loss.new) {
             (ReferenceAction::Cascade, None) => {
-                return self.delete_parent(txn, child, key).map(drop);
+                return self.delete_parent(txn, child, key, &row).map(drop);
             }
             (ReferenceAction::Cascade, Some(new)) => columns.zip(new.iter().cloned()).collect(),
             (ReferenceAction::SetDefault, _) => columns
@@ -274,12 +277,15 @@ impl<V: Volume> Engine<V> {
         self.update_parent(txn, child, key, changes).map(drop)
     }
 
-    fn delete_parent(&self, txn: &mut Txn, table: &Arc<Table>, key: &[u8]) -> Attempt<bool> {
-        let Some(before) = self.current(txn, table, key)? else {
-            return Ok(false);
-        };
-        self.note_losses(txn, table, (&before, None))?;
-        self.delete_row(txn, table, key)
+    fn delete_parent(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        key: &[u8],
+        row: &RowView,
+    ) -> Attempt<bool> {
+        self.note_losses(txn, table, (row, None))?;
+        self.delete_found(txn, table, key)
     }
 
     fn update_parent(

@@ -53,7 +53,7 @@ impl<V: Volume> Engine<V> {
                 if taken > 0 {
                     let others = changes.by_ref().take(taken - 1);
                     for (_, key, write) in std::iter::once((object, key, write)).chain(others) {
-                        noted.rows.push(TreeKey(object, key.clone()));
+                        noted.rows.push(TreeKey(object, KeyBuf::from_slice(key)));
                         if is_logged {
                             edit.log_row(head, (None, new_row(write)), log_bytes_max)?;
                         }
@@ -63,7 +63,10 @@ impl<V: Volume> Engine<V> {
             }
             let is_followed = !matches!(write, Write::Update { .. })
                 || head.indexes.iter().any(|index| write.may_change(index));
-            let before = is_followed.then(|| edit.seen_at(head, &found, false));
+            let before = is_followed.then(|| match write {
+                Write::Delete => edit.seen_leaving(head, &found),
+                _ => edit.seen_at(head, &found, false),
+            });
             let before = before.transpose()?;
             let old = is_logged.then(|| edit.image(table, &found, Some(chains)));
             let old = old.transpose()?;
@@ -84,7 +87,7 @@ impl<V: Volume> Engine<V> {
                 };
                 edit.log_row(head, (old.as_deref(), new.as_deref()), log_bytes_max)?;
             }
-            noted.rows.push(TreeKey(object, key.clone()));
+            noted.rows.push(TreeKey(object, KeyBuf::from_slice(key)));
             if let Some(before) = before {
                 let after = match write {
                     Write::Delete => Seen::default(),

@@ -4,6 +4,7 @@ pub(crate) mod actions;
 pub(crate) mod apply;
 pub(crate) mod batch;
 pub(crate) mod commit;
+mod delete_locked;
 pub(crate) mod for_update;
 pub(crate) mod foreign_keys;
 mod large;

@@ -45,6 +45,7 @@ pub(super) fn lock_row(
 }
 
 /// As [`lock_row`], but `slots` stay as they are if the read point is the one at which the caller has read all that it needs.
+/// With such a read point, the lock is exclusive and waits.
 pub(super) fn lock_row_known_at(
     env: &mut Env<'_, '_>,
     (table, slots): (&SqlTable, &[Slot]),
@@ -52,6 +53,13 @@ pub(super) fn lock_row_known_at(
     how: (LockMode, LockWaiting),
     known_at: Option<Lsn>,
 ) -> Result<Option<Lsn>> {
+    if let Some(seen) = known_at
+        && env.at_newest(|env| {
+            env.step(|engine, txn| engine.lock_seen(txn, table.table(), key, seen))
+        })?
+    {
+        return Ok(known_at);
+    }
     let (row, at) = env.at_newest(|env| {
         env.step(|engine, txn| {
             Ok((

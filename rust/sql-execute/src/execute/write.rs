@@ -13,6 +13,9 @@ use crate::client::Event;
 use crate::syntax::Privileges;
 use crate::system::{check_violation, not_null_violation};
 
+/// One step of the transaction deletes this many rows.
+const DELETES_AT_ONCE: usize = 64;
+
 pub(super) enum Write {
     Insert(Vec<Value>),
     Update(KeyBuf, Vec<(u16, Value)>),
@@ -182,13 +185,41 @@ pub(super) fn check_row(table: &SqlTable, row: &[Value]) -> Result<()> {
 
 /// Applies the last writes of a statement, and checks the constraints that waited for its end.
 pub(super) fn apply_all(env: &mut Env<'_, '_>, table: &SqlTable, writes: Vec<Write>) -> Result<()> {
+    let mut deleted = Vec::new();
     for write in writes {
         env.tick()?;
-        write.apply(env, table)?;
+        match write {
+            Write::Delete(key) => deleted.push(key),
+            other => {
+                delete_all(env, table, &mut deleted)?;
+                other.apply(env, table)?;
+            }
+        }
+        if deleted.len() == DELETES_AT_ONCE {
+            delete_all(env, table, &mut deleted)?;
+        }
     }
+    delete_all(env, table, &mut deleted)?;
     if table.table().is_followed() {
         check_constraints(env)?;
     }
+    Ok(())
+}
+
+/// Deletes rows that the statement has locked, and clears `keys`.
+fn delete_all(env: &Env<'_, '_>, table: &SqlTable, keys: &mut Vec<KeyBuf>) -> Result<()> {
+    if keys.is_empty() {
+        return Ok(());
+    }
+    let mut rest = &keys[..];
+    env.step(|engine, txn| {
+        txn.defer_until_statement_ends();
+        engine.delete_locked(txn, table.table(), &mut rest)
+    })?;
+    env.run
+        .settings
+        .count(table.table(), Event::Delete, keys.len() as u64);
+    keys.clear();
     Ok(())
 }
 
