@@ -101,6 +101,7 @@ pub use error::{Attempt, EngineError, ErrorClass, Stop};
 pub use failover::{InstanceSet, OldWriter, Succession};
 pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
+pub use index::intersection::RowSet;
 pub use load::{Load, LoadEntry, LoadPart, Repack};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
 pub use locks::remote::{

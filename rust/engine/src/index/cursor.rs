@@ -9,6 +9,7 @@ use rustc_hash::FxHashSet;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
+use crate::index::intersection::RowSet;
 use crate::read::cursor::{Block, Cursor, RangeSpec};
 use crate::schema::index::Index;
 use crate::schema::table::{Table, schema_changed};
@@ -39,6 +40,8 @@ pub struct IndexCursor {
     had_own: bool,
     /// The keys of changed rows that it has given. Such a row may return to its stored entry, which may still lie ahead.
     given: FxHashSet<KeyBuf>,
+    /// The reader discards all other rows.
+    wanted: Option<Arc<RowSet>>,
 }
 
 enum Pending {
@@ -118,6 +121,7 @@ impl<V: Volume> Engine<V> {
             pending: Pending::Rows(VecDeque::new()),
             had_own: !txn.writes.is_empty(),
             given: FxHashSet::default(),
+            wanted: None,
             round: Vec::new(),
             sources: Vec::new(),
             round_rows: ROUND,
@@ -217,6 +221,16 @@ impl IndexCursor {
         self
     }
 
+    /// Lets it skip the rows that a set lacks, if the set is of the state that it reads. A round may then have no rows.
+    pub fn intersect(&mut self, txn: &Txn, rows: &Arc<RowSet>) {
+        if self.wanted.is_none()
+            && rows.at == self.at()
+            && txn.writes.table(self.table.id).is_none()
+        {
+            self.wanted = Some(rows.clone());
+        }
+    }
+
     /// The next rows as a block, as [`Cursor::next_block`] gives them; `None` at the end.
     pub fn next_block<V: Volume>(
         &mut self,
@@ -234,9 +248,9 @@ impl IndexCursor {
         txn: &Txn,
     ) -> Attempt<Option<Vec<RowView>>> {
         while self.left > 0 {
-            self.fill(engine)?;
+            let has_entries = self.fill(engine)?;
             if self.round.is_empty() {
-                return Ok(None);
+                return Ok(has_entries.then(Vec::new));
             }
             let (keys, point) = (&self.round, self.entries.point());
             let looked_up = engine.get_many_at(txn, point, &self.table, keys, &mut self.found);
@@ -307,12 +321,12 @@ impl IndexCursor {
         }
     }
 
-    /// Takes the keys of the next rows from the entries.
-    fn fill<V: Volume>(&mut self, engine: &Engine<V>) -> Attempt<()> {
-        while self.round.is_empty() {
+    /// Takes the keys of the next rows from the entries. Returns false at their end.
+    fn fill<V: Volume>(&mut self, engine: &Engine<V>) -> Attempt<bool> {
+        if self.round.is_empty() {
             if self.pending.is_empty() {
                 let Some(block) = self.entries.next_block(engine)? else {
-                    return Ok(());
+                    return Ok(false);
                 };
                 self.pending = match block.leaf() {
                     Some((page, ranks)) => Pending::Leaf {
@@ -324,7 +338,7 @@ impl IndexCursor {
             }
             self.take_round()?;
         }
-        Ok(())
+        Ok(true)
     }
 
     fn take_round(&mut self) -> Attempt<()> {
@@ -342,9 +356,15 @@ impl IndexCursor {
                     };
                     let Some(rank) = next else { break };
                     let slot = leaf.slot(rank);
-                    self.round
-                        .push(index.row_key(table, |at| Ok(leaf.value(slot, at)))?);
-                    self.sources.push(RowView::stored(page.clone(), slot));
+                    let key = index.row_key(table, |at| Ok(leaf.value(slot, at)))?;
+                    if self
+                        .wanted
+                        .as_ref()
+                        .is_none_or(|rows| rows.admits(table, &key))
+                    {
+                        self.round.push(key);
+                        self.sources.push(RowView::stored(page.clone(), slot));
+                    }
                 }
             }
             Pending::Rows(rows) => {

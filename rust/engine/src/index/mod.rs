@@ -3,4 +3,5 @@
 pub(crate) mod buffered;
 pub(crate) mod build;
 pub(crate) mod cursor;
+pub(crate) mod intersection;
 pub(crate) mod maintain;

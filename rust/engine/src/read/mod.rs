@@ -82,7 +82,7 @@ impl<V: Volume> Engine<V> {
         if let Some(reads) = &txn.reads {
             keys.iter().try_for_each(|key| reads.note_key(table, key))?;
         }
-        if !txn.writes.is_empty() {
+        if txn.writes.table(table.id).is_some() {
             for key in keys {
                 found.push(match txn.writes.get(table, key) {
                     Some(_) => self.get(txn, table, key)?,
@@ -168,7 +168,10 @@ fn leaves_of(
         let child = inner
             .as_ref()
             .map_or(table.root, |inner| inner.child_for(key).1);
-        leaves.push(descend_from(view, table, child, key, newest)?);
+        leaves.push(match leaves.last() {
+            Some(last) if last.id() == child => last.clone(),
+            _ => descend_from(view, table, child, key, newest)?,
+        });
     }
     Ok(())
 }

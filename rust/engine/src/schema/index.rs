@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use aurora_page::{
     Column, KEY_BYTES_MAX, KeyBuf, KeyError, KeyPart, Lsn, ObjectId, Schema, Value, ValueRef,
-    encode_key_from, encode_key_values, row_heap_max,
+    encode_key_from, encode_key_values, encode_part, row_heap_max,
 };
 use aurora_scan::expr::{BoundExpr, EvalError, Expr, Function, Node};
 use serde::{Deserialize, Serialize};
@@ -398,16 +398,27 @@ impl Index {
     }
 
     /// The primary key of the row of an entry.
+    #[inline]
     pub(crate) fn row_key<'v>(
         &self,
         table: &Table,
         entry: impl Fn(usize) -> Attempt<ValueRef<'v>>,
     ) -> Attempt<KeyBuf> {
-        let mut values: SmallVec<[Value; 4]> = SmallVec::new();
-        for column in &self.key {
-            values.push(entry(*column)?.to_owned());
+        let mut key = KeyBuf::new();
+        for (place, part) in self.key.iter().zip(table.schema.key()) {
+            let (value, column) = (entry(*place)?, table.schema.key_column(*part));
+            column
+                .check(value)
+                .map_err(|source| table.key_error(source.into()))?;
+            encode_part(
+                &mut key,
+                column.data_type,
+                value,
+                column.nullable,
+                part.descending,
+            );
         }
-        Ok(table.key(&values)?)
+        Ok(key)
     }
 
     pub(crate) fn key_error(&self, table: &Table, source: KeyError) -> EngineError {

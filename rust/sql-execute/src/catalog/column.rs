@@ -232,6 +232,11 @@ impl SqlColumn {
     }
 
     fn read_text(&self, text: &str) -> Result<Datum> {
+        if let Type::Enum(of) = self.ty
+            && let Some(label) = of.labels.iter().find(|label| label.text == text)
+        {
+            return Ok(Datum::Label(label.clone()));
+        }
         match (self.ty, self.modifier) {
             (Type::Char, Modifier::Length(length)) => {
                 let missing = (length as usize).saturating_sub(text.chars().count());

@@ -11,7 +11,7 @@
 //! | `operator` | the interface of operators, and the tree of them |
 //! | `threads`, `chunks` | work on all cores |
 //! | `spill`, `sorter` | rows in temporary files, and a sort that uses them |
-//! | `key_ranges`, `scan_method`, `scan`, `tally` | reads of tables, and their counts |
+//! | `key_ranges`, `scan_method`, `scan`, `intersection`, `tally` | reads of tables, and their counts |
 //! | `push_down`, `push_groups`, `key_filter`, `batches`, `pushed` | reads through parallel query |
 //! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `frame`, `set`, `lock` | the other operators |
 //! | `change`, `write`, `read_locks` | INSERT, UPDATE, DELETE and MERGE |
@@ -29,6 +29,7 @@ mod expression;
 mod external;
 mod frame;
 mod host;
+mod intersection;
 mod join;
 mod key_filter;
 mod key_ranges;

@@ -1,13 +1,16 @@
 //! Reads the rows of a table.
 
+use std::sync::Arc;
+
 use aurora_datum::{Datum, Result, SqlState};
-use aurora_engine::{Attempt, Cursor, IndexCursor, RangeSpec, RowView, Table, Txn};
+use aurora_engine::{Attempt, Cursor, IndexCursor, RangeSpec, RowSet, RowView, Table, Txn};
 use aurora_page::{KeyBuf, Lsn};
 use aurora_session::{Engine, ForkSafe};
 use smallvec::SmallVec;
 
 use super::batches::Batches;
 use super::env::Env;
+use super::intersection::rows_of;
 use super::key_filter::KeyFilter;
 use super::key_ranges::{Interval, group_of, intervals, pieces_of};
 use super::operator::Operator;
@@ -31,6 +34,8 @@ pub(super) struct TableScan<'p> {
     /// The conditions with a subquery that are the same for all rows.
     gates: Vec<&'p Expr>,
     tally: Tally<'p>,
+    /// The rows that have failed the conditions, in all runs.
+    rejected: usize,
 }
 
 /// Reads through the engine, one leaf or one key at a time.
@@ -47,6 +52,8 @@ struct Reader {
     search: usize,
     /// The read point of that row.
     at: Lsn,
+    /// The rows of the intersection's second index, which are the same in every run.
+    wanted: Option<Arc<RowSet>>,
 }
 
 struct Unread {
@@ -78,6 +85,7 @@ impl<'p> TableScan<'p> {
             pushed: None,
             reader: ForkSafe::new(Reader::default()),
             given: None,
+            rejected: 0,
             is_tested: Vec::new(),
         }
     }
@@ -100,6 +108,13 @@ impl<'p> TableScan<'p> {
                 self.is_tested = tested_columns(scan);
             }
             if !passes {
+                self.rejected += 1;
+                if let Some(second) = &scan.access.intersection
+                    && self.rejected == second.after_rows
+                    && !reader.gives_entries
+                {
+                    reader.wanted = rows_of(env, scan, second)?.map(Arc::new);
+                }
                 continue;
             }
             if let Some(given) = &mut self.given {
@@ -372,7 +387,12 @@ impl Reader {
                 .next_block(engine)?
                 .map(|block| block.rows())
                 .transpose()?,
-            RangeCursor::Index(cursor) => cursor.next_rows(engine, txn)?,
+            RangeCursor::Index(cursor) => {
+                if let Some(rows) = &self.wanted {
+                    cursor.intersect(txn, rows);
+                }
+                cursor.next_rows(engine, txn)?
+            }
         };
         match rows {
             Some(rows) => self.rows = rows.into_iter(),

@@ -25,6 +25,17 @@ pub struct Access {
     pub reordered: Vec<Reordered>,
     /// If the index has all columns that the scan reads, the position of each in its entries.
     pub entry_columns: Option<Vec<usize>>,
+    pub intersection: Option<Box<Intersection>>,
+}
+
+/// Ranges of a second index that also cover the rows that pass. A row outside of them need not be looked up.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Intersection {
+    pub search: Search,
+    /// It is read once so many rows have been looked up in vain.
+    pub after_rows: usize,
+    /// It is given up beyond so many entries.
+    pub entries_max: usize,
 }
 
 /// A part of the key whose values must come in another order than the tree has them.
@@ -98,7 +109,8 @@ macro_rules! traversal {
 
         impl Access {
             pub fn $exprs(&$($mutable)? self) -> impl Iterator<Item = &$($mutable)? Expr> {
-                self.searches.$iter().flat_map(Search::$exprs)
+                let second = self.intersection.$iter().map(|second| &$($mutable)? second.search);
+                self.searches.$iter().chain(second).flat_map(Search::$exprs)
             }
         }
     };
@@ -142,6 +154,7 @@ impl Access {
             reverse: false,
             reordered: Vec::new(),
             entry_columns: None,
+            intersection: None,
         }
     }
 

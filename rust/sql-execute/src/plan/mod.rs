@@ -20,7 +20,7 @@ use std::sync::Arc;
 use aurora_datum::{Modifier, Type};
 use aurora_engine::Table;
 
-pub use access::{Access, Range, Reordered, Restriction, Search};
+pub use access::{Access, Intersection, Range, Reordered, Restriction, Search};
 pub use change::{
     Change, ChangeKind, ConflictAction, InTurn, MergeArm, OnConflict, Target, UniqueKey,
 };

@@ -18,7 +18,7 @@ use crate::plan::{
 };
 
 /// Reading the row of an index's entry. The pages of a small table are in the CPU's cache.
-const INDEX_ROW_COST: f64 = 10.0;
+pub(super) const INDEX_ROW_COST: f64 = 10.0;
 const SMALL_INDEX_ROW_COST: f64 = 1.5;
 /// A long range of the primary key is read in batches, and filtered where it is stored.
 const BATCH_ROW_COST: f64 = 0.05;
@@ -38,11 +38,11 @@ const MANY_TIES: f64 = 16.0;
 const NARROW_SHARE: f64 = 0.01;
 
 /// Ranges that cover the rows of a scan.
-struct Candidate {
-    access: Access,
+pub(super) struct Candidate {
+    pub access: Access,
     /// The rows in the ranges.
-    rows: f64,
-    seeks: f64,
+    pub rows: f64,
+    pub seeks: f64,
     order: Order,
 }
 
@@ -241,7 +241,14 @@ impl Optimizer<'_> {
             return self.whole_scan(scan);
         };
         let share = self.share_read(goal, &estimate);
-        if let Some(candidate) = candidates.into_iter().nth(position) {
+        let second = self.intersection(
+            scan,
+            table_rows,
+            (&candidates[position], share),
+            &candidates,
+        );
+        if let Some(mut candidate) = candidates.into_iter().nth(position) {
+            candidate.access.intersection = second;
             let first = (candidate.rows * share).ceil() as usize;
             scan.reads_first = (share < 1.0 && !in_batches).then_some(first);
             let order = if in_batches {
@@ -571,7 +578,7 @@ impl Optimizer<'_> {
     }
 
     /// Whether an index is likely to have all columns that the statement reads. `prune` has the last word.
-    fn has_read_columns(&self, scan: &Scan, index: &Index) -> bool {
+    pub(super) fn has_read_columns(&self, scan: &Scan, index: &Index) -> bool {
         let is_filtered = |position: &usize| {
             index
                 .filter()

@@ -25,6 +25,7 @@ mod equivalence;
 mod estimate;
 mod facts;
 mod groups;
+mod intersection;
 mod join;
 mod join_method;
 mod order;

@@ -55,6 +55,10 @@ impl<'p> Tree<'_, '_, 'p> {
             ("Index Cond", self.conditions(conditions(true))),
             ("Filter", self.conditions(conditions(false))),
         ];
+        let second = access.intersection.as_ref();
+        if let Some(index) = second.and_then(|second| second.search.index.as_ref()) {
+            details.push(("Intersected With", index.name().to_owned()));
+        }
         for filter in self.counts(address(scan)).key_filters {
             let keys = aurora_runtime::plural(filter.keys.len(), "key");
             let column = self.printer.slot(filter.slot);
