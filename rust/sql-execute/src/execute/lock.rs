@@ -94,7 +94,7 @@ pub(super) fn still_passes<'p>(
 }
 
 /// Whether reading a plan may lock rows. A shared query may.
-fn may_lock(plan: &Plan) -> bool {
+pub(super) fn may_lock(plan: &Plan) -> bool {
     plan.has_operator(&|part| matches!(part, Plan::Lock { .. } | Plan::Shared { .. }))
 }
 

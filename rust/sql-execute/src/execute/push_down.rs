@@ -2,7 +2,7 @@
 //!
 //! The session layer then decides whether the storage nodes or this instance read the pages.
 
-use aurora_datum::{Result, Type};
+use aurora_datum::{Result, SqlState, Type};
 use aurora_engine::RangeSpec;
 use aurora_scan::expr::Expr as Lowered;
 use aurora_session::{Named, Order};
@@ -11,7 +11,8 @@ use super::env::{Env, address};
 use super::key_filter::KeyFilter;
 use super::scan_method::fixed_range;
 use crate::catalog::SqlColumn;
-use crate::lower::lower;
+use crate::error::is_data_exception;
+use crate::lower::{Need, lower_with_subqueries};
 use crate::plan::{Expr, ExprKind, Scan, Slot};
 
 /// The smallest memory limit that a scan accepts.
@@ -62,9 +63,23 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
         column: &dyn Fn(Slot) -> Option<SqlColumn>,
     ) -> Result<Option<Lowered>> {
         let mut failure = None;
-        let mut constant = |part: &Expr| {
+        let rows = self.scan.rows as u64;
+        let mut compute = |need: Need<'_>| {
+            let (Need::Value(part) | Need::Members(part)) = need;
             let part = part_of(expr, part)
                 .filter(|part| !part.is_volatile() && (self.may_run || !part.has_subquery()))?;
+            if let (Need::Members(_), ExprKind::Subquery(subquery)) = (need, &part.kind) {
+                match self.env.members(subquery) {
+                    Ok(members) => return members,
+                    // No row may need the subquery, and a switch has another way that keeps no rows.
+                    Err(error)
+                        if is_data_exception(&error)
+                            || [SqlState::CARDINALITY_VIOLATION, SqlState::OUT_OF_MEMORY]
+                                .contains(&error.state()) => {}
+                    Err(error) => failure = Some(error),
+                }
+                return None;
+            }
             match self.env.value(part) {
                 Ok(value) => return Some(value),
                 // Any other error is raised again, if a row needs this part.
@@ -73,7 +88,7 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
             }
             None
         };
-        let lowered = lower(expr, column, &mut constant);
+        let lowered = lower_with_subqueries(expr, column, rows, &mut compute);
         failure.map_or(Ok(lowered), Err)
     }
 

@@ -4,13 +4,16 @@ use aurora_datum::{Array, Datum, Error, Result, SqlState};
 
 use super::env::{Env, address};
 use super::expression::{Truth, Verdict, membership};
+use super::lock::may_lock;
 use super::operator::{Node, Spool};
 use super::rows::{KeySet, Reservation, Rows, bytes_of, gather, is_identical};
-use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Slot, SlotSet, Subquery, SubqueryKind};
+use crate::plan::{Expr, Quantifier, Slot, SlotSet, Subquery, SubqueryKind};
 
 /// The size at which a subquery forgets its results. It is also at most this share of the memory limit.
 const MEMO_BYTES_MAX: usize = 16 << 20;
 const MEMO_SHARE: usize = 64;
+/// The values of a subquery go to the storage nodes if their hash table is at most this large.
+const MEMBERS_BYTES_MAX: usize = 1 << 20;
 
 pub(super) enum SubqueryState<'p> {
     /// It runs for each row, unless the memo has the result.
@@ -38,11 +41,32 @@ pub(super) struct HashedRows<'p> {
 }
 
 impl<'p> Env<'_, 'p> {
-    pub fn subquery(&mut self, subquery: &'p Subquery) -> Result<Datum> {
-        let mut state = match self.caches.subqueries.remove(&address(subquery)) {
-            Some(state) => state,
-            None => Box::new(SubqueryState::new(self, subquery)?),
+    fn take_state(&mut self, subquery: &'p Subquery) -> Result<Box<SubqueryState<'p>>> {
+        match self.caches.subqueries.remove(&address(subquery)) {
+            Some(state) => Ok(state),
+            None => SubqueryState::new(self, subquery).map(Box::new),
+        }
+    }
+
+    /// The values of an uncorrelated IN with one column as an array, unless they are many or reading them has effects.
+    pub fn members(&mut self, subquery: &'p Subquery) -> Result<Option<Datum>> {
+        if may_lock(&subquery.query.plan) {
+            return Ok(None);
+        }
+        let state = self.take_state(subquery)?;
+        let members = match &*state {
+            SubqueryState::Hashed(rows) if rows.set.bytes() <= MEMBERS_BYTES_MAX => {
+                let values = rows.set.keys().iter().map(|row| row[0].clone());
+                Some(Array::new(values.collect()).into())
+            }
+            _ => None,
         };
+        self.caches.subqueries.insert(address(subquery), state);
+        Ok(members)
+    }
+
+    pub fn subquery(&mut self, subquery: &'p Subquery) -> Result<Datum> {
+        let mut state = self.take_state(subquery)?;
         let value = match &mut *state {
             SubqueryState::Repeated(root, None) => run(self, subquery, root)?,
             SubqueryState::Repeated(root, Some(memo)) => memo.get(self, subquery, root)?,
@@ -75,20 +99,14 @@ impl<'p> SubqueryState<'p> {
         let mut inputs: SlotSet = subquery.outer.iter().copied().collect();
         if let SubqueryKind::Test(quantifier, condition) = &subquery.kind {
             if !is_correlated {
-                return Ok(
-                    match equalities(condition, &query.slots)
-                        .filter(|_| *quantifier == Quantifier::Any)
-                    {
-                        Some(pairs) => {
-                            SubqueryState::Hashed(HashedRows::new(env, &mut root, &pairs)?)
-                        }
-                        None => SubqueryState::Kept(
-                            Spool::new(env.run, root, &query.slots),
-                            *quantifier,
-                            condition,
-                        ),
-                    },
-                );
+                return Ok(match subquery.equalities() {
+                    Some(pairs) => SubqueryState::Hashed(HashedRows::new(env, &mut root, &pairs)?),
+                    None => SubqueryState::Kept(
+                        Spool::new(env.run, root, &query.slots),
+                        *quantifier,
+                        condition,
+                    ),
+                });
             }
             is_repeatable &= !condition.is_volatile();
             inputs.extend(
@@ -107,23 +125,6 @@ impl<'p> SubqueryState<'p> {
         });
         Ok(SubqueryState::Repeated(root, memo))
     }
-}
-
-/// The outer and the inner side of each equality, if the condition has nothing else.
-fn equalities<'p>(condition: &'p Expr, own: &[Slot]) -> Option<Vec<(&'p Expr, &'p Expr)>> {
-    let parts = match &condition.kind {
-        ExprKind::And(parts) => parts.as_slice(),
-        _ => std::slice::from_ref(condition),
-    };
-    let sides = |part: &'p Expr| {
-        let ExprKind::Compare(Comparison::Eq, outer, inner) = &part.kind else {
-            return None;
-        };
-        let is_split = !outer.slots().iter().any(|slot| own.contains(slot))
-            && inner.slots().iter().all(|slot| own.contains(slot));
-        is_split.then_some((&**outer, &**inner))
-    };
-    parts.iter().map(sides).collect()
 }
 
 fn run<'p>(env: &mut Env<'_, 'p>, subquery: &'p Subquery, root: &mut Node<'p>) -> Result<Datum> {

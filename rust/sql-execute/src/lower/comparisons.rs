@@ -122,8 +122,8 @@ impl Lowering<'_> {
         }
     }
 
-    pub(super) fn is_in(&mut self, value: &plan::Expr, list: &plan::Expr) -> Option<Expr> {
-        let Datum::Array(list) = self.value_of(list)? else {
+    pub(super) fn is_in(&mut self, value: &plan::Expr, list: &Datum) -> Option<Expr> {
+        let Datum::Array(list) = list else {
             return None;
         };
         if let Some(labels) = self.labels(value) {

@@ -32,9 +32,30 @@ pub fn lower(
     column: &dyn Fn(Slot) -> Option<SqlColumn>,
     constant: &mut dyn FnMut(&plan::Expr) -> Option<Datum>,
 ) -> Option<Expr> {
+    lower_with_subqueries(expr, column, 0, &mut |need| match need {
+        Need::Value(part) => constant(part),
+        Need::Members(_) => None,
+    })
+}
+
+/// What the caller computes, for a part of the expression.
+pub(crate) enum Need<'e> {
+    Value(&'e plan::Expr),
+    /// The values of an uncorrelated subquery after IN, as an array.
+    Members(&'e plan::Expr),
+}
+
+/// As [`lower`], for an expression that the executor would otherwise compute for about so many `rows`.
+pub(crate) fn lower_with_subqueries(
+    expr: &plan::Expr,
+    column: &dyn Fn(Slot) -> Option<SqlColumn>,
+    rows: u64,
+    compute: &mut dyn FnMut(Need<'_>) -> Option<Datum>,
+) -> Option<Expr> {
     let mut lowering = Lowering {
         column,
-        constant,
+        compute,
+        rows,
         bound: Vec::new(),
         depth: 0,
         may_overflow: false,
@@ -72,7 +93,8 @@ pub fn lower(
 
 struct Lowering<'a> {
     column: &'a dyn Fn(Slot) -> Option<SqlColumn>,
-    constant: &'a mut dyn FnMut(&plan::Expr) -> Option<Datum>,
+    compute: &'a mut dyn FnMut(Need<'_>) -> Option<Datum>,
+    rows: u64,
     /// The values of the enclosing `Let`s.
     bound: Vec<(Slot, Lowered)>,
     depth: usize,
@@ -83,7 +105,7 @@ struct Lowering<'a> {
 impl Lowering<'_> {
     fn lower(&mut self, expr: &plan::Expr) -> Option<Lowered> {
         if self.is_constant(expr) {
-            return Some(Expr::Literal(literal(&(self.constant)(expr)?)?).into());
+            return Some(Expr::Literal(literal(&(self.compute)(Need::Value(expr))?)?).into());
         }
         if self.depth >= DEPTH_MAX {
             return None;
@@ -109,7 +131,8 @@ impl Lowering<'_> {
     }
 
     fn value_of(&mut self, expr: &plan::Expr) -> Option<Datum> {
-        self.is_constant(expr).then(|| (self.constant)(expr))?
+        self.is_constant(expr)
+            .then(|| (self.compute)(Need::Value(expr)))?
     }
 
     fn expr(&mut self, expr: &plan::Expr) -> Option<Expr> {
@@ -157,10 +180,22 @@ impl Lowering<'_> {
             ExprKind::And(operands) => balanced(&self.each(operands)?, Expr::and)?,
             ExprKind::Or(operands) => balanced(&self.each(operands)?, Expr::or)?,
             ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, list) => {
-                self.is_in(value, list)?
+                let list = self.value_of(list)?;
+                self.is_in(value, &list)?
             }
             ExprKind::CompareArray(Comparison::Ne, Quantifier::All, value, list) => {
-                not(self.is_in(value, list)?)
+                let list = self.value_of(list)?;
+                not(self.is_in(value, &list)?)
+            }
+            ExprKind::Switch(after, _, hashed) if *after < self.rows => return self.lower(hashed),
+            ExprKind::Subquery(subquery) => {
+                let [(value, _)] = subquery.equalities()?[..] else {
+                    return None;
+                };
+                // A computed value could fail on a row for which the executor skips it.
+                (self.column)(value.as_slot()?)?;
+                let list = (self.compute)(Need::Members(expr))?;
+                self.is_in(value, &list)?
             }
             _ => return None,
         };

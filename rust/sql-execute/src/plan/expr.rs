@@ -327,3 +327,27 @@ impl Expr {
         }
     }
 }
+
+impl Subquery {
+    /// The outer and the inner side of each equality, if it is an uncorrelated IN.
+    pub fn equalities(&self) -> Option<Vec<(&Expr, &Expr)>> {
+        let (SubqueryKind::Test(Quantifier::Any, condition), true) =
+            (&self.kind, self.outer.is_empty())
+        else {
+            return None;
+        };
+        let parts = match &condition.kind {
+            ExprKind::And(parts) => parts.as_slice(),
+            _ => std::slice::from_ref(condition),
+        };
+        let is_own = |slot: &Slot| self.query.slots.contains(slot);
+        let sides = parts.iter().map(|part| {
+            let ExprKind::Compare(Comparison::Eq, outer, inner) = &part.kind else {
+                return None;
+            };
+            let is_split = !outer.slots().iter().any(is_own) && inner.slots().iter().all(is_own);
+            is_split.then_some((&**outer, &**inner))
+        });
+        sides.collect()
+    }
+}
