@@ -60,10 +60,19 @@ def counter(db: au.Cluster, name: str) -> int:
     return db.parallel_query_counters()[f"Aurora_pq_{name}"]
 
 
+def some_groups(scan: au.Scan[Any]) -> au.Scan[Any]:
+    """A few of 50,000 groups, each of which has rows all over the table."""
+    groups = scan.group_by(key=col("id") % 50_000).agg(n=col("kind").sum())
+    return groups.filter(col("n") > 15, col("key") < 100)
+
+
 QUERIES = {
     "groups": lambda scan: scan.group_by("kind").agg(n=au.count(), ids=col("id").sum()).sort("kind"),
     "groups of a key range": lambda scan: scan.filter(col("id").is_between(999, 150_000)).agg(n=col("kind").sum()),
     "many groups": lambda scan: scan.group_by(key=col("id") * 3 - 1_000).agg(n=col("kind").sum()).sort("key"),
+    "some groups": lambda scan: some_groups(scan).sort("key"),
+    "no group passes": lambda scan: some_groups(scan).filter(col("n") < 0),
+    "the only group fails": lambda scan: scan.agg(n=col("kind").sum()).filter(col("n").is_null()),
     "no row passes": lambda scan: scan.filter(col("kind") > 7).agg(n=au.count()),
     "best rows": lambda scan: scan.sort("kind", "id", descending=True).limit(10),
     "all rows": lambda scan: scan,
@@ -114,6 +123,13 @@ def test_a_row_without_a_value_gives_the_same_error(db: au.Cluster, value: Any, 
         return caught.type
 
     assert error_of("force") is error_of("off")
+
+
+def test_the_owner_sends_only_the_groups_that_pass_if_it_has_all_of_their_rows(cluster_dir: Path) -> None:
+    with opened(cluster_dir, "replica") as (owner, replica):
+        rows = some_groups(items(replica)).sort("key").to_dicts()
+        assert 0 < counter(owner, "bytes_returned") < 100 * len(rows)
+        assert some_groups(items(replica, memory_bytes=MIB)).sort("key").to_dicts() == rows
 
 
 def test_a_stream_that_is_dropped_ends_at_the_owner(db: au.Cluster) -> None:

@@ -65,6 +65,8 @@ pub struct BoundPlan {
     /// What the result has instead of keys and aggregates: expressions over these. None where it has them as they are.
     pub(crate) computed: Vec<BoundExpr>,
     of_groups: OfGroups,
+    /// Conditions on groups, from [`BoundPlan::on_groups`]. Only whoever has complete groups can apply them.
+    pub having: Vec<BoundExpr>,
     pub(crate) columns: Vec<usize>,
     output: Schema,
 }
@@ -150,6 +152,7 @@ impl Plan {
             groups: !matches!(self.output, Output::Rows(_)),
             computed,
             of_groups,
+            having: Vec::new(),
             columns: read,
             output: output_schema(columns)?,
         })
@@ -270,6 +273,20 @@ impl BoundPlan {
         let bound = self.of_groups.bind(condition)?;
         bound.expect_condition()?;
         Ok(bound)
+    }
+
+    /// The same condition over columns that are named by their positions: the keys, and then the aggregates.
+    pub(crate) fn by_position(&self, condition: &Expr) -> Option<Expr> {
+        let replaced = condition.replace(&mut |part| {
+            if !matches!(part, Expr::Column(_) | Expr::Aggregate(_)) {
+                return Ok(None);
+            }
+            match self.of_groups.bind(part).as_ref().map(BoundExpr::columns) {
+                Ok([position]) => Ok(Some(Expr::column(position.to_string()))),
+                _ => Err(()),
+            }
+        });
+        replaced.ok()
     }
 
     /// Whether some rows may not count.

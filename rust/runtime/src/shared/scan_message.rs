@@ -22,6 +22,8 @@ pub(super) enum ScanCall {
         table: ObjectId,
         at: Lsn,
         job: Bytes,
+        /// The conditions on groups, if `parts` are all extents of the query.
+        having: Option<Bytes>,
         parts: Vec<UsedPages>,
     },
     /// Gives the connection to an ordered scan: `()`. Its plan is sent only once, because it may hold the keys of a join.

@@ -4,7 +4,7 @@ use arrow_array::{Array, RecordBatch, RecordBatchOptions, make_array};
 use arrow_buffer::Buffer;
 use arrow_data::{ArrayData, BufferSpec, layout};
 use arrow_schema::SchemaRef;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 /// The buffers of a batch that a [`BatchBuilder`](crate::BatchBuilder) has made. Its columns are flat and not sliced.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -19,13 +19,20 @@ struct WireColumn {
     buffers: Vec<Bytes>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-struct Bytes(#[serde(with = "aurora_page::wire::bytes")] Vec<u8>);
+/// Decoding copies it into memory that is aligned for every type.
+#[derive(Clone, Debug, Deserialize)]
+struct Bytes(#[serde(with = "aurora_page::wire::bytes")] Buffer);
+
+impl Serialize for Bytes {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_bytes(&self.0)
+    }
+}
 
 impl WireBatch {
-    /// Copies a batch.
+    /// Shares the buffers of a batch.
     pub fn of(batch: &RecordBatch) -> WireBatch {
-        let bytes = |buffer: &Buffer| Bytes(buffer.to_vec());
+        let bytes = |buffer: &Buffer| Bytes(buffer.clone());
         let column = |data: ArrayData| WireColumn {
             nulls: data.nulls().map(|nulls| bytes(&nulls.inner().sliced())),
             buffers: data.buffers().iter().map(bytes).collect(),
@@ -49,10 +56,7 @@ impl WireBatch {
 
     /// The batch, if the buffers are valid for a schema.
     pub fn decode(&self, schema: &SchemaRef) -> Option<RecordBatch> {
-        // The copy is aligned for every type.
-        let (rows, buffer) = (self.rows as usize, |bytes: &Bytes| {
-            Buffer::from(&bytes.0[..])
-        });
+        let (rows, buffer) = (self.rows as usize, |bytes: &Bytes| bytes.0.clone());
         let arrays = self.columns.iter().zip(schema.fields()).map(|(it, field)| {
             // Arrow's validation panics at a buffer that ends within a value.
             let is_cut = |(spec, bytes): (&BufferSpec, &Bytes)| matches!(spec, BufferSpec::FixedWidth { byte_width, .. } if !bytes.0.len().is_multiple_of(*byte_width));

@@ -931,7 +931,7 @@ impl Partial {
     }
 
     /// A key or an aggregate of a group.
-    fn group_value(&self, group: usize, column: usize) -> Result<Value, ScanError> {
+    pub(super) fn group_value(&self, group: usize, column: usize) -> Result<Value, ScanError> {
         let job = &self.job;
         let keys = job.plan.keys.len();
         let Some(index) = column.checked_sub(keys) else {
@@ -945,7 +945,7 @@ impl Partial {
 }
 
 /// The columns that expressions read, ascending.
-fn columns_of<'a>(exprs: impl IntoIterator<Item = &'a BoundExpr>) -> Vec<usize> {
+pub(super) fn columns_of<'a>(exprs: impl IntoIterator<Item = &'a BoundExpr>) -> Vec<usize> {
     let columns = exprs.into_iter().flat_map(BoundExpr::columns);
     let mut columns: Vec<usize> = columns.copied().collect();
     columns.sort_unstable();

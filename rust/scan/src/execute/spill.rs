@@ -49,7 +49,7 @@ impl Partial {
         let mut given = std::mem::replace(self, Partial::new(self.job.clone()));
         self.counters = given.counters;
         if self.job.plan().is_grouped() {
-            return given.give_groups(with);
+            return given.give_groups(|_| true, with);
         }
         if let Some((by, limit)) = self.job.first_rows() {
             given.cut(by, limit);
@@ -85,10 +85,17 @@ impl Partial {
         Ok(())
     }
 
-    fn give_groups<E>(self, mut with: impl FnMut(&[u8], &[u8]) -> Result<(), E>) -> Result<(), E> {
+    pub(super) fn give_groups<E>(
+        self,
+        is_wanted: impl Fn(usize) -> bool,
+        mut with: impl FnMut(&[u8], &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
         let mut states = self.states;
         let mut row = Vec::new();
         for (group, keys) in self.groups.keys.iter().enumerate() {
+            if !is_wanted(group) {
+                continue;
+            }
             row.clear();
             for key in keys.values() {
                 // Keys of groups were values of expressions, which are never in overflow pages.

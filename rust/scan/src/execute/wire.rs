@@ -2,12 +2,15 @@
 //!
 //! A job travels unbound, and the node binds it again. What is computed from finished groups stays at the instance.
 
-use aurora_page::{Schema, wire};
+use std::convert::Infallible;
+
+use aurora_page::{Schema, Value, wire};
 use serde::{Deserialize, Serialize};
 
+use crate::aggregate::having::holds;
 use crate::error::ScanError;
 use crate::eval::semi_join::{BoundSemi, SemiJoin};
-use crate::execute::fold::{Counters, Job, Partial, RowOrder};
+use crate::execute::fold::{Counters, Job, Partial, RowOrder, columns_of};
 use crate::execute::spill::decode_row;
 use crate::expr::{Aggregate, AggregateFunction, BoundExpr, Expr};
 use crate::plan::{Output, Plan};
@@ -37,6 +40,13 @@ pub struct WirePartial {
     rows: Vec<u8>,
 }
 
+impl WirePartial {
+    /// Its size.
+    pub fn bytes(&self) -> usize {
+        self.rows.len()
+    }
+}
+
 impl Job {
     /// The bytes from which [`Job::decode`] makes a job with the same partial results.
     pub fn encode(&self) -> Option<Vec<u8>> {
@@ -57,6 +67,33 @@ impl Job {
             memory_max: self.memory_max(),
         };
         postcard::to_stdvec(&job).ok()
+    }
+
+    /// Its conditions on groups, for [`Job::decode_having`]. `None` without any, or without keys: the one group then
+    /// exists whether it is sent or not.
+    pub fn encode_having(&self) -> Option<Vec<u8>> {
+        let plan = self.plan();
+        if plan.having.is_empty() || self.key_types().is_empty() {
+            return None;
+        }
+        let having = plan.having.iter().map(|it| plan.by_position(it.expr()));
+        postcard::to_stdvec(&having.collect::<Option<Vec<_>>>()?).ok()
+    }
+
+    /// The conditions of these bytes on the groups of a decoded job, or `None` if they are not valid ones.
+    pub fn decode_having(&self, bytes: &[u8]) -> Option<Vec<BoundExpr>> {
+        if self.key_types().is_empty() {
+            return None;
+        }
+        let bind = |condition: &Expr| {
+            let bound = condition.bind(self.plan().output()).ok()?;
+            bound.expect_condition().is_ok().then_some(bound)
+        };
+        postcard::from_bytes::<Vec<Expr>>(bytes)
+            .ok()?
+            .iter()
+            .map(bind)
+            .collect()
     }
 
     /// The job of these bytes, or `None` if they are not a valid one.
@@ -87,16 +124,37 @@ impl Job {
     }
 }
 
+fn append(rows: &mut Vec<u8>, row: &[u8]) -> Result<(), Infallible> {
+    rows.extend((row.len() as u32).to_le_bytes());
+    rows.extend_from_slice(row);
+    Ok(())
+}
+
 impl Partial {
     /// The form in which it is sent.
     pub fn into_wire(mut self) -> WirePartial {
         let mut rows = Vec::new();
-        let Ok(()) = self.give_away(|_, row| {
-            rows.extend((row.len() as u32).to_le_bytes());
-            rows.extend_from_slice(row);
-            Ok::<_, std::convert::Infallible>(())
-        });
+        let Ok(()) = self.give_away(|_, row| append(&mut rows, row));
         let counters = self.counters;
+        WirePartial { counters, rows }
+    }
+
+    /// The same for complete groups, without those that fail a condition of [`Job::decode_having`]. A group that gives an
+    /// error stays, so that the receiver reports it.
+    pub fn into_wire_where(self, having: &[BoundExpr]) -> WirePartial {
+        let asked = columns_of(having);
+        let mut values = vec![Value::Null; self.job.types().len()];
+        let mut passes = |group| {
+            for column in &asked {
+                values[*column] = self.group_value(group, *column)?;
+            }
+            holds(having, &values)
+        };
+        let is_kept: Vec<bool> = (0..self.groups.len())
+            .map(|group| passes(group).unwrap_or(true))
+            .collect();
+        let (counters, mut rows) = (self.counters, Vec::new());
+        let Ok(()) = self.give_groups(|group| is_kept[group], |_, row| append(&mut rows, row));
         WirePartial { counters, rows }
     }
 

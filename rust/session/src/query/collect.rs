@@ -167,7 +167,7 @@ impl Collected {
     ) -> Result<Collected> {
         let source = match scanned {
             Scanned::Whole(partial) => {
-                Source::InMemory(Some(partial.finish_where(&prepared.having)?))
+                Source::InMemory(Some(partial.finish_where(&prepared.job.plan().having)?))
             }
             Scanned::Rows(rows) => Source::Sorted(rows),
             Scanned::Groups(groups) => match prepared.job.order() {
@@ -193,7 +193,7 @@ impl Collected {
         let rows = match &mut self.source {
             Source::InMemory(rows) => rows.take(),
             Source::Groups(groups) => match groups.next_groups(interrupt)?? {
-                Some(partial) => Some(partial.finish_where(&self.prepared.having)?),
+                Some(partial) => Some(partial.finish_where(&self.prepared.job.plan().having)?),
                 None => None,
             },
             Source::Sorted(sorted) => {
@@ -261,7 +261,7 @@ fn sort_groups(
     let mut sort = cluster.row_sort(prepared.job.memory_max());
     let (mut key, mut bytes) = (KeyBuf::new(), Vec::new());
     while let Some(partial) = groups.next_groups(interrupt)?? {
-        for row in partial.finish_where(&prepared.having)? {
+        for row in partial.finish_where(&prepared.job.plan().having)? {
             sort_key(&row, &order.by, prepared.job.types(), &mut key);
             encode_row(&row, &mut bytes);
             sort.push(&key, &bytes)?;

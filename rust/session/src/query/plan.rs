@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use aurora_page::Schema;
-use aurora_scan::expr::{BoundExpr, ColumnName, Expr, ExprError};
+use aurora_scan::expr::{ColumnName, Expr, ExprError};
 use aurora_scan::{Aggregate, AggregateFunction, Job, Output, Plan, RowOrder, SemiJoin};
 
 use crate::error::{Error, Result, column_names, comma_separated};
@@ -99,7 +99,6 @@ fn plain_columns<'n>(names: impl Iterator<Item = &'n String>) -> Vec<Named> {
 pub(super) struct Prepared {
     pub job: Arc<Job>,
     pub joins: Vec<SemiJoin>,
-    pub having: Vec<BoundExpr>,
     pub limit: Option<usize>,
 }
 
@@ -269,10 +268,11 @@ impl Query {
             };
             Error::expression(context, error)
         };
-        let bound = plan.bind(schema).map_err(invalid)?;
-        let mut having = Vec::new();
+        let mut bound = plan.bind(schema).map_err(invalid)?;
         for condition in &self.having {
-            having.push(bound.on_groups(condition).map_err(invalid)?);
+            bound
+                .having
+                .push(bound.on_groups(condition).map_err(invalid)?);
         }
         let mut by = Vec::new();
         for (name, descending) in &self.sort {
@@ -287,7 +287,6 @@ impl Query {
         Ok(Arc::new(Prepared {
             job: Arc::new(Job::new(bound, order, self.memory_bytes())),
             joins,
-            having,
             limit,
         }))
     }

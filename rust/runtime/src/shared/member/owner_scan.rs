@@ -66,11 +66,13 @@ impl Member {
         let parts = self.used_pages(source, at, interrupt)?;
         let (mut total, mut spill) = (Partial::new(job.clone()), None::<Spill>);
         let mut report = ScanReport::default();
+        let mut having = job.encode_having().map(Bytes);
         while let Some(left @ [_, ..]) = parts.get(report.parts as usize..) {
             let call = Call::Scan(ScanCall::Fold {
                 table: source.0.id,
                 at,
                 job: encoded.clone(),
+                having: having.take(),
                 parts: left.to_vec(),
             });
             let tell = |more| tell(report.parts + more, parts.len() as u64);

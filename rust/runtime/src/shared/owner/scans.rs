@@ -32,6 +32,8 @@ use crate::util::interrupt::Interrupt;
 
 /// The size of a result at which a call ends, well below that of the largest message.
 const RESULT_BYTES_MAX: usize = 128 << 20;
+/// The same for groups with conditions, which apply only if one call completes the groups.
+const FILTERED_BYTES_MAX: usize = 256 << 20;
 
 /// The ordered scan of a connection.
 pub(super) struct OpenRows {
@@ -53,8 +55,11 @@ impl Server {
                 table,
                 at,
                 job,
+                having,
                 parts,
-            } => self.answer(socket, |caller| self.fold((table, parts), &job, at, caller)),
+            } => self.answer(socket, |caller| {
+                self.fold((table, parts), (&job, having), at, caller)
+            }),
             ScanCall::OpenRows { scan, is_first } => self.answer(socket, |(gone, _)| {
                 *open = Some(self.open_rows(*scan, is_first, gone)?);
                 Ok(())
@@ -97,7 +102,7 @@ impl Server {
     fn fold(
         &self,
         parts: (ObjectId, Vec<UsedPages>),
-        job: &Bytes,
+        (job, having): (&Bytes, Option<Bytes>),
         at: Lsn,
         caller: Caller<'_>,
     ) -> Result<FoldedParts, ScanFault> {
@@ -106,17 +111,31 @@ impl Server {
         let (request, history) = (PqRequest::begin(query), volume.history());
         check_read_point(&self.cluster, at)?;
         volume.wait(at, caller.0)?;
-        let job = (&job, WhenFull::Stop(RESULT_BYTES_MAX));
-        let folds = query.fold_parts(parts, job, (at, history), caller);
+        let having = having.and_then(|having| job.decode_having(&having.0));
+        let when_full = WhenFull::Stop(
+            having
+                .as_ref()
+                .map_or(RESULT_BYTES_MAX, |_| FILTERED_BYTES_MAX),
+        );
+        let all_parts = parts.1.len() as u64;
+        let folds = query.fold_parts(parts, (&job, when_full), (at, history), caller);
         let folds = folds.map_err(|failed| match failed {
             Failed::Cluster(error) => ScanFault::from(error),
             Failed::Scan(error) => ScanFault::from(error),
         })?;
-        request.executed(&folds.report);
-        Ok(FoldedParts {
-            partials: folds.partials.into_iter().map(Partial::into_wire).collect(),
-            report: folds.report,
-        })
+        let (mut partials, mut report) = (folds.partials.into_iter(), folds.report);
+        let partials = match having.filter(|_| report.parts == all_parts) {
+            Some(having) => {
+                let mut total = Partial::new(job);
+                partials.try_for_each(|partial| total.merge(partial))?;
+                let passing = total.into_wire_where(&having);
+                report.bytes_returned = passing.bytes() as u64;
+                vec![passing]
+            }
+            None => partials.map(Partial::into_wire).collect(),
+        };
+        request.executed(&report);
+        Ok(FoldedParts { partials, report })
     }
 
     fn open_rows(
