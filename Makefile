@@ -49,6 +49,7 @@ ifeq ($(AURORA_TEST_TIER),quick)
 PROPTEST := PROPTEST_CASES=$(or $(PROPTEST_CASES),24) PROPTEST_RNG_SEED=$(or $(PROPTEST_RNG_SEED),1)
 SEEDS ?= 32
 SEEDS_BEYOND ?= 10
+PYTEST_SELECTION := -m "not full_tier"
 else
 SEEDS ?= 200
 SEEDS_BEYOND ?= 60
@@ -95,11 +96,11 @@ demo-cluster: $(VENV)/.package postgres ## pgbench on six storage processes and 
 # Each kind of test leaves cores idle while it waits for disks, timers or its last case, so they run side by side.
 # The steps that compile share a side, because cargo locks the build directory.
 .PHONY: test
-test: clients | $(PROTOC) ## Lints and every test, the random ones with small, seeded counts (what CI runs)
+test: clients | $(PROTOC) ## Lints and all but the slowest tests, the random ones with small, seeded counts (what CI runs)
 	@CLIPPY_PASS=build tools/run_steps.sh build+dev-tools test-rust,sim,lint+test-python
 
 .PHONY: test-full
-test-full: clients | $(PROTOC) ## The same tests with the full counts of random cases, and generated SQL against PostgreSQL
+test-full: clients | $(PROTOC) ## Every test, with the full counts of random cases, and generated SQL against PostgreSQL
 	@AURORA_TEST_TIER=full tools/run_steps.sh build+dev-tools test-rust,sim+test-python
 
 .PHONY: test-long
@@ -111,7 +112,8 @@ test-long: ## Hours: 10,000 simulator seeds, a 30-minute soak, fuzzing, thread i
 # it, switched off. `make setup` and the wheel build the binding alone, so they have none.
 .PHONY: build
 build: | $(PROTOC) ## Debug build of the workspace and its tests
-	$(DEBUG_CARGO) build $(ALL_TARGETS)
+	@# rustc is faster if its allocator uses huge pages.
+	MALLOC_CONF=thp:always $(DEBUG_CARGO) build $(ALL_TARGETS)
 
 # Rust's test harness has no time limit. It names a test that runs for over a minute, and this ends its program.
 END_HUNG_TESTS := --config 'target."cfg(all())".runner = "timeout --foreground --verbose 20m"'
@@ -125,7 +127,7 @@ test-rust: $(VENV)/.dev ## Rust tests; CRATE=store for one crate, TEST_ARGS=name
 test-python: debug-engine ## Python tests, examples and docs; PYTEST_ARGS="tests/query -k name"
 	@# Fills an empty cache once, or every worker would compile the same modules. The run below reports any error.
 	@test -d "$(BYTECODE)" || $(CACHE_BYTECODE) $(PY) -m pytest --collect-only $(PYTEST_ARGS) >/dev/null || true
-	$(CACHE_BYTECODE) $(PY) -m pytest --numprocesses=3 --dist=worksteal $(PYTEST_ARGS)
+	$(CACHE_BYTECODE) $(PY) -m pytest --numprocesses=3 --dist=worksteal $(or $(PYTEST_ARGS),--durations=20 $(PYTEST_SELECTION))
 
 .PHONY: test-scans
 test-scans: debug-engine ## CASES=n new random tables and queries against DuckDB and pyarrow; SEED=n draws the same again

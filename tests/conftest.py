@@ -7,7 +7,9 @@ import gc
 import os
 import signal
 import subprocess
+import tomllib
 from collections.abc import Callable, Iterator
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 import hypothesis
@@ -36,6 +38,17 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(deadlines)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Marks the tests that full_tier.toml lists, before ``-m`` selects by marks."""
+    listed = tomllib.loads(Path(__file__).with_name("full_tier.toml").read_text())
+    for item in items:
+        file, _, name = item.nodeid.removeprefix("tests/").partition("::")
+        function = name.partition("[")[0]
+        if any(entry == function or fnmatchcase(name, entry.replace("[", "[[]")) for entry in listed.get(file, ())):
+            item.add_marker(pytest.mark.full_tier)
 
 
 def pytest_collection_finish() -> None:

@@ -3,6 +3,8 @@
 //! What a seed means changes whenever anything draws one random number more, so each story has a test of its own too, in the
 //! crate where the mistake was. These worlds remain because what was hard to reach once often lies near something else.
 
+use std::collections::BTreeSet;
+
 use aurora_sim::{Config, Kind, Workload, World};
 
 #[global_allocator]
@@ -287,7 +289,13 @@ const CORPUS: &[Past] = &[
 
 #[test]
 fn what_failed_once_ends_well() {
+    let is_quick = std::env::var("AURORA_TEST_TIER").as_deref() == Ok("quick");
+    let mut kinds = BTreeSet::new();
     for past in CORPUS {
+        // The quick tier runs one world of each kind.
+        if is_quick && !kinds.insert(past.kind.name()) {
+            continue;
+        }
         let drawn = Config::of(past.seed, past.kind);
         let config = Config {
             faults_max: past.faults.unwrap_or(drawn.faults_max),
