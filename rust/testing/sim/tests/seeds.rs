@@ -539,7 +539,7 @@ fn one_seed_is_one_history() {
 fn copies_give_up_groups_that_nobody_uses() {
     // Few worlds come to it, and which ones changes with whatever changes a history.
     // The quick tier starts at a seed that is known to.
-    let first = if is_quick() { 47 } else { 8 };
+    let first = if is_quick() { 12 } else { 8 };
     let seeds = (first..64).chain(8..first);
     let mut worlds = seeds.map(|seed| run(Config::database(seed, Workload::Load)));
     let is_seen = worlds.any(|report| report.vacated > 0);
