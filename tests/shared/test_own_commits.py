@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import datetime as dt
+import os
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -61,3 +63,21 @@ def test_a_commit_whose_wait_is_interrupted_still_ends(cluster_dir: Path) -> Non
         is_committed = db.committed(f"key {keys[-1]}") is not None
         assert (db.get(accounts, keys[-1]) is not None) == is_committed
         db.run(lambda tx: tx.upsert(accounts, Account(keys[-1], 1)))
+
+
+def test_a_staged_commit_can_be_interrupted_while_the_disks_stall(cluster_dir: Path) -> None:
+    with au.open(cluster_dir, shared=True, lease=PATIENCE_S) as db:
+        db.sql("CREATE TABLE t (id bigint PRIMARY KEY, v bytea)")
+        table, rows = db.table("t"), [(key, os.urandom(1_000)) for key in range(8_000)]
+        is_buffered = threading.Event()
+
+        def insert_all() -> None:
+            with db.transaction(token="all") as tx:
+                tx.insert_many(table, rows)
+                is_buffered.set()
+
+        assert db.get(table, 0) is None
+        with db.faults.pause(interval=dt.timedelta(hours=1)), ctrl_c(is_buffered.is_set):
+            insert_all()
+        is_committed = db.committed("all") is not None
+        assert db.scan(table).count() == (len(rows) if is_committed else 0)

@@ -153,7 +153,7 @@ def test_peers_that_stall_are_dropped_after_a_lease(processes: Processes) -> Non
 
 
 def test_a_stopped_follower_costs_the_owner_bounded_memory(processes: Processes) -> None:
-    """The lease is long here, so only the limit of 64 MiB on its queue can drop the follower."""
+    """The lease is long here, so only the limit of 192 MiB on its queue can drop the follower."""
     owner = processes.open(cache_bytes=16 * MIB, wal="shared")
     owner.run("""
         class Blob(au.Row, key="id"):
@@ -170,7 +170,7 @@ def test_a_stopped_follower_costs_the_owner_bounded_memory(processes: Processes)
     follower.stop()
     written = 0
     while "slow" in owner.run("db.instances"):
-        assert written <= 70, "the owner still queues the feed of the follower"
+        assert written <= 198, "the owner still queues the feed of the follower"
         owner.run("write_a_mib()")
         written += 1
     owner.run("put(1, 1)")

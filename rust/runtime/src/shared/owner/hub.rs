@@ -19,7 +19,8 @@ use crate::shared::presence::Presence;
 use crate::shared::socket::{Frame, Outbox, frame_of};
 
 /// A member with more than this in its queue, beside the largest message, is dropped. It rejoins with an empty cache.
-const QUEUE_BYTES_MAX: usize = 64 << 20;
+/// It has room for the largest transaction, 128 MiB, whose stages are many messages.
+const QUEUE_BYTES_MAX: usize = (64 + 128) << 20;
 /// Commits whose time is kept, to compute lags.
 const TIMES_MAX: usize = 4096;
 

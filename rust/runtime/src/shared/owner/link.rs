@@ -6,7 +6,7 @@
 use std::sync::atomic::Ordering;
 use std::{io, thread};
 
-use aurora_engine::{Commit, CommitId, CommitRequest};
+use aurora_engine::{Commit, CommitId, CommitRequest, WriteSet};
 use aurora_proto::Volume;
 
 use crate::error::Error;
@@ -15,7 +15,7 @@ use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::replies::{Batch, Replies};
-use crate::shared::owner::slow::{Forwarded, SlowCommits, is_long_wait};
+use crate::shared::owner::slow::{Forwarded, LeavesAt, NEVER, SlowCommits, is_long_wait};
 use crate::shared::socket::{Inbox, POLL, malformed};
 use crate::util::clock::wall_us;
 
@@ -89,13 +89,16 @@ impl Server {
                 token,
                 set,
             }) if peer.role != MemberRole::Reader => {
-                let named = (id, self.hub.engine_branch(branch));
-                let commit = Forwarded { named, token, set };
-                if slow.takes(&commit.set) || !self.commit(peer, &commit, false, batch)? {
-                    let Some(commit) = slow.add(commit, replies) else {
+                let mut commit = self.forwarded((id, branch), token, set);
+                if slow.takes(&commit.set)
+                    || !self.commit(peer, &mut commit, is_long_wait, batch)?
+                {
+                    // It must hold no claims while it queues behind other commits.
+                    commit.received = None;
+                    let Some(mut commit) = slow.add(commit, replies) else {
                         return Ok(());
                     };
-                    self.commit(peer, &commit, true, batch)?;
+                    self.commit(peer, &mut commit, NEVER, batch)?;
                 }
             }
             message => self.serve_message(peer, message, batch)?,
@@ -138,8 +141,12 @@ impl Server {
                 token,
                 set,
             }) => {
-                let named = (id, self.hub.engine_branch(branch));
-                self.commit(peer, &Forwarded { named, token, set }, true, batch)?;
+                self.commit(
+                    peer,
+                    &mut self.forwarded((id, branch), token, set),
+                    NEVER,
+                    batch,
+                )?;
             }
             ToOwner::Commit(CommitRequest::Resolve(id)) => {
                 // A failed lookup says nothing about the commit.
@@ -153,32 +160,57 @@ impl Server {
         Ok(())
     }
 
-    /// Adds the outcome of a commit to `batch`. Unless it `may_wait`, it returns false instead of making a long wait.
+    pub(super) fn forwarded(
+        &self,
+        (id, branch): (CommitId, u64),
+        token: Option<String>,
+        set: WriteSet,
+    ) -> Forwarded {
+        let named = (id, self.hub.engine_branch(branch));
+        Forwarded {
+            named,
+            token,
+            set,
+            received: None,
+        }
+    }
+
+    /// Adds the outcome of a commit to `batch`, or returns false at a stop that it `leaves_at`. The next call continues there.
     pub(super) fn commit(
         &self,
         peer: &Peer,
-        Forwarded { named, token, set }: &Forwarded,
-        may_wait: bool,
+        Forwarded {
+            named,
+            token,
+            set,
+            received: kept,
+        }: &mut Forwarded,
+        leaves_at: LeavesAt,
         batch: &mut Batch,
     ) -> io::Result<bool> {
         let (cluster, gives_up) = (&self.cluster, || self.is_overdue());
         let parts = cluster.parts();
         let remote = parts.storage.remote.as_ref();
         let remote = remote.map(|remote| (remote, parts.volume.numbered()));
-        let receive = || cluster.run(&gives_up, |engine| engine.receive(&peer.guest, *named, set));
+        let mut receive = || match kept.take() {
+            Some(received) => Ok(Ok(*received)),
+            None => cluster.run(&gives_up, |engine| engine.receive(&peer.guest, *named, set)),
+        };
         let outcome = match cluster.check_writable().and_then(|()| receive()) {
             Ok(received) => {
                 let mut received = received.map_err(malformed)?;
-                cluster.run(&gives_up, |engine| {
+                let outcome = cluster.run(&gives_up, |engine| {
                     let commit = cluster.committing(engine, |engine| {
                         let token = token.as_deref();
                         engine.commit_received(&peer.guest, &mut received, wall_us(), token)
                     });
                     match commit {
-                        Err(stop) if !may_wait && is_long_wait(&stop, set) => Ok(None),
+                        Err(stop) if leaves_at(&stop, set) => Ok(None),
                         commit => commit.map(Some),
                     }
-                })
+                });
+                *kept = matches!(outcome, Ok(None)).then(|| Box::new(received));
+                outcome
             }
             Err(error) => Err(error),
         };

@@ -3,18 +3,21 @@
 //! The protocol is that of any link. A request goes through the socket while an earlier one is still there, which keeps
 //! each transaction's requests in order. Replies and the feed go through one queue, which keeps them in order too.
 
+use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
-use aurora_engine::{CommitRequest, DirectRequest, LockRequest};
+use aurora_engine::{CommitRequest, DirectRequest, EngineError, LockRequest, Stop, WriteSet};
 use aurora_page::Lsn;
+use aurora_proto::Refused;
 
 use crate::error::Error;
 use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::replies::Batch;
+use crate::shared::owner::slow::{Forwarded, NEVER};
 use crate::shared::socket::{Outbox, frame_of, without_notice};
 use crate::util::interrupt::Interrupt;
 
@@ -72,7 +75,9 @@ impl OwnLink {
     /// Serves a lock request after [`OwnLink::is_direct`].
     pub fn serve_lock(&self, request: LockRequest) {
         if let Some((server, peer)) = self.server.upgrade().zip(self.peer.upgrade()) {
-            server.serve_own(&peer, ToOwner::Lock(request));
+            serve_own(&peer, |batch| {
+                server.serve_message(&peer, ToOwner::Lock(request), batch)
+            });
         }
     }
 
@@ -121,9 +126,30 @@ impl OwnLink {
         let Some((server, peer)) = self.server.upgrade().zip(self.peer.upgrade()) else {
             return Ok(());
         };
-        let batch = without_notice(|| server.serve_own(&peer, ToOwner::Commit(request)));
+        let mut waiting = None;
+        let serve = |batch: &mut Batch| match request {
+            CommitRequest::Commit {
+                id,
+                branch,
+                token,
+                set,
+            } => {
+                let mut commit = server.forwarded((id, branch), token, set);
+                let has_outcome = server.commit(&peer, &mut commit, waits_for_log, batch)?;
+                waiting = (!has_outcome).then_some(commit);
+                Ok(())
+            }
+            request @ CommitRequest::Resolve(_) => {
+                server.serve_message(&peer, ToOwner::Commit(request), batch)
+            }
+        };
+        let batch = without_notice(|| serve_own(&peer, serve));
         // Transactions that wait for its locks need not wait for the disks.
         follow();
+        if let Some(commit) = waiting {
+            server.continue_own(peer, commit);
+            return Ok(());
+        }
         let Some(batch) = batch else {
             return Ok(());
         };
@@ -143,18 +169,46 @@ impl OwnLink {
     }
 }
 
+/// Whether a commit that has no LSN yet must wait until earlier records are durable.
+fn waits_for_log(stop: &Stop, _: &WriteSet) -> bool {
+    matches!(
+        stop,
+        Stop::WaitLsn(_)
+            | Stop::WaitCommit
+            | Stop::Failed(EngineError::Volume(Refused::BackPressure { .. }))
+    )
+}
+
+/// Does what the link's thread would. `None` if the link is ending: the member then repeats the request on the next one.
+fn serve_own(peer: &Peer, serve: impl FnOnce(&mut Batch) -> io::Result<()>) -> Option<Batch> {
+    // A hand-over, and the member's next link, wait for this guard.
+    let _serving = peer.takes_locks.try_read().filter(|takes| **takes)?;
+    let mut batch = Batch::default();
+    if !matches!(
+        catch_unwind(AssertUnwindSafe(|| serve(&mut batch))),
+        Ok(Ok(()))
+    ) {
+        peer.outbox.close();
+        return None;
+    }
+    Some(batch)
+}
+
 impl Server {
-    /// Does what the link's thread would. `None` if the link is ending: the member then repeats the request on the next one.
-    fn serve_own(&self, peer: &Peer, message: ToOwner) -> Option<Batch> {
-        // A hand-over, and the member's next link, wait for this guard.
-        let _serving = peer.takes_locks.try_read().filter(|takes| **takes)?;
-        let mut batch = Batch::default();
-        let serve = || self.serve_message(peer, message, &mut batch);
-        if !matches!(catch_unwind(AssertUnwindSafe(serve)), Ok(Ok(()))) {
-            peer.outbox.close();
-            return None;
+    /// Continues a commit on another thread, so that its caller can be interrupted. The caller must not look for signals
+    /// within [`serve_own`]: a handler that closes the cluster would wait for its own thread.
+    fn continue_own(self: &Arc<Self>, peer: Arc<Peer>, mut commit: Forwarded) {
+        let outbox = peer.outbox.clone();
+        let finish = move |server: &Arc<Server>| {
+            let serve =
+                |batch: &mut Batch| server.commit(&peer, &mut commit, NEVER, batch).map(|_| ());
+            if let Some(batch) = serve_own(&peer, serve) {
+                server.reply_to_own(&peer, batch);
+            }
+        };
+        if self.spawn("aurora-commit", finish).is_err() {
+            outbox.close();
         }
-        Some(batch)
     }
 
     fn reply_to_own(&self, peer: &Peer, batch: Batch) {

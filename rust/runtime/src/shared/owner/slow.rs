@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, Scope, ScopedJoinHandle};
 
-use aurora_engine::{CommitId, Stop, TxnId, WriteSet};
+use aurora_engine::{CommitId, Received, Stop, TxnId, WriteSet};
 use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
 
@@ -27,7 +27,15 @@ pub(super) struct Forwarded {
     pub named: (CommitId, u64),
     pub token: Option<String>,
     pub set: WriteSet,
+    /// The work so far, if it has stopped before a wait.
+    pub received: Option<Box<Received>>,
 }
+
+/// Decides at which stops a thread leaves a commit to another one.
+pub(super) type LeavesAt = fn(&Stop, &WriteSet) -> bool;
+
+/// The thread makes every wait itself.
+pub(super) const NEVER: LeavesAt = |_, _| false;
 
 /// Whether a commit that has stopped for this is slow.
 pub(super) fn is_long_wait(stop: &Stop, set: &WriteSet) -> bool {
@@ -115,9 +123,9 @@ impl Server {
         open: &Mutex<FxHashSet<TxnId>>,
         replier: &Replier,
     ) -> std::io::Result<()> {
-        for commit in queued {
+        for mut commit in queued {
             let mut batch = Batch::default();
-            self.commit(peer, &commit, true, &mut batch)?;
+            self.commit(peer, &mut commit, NEVER, &mut batch)?;
             open.lock().remove(&commit.set.txn());
             peer.served.fetch_add(1, Ordering::AcqRel);
             replier.send(batch);
