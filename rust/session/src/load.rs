@@ -17,6 +17,8 @@ use crate::call::{AtOwner, Outcome, OwnerCall, catch_up_after_write, owner_calls
 
 /// A member sends its rows once they have this many bytes. The socket holds several batches, so that both sides can work at once.
 const BATCH_BYTES: usize = 48 << 10;
+/// A load in the owner's process looks for a hand-over after this many rows. Sorting alone would not notice one.
+const CHECK_OWNER_ROWS: u64 = 1024;
 
 /// A load under way. Its methods are those of [`Ingest`]. Dropping it leaves nothing.
 pub struct Load<'b>(Kind<'b>);
@@ -150,6 +152,11 @@ impl Load<'_> {
         let load = match &mut self.0 {
             Kind::Local(ingest) => return ingest.push(key, row, interrupt),
             Kind::Own(load) => {
+                if load.rows.ingest.rows().is_multiple_of(CHECK_OWNER_ROWS)
+                    && load.call.has_lost_owner()
+                {
+                    return Err(Error::WriterCrashed);
+                }
                 let pushed = load.rows.push(key, row, interrupt);
                 return pushed
                     .map_err(|error| unless_lost(&load.call, error, Error::WriterCrashed));
@@ -212,9 +219,11 @@ impl Own<'_> {
             return Err(Error::WriterCrashed);
         }
         let unused = self.member.engine().give_up_range(self.table.id);
+        let tell = |phase, rows, bytes| self.call.has_lost_owner() || tell(phase, rows, bytes);
+        let gives_up = || self.call.has_lost_owner() || interrupt();
         let loaded = self
             .rows
-            .finish(self.call.cluster(), unused, tell, interrupt);
+            .finish(self.call.cluster(), unused, &tell, &gives_up);
         let loaded = loaded.map_err(|error| unless_lost(&self.call, error, Error::CallUnknown))?;
         drop(self.call);
         catch_up_after_write(self.member, interrupt)?;
@@ -225,7 +234,7 @@ impl Own<'_> {
 /// The error of a call, or `lost` if its owner has left: the member itself is still open then.
 #[cold]
 fn unless_lost(call: &OwnCall, error: Error, lost: Error) -> Error {
-    match call.has_lost_owner() && !matches!(error, Error::Interrupted) {
+    match call.has_lost_owner() {
         true => lost,
         false => error,
     }

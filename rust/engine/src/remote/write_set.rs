@@ -1,6 +1,5 @@
 //! A transaction as it travels from a follower to the sequencer.
 
-use std::borrow::Cow;
 use std::convert::Infallible;
 use std::sync::Arc;
 
@@ -107,7 +106,14 @@ impl From<Vec<ListedTable>> for SetRows {
 
 impl Serialize for SetRows {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        self.listed().serialize(to)
+        match self {
+            SetRows::Listed(tables) => tables.serialize(to),
+            SetRows::Shared(tables, rows) => to.collect_seq(
+                tables
+                    .iter()
+                    .map(|table| list(rows.of(table.id), table.clone())),
+            ),
+        }
     }
 }
 
@@ -122,16 +128,6 @@ impl SetRows {
                     .map(|table| list(txn.writes.of(table.id), table))
                     .collect(),
             ),
-        }
-    }
-
-    fn listed(&self) -> Cow<'_, [ListedTable]> {
-        match self {
-            SetRows::Listed(tables) => Cow::Borrowed(tables),
-            SetRows::Shared(tables, rows) => tables
-                .iter()
-                .map(|table| list(rows.of(table.id), table.clone()))
-                .collect(),
         }
     }
 }
@@ -186,8 +182,12 @@ impl WriteSet {
 
     /// Whether it has this many rows, or as many KiB.
     pub fn reaches(&self, size: usize) -> bool {
+        let tables = match &self.rows {
+            SetRows::Listed(tables) => tables,
+            SetRows::Shared(_, rows) => return rows.size() >= size,
+        };
         let (mut rows, mut bytes) = (0, 0);
-        self.rows.listed().iter().flat_map(|(_, of)| of).any(|row| {
+        tables.iter().flat_map(|(_, of)| of).any(|row| {
             (rows, bytes) = (rows + 1, bytes + row.change.bytes());
             rows.max(bytes >> 10) >= size
         })

@@ -106,6 +106,11 @@ pub(crate) struct SharedRows {
 }
 
 impl SharedRows {
+    /// The number of its changes, or of its KiB if those are more.
+    pub fn size(&self) -> usize {
+        self.rows.len().max((self.bytes >> 10) as usize)
+    }
+
     /// See [`Writes::of`].
     pub fn of(&self, object: ObjectId) -> impl Iterator<Item = (&KeyBuf, &Write)> {
         rows_of(&self.rows, object)

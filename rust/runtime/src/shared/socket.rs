@@ -398,9 +398,9 @@ impl Outbox {
         self.queue.lock().diverted.is_some()
     }
 
-    /// As [`Outbox::push`] after [`Outbox::is_diverted`], without encoding the update.
-    pub fn push_diverted(&self, update: Update) -> usize {
-        let size = postcard::serialize_with_flavor(&update, Size::default());
+    /// As [`Outbox::push`] after [`Outbox::is_diverted`], without encoding the update. `size` is that of its frame, if it has one.
+    pub fn push_diverted(&self, update: Update, size: Option<usize>) -> usize {
+        let size = size.or_else(|| postcard::serialize_with_flavor(&update, Size::default()).ok());
         let mut queue = self.queue.lock();
         let keep = |diverted: &mut Diverted| diverted.keep(Kept::Feed(update), size.unwrap_or(0));
         queue.diverted.as_mut().map_or(0, keep)

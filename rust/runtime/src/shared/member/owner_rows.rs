@@ -53,10 +53,10 @@ impl OwnerRows {
         };
         scan.job = job;
         Ok(
-            connect(core, &scan, false, interrupt)?.map(|first| OwnerRows {
+            connect(core, &scan, false, interrupt)?.map(|reading| OwnerRows {
                 scan,
                 counted: Mutex::new(Some(counted)),
-                idle: Mutex::new(vec![first]),
+                idle: Mutex::new(vec![reading]),
             }),
         )
     }

@@ -195,7 +195,10 @@ impl Subscriber for Hub {
         let mut update = Some(update);
         for peer in &feed.peers {
             let waiting = match update.take_if(|_| peer.outbox.is_diverted()) {
-                Some(update) => Some(peer.outbox.push_diverted(update)),
+                Some(update) => Some(
+                    peer.outbox
+                        .push_diverted(update, frame.as_deref().map(Vec::len)),
+                ),
                 None => frame.clone().map(|frame| peer.queue(frame)),
             };
             // Nobody may continue without the update.
