@@ -283,6 +283,7 @@ impl<V: Volume> Engine<V> {
             *guest.watch.lock() = Some(watch);
         }
         keys.extend(&set.read_keys);
+        keys.sort_unstable();
         let bound = |key: &Option<Vec<u8>>| key.as_deref().map(KeyBuf::from_slice);
         let ranges = set.read_ranges.iter();
         txn.forwarded = Some(Box::new(Forwarded {

@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use aurora_page::{LeafRef, Lsn, ObjectId, Page, PageId, VolumeId};
+use aurora_page::{LeafRef, Lsn, ObjectId, Page, PageId, PageKind, VolumeId};
 use aurora_proto::{Numbered, Refused, Volume};
 use aurora_redo::{Mtr, MtrRecord, Op, Prev, Record, RowsRef, apply_op};
 use rustc_hash::FxHashMap;
@@ -85,6 +85,11 @@ impl Built {
     /// The pages as it has left them.
     pub fn pages(&self) -> impl Iterator<Item = &Page> {
         self.drafts.values().map(|draft| &draft.page)
+    }
+
+    /// `None` for a page that it has not changed.
+    pub fn kind_of(&self, page: PageId) -> Option<PageKind> {
+        self.drafts.get(&page).map(|draft| draft.page.kind())
     }
 
     /// Divides it into `count` MTRs. `part_of` names the one that gets a page with all its records.

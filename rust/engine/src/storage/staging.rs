@@ -1,17 +1,17 @@
-//! Logs the new pages of a large commit ahead of it, one extent in each MTR.
+//! Logs the new pages of a large commit ahead of it, a few in each MTR.
 //!
 //! Commits become durable in the order of their LSNs, so every later commit waits for an MTR of 24 MB. But most of such an
 //! MTR fills new pages, which nobody can reach until an older page points to them:
 //!
 //! ```text
-//!   extent 7 | other commits | extent 8 | other commits | ... | the older pages, and the link of extents 7, 8, ...
+//!   8 new pages | other commits | 8 new pages | other commits | ... | the older pages, and the link of the new extents
 //! ```
 //! A staged extent is marked as those of a bulk load are. If the last MTR never comes, the sweep frees it. The sweep cannot
 //! take it sooner, because it waits while a large commit has claims.
 
 use std::collections::VecDeque;
 
-use aurora_page::{ExtentState, Geometry, LeafRef, PageId, PageKind, VolumeId};
+use aurora_page::{ExtentState, Geometry, LeafRef, ObjectId, PageId, PageKind, VolumeId};
 use aurora_redo::Op;
 use rustc_hash::FxHashMap;
 
@@ -24,10 +24,15 @@ use crate::storage::mtr::{Built, Work};
 
 /// The load to which staged extents belong.
 const STAGING_LOAD: u32 = u32::MAX;
+/// The most pages in a stage: 256 KiB with the default page size.
+const STAGE_PAGES: u32 = 8;
 
-/// The new leaves and overflow pages of one extent.
+/// Some new leaves and overflow pages of one extent.
 pub(crate) struct Stage {
-    reservation: Reservation,
+    object: ObjectId,
+    pub extent: u64,
+    /// A bit for each of its pages in the extent.
+    bits: u64,
     built: Built,
 }
 
@@ -54,7 +59,7 @@ impl Deferred {
         (geometry, origin): (&Geometry, VolumeId),
         min_bytes: u64,
     ) -> VecDeque<Stage> {
-        let mut fresh: Vec<_> = self
+        let fresh: Vec<_> = self
             .reservations
             .iter_mut()
             .filter(|it| can_stage(it))
@@ -66,40 +71,56 @@ impl Deferred {
         if pages * (geometry.page_bytes as u64) < min_bytes {
             return VecDeque::new();
         }
-        let by_extent: FxHashMap<u64, usize> = fresh.iter().map(|it| it.extent).zip(0..).collect();
-        let mut by_page = FxHashMap::default();
-        for page in built.pages() {
-            if matches!(page.kind(), PageKind::Leaf | PageKind::Overflow)
-                && let Some(extent) = geometry.extent_of(page.id())
-                && let Some(&stage) = by_extent.get(&extent)
-            {
-                fresh[stage].staged |= 1 << (page.id().0 - geometry.page_range(extent).start);
-                by_page.insert(page.id(), stage);
+        let mut stages: VecDeque<Stage> = VecDeque::new();
+        let mut stage_of = FxHashMap::default();
+        for reservation in fresh {
+            let (object, extent) = (reservation.object, reservation.extent);
+            for (bit, page) in geometry.page_range(extent).map(PageId).enumerate() {
+                if !matches!(
+                    built.kind_of(page),
+                    Some(PageKind::Leaf | PageKind::Overflow)
+                ) {
+                    continue;
+                }
+                if reservation.staged.count_ones().is_multiple_of(STAGE_PAGES) {
+                    stages.push_back(Stage {
+                        object,
+                        extent,
+                        bits: 0,
+                        built: Built::default(),
+                    });
+                }
+                let last = stages.len() - 1;
+                stages[last].bits |= 1 << bit;
+                reservation.staged |= 1 << bit;
+                stage_of.insert(page, last);
             }
         }
-        let rest = fresh.len();
-        let part_of = |page| by_page.get(&page).copied().unwrap_or(rest);
+        let rest = stages.len();
+        let part_of = |page| stage_of.get(&page).copied().unwrap_or(rest);
         let mut parts = std::mem::take(built).split(origin, rest + 1, part_of);
         *built = parts.swap_remove(rest);
-        (fresh.into_iter().zip(parts))
-            .filter(|(reservation, _)| reservation.staged != 0)
-            .map(|(&mut reservation, built)| Stage { reservation, built })
-            .collect()
+        for (stage, part) in stages.iter_mut().zip(parts) {
+            stage.built = part;
+        }
+        stages
     }
 }
 
 impl Edit<'_> {
     /// Fills an empty MTR with a stage. The stage is kept, because the MTR may have to be made again.
-    pub fn log_stage(&mut self, Stage { reservation, built }: &Stage) -> Attempt<()> {
-        self.work.resume(built.clone());
-        let run = Run {
-            load: STAGING_LOAD,
-            ..Run::linked(reservation.extent, 1)
-        };
-        self.restore_map_of(run.first)?;
-        self.set_run(run, reservation.object, ExtentState::Loading)?;
-        self.list_run(reservation.object, run)?;
-        self.mark_all_used(run.first, reservation.staged)
+    pub fn log_stage(&mut self, stage: &Stage) -> Attempt<()> {
+        self.work.resume(stage.built.clone());
+        if self.extent(stage.extent)?.state == ExtentState::Free {
+            let run = Run {
+                load: STAGING_LOAD,
+                ..Run::linked(stage.extent, 1)
+            };
+            self.restore_map_of(stage.extent)?;
+            self.set_run(run, stage.object, ExtentState::Loading)?;
+            self.list_run(stage.object, run)?;
+        }
+        self.mark_all_used(stage.extent, stage.bits)
     }
 }
 

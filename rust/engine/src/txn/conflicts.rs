@@ -67,6 +67,9 @@ pub(crate) struct Conflicts {
     load_watches: Vec<LoadWatch>,
 }
 
+/// From this many old notes on, it is cheaper to index the others again.
+const BULK_TRIM_MIN: usize = 4096;
+
 /// Commits whose writer a follower remembers.
 const WRITERS_MAX: usize = 4096;
 
@@ -292,6 +295,20 @@ impl Conflicts {
         watch.keys.replace(BTreeSet::new())
     }
 
+    /// Whether none of these keys has changed since a snapshot that the index covers. It walks the shorter list.
+    pub fn are_unchanged(&self, sorted_hashes: &[u64], snapshot: Lsn) -> bool {
+        let first = self.log.partition_point(|(lsn, _)| *lsn <= snapshot);
+        if self.log.len() - first < sorted_hashes.len() {
+            return self
+                .log
+                .range(first..)
+                .all(|(_, hash)| sorted_hashes.binary_search(hash).is_err());
+        }
+        sorted_hashes
+            .iter()
+            .all(|hash| self.since(*hash, snapshot) == Verdict::Unchanged)
+    }
+
     /// A commit at `lsn` changed these keys.
     pub fn note(&mut self, keys: &ChangedKeys, lsn: Lsn) {
         for TreeKey(table, key) in &keys.rows {
@@ -327,6 +344,15 @@ impl Conflicts {
 
     /// No snapshot below `oldest` is open or will be.
     pub fn trim(&mut self, oldest: Lsn) {
+        // Removing the notes of a large commit one by one would hold up the next commit.
+        let bulk = BULK_TRIM_MIN.max(self.log.len() / 4 * 3);
+        if self.log.get(bulk).is_some_and(|(lsn, _)| *lsn <= oldest) {
+            let last = self.log.partition_point(|(lsn, _)| *lsn <= oldest) - 1;
+            self.log.drain(..last);
+            self.newest.clear();
+            self.newest
+                .extend(self.log.iter().map(|(lsn, hash)| (*hash, *lsn)));
+        }
         while self.log.front().is_some_and(|(lsn, _)| *lsn <= oldest) {
             self.trimmed = self.drop_oldest();
         }
@@ -403,6 +429,27 @@ mod tests {
                 high.map(key).as_ref(),
                 Lsn(snapshot),
             )
+        }
+    }
+
+    #[test]
+    fn trimming_a_large_commit_keeps_the_later_notes() {
+        let mut conflicts = Conflicts::new(1 << 20, Lsn::NONE);
+        (0..2 * BULK_TRIM_MIN).for_each(|key| conflicts.note_key(key as u8, 5));
+        conflicts.note_key(255, 6);
+        conflicts.trim(Lsn(5));
+        assert_eq!((conflicts.log.len(), conflicts.newest.len()), (1, 1));
+        assert!(conflicts.covers(Lsn(5)) && !conflicts.covers(Lsn(4)));
+        for keys in [&[1][..], &[255], &[1, 2, 3], &[1, 255, 3]] {
+            let mut hashes: Vec<_> = keys
+                .iter()
+                .map(|key| key_hash(ObjectId(1), &[*key]))
+                .collect();
+            hashes.sort_unstable();
+            assert_eq!(
+                conflicts.are_unchanged(&hashes, Lsn(5)),
+                !keys.contains(&255)
+            );
         }
     }
 

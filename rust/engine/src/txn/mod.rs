@@ -345,7 +345,7 @@ pub(crate) struct Applied {
 pub(crate) struct Forwarded {
     /// The follower has validated the transaction against every commit up to here.
     pub validated: Lsn,
-    /// The hashes of the keys that it wrote, and at SERIALIZABLE of those that it read.
+    /// The sorted hashes of the keys that it wrote, and at SERIALIZABLE of those that it read.
     pub keys: Vec<u64>,
     pub ranges: Vec<(ObjectId, Option<KeyBuf>, Option<KeyBuf>)>,
     /// The token under which the commit's time is stored [17].

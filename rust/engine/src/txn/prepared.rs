@@ -19,7 +19,11 @@ pub(crate) struct Prepared {
     pub stages: VecDeque<Stage>,
     /// The end of the last stage that is logged.
     pub staged_to: Lsn,
-    /// The leaves of that stage which have no record in `built` yet.
+    /// The end of the last stage that must be durable before the next is logged.
+    pub awaited: Lsn,
+    /// Whether no other MTR has come since the build began.
+    pub is_alone: bool,
+    /// The leaves of the last stage which have no record in `built` yet.
     pub untouched: Vec<PageId>,
     /// The commit's own MTR. The other fields complete it.
     pub built: Built,

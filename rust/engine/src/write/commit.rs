@@ -225,15 +225,15 @@ impl<V: Volume> Engine<V> {
         at: Lsn,
     ) -> Attempt<()> {
         let snapshot = forwarded.validated;
-        let key = |hash: &u64| conflicts.since(*hash, snapshot);
         let range = |(tree, low, high): &(ObjectId, Option<KeyBuf>, Option<KeyBuf>)| {
             conflicts.range_since(*tree, low.as_ref(), high.as_ref(), snapshot)
         };
-        let mut verdicts =
-            (forwarded.keys.iter().map(key)).chain(forwarded.ranges.iter().map(range));
+        let mut verdicts = forwarded.ranges.iter().map(range);
         let is_valid = conflicts.covers(snapshot)
             && self.feed.catalog_changed() <= snapshot
-            && (snapshot >= at || verdicts.all(|verdict| verdict == Verdict::Unchanged));
+            && (snapshot >= at
+                || conflicts.are_unchanged(&forwarded.keys, snapshot)
+                    && verdicts.all(|verdict| verdict == Verdict::Unchanged));
         match is_valid {
             true => Ok(()),
             false => Err(EngineError::SnapshotTooOld {

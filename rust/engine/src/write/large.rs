@@ -86,6 +86,8 @@ impl<V: Volume> Engine<V> {
             claims,
             stages,
             staged_to: Lsn::NONE,
+            awaited: Lsn::NONE,
+            is_alone: self.published() == edit.at,
             untouched: Vec::new(),
             built,
             deferred: edit.deferred,
@@ -133,20 +135,29 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Logs each stage once the one before is durable, so that another commit waits for one stage at most.
+    /// While no other commit comes, it waits only once for each extent, which saves syncs.
     fn log_stages(&self, prepared: &mut Prepared, now_us: i64) -> Attempt<()> {
         loop {
             self.touch_staged_leaves(prepared)?;
-            if self.volume.vdl() < prepared.staged_to {
-                return Err(Stop::WaitLsn(prepared.staged_to));
+            if self.volume.vdl() < prepared.awaited {
+                return Err(Stop::WaitLsn(prepared.awaited));
             }
             let Some(stage) = prepared.stages.front() else {
                 return Ok(());
             };
+            prepared.is_alone &= [Lsn::NONE, self.published()].contains(&prepared.staged_to);
             let log = |edit: &mut Edit<'_>, _: &_| edit.log_stage(stage);
             self.mutate(Turn::Large, now_us, log, |_, lsn, _| {
                 prepared.staged_to = lsn
             })?;
             prepared.untouched.extend(stage.leaves());
+            let ends_extent = prepared
+                .stages
+                .get(1)
+                .is_none_or(|next| next.extent != stage.extent);
+            if ends_extent || !prepared.is_alone {
+                prepared.awaited = prepared.staged_to;
+            }
             prepared.stages.pop_front();
             if !self.renew_claims(&prepared.claims, prepared.staged_to) {
                 return Err(Stop::WaitCommit);

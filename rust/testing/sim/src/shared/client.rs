@@ -168,6 +168,10 @@ impl Client<'_> {
         }
         // If the process is killed now, nobody learns the outcome.
         self.record(|noted| noted.committed = None);
+        // As in the owner's process, where the sequencer takes the buffer itself.
+        if txn.changes().is_multiple_of(2) {
+            txn.share_writes();
+        }
         member
             .forward(txn)
             .await
