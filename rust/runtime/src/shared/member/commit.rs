@@ -105,7 +105,8 @@ impl Member {
         let (mut commits, mut held) = (core.commits.lock(), None);
         let checked = self.check_writable();
         let checked = checked.and_then(|()| core.check_owner(&core.link.lock()));
-        match (checked, core.sender.direct_route()) {
+        let is_large = core.instance.is_large(&txn) && !txn.has_drafts();
+        match (checked, core.sender.direct_route(is_large)) {
             (Ok(()), Some(route)) => {
                 txn.share_writes();
                 let request = commits.prepare(core, txn, token, progress.clone());

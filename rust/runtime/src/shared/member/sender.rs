@@ -49,8 +49,13 @@ impl Sender {
     }
 
     /// The present link, if a thread may serve its own commit on it now.
-    pub fn direct_route(&self) -> Option<Arc<Route>> {
-        let is_direct = |route: &&Arc<Route>| route.own.as_ref().is_some_and(OwnLink::is_direct);
+    pub fn direct_route(&self, is_large: bool) -> Option<Arc<Route>> {
+        let is_direct = |route: &&Arc<Route>| {
+            route
+                .own
+                .as_ref()
+                .is_some_and(|own| own.is_direct(is_large))
+        };
         self.0.read().as_ref().filter(is_direct).cloned()
     }
 }
@@ -58,7 +63,7 @@ impl Sender {
 impl LockChannel for Sender {
     fn send(&self, request: LockRequest) {
         if let Some(route) = &*self.0.read() {
-            match route.own.as_ref().filter(|own| own.is_direct()) {
+            match route.own.as_ref().filter(|own| own.is_direct(false)) {
                 Some(own) => own.serve_lock(request),
                 None => route.send(&ToOwner::Lock(request)),
             }

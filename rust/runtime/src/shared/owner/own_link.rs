@@ -25,7 +25,7 @@ use crate::util::interrupt::Interrupt;
 pub(in crate::shared) struct OwnLink {
     server: Weak<Server>,
     peer: Weak<Peer>,
-    /// In a distributed cluster only free locks are taken by a call: the network outweighs the rest.
+    /// In a distributed cluster only free locks and large commits skip the socket: the network outweighs the rest.
     serves_requests: bool,
     /// The lock requests and commits that went into the socket.
     sent: AtomicU64,
@@ -54,13 +54,15 @@ impl OwnLink {
     }
 
     /// Whether a request may skip the socket now.
-    pub fn is_direct(&self) -> bool {
-        let is_idle = |peer: Arc<Peer>| {
-            let served = peer.served.load(Ordering::Acquire);
-            served == self.sent.load(Ordering::Acquire)
+    ///
+    /// A large commit of rows always does, because its bytes would hold up the link. It has all its locks, so it depends
+    /// on no request that it overtakes.
+    pub fn is_direct(&self, is_large_commit: bool) -> bool {
+        self.peer.upgrade().is_some_and(|peer| {
+            let is_idle = peer.served.load(Ordering::Acquire) == self.sent.load(Ordering::Acquire);
+            (is_large_commit || self.serves_requests && is_idle)
                 && peer.takes_locks.try_read().is_some_and(|takes| *takes)
-        };
-        self.serves_requests && self.peer.upgrade().is_some_and(is_idle)
+        })
     }
 
     /// See [`aurora_engine::Guest::take_directly`].
