@@ -125,6 +125,29 @@ def test_a_count_reads_only_the_pages_of_its_index(session):
     assert plan["Shared Hit Blocks"] + plan["Shared Read Blocks"] < 10
 
 
+BOTH_INDEXES = "SELECT plain FROM t WHERE at <= '2024-01-01 05:00' AND price BETWEEN 29.8 AND 70 ORDER BY at"
+
+
+def test_a_second_index_spares_the_lookups_of_most_rows(session):
+    session.sql("SET aurora_access_paths = force")
+    plan = analyzed(session, BOTH_INDEXES)
+    assert "t_price_idx" in [scan.get("Intersected With") for scan in operators(plan)]
+    assert rows_read(plan) <= FEW
+    assert session.sql(BOTH_INDEXES).to_list() == [(298,), (299,), (300,)]
+
+
+def test_an_intersection_sees_the_changes_of_its_transaction(session):
+    session.sql("SET aurora_access_paths = force")
+    session.sql("UPDATE t SET price = 50 - price WHERE id IN (200, 299)")
+    assert session.sql(BOTH_INDEXES).to_list() == [(200,), (298,), (300,)]
+
+
+def test_a_delete_through_an_index_reads_no_page_for_each_row(session):
+    plan = analyzed(session, "DELETE FROM u WHERE t_id <= 150")
+    assert plan["Shared Hit Blocks"] + plan["Shared Read Blocks"] < FEW
+    assert session.sql("SELECT min(id), min(t_id) FROM u").to_list() == [(300, 151)]
+
+
 def test_a_costly_column_is_computed_only_for_the_rows_within_the_limit(session):
     query = "SELECT (SELECT count(*) FROM u WHERE t_id = t.id) FROM t ORDER BY plain LIMIT 5"
     assert rows_read(analyzed(session, query)) <= ROWS + FEW

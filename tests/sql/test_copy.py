@@ -39,6 +39,14 @@ def test_rows_come_back_from_a_file(db, tmp_path, options, text):
     assert rows(db) == VALUES
 
 
+@pytest.mark.parametrize(("options", "bare"), [("", None), ("(NULL '-')", "N")])
+def test_only_a_whole_field_is_the_null_marker(db, tmp_path, options, bare):
+    fields = ["first", r"\N", r"\Na", r"a\N", r"\\N", "\\\t\\N"]
+    (tmp_path / "t").write_text("".join(f"{field}\n" for field in fields))
+    db.sql(f"COPY t (s) FROM '{tmp_path}/t' {options}")
+    assert [text for _, text, _ in rows(db)] == ["first", bare, "Na", "aN", r"\N", "\tN"]
+
+
 def test_columns_that_are_left_out_get_their_defaults(db, tmp_path):
     db.sql(f"COPY (SELECT ARRAY[n] FROM generate_series(7, 8) n) TO '{tmp_path}/t'")
     db.sql(f"COPY t (a) FROM '{tmp_path}/t'")

@@ -58,6 +58,13 @@ def rows(session: au.SqlSession, mode: str, query: str) -> list[tuple[str | None
         "SELECT id FROM few WHERE id < (SELECT sum(price) FROM t WHERE big = 9223372036854775807 - few.id)",
         "SELECT count(*) FROM t WHERE price > (SELECT avg(price) FROM t)",
         "SELECT id, (SELECT count(*) FROM t WHERE small < few.id) FROM few",
+        "SELECT count(*) FROM t WHERE id = 2 OR EXISTS (SELECT FROM few WHERE few.id + 0 = price)",
+        "SELECT count(*) FROM t WHERE id = 2 OR NOT EXISTS (SELECT FROM few WHERE nullif(few.id, 3) = price)",
+        "SELECT count(*) FROM t WHERE id = 2 OR small NOT IN (SELECT nullif(id, 3) FROM few)",
+        "SELECT count(*) FROM t WHERE id = 2 OR big NOT IN (SELECT id FROM few WHERE name = 'none')",
+        "SELECT count(*) FROM t WHERE id = 2 OR code IN (SELECT ('c' || id)::char(9) FROM few)",
+        "SELECT count(*) FROM t WHERE id > 0 OR small IN (SELECT 1 / (id - 1) FROM few)",
+        "SELECT small IN (SELECT nullif(id, 3) FROM few), count(*) FROM t GROUP BY 1",
     ],
 )
 def test_the_answer_is_the_same_in_every_mode(db, query, has_own_changes):
@@ -97,6 +104,7 @@ def explained(session: au.SqlSession, query: str) -> str:
         ("SELECT FROM few WHERE NOT EXISTS (SELECT FROM t WHERE big = few.id)", "Key Filter: t.big in 3 keys"),
         ("SELECT FROM few WHERE id < (SELECT sum(price) FROM t WHERE big = few.id)", "Key Filter: t.big in 3 keys"),
         ("SELECT day FROM t GROUP BY day HAVING sum(price) > 1000", "having (on the compute node"),
+        ("SELECT count(*) FROM t WHERE big = 2 OR small IN (SELECT id FROM few)", "scan, filter and aggregate"),
     ],
 )
 def test_join_keys_and_having_are_pushed_down(db, query, expected):

@@ -8,7 +8,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `conditions`, `equivalence`, `settle` | rewrites of conditions |
-//! | `facts`, `bounds`, `paths`, `partial`, `access` | what a scan reads |
+//! | `facts`, `bounds`, `paths`, `partial`, `access`, `intersection` | what a scan reads |
 //! | `unnest`, `join`, `join_method` | subqueries as joins, the order of joins and the method of each |
 //! | `order`, `groups`, `union` | sorts and limits; aggregates and DISTINCT; set operations |
 //! | `cost`, `estimate`, `statistics`, `sample` | the numbers on which the choices rest |
