@@ -2,7 +2,7 @@
 //!
 //! The session layer then decides whether the storage nodes or this instance read the pages.
 
-use aurora_datum::{Result, SqlState, Type};
+use aurora_datum::{Datum, Result, SqlState, Type};
 use aurora_engine::RangeSpec;
 use aurora_scan::expr::Expr as Lowered;
 use aurora_session::{Named, Order};
@@ -63,32 +63,40 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
         column: &dyn Fn(Slot) -> Option<SqlColumn>,
     ) -> Result<Option<Lowered>> {
         let mut failure = None;
-        let rows = self.scan.rows as u64;
+        // The keys of a join may leave far fewer rows than the planner expects.
+        let rows = if self.filters.is_empty() {
+            self.scan.rows as u64
+        } else {
+            0
+        };
         let mut compute = |need: Need<'_>| {
-            let (Need::Value(part) | Need::Members(part)) = need;
+            let (Need::Value(part) | Need::Members(part) | Need::Switch(part)) = need;
             let part = part_of(expr, part)
                 .filter(|part| !part.is_volatile() && (self.may_run || !part.has_subquery()))?;
-            if let (Need::Members(_), ExprKind::Subquery(subquery)) = (need, &part.kind) {
-                match self.env.members(subquery) {
-                    Ok(members) => return members,
-                    // No row may need the subquery, and a switch has another way that keeps no rows.
-                    Err(error)
-                        if is_data_exception(&error)
-                            || [SqlState::CARDINALITY_VIOLATION, SqlState::OUT_OF_MEMORY]
-                                .contains(&error.state()) => {}
-                    Err(error) => failure = Some(error),
+            let computed = match (&need, &part.kind) {
+                (Need::Members(_), ExprKind::Subquery(subquery)) => self.env.members(subquery),
+                (Need::Switch(_), ExprKind::Switch(after, first, hashed)) if *after < rows => {
+                    let is_switched = self.env.switch_now(*after, first, hashed);
+                    is_switched.map(|is_switched| is_switched.then_some(Datum::Null))
                 }
-                return None;
-            }
-            match self.env.value(part) {
-                Ok(value) => return Some(value),
+                (Need::Value(_), _) => self.env.value(part).map(Some),
+                _ => return None,
+            };
+            match computed {
+                Ok(value) => return value,
+                // Perhaps no row needs the hashed subquery.
+                Err(error)
+                    if !matches!(need, Need::Value(_))
+                        && (is_data_exception(&error)
+                            || [SqlState::CARDINALITY_VIOLATION, SqlState::OUT_OF_MEMORY]
+                                .contains(&error.state())) => {}
                 // Any other error is raised again, if a row needs this part.
                 Err(error) if part.has_subquery() => failure = Some(error),
                 Err(_) => {}
             }
             None
         };
-        let lowered = lower_with_subqueries(expr, column, rows, &mut compute);
+        let lowered = lower_with_subqueries(expr, column, &mut compute);
         failure.map_or(Ok(lowered), Err)
     }
 

@@ -7,7 +7,7 @@ use super::expression::{Truth, Verdict, membership};
 use super::lock::may_lock;
 use super::operator::{Node, Spool};
 use super::rows::{KeySet, Reservation, Rows, bytes_of, gather, is_identical};
-use crate::plan::{Expr, Quantifier, Slot, SlotSet, Subquery, SubqueryKind};
+use crate::plan::{Expr, ExprKind, Quantifier, Slot, SlotSet, Subquery, SubqueryKind};
 
 /// The size at which a subquery forgets its results. It is also at most this share of the memory limit.
 const MEMO_BYTES_MAX: usize = 16 << 20;
@@ -63,6 +63,26 @@ impl<'p> Env<'_, 'p> {
         };
         self.caches.subqueries.insert(address(subquery), state);
         Ok(members)
+    }
+
+    /// Builds the hash table of a switch before its first row. Returns whether the switch now takes that way.
+    pub fn switch_now(&mut self, after: u64, first: &'p Expr, hashed: &'p Expr) -> Result<bool> {
+        let ExprKind::And(parts) = &hashed.kind else {
+            return Ok(false);
+        };
+        let Some(ExprKind::Subquery(subquery)) = parts.last().map(|part| &part.kind) else {
+            return Ok(false);
+        };
+        if self.caches.switches.get(&address(first)) == Some(&None)
+            || may_lock(&subquery.query.plan)
+        {
+            return Ok(false);
+        }
+        let built = self.members(subquery);
+        self.caches
+            .switches
+            .insert(address(first), built.is_ok().then_some(after));
+        built.map(|_| true)
     }
 
     pub fn subquery(&mut self, subquery: &'p Subquery) -> Result<Datum> {

@@ -32,9 +32,9 @@ pub fn lower(
     column: &dyn Fn(Slot) -> Option<SqlColumn>,
     constant: &mut dyn FnMut(&plan::Expr) -> Option<Datum>,
 ) -> Option<Expr> {
-    lower_with_subqueries(expr, column, 0, &mut |need| match need {
+    lower_with_subqueries(expr, column, &mut |need| match need {
         Need::Value(part) => constant(part),
-        Need::Members(_) => None,
+        Need::Members(_) | Need::Switch(_) => None,
     })
 }
 
@@ -43,19 +43,19 @@ pub(crate) enum Need<'e> {
     Value(&'e plan::Expr),
     /// The values of an uncorrelated subquery after IN, as an array.
     Members(&'e plan::Expr),
+    /// Any value, if this switch takes its second way for all rows.
+    Switch(&'e plan::Expr),
 }
 
-/// As [`lower`], for an expression that the executor would otherwise compute for about so many `rows`.
+/// As [`lower`], for a caller that can run hashed subqueries.
 pub(crate) fn lower_with_subqueries(
     expr: &plan::Expr,
     column: &dyn Fn(Slot) -> Option<SqlColumn>,
-    rows: u64,
     compute: &mut dyn FnMut(Need<'_>) -> Option<Datum>,
 ) -> Option<Expr> {
     let mut lowering = Lowering {
         column,
         compute,
-        rows,
         bound: Vec::new(),
         depth: 0,
         may_overflow: false,
@@ -94,7 +94,6 @@ pub(crate) fn lower_with_subqueries(
 struct Lowering<'a> {
     column: &'a dyn Fn(Slot) -> Option<SqlColumn>,
     compute: &'a mut dyn FnMut(Need<'_>) -> Option<Datum>,
-    rows: u64,
     /// The values of the enclosing `Let`s.
     bound: Vec<(Slot, Lowered)>,
     depth: usize,
@@ -187,7 +186,10 @@ impl Lowering<'_> {
                 let list = self.value_of(list)?;
                 not(self.is_in(value, &list)?)
             }
-            ExprKind::Switch(after, _, hashed) if *after < self.rows => return self.lower(hashed),
+            ExprKind::Switch(_, _, hashed) => {
+                (self.compute)(Need::Switch(expr))?;
+                return self.lower(hashed);
+            }
             ExprKind::Subquery(subquery) => {
                 let [(value, _)] = subquery.equalities()?[..] else {
                     return None;
