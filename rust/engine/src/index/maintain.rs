@@ -73,6 +73,7 @@ impl<'t> Derived<'t> {
                 let entry = seen.entries.get(reference.index)?.as_ref()?;
                 reference.parent_values(entry)
             };
+            // `after` comes first, because the entries of a deleted row may lack their values.
             if table.enforces_foreign_keys
                 && let Some(values) = of(&after)
                 && of(&before).as_ref() != Some(&values)

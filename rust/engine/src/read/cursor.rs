@@ -92,7 +92,7 @@ impl Block {
         self.rows.len()
     }
 
-    /// Whether there are none. Cursors give no such blocks.
+    /// Whether there are none. Only an intersected index cursor gives such blocks.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }

@@ -37,29 +37,10 @@ pub(super) fn key_in_slots(
 /// Locks a row and writes it to `slots`. Returns its read point, or `None` if it is gone or was skipped.
 pub(super) fn lock_row(
     env: &mut Env<'_, '_>,
-    target: (&SqlTable, &[Slot]),
-    key: &[u8],
-    how: (LockMode, LockWaiting),
-) -> Result<Option<Lsn>> {
-    lock_row_known_at(env, target, key, how, None)
-}
-
-/// As [`lock_row`], but `slots` stay as they are if the read point is the one at which the caller has read all that it needs.
-/// With such a read point, the lock is exclusive and waits.
-pub(super) fn lock_row_known_at(
-    env: &mut Env<'_, '_>,
     (table, slots): (&SqlTable, &[Slot]),
     key: &[u8],
     how: (LockMode, LockWaiting),
-    known_at: Option<Lsn>,
 ) -> Result<Option<Lsn>> {
-    if let Some(seen) = known_at
-        && env.at_newest(|env| {
-            env.step(|engine, txn| engine.lock_seen(txn, table.table(), key, seen))
-        })?
-    {
-        return Ok(known_at);
-    }
     let (row, at) = env.at_newest(|env| {
         env.step(|engine, txn| {
             Ok((
@@ -69,10 +50,30 @@ pub(super) fn lock_row_known_at(
         })
     })?;
     let Some(row) = row else { return Ok(None) };
-    if known_at != Some(at) {
-        env.decode(table, (&row, at), slots.iter().copied().enumerate())?;
-    }
+    env.decode(table, (&row, at), slots.iter().copied().enumerate())?;
     Ok(Some(at))
+}
+
+/// As [`lock_row`] for update, but `slots` stay as they are if the read point is still the one at which the row was `seen`.
+pub(super) fn lock_seen_row(
+    env: &mut Env<'_, '_>,
+    target: (&SqlTable, &[Slot]),
+    key: &[u8],
+    seen: Lsn,
+) -> Result<Option<Lsn>> {
+    let (table, how) = (target.0.table(), (LockMode::Exclusive, LockWaiting::Wait));
+    let is_there = env.at_newest(|env| {
+        env.step(|engine, txn| {
+            Ok(engine.lock_seen(txn, table, key, seen)?
+                || txn.snapshot() == seen
+                    && engine.get_locked(txn, table, key, how)?.is_some()
+                    && txn.snapshot() == seen)
+        })
+    })?;
+    match is_there {
+        true => Ok(Some(seen)),
+        false => lock_row(env, target, key, how),
+    }
 }
 
 /// Whether a locked row still meets the conditions. `read` has the slots and the values with which it met them.

@@ -15,7 +15,7 @@ use super::key_filter::KeyFilter;
 use super::key_ranges::{Interval, group_of, intervals, pieces_of};
 use super::operator::Operator;
 use super::pushed::PushedRows;
-use super::rows::KeySet;
+use super::rows::{KeySet, Reservation};
 use super::scan_method::starts_pushed;
 use super::tally::Tally;
 use crate::error::is_data_exception;
@@ -36,6 +36,8 @@ pub(super) struct TableScan<'p> {
     tally: Tally<'p>,
     /// The rows that have failed the conditions, in all runs.
     rejected: usize,
+    /// The memory of the reader's `wanted`.
+    reserved: Option<Reservation<'p>>,
 }
 
 /// Reads through the engine, one leaf or one key at a time.
@@ -86,6 +88,7 @@ impl<'p> TableScan<'p> {
             reader: ForkSafe::new(Reader::default()),
             given: None,
             rejected: 0,
+            reserved: None,
             is_tested: Vec::new(),
         }
     }
@@ -113,7 +116,8 @@ impl<'p> TableScan<'p> {
                     && self.rejected == second.after_rows
                     && !reader.gives_entries
                 {
-                    reader.wanted = rows_of(env, scan, second)?.map(Arc::new);
+                    let reserved = self.reserved.insert(Reservation::new(&env.run.memory));
+                    reader.wanted = rows_of(env, scan, second, reserved)?.map(Arc::new);
                 }
                 continue;
             }

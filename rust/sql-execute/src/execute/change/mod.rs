@@ -16,7 +16,7 @@ use rustc_hash::FxHashSet;
 pub(super) use compound::{Compound, is_compound, run_compound};
 
 use super::env::{Env, Run};
-use super::lock::{key_in_slots, lock_row, lock_row_known_at, still_passes};
+use super::lock::{key_in_slots, lock_row, lock_seen_row, still_passes};
 use super::operator::Node;
 use super::rows::{Reservation, Rows, bytes_of, is_identical, restore};
 use super::write::{Write, apply_all, check_row, number_row, stored_value, with_failing_row};
@@ -342,8 +342,11 @@ impl<'p> Changer<'p> {
         };
         let needs_only_key = matches!(self.change.kind, ChangeKind::Delete { .. })
             && self.change.returning.is_empty();
-        let (target, known_at) = ((self.table, self.slots), needs_only_key.then_some(read_at));
-        let Some(at) = lock_row_known_at(env, target, &key, FOR_UPDATE, known_at)? else {
+        let locked = match needs_only_key {
+            true => lock_seen_row(env, (self.table, self.slots), &key, read_at)?,
+            false => lock_row(env, (self.table, self.slots), &key, FOR_UPDATE)?,
+        };
+        let Some(at) = locked else {
             return self.note_missing(env, read_at).map(|()| None);
         };
         if at != read_at && !still_passes(env, recheck, (&self.change.source.slots, row))? {
