@@ -133,6 +133,16 @@ def test_an_error_in_unread_rows_waits_for_their_reader(wire):
     assert wire.ask(execute("p"), SYNC)[-2:] == ["ERROR 22012", "Z E"]
 
 
+@pytest.mark.parametrize("cut", [1, 3, 5, 6, 10])
+def test_the_data_of_a_copy_may_arrive_in_any_pieces(wire, cut):
+    wire.ask(query("begin; create table u (a int)"))
+    parts = [message("d", part) for part in (b"1\n", b"", b"2", b"0\n" + b"0\n" * 9000)]
+    data = b"".join([*parts, FLUSH, message("d", b"300\n"), message("c")])
+    wire.ask(query("copy u from stdin"), data[:cut], until="G")
+    assert wire.ask(data[cut:]) == ["C COPY 9003", "Z T"]
+    assert wire.ask(query("select sum(a) from u"))[1] == "D 321"
+
+
 def test_a_copy_that_waits_for_data_times_out(wire):
     wire.ask(query("begin; create table u (a int); set local statement_timeout = 50"))
     assert wire.ask(query("copy u from stdin"))[-2:] == ["ERROR 57014", "Z E"]
