@@ -226,6 +226,8 @@ impl<V: Volume> Engine<V> {
             .map_err(|error| self.with_writer(error))?;
         match txn.writes.table(table.id) {
             Some(written) => same_definition(written, table)?,
+            // A statement locks all its rows before its first write, and the first lock has checked this.
+            None if txn.locks.has_table((table.id, table.since)) => {}
             None if txn.writes.is_empty() => self.check_takes_changes(txn, &table.name)?,
             None => {}
         }
