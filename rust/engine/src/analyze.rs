@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{DataType, KeyBuf, Lsn, Value, ValueRef, encode_part, encode_value};
+use aurora_page::{DataType, KeyBuf, LeafRef, Lsn, Value, ValueRef, encode_part, encode_value};
 use aurora_proto::Volume;
 use datasketches::hll::{HllSketch, HllType};
 
@@ -104,7 +104,7 @@ impl Counter {
         if is_long || self.data_type == DataType::Json {
             return;
         }
-        let owned = || (self.key.clone(), value.to_owned());
+        let owned = || (KeyBuf::from_slice(&self.key), value.to_owned());
         match &mut self.bounds {
             None => self.bounds = Some([owned(), owned()]),
             Some([least, greatest]) => {
@@ -171,7 +171,24 @@ impl<V: Volume> Engine<V> {
             counts.counted(analysis.table.id, analysis.rows, &analysis.counts);
             return Ok(false);
         };
-        if !analysis.columns.is_empty() {
+        if let Some((page, ranks)) = block.leaf() {
+            let leaf = LeafRef::new(page)?;
+            for (column, counter) in analysis
+                .columns
+                .iter_mut()
+                .enumerate()
+                .take(leaf.column_count())
+            {
+                let mut last = ValueRef::Null;
+                for value in ranks.clone().map(|rank| leaf.value_at(rank, column)) {
+                    // A repeated value changes neither the sketch nor the bounds.
+                    if value.is_null() || !value.is_identical(last) {
+                        counter.count(value);
+                        last = value;
+                    }
+                }
+            }
+        } else if !analysis.columns.is_empty() {
             for row in block.rows()? {
                 row.for_each(|column, value| analysis.columns[column].count(value))?;
             }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::{Column, KeyBuf, Value, ValueRef, encode_part};
+use aurora_page::{Column, KeyBuf, LeafRef, Value, ValueRef, encode_part};
 use aurora_proto::Volume;
 use smallvec::SmallVec;
 
@@ -12,7 +12,7 @@ use crate::constraint_build::row_breaks;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::index::maintain::long_value;
-use crate::read::cursor::{Cursor, RangeSpec};
+use crate::read::cursor::{Block, Cursor, RangeSpec};
 use crate::schema::constraints::{Check, Reference, check_values};
 use crate::schema::evolve::NewRule;
 use crate::schema::index::{Entry, Index};
@@ -46,6 +46,14 @@ impl RowScan {
         }
     }
 
+    fn next_block<V: Volume>(&mut self, engine: &Engine<V>, txn: &Txn) -> Attempt<Option<Block>> {
+        let cursor = match &mut self.cursor {
+            Some(cursor) => cursor,
+            none => none.insert(engine.range(txn, &self.tree, RangeSpec::default())?),
+        };
+        cursor.next_block(engine)
+    }
+
     /// Visits rows.
     pub fn step<V: Volume>(
         &mut self,
@@ -54,11 +62,7 @@ impl RowScan {
         mut visit: impl FnMut(&RowView) -> Attempt<()>,
     ) -> Attempt<bool> {
         if self.rows.is_empty() {
-            let cursor = match &mut self.cursor {
-                Some(cursor) => cursor,
-                none => none.insert(engine.range(txn, &self.tree, RangeSpec::default())?),
-            };
-            let Some(block) = cursor.next_block(engine)? else {
+            let Some(block) = self.next_block(engine, txn)? else {
                 return Ok(false);
             };
             self.rows = block.rows()?.into();
@@ -70,7 +74,7 @@ impl RowScan {
         Ok(true)
     }
 
-    /// Adds the entries of rows to `entries`.
+    /// Adds the entries of rows to `entries`, in no order.
     pub fn index<V: Volume>(
         &mut self,
         engine: &Engine<V>,
@@ -78,12 +82,28 @@ impl RowScan {
         index: &Index,
         entries: &mut EncodedRows,
     ) -> Attempt<bool> {
-        let table = self.tree.clone();
+        let (table, schema) = (self.tree.clone(), &index.tree.schema);
+        if self.rows.is_empty() {
+            let Some(block) = self.next_block(engine, txn)? else {
+                return Ok(false);
+            };
+            if let Some((page, ranks)) = block.leaf() {
+                let (leaf, mut values) = (LeafRef::new(page)?, SmallVec::new());
+                for slot in ranks.map(|rank| leaf.slot(rank)) {
+                    let value =
+                        |column| (column < leaf.column_count()).then(|| leaf.value(slot, column));
+                    match index.plain_entry(value, &mut values) {
+                        Some(key) => entries.push(schema, key, values.iter().copied()),
+                        None => self.rows.push_back(RowView::stored(page.clone(), slot)),
+                    }
+                }
+            } else {
+                self.rows = block.rows()?.into();
+            }
+            return Ok(true);
+        }
         self.step(engine, txn, |row| {
-            let (schema, mut values) = (&index.tree.schema, SmallVec::new());
-            if let Some(key) = index.plain_entry(|column| row.value(column).ok(), &mut values) {
-                entries.push(schema, key, values.iter().copied());
-            } else if let Some(entry) = engine.entry_of(txn, &table, index, row)? {
+            if let Some(entry) = engine.entry_of(txn, &table, index, row)? {
                 entries.push(schema, entry.key, entry.values.iter().map(Value::as_ref));
             }
             Ok(())

@@ -109,7 +109,7 @@ impl Load {
     pub fn push_within_leaf(&mut self, key: &KeyBuf, row: &[u8]) -> bool {
         let (tree, mut number) = (&mut self.trees[0], self.number);
         let is_pushed = self.state == State::Building
-            && (tree.takes_as_it_is(row) || tree.takes_after_a_look(row, &mut number))
+            && (tree.takes_as_it_is(row) || tree.takes_after_a_look(key, row, &mut number))
             && tree.last_key.as_ref().is_some_and(|last| last < key)
             && tree.builder.push_within_leaf(&tree.table, key, row);
         if is_pushed {

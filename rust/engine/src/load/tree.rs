@@ -79,22 +79,26 @@ impl Tree {
 
     /// The same for a row whose values have to be looked at: they pass the checks, and have their auto-increment value.
     /// That raises `number`.
-    pub fn takes_after_a_look(&self, row: &[u8], number: &mut Option<i64>) -> bool {
+    pub fn takes_after_a_look(&self, key: &[u8], row: &[u8], number: &mut Option<i64>) -> bool {
+        match self.table.number_of(key, row) {
+            None if self.table.auto.is_some() => return false,
+            own => *number = (*number).max(own),
+        }
+        self.builder.is_short(row) && (self.table.checks.is_empty() || self.passes_checks(row))
+    }
+
+    fn passes_checks(&self, row: &[u8]) -> bool {
         let mut values: SmallVec<[ValueRef<'_>; 16]> = SmallVec::new();
         for value in read_row(&self.table.schema, row) {
             let Ok(value) = value else { return false };
             values.push(value);
         }
-        match self.table.auto.map(|auto| values[usize::from(auto)]) {
-            Some(ValueRef::Int(own)) => *number = (*number).max(Some(own)),
-            Some(_) => return false,
-            None => {}
-        }
+        let value = |column: usize| values[column];
         let passes = |check: &Check| {
-            let tested = check.condition.test(&|column| values[column]);
-            matches!(tested, Ok(Some(true) | None))
+            check.plainly_passes(value)
+                || matches!(check.condition.test(&value), Ok(Some(true) | None))
         };
-        self.builder.is_short(row) && self.table.checks.iter().all(passes)
+        self.table.checks.iter().all(passes)
     }
 
     /// The next key is to be above this one.

@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{DataType, Value};
+use aurora_page::{DataType, Value, ValueRef};
 use aurora_scan::expr::{BoundExpr, EvalError, Expr};
 use serde::{Deserialize, Serialize};
 
@@ -62,6 +62,16 @@ pub struct Check {
     pub condition: BoundExpr,
     /// Whether it enforces a column's declared type. Such a check comes and goes with its column.
     pub is_implied: bool,
+    /// Set if it tests nothing else.
+    pub(crate) text_limit: Option<TextLimit>,
+}
+
+/// What the declaration of a text column demands.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(crate) struct TextLimit {
+    pub position: usize,
+    pub chars_max: Option<u32>,
+    pub unpadded: bool,
 }
 
 /// A foreign key.
@@ -147,6 +157,22 @@ impl ReferenceSpec {
 }
 
 impl Check {
+    /// Whether a row is known to pass without evaluating the condition.
+    #[inline]
+    pub(crate) fn plainly_passes<'v>(&self, value: impl Fn(usize) -> ValueRef<'v>) -> bool {
+        self.text_limit
+            .is_some_and(|limit| match value(limit.position) {
+                ValueRef::Null => true,
+                ValueRef::Text(text) => {
+                    limit
+                        .chars_max
+                        .is_none_or(|most| text.len() <= most as usize)
+                        && !(limit.unpadded && text.ends_with(' '))
+                }
+                _ => false,
+            })
+    }
+
     pub(crate) fn resolve(table: &Table, def: &CheckDef) -> Result<Check, EngineError> {
         let damaged = |got: String| {
             let expected = format!("a condition on the table's columns in check {:?}", def.name);
@@ -158,6 +184,7 @@ impl Check {
             .map_err(|error| damaged(error.to_string()))?;
         let name = def.name.clone();
         Ok(Check {
+            text_limit: None,
             name,
             condition,
             is_implied: false,
@@ -455,7 +482,7 @@ pub(crate) fn check_values(
     fetch: impl Fn(usize, aurora_page::OverflowRef) -> Attempt<Value>,
 ) -> Attempt<()> {
     for check in &table.checks {
-        loop {
+        while !check.plainly_passes(|column| row[column].as_ref()) {
             let tested = check.condition.test(&|column| row[column].as_ref());
             match tested {
                 Ok(Some(true) | None) => break,

@@ -10,7 +10,7 @@ use aurora_scan::expr::{ColumnName, Comparison, Expr, Function};
 use serde::{Deserialize, Serialize};
 
 use crate::error::EngineError;
-use crate::schema::constraints::{Check, constraint_error};
+use crate::schema::constraints::{Check, TextLimit, constraint_error};
 use crate::schema::definition::{CheckDef, Definition};
 use crate::schema::generated::Generation;
 use crate::schema::table::{Table, column_of};
@@ -130,6 +130,11 @@ impl Definition {
                 };
                 checks.push(Check {
                     is_implied: true,
+                    text_limit: Some(TextLimit {
+                        position: position.into(),
+                        chars_max: declaration.chars_max,
+                        unpadded: declaration.unpadded,
+                    }),
                     ..Check::resolve(table, &def)?
                 });
             }

@@ -40,6 +40,20 @@ impl Table {
         }
     }
 
+    /// The same from the row's key, if that is just this value.
+    #[inline]
+    pub fn number_of(&self, key: &[u8], row: &[u8]) -> Option<i64> {
+        let auto = self.auto?;
+        if let ([part], Ok(bytes)) = (self.schema.key(), <[u8; 8]>::try_from(key))
+            && part.column == auto
+            && !part.descending
+        {
+            // Of the integer columns, only a 64-bit one without nulls has keys of this length.
+            return Some(i64::from_be_bytes(bytes) ^ i64::MIN);
+        }
+        self.number_in(row)
+    }
+
     /// Whether an update sets a column of the key, or another one that a foreign key may refer to.
     pub fn is_referable_change(&self, changes: &[(u16, Value)]) -> bool {
         changes.iter().any(|(column, _)| {
