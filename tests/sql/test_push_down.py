@@ -64,6 +64,9 @@ def rows(session: au.SqlSession, mode: str, query: str) -> list[tuple[str | None
         "SELECT count(*) FROM t WHERE id = 2 OR big NOT IN (SELECT id FROM few WHERE name = 'none')",
         "SELECT count(*) FROM t WHERE id = 2 OR code IN (SELECT ('c' || id)::char(9) FROM few)",
         "SELECT count(*) FROM t WHERE id > 0 OR small IN (SELECT 1 / (id - 1) FROM few)",
+        "SELECT price IN (1, 2) OR price IN (2.5, NULL) OR small IN (1, 7), count(*) FROM t GROUP BY 1",
+        """SELECT count(*) FROM t WHERE NOT (EXISTS (SELECT FROM few WHERE few.id + 0 = price)
+            OR EXISTS (SELECT FROM few WHERE few.id + 1 = price))""",
         "SELECT small IN (SELECT nullif(id, 3) FROM few), count(*) FROM t GROUP BY 1",
     ],
 )

@@ -60,6 +60,28 @@ pub(super) fn cast(expr: Expr, to: DataType) -> Expr {
     Expr::Cast(Arc::new(expr), to)
 }
 
+/// An OR. The storage layer tests that row by row, but a list for a whole column at once, so lists are joined.
+pub(super) fn either(left: Expr, right: Expr) -> Expr {
+    let joined = match (&left, &right) {
+        (Expr::And(guard, first), Expr::And(same, second)) if guard == same => {
+            joined_lists(first, second).map(|list| Expr::And(guard.clone(), Arc::new(list)))
+        }
+        _ => joined_lists(&left, &right),
+    };
+    joined.unwrap_or_else(|| left.or(right))
+}
+
+fn joined_lists(left: &Expr, right: &Expr) -> Option<Expr> {
+    let (Expr::In(column, first), Expr::In(same, second)) = (left, right) else {
+        return None;
+    };
+    let items = || first.iter().chain(second.iter());
+    // A date changes how the other items of its list are compared.
+    let is_plain = matches!(**column, Expr::Column(_))
+        && !items().any(|item| matches!(item, Literal::Date(_)));
+    (is_plain && column == same).then(|| Expr::In(column.clone(), items().cloned().collect()))
+}
+
 pub(super) fn not(expr: Expr) -> Expr {
     Expr::Not(Arc::new(expr))
 }

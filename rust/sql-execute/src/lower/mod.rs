@@ -18,7 +18,7 @@ use aurora_scan::expr::{Comparison, DEPTH_MAX, Expr, Function, Literal};
 use crate::catalog::SqlColumn;
 use crate::plan::{self, ExprKind, Quantifier, Slot};
 use crate::recurse;
-use build::{call, cast, in_range, is_null, literal, not};
+use build::{call, cast, either, in_range, is_null, literal, not};
 use digits::{Lowered, Scale, integer_digits};
 
 /// The most parts of a lowered expression. An operand that is used twice counts twice.
@@ -177,7 +177,7 @@ impl Lowering<'_> {
             },
             ExprKind::Not(operand) => not(self.expr(operand)?),
             ExprKind::And(operands) => balanced(&self.each(operands)?, Expr::and)?,
-            ExprKind::Or(operands) => balanced(&self.each(operands)?, Expr::or)?,
+            ExprKind::Or(operands) => balanced(&self.each(operands)?, either)?,
             ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, list) => {
                 let list = self.value_of(list)?;
                 self.is_in(value, &list)?
