@@ -8,6 +8,8 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import pytest
+
 import aurora_engine as au
 from tests.interrupts import ctrl_c, is_running
 from tests.shared.processes import Account
@@ -81,3 +83,20 @@ def test_a_staged_commit_can_be_interrupted_while_the_disks_stall(cluster_dir: P
             insert_all()
         is_committed = db.committed("all") is not None
         assert db.scan(table).count() == (len(rows) if is_committed else 0)
+
+
+@pytest.mark.parametrize("shared", [False, True])
+def test_a_commit_finds_the_pages_that_its_statement_has_fetched(cluster_dir: Path, shared: bool) -> None:
+    with au.open(cluster_dir, shared=shared, cache_bytes=4 << 20) as db:
+        db.sql("CREATE TABLE t (id bigint PRIMARY KEY, v bytea)")
+        db.load("t", [(key, os.urandom(1_000)) for key in range(0, 40_000, 2)])
+
+        def fetches() -> int:
+            cache = db.status().cache
+            return cache.misses + cache.prefetched
+
+        loaded = fetches()
+        with db.transaction() as tx:
+            tx.insert_many(db.table("t"), [(key, b"") for key in range(1, 40_000, 40)])
+            buffered = fetches()
+        assert fetches() - buffered < (buffered - loaded) / 3

@@ -22,7 +22,7 @@ mod tail;
 mod tests;
 
 use std::cell::Cell;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use aurora_page::{Lsn, Page, PageId};
 use aurora_redo::{History, Record, RedoError, apply};
@@ -90,6 +90,8 @@ impl PageReads {
 /// Page versions, by page and read point.
 pub(crate) struct Pool {
     shards: Box<[Slot]>,
+    /// See [`Pool::set_source`].
+    source: RwLock<Weak<Pool>>,
     page_bytes: usize,
 }
 
@@ -119,8 +121,14 @@ impl Pool {
         };
         Pool {
             shards: (0..count).map(|_| slot()).collect(),
+            source: RwLock::new(Weak::new()),
             page_bytes,
         }
+    }
+
+    /// Names the pool through which its pages come. [`Pins`] keep their pages there too.
+    pub fn set_source(&self, source: &Arc<Pool>) {
+        *self.source.write() = Arc::downgrade(source);
     }
 
     /// Changes the budget, and drops what exceeds it.
@@ -454,6 +462,8 @@ fn replay(mut page: Page, records: &[Record]) -> Option<Page> {
 /// Pages that must stay until a commit that is being retried has come through.
 pub(crate) struct Pins {
     pool: Arc<Pool>,
+    /// The source of that pool when the first page was pinned.
+    source: Weak<Pool>,
     pages: FxHashSet<PageId>,
 }
 
@@ -462,6 +472,7 @@ impl Pins {
     pub fn new(pool: Arc<Pool>) -> Pins {
         Pins {
             pool,
+            source: Weak::new(),
             pages: FxHashSet::default(),
         }
     }
@@ -477,8 +488,14 @@ impl Pins {
 
     /// One more.
     pub fn add(&mut self, page: PageId) {
+        if self.pages.is_empty() {
+            self.source = Weak::clone(&self.pool.source.read());
+        }
         if self.pages.insert(page) {
             self.pool.pin(page);
+            if let Some(source) = self.source.upgrade() {
+                source.pin(page);
+            }
         }
     }
 
@@ -496,6 +513,9 @@ impl Pins {
 
     /// No more.
     pub fn release(&mut self) {
+        if let Some(source) = self.source.upgrade() {
+            self.pages.iter().for_each(|page| source.unpin(*page));
+        }
         self.pages.drain().for_each(|page| self.pool.unpin(page));
     }
 }

@@ -74,6 +74,11 @@ impl<V: Volume> Engine<V> {
         self.pool.adopt(pages, at, self.volume.fetchable(), branch);
     }
 
+    /// Has a sequencer in this process keep the pages that transactions pin here, so that their commits find them.
+    pub fn share_pins_with(&self, sequencer: &Engine<V>) {
+        self.pool.set_source(&sequencer.pool);
+    }
+
     /// Changes the budget of the buffer pool.
     pub fn resize_cache(&self, cache_bytes: u64) {
         self.pool.resize(cache_bytes, self.volume.fetchable());

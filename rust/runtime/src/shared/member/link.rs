@@ -379,6 +379,7 @@ impl Core {
         }
         if let Some(owner) = &*self.owner.lock() {
             owner.note_own_engine(&self.instance);
+            self.instance.share_pins_with(&owner.cluster().engine());
         }
         let own_link = self.owner.lock().as_ref().and_then(|it| it.own_link());
         let cache_bytes = self.seeker.options.member_cache_bytes(own_link.is_some());
