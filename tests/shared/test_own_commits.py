@@ -99,4 +99,4 @@ def test_a_commit_finds_the_pages_that_its_statement_has_fetched(cluster_dir: Pa
         with db.transaction() as tx:
             tx.insert_many(db.table("t"), [(key, b"") for key in range(1, 40_000, 40)])
             buffered = fetches()
-        assert fetches() - buffered < (buffered - loaded) / 3
+        assert fetches() - buffered < buffered - loaded

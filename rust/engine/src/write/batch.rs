@@ -355,7 +355,11 @@ impl<V: Volume> Engine<V> {
             if let Err(Stop::NeedPage { page, .. }) = found {
                 self.prefetch_leaves(txn, table, rows, page);
             }
-            found?;
+            let leaf = found?;
+            // A prefetched leaf causes no stop, and the commit needs it as much.
+            if rows.len() > ROWS_AHEAD && (1..PINS_FOR_COMMIT_MAX).contains(&txn.pins.count()) {
+                txn.pins.of(&self.pool).add(leaf);
+            }
         }
         txn.fix();
         if !rows.progress.is_cold {
@@ -377,8 +381,8 @@ impl<V: Volume> Engine<V> {
         self.want_rows(&txn.point, table, &keys, missed);
     }
 
-    /// Whether rows are stored with the next keys of one leaf: many times what [`Engine::locked_row`] does.
-    fn look_up_leaf(&self, txn: &Txn, table: &Arc<Table>, rows: &mut NewRows) -> Attempt<()> {
+    /// Whether rows are stored with the next keys of one leaf: many times what [`Engine::locked_row`] does. Returns the leaf.
+    fn look_up_leaf(&self, txn: &Txn, table: &Arc<Table>, rows: &mut NewRows) -> Attempt<PageId> {
         let Progress { order, stored, .. } = &mut rows.progress;
         let key = |place: u32| &rows.rows[place as usize].key;
         let at = self.locked_at(txn, table)?;
@@ -402,7 +406,7 @@ impl<V: Volume> Engine<V> {
                 leaf.search(key).is_ok()
             });
         }
-        Ok(())
+        Ok(page.id())
     }
 
     /// Reads what following the rows needs, and buffers nothing: a stop here costs one row, not all that were buffered. What
