@@ -8,6 +8,7 @@ use pyo3::types::{IntoPyDict, PyDict};
 
 use crate::cluster::handle::Cluster;
 use crate::exceptions::{duration, invalid_option, misused_option};
+use crate::interpreter::allocator::keep_for_server;
 use crate::interpreter::exit::protect_thread;
 
 /// Serves PostgreSQL and MySQL clients on sockets that Python has made.
@@ -66,6 +67,7 @@ impl Listener {
                 .map(|seconds| duration(py, "slow_query", seconds))
                 .transpose()?,
         };
+        keep_for_server();
         Ok(Listener(Server::new(db.sql.clone(), config)?))
     }
 

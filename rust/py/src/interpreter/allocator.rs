@@ -18,6 +18,7 @@ const PURGE_DELAY_MS: c_long = 10;
 /// A query that is asked again every second finds the memory of its groups still there. Taking 1.5 million groups' from the system costs as
 /// much as the query itself. A load would take each of its pages from the system, which is a seventh of its time.
 const KEPT_PURGE_DELAY_MS: c_long = 2_000;
+const KEEPING_BUDGET_MIN: usize = 4 << 30;
 
 /// `mi_option_generic_collect`: after how many allocations that find their page full a thread looks for pages that have become free.
 const GENERIC_COLLECT: c_int = 34;
@@ -41,13 +42,20 @@ fn give_back_now() {
     unsafe { mi_collect(true) };
 }
 
-/// Whether a query or a load has begun since the last commit.
+/// Whether a query, a load or a server has begun since the last commit.
 static IS_KEPT: AtomicBool = AtomicBool::new(false);
 
 /// A query or a load begins: what it frees is needed again soon.
 pub fn keep_a_while() {
     if !IS_KEPT.swap(true, Ordering::Relaxed) {
         set(PURGE_DELAY, KEPT_PURGE_DELAY_MS);
+    }
+}
+
+/// A server begins. It keeps freed memory if its budget has room, because page faults take a fifth of a large statement.
+pub fn keep_for_server() {
+    if aurora_memory::limit() >= KEEPING_BUDGET_MIN {
+        keep_a_while();
     }
 }
 
