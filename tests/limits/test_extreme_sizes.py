@@ -43,6 +43,7 @@ TEXTS = [
     "$2a$31$" + "a" * 22,
     "$1$a",
     "",
+    "[]",
 ]
 JSONS = [
     "[" + ",".join(f"[{n}]" for n in range(ITEMS)) + "]",
