@@ -136,17 +136,6 @@ def test_a_second_index_spares_the_lookups_of_most_rows(session):
     assert session.sql(BOTH_INDEXES).to_list() == [(298,), (299,), (300,)]
 
 
-def test_one_index_orders_while_another_filters(db, session):
-    db.sql("CREATE TABLE jobs (id int PRIMARY KEY, state int NOT NULL, finished int NOT NULL)")
-    db.sql("INSERT INTO jobs SELECT n, n % 50, n FROM generate_series(1, 40000) n")
-    db.sql("CREATE INDEX ON jobs (state)")
-    db.sql("CREATE INDEX ON jobs (finished)")
-    db.sql("ANALYZE jobs")
-    query = "SELECT id FROM jobs WHERE state = 0 ORDER BY finished DESC LIMIT 20"
-    assert "jobs_state_idx" in [scan.get("Intersected With") for scan in operators(analyzed(session, query))]
-    assert session.sql(query).to_list() == [(n,) for n in range(40000, 39000, -50)]
-
-
 def test_an_intersection_sees_the_changes_of_its_transaction(session):
     session.sql("SET aurora_access_paths = force")
     session.sql("UPDATE t SET price = 50 - price WHERE id IN (200, 299)")

@@ -43,7 +43,7 @@ pub(super) struct Candidate {
     /// The rows in the ranges.
     pub rows: f64,
     pub seeks: f64,
-    pub order: Order,
+    order: Order,
 }
 
 /// What is expected of a scan, whichever candidate it reads.
@@ -240,14 +240,6 @@ impl Optimizer<'_> {
         let Some((_, estimate, position, in_batches)) = best else {
             return self.whole_scan(scan);
         };
-        let walk = self.intersected_walk(
-            scan,
-            table_rows,
-            goal,
-            (&candidates[position], estimate),
-            &candidates,
-        );
-        let (position, estimate) = walk.unwrap_or((position, estimate));
         let share = self.share_read(goal, &estimate);
         let second = self.intersection(
             scan,

@@ -3,7 +3,7 @@
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
 use crate::optimize::access::{Candidate, INDEX_ROW_COST};
-use crate::optimize::cost::{Estimate, Goal, SEEK_COST};
+use crate::optimize::cost::SEEK_COST;
 use crate::plan::{Expr, Intersection, Scan, Search};
 
 /// Reading an entry, and putting its row into a hash set.
@@ -11,10 +11,6 @@ const ENTRY_COST: f64 = 1.5;
 /// The conditions may select the same rows. So the scan first wastes this share of the second index's cost on lookups.
 const TRIAL_SHARE: f64 = 0.2;
 const ENTRIES_MAX: f64 = 500_000.0;
-/// The rows that pass may all lie at the far end of a walk. So it has at most so many entries for each lookup that it replaces.
-const WALK_ENTRIES_PER_LOOKUP: f64 = 64.0;
-/// A reader that takes a larger share of the rows gains little from a walk.
-const WALK_SHARE_MAX: f64 = 0.25;
 
 fn only_index(candidate: &Candidate) -> Option<&Search> {
     match &candidate.access.searches[..] {
@@ -24,47 +20,6 @@ fn only_index(candidate: &Candidate) -> Option<&Search> {
 }
 
 impl Optimizer<'_> {
-    /// For a reader of the first rows in some order: the candidate that has the order, if intersecting it with the
-    /// `filtering` index costs less than looking up and sorting all rows of that one.
-    pub(super) fn intersected_walk(
-        &self,
-        scan: &Scan,
-        table_rows: f64,
-        goal: &Goal,
-        (filtering, estimate): (&Candidate, Estimate),
-        candidates: &[Candidate],
-    ) -> Option<(usize, Estimate)> {
-        let (index, share) = (
-            only_index(filtering)?.index.as_ref()?,
-            goal.rows / estimate.rows,
-        );
-        if goal.order.is_empty()
-            || estimate.sorted > 0
-            || share > WALK_SHARE_MAX
-            || self.has_read_columns(scan, index)
-        {
-            return None;
-        }
-        let (position, walk) = candidates.iter().enumerate().find(|(_, walk)| {
-            walk.order.sorted == goal.order.len()
-                && walk.rows <= filtering.rows * WALK_ENTRIES_PER_LOOKUP
-                // Some transactions cannot intersect, and must not expect many more lookups.
-                && walk.rows * share + walk.seeks <= 2.0 * filtering.rows
-                && self.intersection(scan, table_rows, (*walk, share), std::slice::from_ref(filtering)).is_some()
-        })?;
-        let startup = filtering.rows * ENTRY_COST + filtering.seeks * SEEK_COST;
-        let total = startup + walk.rows * ENTRY_COST + estimate.total;
-        Some((
-            position,
-            Estimate {
-                rows: estimate.rows,
-                startup,
-                total,
-                sorted: walk.order.sorted,
-            },
-        ))
-    }
-
     /// The best of `others` for a scan that reads a share of the `chosen` ranges, if one saves twice its cost.
     pub(super) fn intersection(
         &self,
