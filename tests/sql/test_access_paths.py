@@ -136,6 +136,13 @@ def test_a_second_index_spares_the_lookups_of_most_rows(session):
     assert session.sql(BOTH_INDEXES).to_list() == [(298,), (299,), (300,)]
 
 
+def test_a_partial_index_keeps_the_branches_of_an_or_of_lists(session):
+    session.sql("CREATE TABLE p (k int, s int)")
+    session.sql("CREATE UNIQUE INDEX ON p (k) WHERE s IN (1, 2) OR s IN (3, 4)")
+    session.sql("INSERT INTO p VALUES (1, 1), (1, 2) ON CONFLICT (k) WHERE s IN (1, 2) DO NOTHING")
+    assert session.sql("SELECT k, s FROM p").to_list() == [(1, 1)]
+
+
 def test_an_intersection_sees_the_changes_of_its_transaction(session):
     session.sql("SET aurora_access_paths = force")
     session.sql("UPDATE t SET price = 50 - price WHERE id IN (200, 299)")

@@ -32,7 +32,8 @@ pub fn lower(
     column: &dyn Fn(Slot) -> Option<SqlColumn>,
     constant: &mut dyn FnMut(&plan::Expr) -> Option<Datum>,
 ) -> Option<Expr> {
-    lower_with_subqueries(expr, column, &mut |need| match need {
+    // Stored definitions are compared with this form, so its ORs stay as they are written.
+    lower_with(Expr::or, expr, column, &mut |need| match need {
         Need::Value(part) => constant(part),
         Need::Members(_) | Need::Switch(_) => None,
     })
@@ -53,7 +54,17 @@ pub(crate) fn lower_with_subqueries(
     column: &dyn Fn(Slot) -> Option<SqlColumn>,
     compute: &mut dyn FnMut(Need<'_>) -> Option<Datum>,
 ) -> Option<Expr> {
+    lower_with(either, expr, column, compute)
+}
+
+fn lower_with(
+    or: fn(Expr, Expr) -> Expr,
+    expr: &plan::Expr,
+    column: &dyn Fn(Slot) -> Option<SqlColumn>,
+    compute: &mut dyn FnMut(Need<'_>) -> Option<Datum>,
+) -> Option<Expr> {
     let mut lowering = Lowering {
+        or,
         column,
         compute,
         bound: Vec::new(),
@@ -92,6 +103,7 @@ pub(crate) fn lower_with_subqueries(
 }
 
 struct Lowering<'a> {
+    or: fn(Expr, Expr) -> Expr,
     column: &'a dyn Fn(Slot) -> Option<SqlColumn>,
     compute: &'a mut dyn FnMut(Need<'_>) -> Option<Datum>,
     /// The values of the enclosing `Let`s.
@@ -177,7 +189,7 @@ impl Lowering<'_> {
             },
             ExprKind::Not(operand) => not(self.expr(operand)?),
             ExprKind::And(operands) => balanced(&self.each(operands)?, Expr::and)?,
-            ExprKind::Or(operands) => balanced(&self.each(operands)?, either)?,
+            ExprKind::Or(operands) => balanced(&self.each(operands)?, self.or)?,
             ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, list) => {
                 let list = self.value_of(list)?;
                 self.is_in(value, &list)?
