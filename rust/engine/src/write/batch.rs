@@ -345,10 +345,14 @@ impl<V: Volume> Engine<V> {
         // A load of the table after this would have changed what is looked up now.
         let since = txn.snapshot();
         txn.writes.since.get_or_insert(since);
+        // The commit checks its memory only if it misses a page, so these pins must leave room for its drafts.
+        let pins_max = || {
+            PINS_FOR_COMMIT_MAX.min((self.config.free_memory)() / (4 * self.geometry.page_bytes))
+        };
         while rows.progress.stored.len() < rows.progress.order.len() {
             let found = self.look_up_leaf(txn, table, rows);
             if let Err(stop) = &found
-                && txn.pins.count() < PINS_FOR_COMMIT_MAX
+                && txn.pins.count() < pins_max()
             {
                 self.keep_awaited(txn, stop);
             }
@@ -357,7 +361,7 @@ impl<V: Volume> Engine<V> {
             }
             let leaf = found?;
             // A prefetched leaf causes no stop, and the commit needs it as much.
-            if rows.len() > ROWS_AHEAD && (1..PINS_FOR_COMMIT_MAX).contains(&txn.pins.count()) {
+            if rows.len() > ROWS_AHEAD && (1..pins_max()).contains(&txn.pins.count()) {
                 txn.pins.of(&self.pool).add(leaf);
             }
         }
