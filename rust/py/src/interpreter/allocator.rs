@@ -42,8 +42,9 @@ fn give_back_now() {
     unsafe { mi_collect(true) };
 }
 
-/// Whether a query, a load or a server has begun since the last commit.
+/// Whether a query or a load has begun since the last commit.
 static IS_KEPT: AtomicBool = AtomicBool::new(false);
+static IS_KEPT_FOR_SERVER: AtomicBool = AtomicBool::new(false);
 
 /// A query or a load begins: what it frees is needed again soon.
 pub fn keep_a_while() {
@@ -55,13 +56,14 @@ pub fn keep_a_while() {
 /// A server begins. It keeps freed memory if its budget has room, because page faults take a fifth of a large statement.
 pub fn keep_for_server() {
     if aurora_memory::limit() >= KEEPING_BUDGET_MIN {
+        IS_KEPT_FOR_SERVER.store(true, Ordering::Relaxed);
         keep_a_while();
     }
 }
 
 /// Something is committed: what seconds of commits and flushes free would take the process beyond its budget.
 pub fn give_back_soon() {
-    if IS_KEPT.swap(false, Ordering::Relaxed) {
+    if !IS_KEPT_FOR_SERVER.load(Ordering::Relaxed) && IS_KEPT.swap(false, Ordering::Relaxed) {
         set(PURGE_DELAY, PURGE_DELAY_MS);
     }
 }
