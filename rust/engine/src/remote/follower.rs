@@ -159,7 +159,11 @@ impl<V: Volume> Engine<V> {
 
     /// Ends a committed transaction. The sequencer that committed it has released its locks; a later one has not.
     pub fn close_forwarded(&self, txn: &mut Txn, commit: Commit, is_released: bool) -> Commit {
-        if let Some(remote) = self.remote_locks().filter(|_| is_released) {
+        // A large commit may have overtaken a lock request that was given up, so a release must follow that.
+        if let Some(remote) = self
+            .remote_locks()
+            .filter(|_| is_released && !self.is_large(txn))
+        {
             remote.committed(txn.id());
         }
         let after = txn.newest_read();

@@ -17,7 +17,7 @@ use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::replies::Batch;
-use crate::shared::owner::slow::{Forwarded, NEVER};
+use crate::shared::owner::slow::{Forwarded, NEVER, is_long_wait};
 use crate::shared::socket::{Outbox, frame_of, without_notice};
 use crate::util::interrupt::Interrupt;
 
@@ -137,7 +137,7 @@ impl OwnLink {
                 set,
             } => {
                 let mut commit = server.forwarded((id, branch), token, set);
-                let has_outcome = server.commit(&peer, &mut commit, waits_for_log, batch)?;
+                let has_outcome = server.commit(&peer, &mut commit, waits_for_storage, batch)?;
                 waiting = (!has_outcome).then_some(commit);
                 Ok(())
             }
@@ -171,14 +171,15 @@ impl OwnLink {
     }
 }
 
-/// Whether a commit that has no LSN yet must wait until earlier records are durable.
-fn waits_for_log(stop: &Stop, _: &WriteSet) -> bool {
-    matches!(
-        stop,
-        Stop::WaitLsn(_)
-            | Stop::WaitCommit
-            | Stop::Failed(EngineError::Volume(Refused::BackPressure { .. }))
-    )
+/// Whether a commit that has no LSN yet must wait for storage.
+fn waits_for_storage(stop: &Stop, set: &WriteSet) -> bool {
+    is_long_wait(stop, set)
+        || matches!(
+            stop,
+            Stop::WaitLsn(_)
+                | Stop::NeedSegment
+                | Stop::Failed(EngineError::Volume(Refused::BackPressure { .. }))
+        )
 }
 
 /// Does what the link's thread would. `None` if the link is ending: the member then repeats the request on the next one.
