@@ -8,6 +8,7 @@ use aurora_shuttle::sync::{Condvar, one_in, thread};
 
 use crate::common::{Db, MemVolume, check, config, people};
 use crate::pool::read_points::ReadPoints;
+use crate::storage::deferred::Claimant;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::{
@@ -263,11 +264,14 @@ fn large_commit() {
     let (other, _) = create.expect("a table");
     bank.add_accounts(&bank.table, 100..140);
     // A commit of another table passes, although it allocates pages.
-    db.engine.claiming(db.now(), |claimant| {
-        let root = db.run(|_| claimant.claim(bank.table.root));
-        root.expect("a page");
-        bank.add_accounts(&other, 0..2);
-    });
+    let holder = Arc::new(());
+    let claimant = db
+        .engine
+        .begin_claims(&holder, db.now())
+        .expect("no other claims");
+    db.run(|_| claimant.claim(bank.table.root)).expect("a page");
+    bank.add_accounts(&other, 0..2);
+    drop((claimant, holder));
     let add = |table: &Arc<Table>, ids| {
         let (bank, table) = (bank.clone(), table.clone());
         thread::spawn(move || bank.add_accounts(&table, ids))
