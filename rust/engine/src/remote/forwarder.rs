@@ -23,6 +23,10 @@ const SENDS_MAX: u32 = 16;
 
 /// What a follower asks the sequencer about a commit.
 #[derive(Debug, Serialize, Deserialize)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "nearly every request is a commit"
+)]
 pub enum CommitRequest {
     /// Commits a write set.
     Commit {
