@@ -1,6 +1,6 @@
 //! The end of a load: its extents are linked, and the root takes what was built. One MTR.
 
-use aurora_page::{ExtentState, Lsn, ObjectId};
+use aurora_page::Lsn;
 use aurora_proto::Volume;
 
 use super::{Load, State};
@@ -9,7 +9,6 @@ use crate::engine::feed::CatalogChange;
 use crate::error::{Attempt, Stop};
 use crate::storage::btree::{Pages, is_empty_leaf};
 use crate::storage::edit::Edit;
-use crate::storage::extents::Run;
 use crate::txn::Commit;
 use crate::txn::conflicts::Conflicts;
 
@@ -100,30 +99,5 @@ impl<V: Volume> Engine<V> {
         self.names.write().loads.remove(&load.id);
         committing.conflicts.unwatch(u64::from(load.id));
         committing.sweep_from = aurora_page::KeyBuf::new();
-    }
-}
-
-impl Edit<'_> {
-    /// Links the extents of a load's run that have pages, and gives the others back.
-    fn link_run(&mut self, object: ObjectId, run: Run) -> Attempt<()> {
-        self.unlist_run(object, run.first)?;
-        let end = run.first + run.count;
-        let mut first = run.first;
-        while first < end {
-            let used = self.extent(first)?.used != 0;
-            let mut count = 1;
-            while first + count < end && (self.extent(first + count)?.used != 0) == used {
-                count += 1;
-            }
-            let part = Run::linked(first, count);
-            if used {
-                self.set_run(part, object, ExtentState::Linked)?;
-                self.list_run(object, part)?;
-            } else {
-                self.set_run(part, ObjectId(0), ExtentState::Free)?;
-            }
-            first += count;
-        }
-        Ok(())
     }
 }

@@ -112,8 +112,7 @@ impl Edit<'_> {
                 self.restore_map_of(extent)?;
                 self.own_extent(object, extent)?;
             } else {
-                self.unlist_run(object, extent)?;
-                self.link_extent(object, extent)?;
+                self.link_run(object, Run::linked(extent, 1))?;
             }
             self.mark_all_used(extent, reservation.taken & !reservation.staged)?;
             self.space.fills(object, extent);
@@ -140,10 +139,27 @@ impl Edit<'_> {
         Ok(())
     }
 
-    fn link_extent(&mut self, object: ObjectId, extent: u64) -> Attempt<()> {
-        let run = Run::linked(extent, 1);
-        self.set_run(run, object, ExtentState::Linked)?;
-        self.list_run(object, run)
+    /// Links the extents of a loaded or staged run that have pages, and gives the others back.
+    pub fn link_run(&mut self, object: ObjectId, run: Run) -> Attempt<()> {
+        self.unlist_run(object, run.first)?;
+        let end = run.first + run.count;
+        let mut first = run.first;
+        while first < end {
+            let used = self.extent(first)?.used != 0;
+            let mut count = 1;
+            while first + count < end && (self.extent(first + count)?.used != 0) == used {
+                count += 1;
+            }
+            let part = Run::linked(first, count);
+            if used {
+                self.set_run(part, object, ExtentState::Linked)?;
+                self.list_run(object, part)?;
+            } else {
+                self.set_run(part, ObjectId(0), ExtentState::Free)?;
+            }
+            first += count;
+        }
+        Ok(())
     }
 
     /// An extent of the object with a free page, or else a free extent. Also returns the bits of its used pages.
@@ -167,7 +183,11 @@ impl Edit<'_> {
     fn own_extent(&mut self, object: ObjectId, extent: u64) -> Attempt<()> {
         let entry = self.extent(extent)?;
         match entry.state {
-            ExtentState::Free => self.link_extent(object, extent),
+            ExtentState::Free => {
+                let run = Run::linked(extent, 1);
+                self.set_run(run, object, ExtentState::Linked)?;
+                self.list_run(object, run)
+            }
             ExtentState::Linked if entry.owner == object => Ok(()),
             _ => Err(self.no_entry(extent, "was chosen for a new page, but has another owner")),
         }
