@@ -142,6 +142,45 @@ def test_many_sorts_spill(tmp_path: Path) -> None:
             assert at_once(clients, sort) == [[(1,)]] * clients
 
 
+def test_a_hundred_clients_sort_a_large_table(tmp_path: Path) -> None:
+    rows, budget = size(quick=3_000, full=300_000), 2048 * MIB
+
+    def sort(_: int) -> list:
+        with server.guest() as connection:
+            return connection.execute(f"SELECT id FROM notes ORDER BY body OFFSET {rows - 1}").fetchall()
+
+    with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(budget)) as served:
+        server = Watched(served, budget)
+        with server.guest() as guest:
+            guest.execute(f"INSERT INTO notes SELECT n, lpad(n::text, 100, '0') FROM generate_series(1, {rows}) n")
+        with server.within_budget():
+            assert at_once(100, sort) == [[(rows,)]] * 100
+
+
+STORED_ROWS = 12_000
+READS_OF_WIDE_ROWS = {
+    "scan": "SELECT count(reverse(left(body, 3))) FROM notes",
+    "sort": f"SELECT id FROM notes ORDER BY id + 1, body OFFSET {STORED_ROWS - 1}",
+    "groups": "SELECT count(*) FROM (SELECT body, count(*) FROM notes GROUP BY body) g",
+    "distinct": "SELECT count(DISTINCT body) FROM notes",
+    "join": "SELECT count(*) FROM notes a JOIN notes b USING (body)",
+}
+
+
+@pytest.mark.parametrize("kind", size(quick=["sort"], full=list(READS_OF_WIDE_ROWS)))
+def test_many_scans_divide_the_memory_for_their_batches(tmp_path: Path, kind: str) -> None:
+    def read(_: int) -> list:
+        with server.guest() as connection:
+            return connection.execute(READS_OF_WIDE_ROWS[kind]).fetchall()
+
+    with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(2 * BUDGET)) as served:
+        server = Watched(served, 2 * BUDGET)
+        with server.guest() as guest, guest.cursor().copy("COPY notes FROM STDIN") as copy:
+            copy.write("".join(f"{row + 1}\t{row:01000}\n" for row in range(STORED_ROWS)))
+        with server.within_budget():
+            assert at_once(20, read) == [[(STORED_ROWS,)]] * 20
+
+
 def test_connections_are_charged(tmp_path: Path) -> None:
     large = "SELECT length(repeat('x', 20000000))"
     with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(BUDGET)) as served, contextlib.ExitStack() as stack:

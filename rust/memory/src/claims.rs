@@ -70,7 +70,8 @@ pub struct Allowance(usize);
 impl Allowance {
     /// As much as is wanted, up to a quarter of what is free.
     pub fn new(wanted: usize) -> Allowance {
-        let taken = ledger::used().saturating_add(ALLOWED.load(Relaxed));
+        // Work holds a second copy while it hands over its result.
+        let taken = ledger::used().saturating_add(ALLOWED.load(Relaxed).saturating_mul(2));
         let free = spill_mark(own_limit()).saturating_sub(taken);
         let bytes = wanted.min((free / 4).max(2 * small_bytes()));
         ALLOWED.fetch_add(bytes, Relaxed);
@@ -86,5 +87,32 @@ impl Allowance {
 impl Drop for Allowance {
     fn drop(&mut self) {
         ALLOWED.fetch_sub(self.0, Relaxed);
+    }
+}
+
+/// The number of shares.
+static SHARES: AtomicUsize = AtomicUsize::new(0);
+
+/// An equal part of the memory for rows on their way to an operator. Such buffers cannot spill, so all of them
+/// together must fit between the mark for spilling and the mark for refusing.
+#[derive(Debug)]
+pub struct Share(());
+
+impl Share {
+    /// Makes all other shares smaller until it is dropped.
+    pub fn join() -> Share {
+        SHARES.fetch_add(1, Relaxed);
+        Share(())
+    }
+
+    /// Its size at present. Ask again before each buffer.
+    pub fn bytes(&self) -> usize {
+        ledger::limit() / 16 / SHARES.load(Relaxed).max(1)
+    }
+}
+
+impl Drop for Share {
+    fn drop(&mut self) {
+        SHARES.fetch_sub(1, Relaxed);
     }
 }

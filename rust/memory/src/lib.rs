@@ -28,7 +28,10 @@ mod shortage;
 mod statement;
 
 pub use allocator::{Counting, purge_with};
-pub use claims::{Allowance, Claim, Overhead, free_for_commit};
+pub use claims::{Allowance, Claim, Overhead, Share, free_for_commit};
 pub use ledger::{PROCESS_BYTES, is_crowded_by, is_short, limit, set_limit, used};
 pub use shortage::{Shortage, check_holder};
-pub use statement::{LARGE_BYTES, Statement, check, end_promise, held, raise_limit, reserve};
+pub use statement::{
+    LARGE_BYTES, Spilling, Statement, can_be_refused, check, end_promise, held, raise_limit,
+    reserve,
+};

@@ -54,6 +54,33 @@ impl Drop for Statement {
     }
 }
 
+/// While it lives, the thread's statement neither waits nor fails for lack of memory, because it is making room.
+pub struct Spilling {
+    was_statement: bool,
+    _stays_on_its_thread: PhantomData<*const ()>,
+}
+
+impl Spilling {
+    /// The statement begins to write its rows to a file.
+    pub fn begin() -> Spilling {
+        Spilling {
+            was_statement: ACCOUNT.with(|account| account.is_statement.replace(false)),
+            _stays_on_its_thread: PhantomData,
+        }
+    }
+}
+
+impl Drop for Spilling {
+    fn drop(&mut self) {
+        ACCOUNT.with(|account| account.is_statement.set(self.was_statement));
+    }
+}
+
+/// Whether this thread runs a statement that is not [`Spilling`].
+pub fn can_be_refused() -> bool {
+    ACCOUNT.with(|account| account.is_statement.get())
+}
+
 #[inline]
 fn withdraw_promise(account: &Account) {
     let promised = account.promised.take();

@@ -119,6 +119,7 @@ pub use load::{Ingest, LoadOptions, LoadPhase, Loaded, OnConflict};
 pub use meta::layout::NodePlacement;
 pub use meta::wal_layout::WalMode;
 pub use options::{MemberRole, OpenOptions, REPLICAS_MAX, RemoteOptions, SharedOptions};
+pub use query::batch_size::BatchSize;
 pub use query::leaf_batches::OrderedError;
 pub use query::on_servers::Gather;
 pub use query::ordered::{OrderedScan, Walk};

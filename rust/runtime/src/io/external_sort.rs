@@ -4,7 +4,7 @@
 //!   push ──> arena ── full: sorted ──> run 0, run 1, ...          each in a file
 //!                └───────── sorted ─┬──────┴──────┘
 //!                                merge ──> rows by key, those of one key in the order in which they came
-//!   block    length u32 | CRC-32C u32 of what follows | rows          as many rows as make 64 KiB, one at the least
+//!   block    length u32 | CRC-32C u32 of what follows | rows          as many rows as make 4 to 64 KiB, one at the least
 //!   row      key length u32 | row length u32 | number u64 | key | row
 //! ```
 //! A run's file loses its name as soon as it is made, so the operating system takes it back whenever and however this process ends.
@@ -25,7 +25,8 @@ use crate::io::permissions::{FileMode, ModeDisk};
 /// Directory of the runs, below the cluster's. Empty but for the moment in which a run is made.
 const SORT_DIR: &str = "sort";
 /// Bytes of rows in a block of a run.
-const BLOCK_BYTES: usize = 64 << 10;
+const BLOCK_BYTES_MIN: usize = 4 << 10;
+const BLOCK_BYTES_MAX: usize = 64 << 10;
 const BLOCK_HEAD_BYTES: usize = 8;
 const ROW_HEAD_BYTES: usize = 16;
 /// Runs that are merged at one time; more are merged into one first.
@@ -183,7 +184,7 @@ impl Sorter {
             self.merge_runs()?;
         }
         self.sort();
-        let mut run = RunWriter::create(&self.disk, &self.dir)?;
+        let mut run = RunWriter::create(self)?;
         for place in &self.places {
             run.push(self.key(place), self.row(place), place.number)?;
         }
@@ -195,7 +196,7 @@ impl Sorter {
 
     /// Makes one run of all.
     fn merge_runs(&mut self) -> Result<(), Error> {
-        let mut merged = RunWriter::create(&self.disk, &self.dir)?;
+        let mut merged = RunWriter::create(self)?;
         let mut rows = Merge::new(
             self.runs
                 .iter()
@@ -263,10 +264,12 @@ impl Run {
 struct RunWriter {
     run: Run,
     block: Vec<u8>,
+    block_bytes: usize,
 }
 
 impl RunWriter {
-    fn create(disk: &Arc<dyn Disk>, dir: &Path) -> Result<RunWriter, Error> {
+    fn create(sorter: &Sorter) -> Result<RunWriter, Error> {
+        let (disk, dir) = (&sorter.disk, &sorter.dir);
         let io = |source| Error::io(dir, source);
         if !disk.exists(dir) {
             disk.create_dir_all(dir).map_err(io)?;
@@ -278,6 +281,8 @@ impl RunWriter {
         disk.remove_file(&path).map_err(io)?;
         Ok(RunWriter {
             block: vec![0; BLOCK_HEAD_BYTES],
+            // A merge holds a block of each run.
+            block_bytes: (sorter.memory_bytes / RUNS_MAX).clamp(BLOCK_BYTES_MIN, BLOCK_BYTES_MAX),
             run: Run { path, file, len: 0 },
         })
     }
@@ -289,7 +294,7 @@ impl RunWriter {
         block.extend_from_slice(&number.to_le_bytes());
         block.extend_from_slice(key);
         block.extend_from_slice(row);
-        if block.len() >= BLOCK_BYTES {
+        if block.len() >= self.block_bytes {
             self.write()?;
         }
         Ok(())

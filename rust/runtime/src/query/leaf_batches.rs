@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use arrow_array::RecordBatch;
 use aurora_engine::LeafPlace;
+use aurora_memory::Share;
 use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, Page, PageId, PageKind, Schema};
 use aurora_scan::{
     BatchBuilder, Counters, Job, PageReader, PageRows, PageRowsError, PageView, ScanError,
@@ -14,15 +15,17 @@ use aurora_store::ScanPage;
 use parking_lot::Mutex;
 
 use crate::error::Error;
+use crate::query::batch_size::BatchSize;
 use crate::query::ordered_pages::LastExtent;
 use crate::scan_cache::runs::leaf_bytes;
+use crate::util::cores::cores;
 use crate::util::cpu_yield::yield_cpu;
 use crate::util::interrupt::Interrupt;
 
-/// Rows of a batch: enough for the consumer's loops to run hot.
-const BATCH_ROWS: usize = 64 << 10;
-/// Bytes that a column of varying length has in one batch: what lies in overflow pages may be long.
-const VAR_BYTES_MAX: usize = 32 << 20;
+/// Most threads of one stream.
+const THREADS_MAX: usize = 16;
+/// A thread has two batches made ahead, and the reader's threads work on about as many.
+const BATCHES_PER_THREAD: usize = 4;
 
 /// Why there is no next batch.
 #[derive(Debug, thiserror::Error)]
@@ -137,7 +140,9 @@ pub(crate) struct BatchMaker {
     pub(crate) low: Option<KeyBuf>,
     pub(crate) high: Option<KeyBuf>,
     pub(crate) at: Lsn,
-    builders: Mutex<Vec<BatchBuilder>>,
+    output: Schema,
+    share: Share,
+    builders: Mutex<Vec<(BatchSize, BatchBuilder)>>,
 }
 
 impl BatchMaker {
@@ -149,6 +154,11 @@ impl BatchMaker {
         at: Lsn,
     ) -> BatchMaker {
         BatchMaker {
+            output: job
+                .as_ref()
+                .map_or(schema, |job| job.plan().output())
+                .clone(),
+            share: Share::join(),
             reader: PageReader::new(schema, job),
             table,
             low,
@@ -158,6 +168,19 @@ impl BatchMaker {
         }
     }
 
+    /// For how many of the wanted threads its share of the memory has room at present.
+    pub(crate) fn threads(&self, wanted: usize) -> usize {
+        let fitting = self.share.bytes() / BATCHES_PER_THREAD / BatchSize::BYTES_MIN;
+        // With a helper, the reader notices an interrupt while a part waits for another process.
+        wanted.min(fitting.clamp(2, THREADS_MAX))
+    }
+
+    /// The limits of its next batch.
+    pub(crate) fn size(&self) -> BatchSize {
+        let batches = self.threads(cores()) * BATCHES_PER_THREAD;
+        BatchSize::within(&self.output, self.share.bytes() / batches)
+    }
+
     /// A batch of a part, as much as fits. It ends early when the reader has gone.
     pub(crate) fn make(
         &self,
@@ -165,13 +188,13 @@ impl BatchMaker {
         mut part: Part,
         gone: &dyn Fn() -> bool,
     ) -> Result<Made, OrderedError> {
-        let known = self.builders.lock().pop();
+        let (size, known) = (self.size(), self.builders.lock().pop());
         let mut builder = match known {
-            Some(builder) => builder,
-            None => self
+            Some((made_for, builder)) if made_for == size => builder,
+            _ => self
                 .reader
-                .builder(BATCH_ROWS)?
-                .with_var_bytes_max(VAR_BYTES_MAX),
+                .builder(size.rows)?
+                .with_var_bytes_max(size.var_bytes),
         };
         let (mut extent, mut counters, mut bytes_scanned) = (None, Counters::default(), 0);
         let long = |reference| source.long(reference, gone);
@@ -212,7 +235,7 @@ impl BatchMaker {
             true => Vec::new(),
             false => vec![builder.finish()?],
         };
-        self.builders.lock().push(builder);
+        self.builders.lock().push((size, builder));
         let left = part.leaves.len() + usize::from(part.open.is_some());
         let leaves = part.len - left.min(part.len);
         part.len = left;

@@ -1,5 +1,6 @@
 //! Parallel query and ordered scans.
 
+pub(crate) mod batch_size;
 pub(crate) mod fold;
 pub(crate) mod head;
 mod hedge;

@@ -28,13 +28,9 @@ use crate::util::cores::cores;
 use crate::util::interrupt::Interrupt;
 use crate::util::pipeline::Parts;
 
-/// Rows that a part should give: one batch, if leaves hold about as many rows as those before.
-const PART_ROWS: usize = 48 << 10;
 /// Leaves of the first parts, of which nothing is known, and of any.
 const LEAVES_FIRST: usize = 16;
 const LEAVES_MAX: usize = 2048;
-/// Most threads of one stream.
-const THREADS_MAX: usize = 16;
 /// The threads of a stream from storage servers mostly wait, so there is one for each copy besides the reader.
 const THREADS_FOR_SERVERS: usize = 7;
 
@@ -124,7 +120,7 @@ impl OrderedScan {
             walked: false,
             part_leaves: LEAVES_FIRST,
             ready: VecDeque::new(),
-            threads: threads.min(THREADS_MAX),
+            threads,
         }
     }
 
@@ -145,8 +141,9 @@ impl OrderedScan {
             if let Some(batch) = self.ready.pop_front() {
                 return Ok(Some(batch));
             }
-            self.plan(step)?;
-            self.parts.help(self.threads - 1);
+            let threads = self.work.maker.threads(self.threads);
+            self.plan(step, 2 * threads)?;
+            self.parts.help(threads - 1);
             let Some(made) = self.parts.next(interrupt)?.transpose()? else {
                 return Ok(None);
             };
@@ -164,7 +161,7 @@ impl OrderedScan {
         drop(self.parts);
         let mut report = ScanReport {
             at: self.work.maker.at,
-            threads: self.threads as u64,
+            threads: self.work.maker.threads(self.threads) as u64,
             took_us: micros(self.began.elapsed()),
             ..self.report
         };
@@ -188,8 +185,7 @@ impl OrderedScan {
     }
 
     /// Sees to it that there are parts for everybody.
-    fn plan(&mut self, step: Walk<'_>) -> Result<(), Error> {
-        let ahead = 2 * self.threads;
+    fn plan(&mut self, step: Walk<'_>, ahead: usize) -> Result<(), Error> {
         while self.parts.len() < ahead {
             while self.leaves.len() < self.part_leaves && !self.walked {
                 match step(&mut self.walk)? {
@@ -208,10 +204,13 @@ impl OrderedScan {
 
     /// Parts to come are cut by what this one gave.
     fn learn(&mut self, made: &Made) {
-        let rows: usize = made.batches.iter().map(RecordBatch::num_rows).sum();
         let wanted = match made.rest {
             Some(_) => made.leaves / 2,
-            None => PART_ROWS * made.leaves / rows.max(1),
+            None => self
+                .work
+                .maker
+                .size()
+                .leaves_like(made.leaves, &made.batches),
         };
         let most = self.part_leaves.saturating_mul(4).min(LEAVES_MAX);
         self.part_leaves = wanted.clamp(1, most);

@@ -33,6 +33,8 @@ use crate::util::cores::cores;
 
 /// Most threads of one scan.
 const THREADS_MAX: usize = 16;
+/// A thread folds a whole extent before it can spill, so a query needs so much memory for each.
+const THREAD_BYTES: usize = 2 << 20;
 /// A scan is cold if the cache lacks most of its extents, and more than this many.
 const COLD_PARTS_MIN: usize = 64;
 /// Most adjacent extents that go to one node, which then reads on in the same files and index blocks.
@@ -350,7 +352,9 @@ impl Query {
             .instances
             .scans
             .lacks(scan.parts.iter().map(|part| part.used.extent));
-        let threads = threads_for(scan.parts.len(), uncached);
+        let share = aurora_memory::Share::join();
+        let fitting = (share.bytes() / THREAD_BYTES).max(1);
+        let threads = threads_for(scan.parts.len(), uncached).min(fitting);
         scan.share = match when_full {
             WhenFull::Spill => spill_share(job, threads),
             WhenFull::Stop(bytes) => spill_share(job, threads).min(bytes / threads),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use aurora_engine::{Attempt, LeafWalk, RangeSpec};
 use aurora_runtime::{Estimate, NotChosen, PqMode, Returns};
-use aurora_scan::{BatchBuilder, Job};
+use aurora_scan::Job;
 
 use crate::backend::Backend;
 use crate::error::{Error, Result};
@@ -13,7 +13,7 @@ use crate::query::answer::{Answer, Rows};
 use crate::query::blocks::BlockSource;
 use crate::query::collect::{collect_few, collect_here, collect_pushed};
 use crate::query::cursor::{Filter, RowCursor};
-use crate::query::plan::{BATCH_ROWS, Prepared};
+use crate::query::plan::Prepared;
 use crate::query::scan::{Order, Scan, ScanProgress};
 use crate::query::stream::BatchReader;
 use crate::step::{Waiter, block};
@@ -230,7 +230,6 @@ impl Scan {
                 return Ok(Answer::new(schema, Rows::Collected(Box::new(few))));
             }
         }
-        let builder = BatchBuilder::new(&schema, None, BATCH_ROWS).map_err(Error::internal)?;
         let push =
             |walk| waiter.block(|interrupt| cluster.ordered_scan(walk, job.clone(), interrupt));
         let pushed = source
@@ -242,10 +241,10 @@ impl Scan {
         let reader = BatchReader::new(
             self.txn.clone(),
             (source, pushed),
-            builder,
+            schema.clone(),
             (job, self.query.limit),
             progress,
-        );
+        )?;
         Ok(Answer::new(schema, Rows::Streamed(Box::new(reader))))
     }
 }

@@ -13,11 +13,13 @@ use aurora_scan::{BatchBuilder, Job, Partial, RowOrder, decode_row, encode_row, 
 use crate::backend::Backend;
 use crate::error::{Error, Result};
 use crate::query::blocks::BlockSource;
-use crate::query::plan::{BATCH_ROWS, Prepared};
+use crate::query::plan::Prepared;
 use crate::query::scan::ScanProgress;
 use crate::step::Thread;
 use crate::transaction::Transaction;
 
+/// Rows per record batch.
+const BATCH_ROWS: usize = 64 << 10;
 /// Rows per read from spill files.
 const ROWS_AT_ONCE: usize = 8 << 10;
 
@@ -201,10 +203,12 @@ impl Collected {
                     return Err(Interrupted.into());
                 }
                 let types = self.prepared.job.types();
-                let mut rows = Vec::new();
+                let (mut rows, mut bytes) = (Vec::new(), 0);
                 while rows.len() < ROWS_AT_ONCE.min(self.left)
+                    && bytes <= self.prepared.job.memory_max() / 4
                     && let Some(row) = sorted.next_row()?
                 {
+                    bytes += row.len();
                     rows.push(decode_row(types.iter().copied(), &row)?);
                 }
                 (!rows.is_empty()).then_some(rows)
@@ -226,7 +230,8 @@ impl Collected {
             return Ok(None);
         };
         let schema = self.prepared.job.plan().output();
-        let mut builder = BatchBuilder::new(schema, None, BATCH_ROWS).map_err(Error::internal)?;
+        let mut builder =
+            BatchBuilder::new(schema, None, rows.len().min(BATCH_ROWS)).map_err(Error::internal)?;
         let mut batches = Vec::new();
         let mut unfetched = |reference: OverflowRef| -> Result<Vec<u8>, String> {
             Err(format!(

@@ -14,8 +14,6 @@ use crate::error::{Error, Result, column_names, comma_separated};
 pub const EXPR_PARTS_MAX: usize = 20_000;
 /// The default memory limit for the groups, sorted rows and join keys of one query, unless the process's budget is small.
 const MEMORY_BYTES: usize = 1 << 30;
-/// Rows per record batch.
-pub(super) const BATCH_ROWS: usize = 64 << 10;
 
 /// A column of a result: its name and its expression.
 pub type Named = (String, Expr);

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use arrow_array::RecordBatch;
 use aurora_engine::{Block, LeafWalk};
-use aurora_page::{LeafRef, OverflowRef, Value};
+use aurora_memory::Share;
+use aurora_page::{LeafRef, OverflowRef, Schema, Value};
 use aurora_runtime::Error::{Closed, Interrupted};
-use aurora_runtime::{OrderedError, OrderedScan, ScanReport};
+use aurora_runtime::{BatchSize, OrderedError, OrderedScan, ScanReport};
 use aurora_scan::{AppendError, BatchBuilder, Job, PageView};
 
 use crate::backend::Backend;
@@ -16,6 +17,9 @@ use crate::query::blocks::BlockSource;
 use crate::query::scan::ScanProgress;
 use crate::step::Waiter;
 use crate::transaction::Transaction;
+
+/// The reader may still work on some batches while the next is made.
+const BATCHES_AT_ONCE: usize = 4;
 
 /// A block of which some rows are already in a batch.
 struct Part {
@@ -30,6 +34,10 @@ pub(super) struct BatchReader {
     txn: Arc<Transaction>,
     source: BlockSource,
     builder: BatchBuilder,
+    /// The columns and the limits of `builder`.
+    shape: (Schema, BatchSize),
+    /// Its part of the memory budget, while this instance makes the batches.
+    share: Option<Share>,
     /// The filter and projection, if there are any.
     job: Option<Arc<Job>>,
     /// Rows that the limit still allows.
@@ -48,14 +56,18 @@ impl BatchReader {
     pub fn new(
         txn: Arc<Transaction>,
         (source, pushed): (BlockSource, Option<OrderedScan>),
-        builder: BatchBuilder,
+        output: Schema,
         (job, limit): (Option<Arc<Job>>, Option<usize>),
         progress: ScanProgress,
-    ) -> BatchReader {
-        BatchReader {
+    ) -> Result<BatchReader> {
+        let share = Share::join();
+        let size = size_within(&output, &share);
+        Ok(BatchReader {
             txn,
             source,
-            builder,
+            builder: new_builder(&output, size)?,
+            shape: (output, size),
+            share: pushed.is_none().then_some(share),
             job,
             left: limit.unwrap_or(usize::MAX),
             part: None,
@@ -63,7 +75,7 @@ impl BatchReader {
             progress: Some(progress),
             done: false,
             report: ScanReport::default(),
-        }
+        })
     }
 
     /// The next rows; `None` at the end. Do not call it again after an error.
@@ -77,7 +89,7 @@ impl BatchReader {
             None => self.next_here(waiter, interrupt),
         };
         if self.done || next.is_err() {
-            (self.pushed, self.progress) = (None, None);
+            (self.pushed, self.progress, self.share) = (None, None, None);
         }
         next
     }
@@ -135,7 +147,14 @@ impl BatchReader {
         waiter: impl Waiter,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Option<RecordBatch>> {
-        while !self.done && !self.builder.is_full() {
+        let (output, size) = &mut self.shape;
+        let allowed = self.share.as_ref().map(|share| size_within(output, share));
+        if let Some(allowed) = allowed.filter(|allowed| allowed != size) {
+            (self.builder, *size) = (new_builder(output, allowed)?, allowed);
+        }
+        // A row that does not fit leaves the rest of its block in `part`.
+        let mut is_cut = false;
+        while !self.done && !is_cut && !self.builder.is_full() {
             let part = match self.part.take() {
                 Some(part) => part,
                 None => match self.next_block(waiter, interrupt)? {
@@ -155,6 +174,7 @@ impl BatchReader {
             } else {
                 self.append(part, interrupt)?
             };
+            is_cut = self.part.is_some();
             if self.left == 0 {
                 self.done = true;
             }
@@ -260,6 +280,15 @@ impl BatchReader {
             None
         })
     }
+}
+
+fn size_within(output: &Schema, share: &Share) -> BatchSize {
+    BatchSize::within(output, share.bytes() / BATCHES_AT_ONCE)
+}
+
+fn new_builder(output: &Schema, size: BatchSize) -> Result<BatchBuilder> {
+    let builder = BatchBuilder::new(output, None, size.rows).map_err(Error::internal)?;
+    Ok(builder.with_var_bytes_max(size.var_bytes))
 }
 
 /// The cluster. A stream in a fork reports it as closed.

@@ -14,6 +14,7 @@ use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
 
 use aurora_datum::{Datum, Result};
+use aurora_memory::Share;
 
 use super::env::{Caches, Env, internal};
 use super::operator::{Node, is_shareable};
@@ -154,7 +155,7 @@ fn read_in_lanes<'p>(
     mut take: impl FnMut(&mut Env<'_, 'p>, &mut [&mut Chunk]) -> Result<()>,
 ) -> Result<()> {
     let (run, lanes_max) = (env.run, threads() * LANES_PER_THREAD);
-    let bytes_max = (bytes_max / lanes_max).min(LANE_BYTES_MAX);
+    let share = Share::join();
     let (mut busy, mut idle) = (VecDeque::<Lane<'p>>::new(), Vec::new());
     let (mut morsel_rows, mut fetching) = (MORSEL_ROWS, Cost::default());
     let no_source = || internal("an input has lost its scan");
@@ -181,6 +182,7 @@ fn read_in_lanes<'p>(
             }
             return Ok(());
         }
+        let bytes_max = (bytes_max.min(share.bytes()) / lanes_max).clamp(1, LANE_BYTES_MAX);
         let has_room = |lane: &&mut Lane<'p>| lane.is_running && lane.chunk.bytes < bytes_max;
         let ready = busy.iter_mut().filter(has_room).collect();
         in_parallel(run, env.waiter, ready, |lane: &mut Lane<'p>, waiter| {

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
+use aurora_memory::Spilling;
 
 use super::env::Run;
 use super::host::Timed;
@@ -178,6 +179,7 @@ impl<'p> Sorter<'p> {
     }
 
     fn spill(&mut self, waiter: Timed<'_>) -> Result<()> {
+        let _spilling = Spilling::begin();
         let mut run = self.new_run()?;
         for places in self.sort(waiter)?.chunks(CHECK_ROWS) {
             waiter.check()?;

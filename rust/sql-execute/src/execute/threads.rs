@@ -8,7 +8,7 @@ use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 
 use aurora_datum::{Error, Result, interrupt};
-use aurora_memory::{Statement, held};
+use aurora_memory::{Statement, can_be_refused, held};
 use aurora_runtime::Error::Interrupted;
 use aurora_session::Waiter;
 use parking_lot::Mutex;
@@ -78,12 +78,13 @@ pub(super) fn in_parallel<T: Send>(
     };
     let (deadline, lock_timeout) = (waiter.deadline, waiter.lock_timeout);
     let (held_before, held_by_helpers) = (held(), &AtomicUsize::new(0));
+    let can_be_refused = can_be_refused();
     std::thread::scope(|scope| {
         let (running, ended) = channel::<()>();
         for _ in 1..count {
             let (running, take_tasks, host) = (running.clone(), &take_tasks, Helper(&has_failed));
             let help = move || {
-                let _part = Statement::holding(held_before);
+                let _part = can_be_refused.then(|| Statement::holding(held_before));
                 run.settings.apply_memory_limit();
                 take_tasks(Timed {
                     host: &host,

@@ -155,6 +155,7 @@ impl<'p> HashJoin<'p> {
                 }
                 table.push(row, hash)?;
                 if table.is_full() {
+                    let _spilling = aurora_memory::Spilling::begin();
                     let full = std::mem::replace(&mut table, JoinTable::new(env.run, join));
                     spilled = Some(RightPartitions::new(env, join, &full)?);
                 }
