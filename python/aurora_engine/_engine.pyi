@@ -53,6 +53,7 @@ __all__ = [
     "LoggedLoad",
     "MetadataServer",
     "MySqlApplier",
+    "MySqlQuery",
     "Ready",
     "Retry",
     "RowChanges",
@@ -307,6 +308,13 @@ class MySqlApplier:
         expected: _StateChanges,
     ) -> Self: ...
     def apply(self, most: int) -> int | None: ...
+
+@final
+class MySqlQuery:
+    """A query of one column that runs at a source."""
+
+    def __new__(cls, source: tuple[str, int, str, str, bytes | None, int], text: str) -> Self: ...
+    def fetch(self, most: int) -> list[str]: ...
 
 def default_memory_bytes() -> int: ...
 def is_binlog_position(text: str) -> bool: ...

@@ -66,7 +66,7 @@ mod _engine {
     #[pymodule_export]
     use super::aio::{Aio, AsyncRowIterator, AsyncTransaction};
     #[pymodule_export]
-    use super::changes::mysql::{MySqlApplier, is_binlog_position};
+    use super::changes::mysql::{MySqlApplier, MySqlQuery, is_binlog_position};
     #[pymodule_export]
     use super::changes::replication::{
         Applier, AttachedLog, replication_state, update_replication_state,

@@ -34,6 +34,6 @@ mod shared;
 mod socket;
 
 pub use config::{Config, Tls};
-pub use follow::{MySqlApplier, MySqlSource, is_position};
+pub use follow::{MySqlApplier, MySqlQuery, MySqlSource, is_position};
 pub use server::{Protocol, Server};
 pub use shared::{Event, Level};

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::moment::{from_fields, full_year, week};
+use super::moment::{first_week, from_fields, full_year, week};
 use crate::scanner::{Scanner, is_space};
 use crate::time::calendar::{Civil, DAY_US, MONTHS, WEEKDAYS, clock, weekday};
 
@@ -88,7 +88,9 @@ pub(crate) fn read(text: &str, template: &str, has_date: bool) -> Option<i64> {
     } else {
         [1970, 1, 1, 0, 0, 0]
     };
-    let (mut micros, mut later_days) = (0, 0);
+    let (mut micros, mut later_days, mut has_half_days) = (0, 0, false);
+    // A week and its year each come with their mode of `WEEK`.
+    let (mut week, mut week_year, mut day_of_week) = (None, None, None);
     for (is_specifier, letter) in items(template) {
         rest.skip_space();
         let mut digits = |most: usize| {
@@ -104,6 +106,9 @@ pub(crate) fn read(text: &str, template: &str, has_date: bool) -> Option<i64> {
             'i' => (Some(4), 2),
             'S' | 's' => (Some(5), 2),
             'j' => (None, 3),
+            'w' => (None, 1),
+            'U' | 'u' | 'V' | 'v' => (None, 2),
+            'X' | 'x' => (None, 4),
             _ => (None, if letter == 'f' { 6 } else { 0 }),
         };
         let digits = digits(most);
@@ -111,11 +116,8 @@ pub(crate) fn read(text: &str, template: &str, has_date: bool) -> Option<i64> {
             _ if digits.is_empty() && rest.is_done() => break,
             (Some(0), _) if digits.len() <= 2 => fields[0] = full_year(digits.parse().ok()?),
             (Some(3), 'h' | 'I' | 'l') => {
-                fields[3] = digits
-                    .parse::<i64>()
-                    .ok()
-                    .filter(|hour| (1..=12).contains(hour))?
-                    % 12;
+                has_half_days = true;
+                fields[3] = number(digits, 1..=12)? % 12;
             }
             (Some(field), _) => {
                 fields[field] = digits.parse().ok()?;
@@ -125,21 +127,57 @@ pub(crate) fn read(text: &str, template: &str, has_date: bool) -> Option<i64> {
                 (is_space(letter) || rest.take()? == letter).then_some(())?
             }
             (_, 'f') => micros = format!("{digits:0<6}").parse().ok()?,
-            (_, 'j') => {
-                (fields[1], fields[2], later_days) = (1, 1, digits.parse::<i64>().ok()? - 1)
-            }
+            (_, 'j') => (fields[1], fields[2], later_days) = (1, 1, number(digits, 1..=999)? - 1),
+            (_, 'p') if !has_half_days => return None,
             (_, 'p') if rest.eat_ignoring_case("pm") => fields[3] += 12,
             (_, 'p') => rest.eat_ignoring_case("am").then_some(())?,
-            (_, 'M' | 'b') => fields[1] = position(&MONTHS, rest.letters())? + 1,
-            (_, 'W' | 'a') => _ = position(&WEEKDAYS, rest.letters())?,
+            (_, 'M' | 'b') => fields[1] = position(&MONTHS, rest.letters(), letter == 'b')? + 1,
+            (_, 'W' | 'a') => {
+                day_of_week = Some(position(&WEEKDAYS, rest.letters(), letter == 'a')?)
+            }
+            (_, 'w') => day_of_week = Some(number(digits, 0..=6)?),
+            (_, 'U' | 'u') => week = Some((number(digits, 0..=53)?, i64::from(letter == 'u'))),
+            (_, 'V' | 'v') => week = Some((number(digits, 1..=53)?, 2 + i64::from(letter == 'v'))),
+            (_, 'X' | 'x') => {
+                week_year = Some((number(digits, 0..=9999)?, 2 + i64::from(letter == 'x')))
+            }
+            (_, '#') => _ = rest.digits(),
+            (_, '@') => _ = rest.letters(),
+            (_, '.') => _ = rest.take_while(|char| char.is_ascii_punctuation()),
             _ => return None,
         }
+    }
+    if let (Some((week, mode)), Some(day)) = (week, day_of_week) {
+        let year = match week_year {
+            None if mode < 2 => fields[0],
+            Some((year, own)) if own == mode => year,
+            _ => return None,
+        };
+        let date = Civil::from_days(
+            first_week(year, mode) + 7 * (week - 1) + (day - (mode & 1)).rem_euclid(7),
+        );
+        (fields[0], fields[1], fields[2], later_days) = (date.year, date.month, date.day, 0);
     }
     Some(from_fields(fields)? + later_days * DAY_US + micros)
 }
 
-fn position(names: &[&str], word: &str) -> Option<i64> {
-    let is_it =
-        |name: &&str| name.eq_ignore_ascii_case(word) || name[..3].eq_ignore_ascii_case(word);
-    names.iter().position(is_it).map(|at| at as i64)
+fn number(digits: &str, range: std::ops::RangeInclusive<i64>) -> Option<i64> {
+    digits.parse().ok().filter(|number| range.contains(number))
+}
+
+/// The position of the only name that begins with a word.
+fn position(names: &[&str], word: &str, is_abbreviated: bool) -> Option<i64> {
+    let mut found = (0..names.len()).filter(|at| {
+        let name = if is_abbreviated {
+            &names[*at][..3]
+        } else {
+            names[*at]
+        };
+        name.get(..word.len())
+            .is_some_and(|start| start.eq_ignore_ascii_case(word))
+    });
+    found
+        .next()
+        .filter(|_| found.next().is_none())
+        .map(|at| at as i64)
 }

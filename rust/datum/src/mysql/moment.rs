@@ -345,21 +345,18 @@ pub(crate) fn moved(us: i64, interval: Interval, times: i64) -> Option<i64> {
 
 /// The year and the number of a day's week, in one of the eight modes of `WEEK`.
 pub(crate) fn week(days: i64, mode: i64) -> (i64, i64) {
-    let (first_weekday, counts_from_one) = (mode & 1, mode & 2 != 0);
-    let needs_four_days = matches!(mode & 7, 1 | 3 | 4 | 6);
-    let start_of = |year| {
-        let new_year = Civil::new(year, 1, 1).days();
-        let before = (weekday(new_year) - first_weekday).rem_euclid(7);
-        new_year - before
-            + if before == 0 || needs_four_days && before < 4 {
-                0
-            } else {
-                7
-            }
-    };
+    let (start_of, counts_from_one) = (|year| first_week(year, mode), mode & 2 != 0);
     let mut year = Civil::from_days(days).year;
     if counts_from_one {
         year += i64::from(days >= start_of(year + 1)) - i64::from(days < start_of(year));
     }
     (year, (days - start_of(year)).div_euclid(7) + 1)
+}
+
+/// The day on which week 1 of a year begins, in a mode of `WEEK`.
+pub(super) fn first_week(year: i64, mode: i64) -> i64 {
+    let new_year = Civil::new(year, 1, 1).days();
+    let before = (weekday(new_year) - (mode & 1)).rem_euclid(7);
+    let is_first = before == 0 || matches!(mode & 7, 1 | 3 | 4 | 6) && before < 4;
+    new_year - before + if is_first { 0 } else { 7 }
 }

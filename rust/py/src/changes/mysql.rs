@@ -28,6 +28,39 @@ fn run<T: Send>(
     result?.map_err(|error| raise_sql(py, error))
 }
 
+type Login = (String, u16, String, String, Option<Vec<u8>>, u32);
+
+fn source_of((host, port, user, password, authorities, server_id): Login) -> MySqlSource {
+    MySqlSource {
+        host,
+        port,
+        user,
+        password,
+        authorities,
+        server_id,
+    }
+}
+
+/// A query of one column that runs at a source.
+#[pyclass(module = "aurora_engine._engine", frozen)]
+pub struct MySqlQuery(Mutex<aurora_server::MySqlQuery>);
+
+#[pymethods]
+impl MySqlQuery {
+    #[new]
+    fn new(py: Python<'_>, source: Login, text: &str) -> PyResult<MySqlQuery> {
+        let query = run(py, |interrupt| {
+            aurora_server::MySqlQuery::open(&source_of(source), text, interrupt)
+        })?;
+        Ok(MySqlQuery(Mutex::new(query)))
+    }
+
+    /// The values of up to `most` further rows.
+    fn fetch(&self, py: Python<'_>, most: usize) -> PyResult<Vec<String>> {
+        run(py, |interrupt| self.0.lock().fetch(most, interrupt))
+    }
+}
+
 /// Applies the source's transactions after a position, while the state of replication is as expected.
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct MySqlApplier(Mutex<aurora_server::MySqlApplier>);
@@ -37,20 +70,12 @@ impl MySqlApplier {
     #[new]
     fn new(
         db: &Bound<'_, Cluster>,
-        source: (String, u16, String, String, Option<Vec<u8>>, u32),
+        source: Login,
         after: String,
         waits: bool,
         expected: StateChanges,
     ) -> PyResult<MySqlApplier> {
-        let (host, port, user, password, authorities, server_id) = source;
-        let source = MySqlSource {
-            host,
-            port,
-            user,
-            password,
-            authorities,
-            server_id,
-        };
+        let source = source_of(source);
         let database = db.get().db.sql.clone();
         let applier = run(db.py(), |interrupt| {
             aurora_server::MySqlApplier::open(

@@ -175,22 +175,33 @@ impl Link {
 
     /// Runs a statement, and returns the first value of its last row.
     pub fn query(&mut self, text: &str, interrupt: &dyn Fn() -> bool) -> Result<Option<Vec<u8>>> {
-        self.command(&[&[QUERY], text.as_bytes()].concat())?;
         let mut value = None;
-        if self.receive(interrupt)?.first() != Some(&OK) {
-            // The columns, and then the rows.
-            for _ in 0..2 {
-                value = None;
-                while let message = self.receive(interrupt)?
-                    && message.first() != Some(&END)
-                {
-                    value = ParseBuf(&message)
-                        .checked_eat_lenenc_str()
-                        .map(<[u8]>::to_vec);
-                }
+        if self.start_query(text, interrupt)? {
+            while let Some(next) = self.next_value(interrupt)? {
+                value = Some(next);
             }
         }
         Ok(value)
+    }
+
+    /// Sends a statement, and skips the description of its columns. Returns whether it has any.
+    pub fn start_query(&mut self, text: &str, interrupt: &dyn Fn() -> bool) -> Result<bool> {
+        self.command(&[&[QUERY], text.as_bytes()].concat())?;
+        let has_columns = self.receive(interrupt)?.first() != Some(&OK);
+        while has_columns && self.next_value(interrupt)?.is_some() {}
+        Ok(has_columns)
+    }
+
+    /// The first value of the next row. A null is empty.
+    pub fn next_value(&mut self, interrupt: &dyn Fn() -> bool) -> Result<Option<Vec<u8>>> {
+        let message = self.receive(interrupt)?;
+        let value = || {
+            ParseBuf(&message)
+                .checked_eat_lenenc_str()
+                .unwrap_or_default()
+                .to_vec()
+        };
+        Ok((message.first() != Some(&END)).then(value))
     }
 
     fn log_in(&mut self, source: &MySqlSource, interrupt: &dyn Fn() -> bool) -> Result<()> {

@@ -3,6 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `link` | the connection to the source |
+//! | `query` | reads rows from the source |
 //! | `references` | foreign keys that compare text as the source does |
 //! | `rows` | applies row events |
 //! | `settings` | the settings in a query event |
@@ -11,6 +12,7 @@
 
 mod applier;
 mod link;
+mod query;
 mod references;
 mod rows;
 mod settings;
@@ -18,3 +20,4 @@ mod statements;
 
 pub use applier::{MySqlApplier, is_position};
 pub use link::MySqlSource;
+pub use query::MySqlQuery;

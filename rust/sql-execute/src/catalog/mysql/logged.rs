@@ -30,12 +30,13 @@ impl StoredColumn {
     }
 
     /// Whether a stored value is the one that a source has. Either may have come through a dump, which spells JSON in its
-    /// own way and has only six digits of a `FLOAT`.
+    /// own way and has only six digits of a `FLOAT`. Its other digits were read later, so they may be those of a later change.
     pub fn matches(&self, stored: &Value, source: &Value) -> Result<bool> {
         Ok(match (stored, source) {
             _ if stored == source => true,
             (Value::Float32(stored), Value::Float32(source)) => {
                 format!("{source:.5e}").parse() == Ok(*stored)
+                    || format!("{source:.5e}") == format!("{stored:.5e}")
             }
             _ => self.0.to_datum(stored.as_ref())? == self.0.to_datum(source.as_ref())?,
         })

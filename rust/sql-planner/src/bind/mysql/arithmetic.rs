@@ -3,7 +3,9 @@
 use aurora_datum::{Datum, Result, Type};
 use sqlparser::ast::BinaryOperator as Binary;
 
-use super::convert::{call, cast, converted, is_read_as_number, number, shared_call, wrong_count};
+use super::convert::{
+    call, cast, converted, is_read_as_number, number, shared_call, whole_number, wrong_count,
+};
 use super::types::{Class, SCALE_MAX, fixed, fixed_digits, integer, scale_of, scaled, wide};
 use crate::bind::unsupported;
 use crate::plan::{Expr, ExprKind, Shape};
@@ -47,7 +49,7 @@ pub(super) fn bits(value: Expr) -> Result<Expr> {
     match Class::of(&value) {
         Class::Bytes if !value.shape.is_bits => unsupported("a bit operation on a binary string"),
         Class::Text if is_read_as_number(&value) => Ok(value),
-        _ => within_signed(number(value)?),
+        _ => within_signed(whole_number(value)?),
     }
 }
 

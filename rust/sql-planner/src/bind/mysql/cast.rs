@@ -4,7 +4,7 @@ use aurora_datum::{Result, SqlState, Type};
 use sqlparser::ast;
 
 use super::arithmetic::within_signed;
-use super::convert::{call, cast, converted, is_read_as_number, number};
+use super::convert::{call, cast, converted, is_read_as_number, whole_number};
 use super::fault;
 use super::temporal::precision;
 use super::types::{Class, SCALE_MAX, as_computed, integer, scaled, wide};
@@ -52,7 +52,7 @@ pub(super) fn written_cast(value: Expr, data_type: &ast::DataType) -> Result<Exp
         if is_read_as_number(&value) || value.shape.is_moment {
             Ok(value)
         } else {
-            within_signed(number(value)?)
+            within_signed(whole_number(value)?)
         }
     };
     Ok(match (name.to_string().as_str(), &modifiers[..]) {

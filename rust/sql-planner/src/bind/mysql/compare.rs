@@ -118,7 +118,10 @@ fn read_for(value: &Expr, comparison: Comparison, other: Expr) -> Result<Expr> {
 }
 
 /// A text that is compared with several values, in the collation that they all have in common.
-fn collated_with<'e>(value: Expr, others: impl Iterator<Item = &'e Expr> + Clone) -> Result<Expr> {
+pub fn collated_with<'e>(
+    value: Expr,
+    others: impl Iterator<Item = &'e Expr> + Clone,
+) -> Result<Expr> {
     if Class::of(&value) != Class::Text {
         return Ok(value);
     }
@@ -133,6 +136,16 @@ fn collated_with<'e>(value: Expr, others: impl Iterator<Item = &'e Expr> + Clone
         is_exact,
         ..own
     }))
+}
+
+/// A string in the collation of a text, for the functions in which one argument alone decides it.
+pub(super) fn collated_as(value: Expr, model: &Expr) -> Result<Expr> {
+    if Class::of(model) != Class::Text || !matches!(Class::of(&value), Class::Text | Class::Bytes) {
+        return Ok(value);
+    }
+    let mut text = converted(value, Class::Text)?;
+    text.shape.is_exact = model.shape.is_exact;
+    Ok(text)
 }
 
 /// The value that `BETWEEN` compares with its bounds. Both comparisons are made in one class and one collation.

@@ -5,11 +5,11 @@ use aurora_datum::{
 };
 
 use super::fault;
-use super::types::{Class, FRACTION_MAX, integer, null, scale_of, scaled, wide};
+use super::types::{Class, FRACTION_MAX, integer, is_column, null, scale_of, scaled, wide};
 use crate::bind::coerce::folded;
 use crate::bind::function::resolve;
 use crate::bind::wrong_width;
-use crate::plan::{Comparison, Expr, ExprKind, Firmness, Shape};
+use crate::plan::{Comparison, Expr, ExprKind, FieldType, Firmness, Shape};
 
 /// Whether a text ends in an offset from UTC. As a date and time, it then depends on the session's time zone.
 fn has_offset(value: &Datum) -> bool {
@@ -153,6 +153,16 @@ pub(super) fn number(value: Expr) -> Result<Expr> {
     })
 }
 
+/// The same where an integer is wanted. A time is rounded first, so that 59.5 seconds carry into the minute.
+pub(super) fn whole_number(value: Expr) -> Result<Expr> {
+    match Class::of(&value) {
+        Class::DateTime | Class::Time => {
+            number(scaled(call("_round_time", [value, integer(0)])?, Some(0)))
+        }
+        _ => number(value),
+    }
+}
+
 /// Whether a value is text, or something else that is read as a number from its text.
 pub(super) fn is_read_as_number(value: &Expr) -> bool {
     let shape = value.shape;
@@ -160,6 +170,7 @@ pub(super) fn is_read_as_number(value: &Expr) -> bool {
 }
 
 pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
+    let is_year = value.shape.field == Some(FieldType::Year) && is_column(&value);
     let value = plain(value)?;
     let (from, scale) = (Class::of(&value), scale_of(&value));
     Ok(match (from, to) {
@@ -210,6 +221,10 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
             )
         }
         (_, Class::Json) => call("_json_scalar", [rounded(value)?])?,
+        (_, Class::Text | Class::Bytes) if is_year => converted(
+            call("lpad", [scaled(value, None), integer(4), integer(0)])?,
+            to,
+        )?,
         (_, Class::Bytes) if value.shape.bit_bytes > 0 => {
             let count = integer(value.shape.bit_bytes);
             call("_bytes_of", [value, count])?

@@ -4,12 +4,12 @@ use aurora_datum::{Datum, Result, SqlState, Type, mysql_function};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArgumentClause};
 
 use super::common::{collation_of, column_type, conformed, unified};
-use super::compare::{comparands, keys_of};
+use super::compare::{collated_as, comparands, keys_of};
 use super::convert::{
     apply, call, converted, converted_to, plain, rounded, shared_call, wrong_count,
 };
 use super::extreme::extreme;
-use super::types::{Class, fixed};
+use super::types::{Class, fixed, integer};
 use super::{arithmetic, cast, fault, temporal};
 use crate::bind::function::Call;
 use crate::bind::literal::text_constant;
@@ -195,7 +195,12 @@ impl Binder<'_> {
                 Ok(Expr::new(ExprKind::Case(parts), ty).with_shape(shape))
             }
             ("greatest" | "least", 2..) => extreme(name, arguments),
-            ("field", 2..) => call("_field", keys_of(&arguments)?),
+            ("field", 2..) => {
+                let values = arguments
+                    .iter()
+                    .map(|value| collated_as(value.clone(), &arguments[0]));
+                call("_field", keys_of(&values.collect::<Result<Vec<_>>>()?)?)
+            }
             ("grouping", 1..) => self.grouping(&arguments),
             ("regexp_like" | "regexp_substr" | "regexp_instr" | "regexp_replace", _) => {
                 regexp(name, arguments)
@@ -203,7 +208,10 @@ impl Binder<'_> {
             ("locate", 3) => {
                 let (first, pair) = (
                     arguments.remove(2),
-                    [arguments.remove(0), arguments.remove(0)],
+                    [
+                        collated_as(arguments.remove(0), &arguments[0])?,
+                        arguments.remove(0),
+                    ],
                 );
                 self.searching(pair, |[wanted, text]| {
                     call("_locate", [wanted, text, first])
@@ -225,8 +233,12 @@ impl Binder<'_> {
                 Ok(Expr::new(ExprKind::Case(parts), value.ty).with_shape(value.shape))
             }),
             ("convert", ExprKind::Constant(Datum::Text(set))) => cast::to_charset(first, set),
-            ("locate", _) => self.searching([first, second], |pair| call("_locate", pair)),
-            ("instr", _) => self.searching([second, first], |pair| call("_locate", pair)),
+            ("locate", _) => self.searching([collated_as(first, &second)?, second], |pair| {
+                call("_locate", pair)
+            }),
+            ("instr", _) => self.searching([collated_as(second, &first)?, first], |pair| {
+                call("_locate", pair)
+            }),
             ("find_in_set", _) => {
                 self.searching([first, second], |pair| call("_find_in_set", pair))
             }
@@ -242,6 +254,15 @@ impl Binder<'_> {
                     "_order",
                     <[Expr; 2]>::from(comparands(string(first)?, string(second)?)?),
                 )
+            }
+            // A float is rounded to the even digit.
+            ("format", _)
+                if Class::of(&first) == Class::Double || Class::of(&first) >= Class::Json =>
+            {
+                self.sharing(converted(second, Class::Int)?, |_, digits| {
+                    let kept = call("_greatest", [digits.clone(), integer(0)])?;
+                    call(name, [call("_round_float", [first, kept])?, digits.clone()])
+                })
             }
             ("member of", _) => call("_member_of", [converted(first, Class::Json)?, second]),
             _ => otherwise(name, vec![first, second]),

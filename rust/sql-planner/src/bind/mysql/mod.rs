@@ -36,12 +36,14 @@ use aurora_datum::{Error, Result, SqlState};
 
 pub(super) use common::{column_type, conformed, unified};
 pub(super) use compare::{
-    between_operand, comparands, compare, constant_number, equality_key, ignores_case, order_key,
+    between_operand, collated_with, comparands, compare, constant_number, equality_key,
+    ignores_case, order_key,
 };
 pub(super) use convert::{converted_to, rounded};
 pub(super) use group::determined_by;
 pub(super) use names::{Names, named};
 pub(super) use query::{check_derived, check_distinct_order};
+pub(super) use store::copied;
 pub(super) use types::{as_computed, catalog_shape, shape_of};
 
 /// An error with MySQL's number.

@@ -3,7 +3,9 @@
 use aurora_datum::{Datum, Result, Type};
 
 use super::compare::keys_of;
-use super::convert::{call, cast, converted, converted_to, is_read_as_number, number, rounded};
+use super::convert::{
+    call, cast, converted, converted_to, is_read_as_number, number, rounded, whole_number,
+};
 use super::types::{Class, integer, shape_of};
 use crate::bind::Binder;
 use crate::bind::coerce::folded;
@@ -22,6 +24,7 @@ fn stored_number(value: Expr, ty: &MySqlType, column: &SqlColumn) -> Result<Expr
         MySqlType::Bit(_) if is_read_as_number(&value) => call("_bits_of", [value])?,
         MySqlType::Year if Class::of(&value).is_temporal() => call("year", [value])?,
         _ if is_read_as_number(&value) => value,
+        _ if ty.int_range().is_some() => whole_number(value)?,
         _ => number(value)?,
     };
     let within = |value, name, greatest: f64| {
@@ -94,6 +97,21 @@ fn stored_label(value: Expr, labels: &[String], column: &SqlColumn) -> Result<Ex
         .into_iter()
         .chain(labels);
     call("_store_enum", arguments.collect::<Vec<_>>())
+}
+
+/// A column's value as `ALTER TABLE` hands it to a column of another type. That is not always as an assignment would.
+pub fn copied(value: Expr, to: &SqlColumn) -> Result<Expr> {
+    let class = Class::of(&value);
+    match to.mysql_type() {
+        MySqlType::Enum(_) | MySqlType::Json if class.is_number() && value.shape.bit_bytes == 0 => {
+            converted(value, Class::Text)
+        }
+        MySqlType::Year if class.is_temporal() => whole_number(value),
+        MySqlType::Bit(_) if is_read_as_number(&value) => {
+            call("_store_unsigned", [value, text_constant(&to.name)])
+        }
+        _ => Ok(value),
+    }
 }
 
 /// What MySQL stores in place of a null that it forgives. A date has no such value here.

@@ -151,7 +151,10 @@ fn str_to_date(text: Expr, template: Expr) -> Result<Expr> {
         };
         constant_text(&template).is_none_or(has)
     };
-    let (has_date, has_time) = (specifiers("YymcdeDjMbWa"), specifiers("HkhIliSsfprT"));
+    let (has_date, has_time) = (
+        specifiers("YymcdeDjMbWawUuVvXx"),
+        specifiers("HkhIliSsfprT"),
+    );
     let digits = if specifiers("f") { FRACTION_MAX } else { 0 };
     let moment = scaled(
         call(

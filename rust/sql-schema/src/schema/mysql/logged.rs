@@ -6,6 +6,7 @@ use aurora_datum::{Error, Result, SqlState};
 
 use super::columns::Column;
 use super::design::Design;
+use super::logged_values::has_plain_numbers;
 use crate::catalog::mysql::{Charset, Collation, MySqlType, now_expression};
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
 use crate::error::OrSql;
@@ -133,6 +134,16 @@ impl Ddl<'_> {
             return Ok(());
         };
         let stored = old.table().schema.columns();
+        for column in &design.columns {
+            if let Some(at) = stored.iter().position(|of| of.id == column.id)
+                && (old.columns[at].mysql_type() == MySqlType::Json)
+                    != (column.ty == MySqlType::Json)
+                && !self.all_texts(old, at, &has_plain_numbers)?
+            {
+                let fault = "has a JSON number that MySQL converts to other digits; follow from a newer dump";
+                return Err(unrepeatable(column.name(), fault));
+            }
+        }
         let fault = design.columns.iter().find_map(|column| {
             let fault = match stored.iter().position(|of| of.id == column.id) {
                 Some(at) => conversion_fault(&old.columns[at], &column.sql, logged),

@@ -25,6 +25,7 @@ mod design;
 mod expressions;
 mod grants;
 mod logged;
+mod logged_values;
 mod members;
 mod numbering;
 mod references;

@@ -11,9 +11,10 @@ use aurora_page::Value;
 
 use super::columns::Column;
 use super::logged::unrepeatable;
+use super::logged_values::sorts_alike;
 use crate::bind::{bind_converted, bind_order_key};
 use crate::catalog::SqlTable;
-use crate::catalog::mysql::{KeyKind, MySqlKey};
+use crate::catalog::mysql::{KeyKind, MySqlKey, MySqlType};
 use crate::error::OrSql;
 use crate::plan::Expr;
 use crate::schema::Ddl;
@@ -42,11 +43,16 @@ impl Ddl<'_> {
         };
         let design = self.design_of(old.table())?;
         let key = design.keys.iter().find(is_clustered);
-        let mut order = Vec::new();
+        let (mut order, mut sorts_otherwise) = (Vec::new(), false);
         for part in key.iter().flat_map(|key| &key.parts) {
             if let Some(at) = part.column().and_then(position) {
                 let value = self.binding(|names| bind_order_key(names, &old.columns, at))?;
                 order.push((value, part.descending));
+                let (ty, collation) = (old.columns[at].mysql_type(), old.columns[at].collation());
+                if self.logged().is_some() && ty.is_text() && !matches!(ty, MySqlType::Enum(_)) {
+                    sorts_otherwise |=
+                        !self.all_texts(old, at, &|text| sorts_alike(text, collation))?;
+                }
             }
         }
         if key.is_some_and(|key| key.kind == KeyKind::Primary)
@@ -59,7 +65,7 @@ impl Ddl<'_> {
             .transpose()?;
         let may_differ = self
             .logged()
-            .is_some_and(|of| of.skips_numbers || key.is_none());
+            .is_some_and(|of| of.skips_numbers || key.is_none() || sorts_otherwise);
         if order.is_empty() && given.is_none() && !may_differ {
             return Ok(Source::Constant(Value::Null));
         }
@@ -70,6 +76,10 @@ impl Ddl<'_> {
         {
             if logged.skips_numbers {
                 let fault = "is numbered in steps; set auto_increment_increment and auto_increment_offset to 1 at the source";
+                return Err(unrepeatable(column.name(), fault));
+            }
+            if sorts_otherwise && rows.len() > 1 {
+                let fault = "is numbered in the order of a collation that may sort these keys differently here; follow from a newer dump";
                 return Err(unrepeatable(column.name(), fault));
             }
             // The log has the order of the commits, and not that of the inserts.
