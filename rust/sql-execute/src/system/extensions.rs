@@ -9,6 +9,7 @@ use super::directory::{ConstraintKind, Directory, FIRST_VIEW};
 use super::oids::{CATALOG_SCHEMA, OWNER};
 use super::rows::{Declaration, Rows, relation, row};
 use crate::catalog::{Object, PG_CATALOG};
+use crate::syntax::overloads::with_overload_schemas;
 use crate::syntax::with_function_names;
 
 pub(super) const PG_PROC: u32 = 1255;
@@ -71,7 +72,7 @@ impl Directory {
         self.extension(ty.extension()?)
     }
 
-    /// A stored text in which the functions and types of extensions have the schema that the search needs.
+    /// A stored text in which the operators, functions and types of extensions have the schema that the search needs.
     pub(super) fn with_extension_names(&self, text: &str) -> String {
         match self.objects.extensions(self.database()).next() {
             Some(_) => self.requalified(text, &|_| {}),
@@ -109,7 +110,12 @@ impl Directory {
     }
 
     fn requalified(&self, text: &str, note: &dyn Fn(&Object)) -> String {
-        let text = with_function_names(text, &|parts| {
+        let text = with_overload_schemas(text, &|name| {
+            let of = self.extension(name)?;
+            note(of);
+            (!self.is_visible(&of.name, |_| false)).then(|| quoted(&of.name.schema))
+        });
+        let text = with_function_names(&text, &|parts| {
             let (of, name) = (self.extension(called(parts)?)?, parts.last()?);
             note(of);
             let is_found =

@@ -8,6 +8,7 @@ use sqlparser::ast::{self, SelectItem};
 
 use super::directory::{Directory, Relation, RelationKind};
 use crate::catalog::{Use, Used, View};
+use crate::syntax::overloads::marked;
 use crate::syntax::{
     Mentions, name_of, name_parts, parse_query, query_text, with_from_items, with_large_stack,
 };
@@ -223,7 +224,10 @@ fn own_name(expr: &ast::Expr) -> Option<String> {
     match expr {
         ast::Expr::Identifier(name) => Some(name_of(name)),
         ast::Expr::CompoundIdentifier(path) => path.last().map(name_of),
-        ast::Expr::Function(function) => name_parts(&function.name).ok()?.pop(),
+        ast::Expr::Function(function) => match marked(function) {
+            Some(inner) => own_name(inner),
+            None => name_parts(&function.name).ok()?.pop(),
+        },
         _ => None,
     }
 }

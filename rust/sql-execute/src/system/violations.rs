@@ -194,10 +194,16 @@ impl Directory {
                 self.attribute(index.table, number)
                     .map_or(Type::Text, |of| of.ty)
             };
-            let columns = index
-                .parts
+            let texts = Vec::from_iter(
+                index
+                    .parts
+                    .iter()
+                    .map(|part| crate::syntax::overloads::without_marks(&part.text)),
+            );
+            let columns = texts
                 .iter()
-                .map(|part| (&*part.text, ty(part.column)));
+                .zip(&index.parts)
+                .map(|(text, part)| (&**text, ty(part.column)));
             // The engine puts JSON in quotes.
             let unquoted = columns.clone().zip(values).map(|((_, ty), text)| {
                 serde_json::from_str::<String>(text)

@@ -3,6 +3,7 @@
 use aurora_datum::Type;
 use sqlparser::ast;
 
+use crate::syntax::overloads::marked;
 use crate::syntax::{name_of, name_parts, type_of};
 
 /// The name that PostgreSQL gives a column without an alias, and whether a cast around it keeps that name.
@@ -55,7 +56,10 @@ pub fn name_for(tree: &ast::Expr) -> Option<(String, bool)> {
                 .filter(|(_, is_strong)| *is_strong)
                 .or(Some(("case".into(), false)));
         }
-        Tree::Function(function) => name_parts(&function.name).ok()?.pop()?,
+        Tree::Function(function) => match marked(function) {
+            Some(inner) => return name_for(inner),
+            None => name_parts(&function.name).ok()?.pop()?,
+        },
         Tree::IsNormalized { negated: false, .. } => "is_normalized".into(),
         Tree::Trim {
             trim_where: Some(ast::TrimWhereField::Leading),

@@ -58,6 +58,7 @@ fn field_pairs(left: &Expr, right: &Expr) -> Result<Option<Vec<(Expr, Expr)>>> {
 impl Binder<'_> {
     /// Casts a value for a comparison. Integers of all widths compare as they are.
     fn comparand(&mut self, value: Expr, ty: Type) -> Result<Expr> {
+        self.note_comparison(ty);
         match value.ty.is_integer() && ty.is_integer() {
             true => Ok(value),
             false => self.cast(value, ty),

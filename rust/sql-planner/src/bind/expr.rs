@@ -11,6 +11,7 @@ use crate::bind::{Binder, syntax_error, unsupported};
 use crate::error::fail;
 use crate::plan::{Comparison, Derivation, Expr, ExprKind, Quantifier, Shape};
 use crate::recurse;
+use crate::syntax::overloads::{marked, symbol_of};
 use crate::syntax::{name_of, name_parts, refuse};
 
 pub(super) fn negated_if(negate: bool, condition: Expr) -> Expr {
@@ -28,18 +29,14 @@ pub(super) fn without_parentheses(mut tree: &ast::Expr) -> &ast::Expr {
     tree
 }
 
-pub(super) fn symbol_of(operator: &Binary) -> String {
-    match operator {
-        Binary::PGCustomBinaryOperator(path) => path.last().cloned().unwrap_or_default(),
-        _ => operator.to_string(),
-    }
-}
-
 impl Binder<'_> {
     pub(super) fn expr(&mut self, tree: &ast::Expr) -> Result<Expr> {
-        recurse(|| self.value(tree))
-            .and_then(|value| self.with_derivation(value))
-            .map_err(|error| self.locate(error, tree))
+        recurse(|| match self.overloads {
+            None => self.value(tree),
+            Some(_) => self.value_noting_overloads(tree),
+        })
+        .and_then(|value| self.with_derivation(value))
+        .map_err(|error| self.locate(error, tree))
     }
 
     pub(super) fn exprs<'t>(
@@ -79,7 +76,7 @@ impl Binder<'_> {
         self.in_clause(clause, |binder| binder.expr(tree))
     }
 
-    fn value(&mut self, tree: &ast::Expr) -> Result<Expr> {
+    pub(super) fn value(&mut self, tree: &ast::Expr) -> Result<Expr> {
         use ast::Expr as Tree;
         if self.is_mysql()
             && let Some(value) = self.mysql_value(tree)?
@@ -151,7 +148,10 @@ impl Binder<'_> {
                 end_token: _,
             } => self.case(operand.as_deref(), conditions, else_result.as_deref()),
             Tree::Collate { expr, collation } => self.collate(expr, collation),
-            Tree::Function(function) => self.function(function),
+            Tree::Function(function) => match marked(function) {
+                Some(inner) => self.expr(inner),
+                None => self.function(function),
+            },
             Tree::Subquery(query) => self.scalar_subquery(query),
             Tree::Exists { subquery, negated } => Ok(negated_if(*negated, self.exists(subquery)?)),
             _ => self.predicate(tree),
@@ -367,6 +367,7 @@ impl Binder<'_> {
                 vec![otherwise.map_or(Ok(Expr::null(Type::Unknown)), |tree| binder.expr(tree))?];
             for ast::CaseWhen { condition, result } in cases {
                 conditions.push(match operand {
+                    Some(_) if binder.is_mysql() => binder.expr(condition)?,
                     Some(operand) => {
                         let value = binder.expr(condition)?;
                         binder.compare(Comparison::Eq, operand.clone(), value)?
@@ -374,6 +375,15 @@ impl Binder<'_> {
                     None => binder.boolean(condition, "CASE/WHEN")?,
                 });
                 results.push(binder.expr(result)?);
+            }
+            // MySQL compares in the collation that all the values have in common.
+            if let Some(operand) = operand.filter(|_| binder.is_mysql()) {
+                let operand =
+                    crate::bind::mysql::collated_with(operand.clone(), conditions.iter())?;
+                let tests = conditions
+                    .into_iter()
+                    .map(|value| binder.compare(Comparison::Eq, operand.clone(), value));
+                conditions = tests.collect::<Result<_>>()?;
             }
             refuse(&[(
                 binder.level.set_calls.len() > set_calls,

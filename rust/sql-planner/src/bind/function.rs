@@ -196,6 +196,7 @@ impl Binder<'_> {
         resolved: &Resolved,
         arguments: Vec<Expr>,
     ) -> Result<Vec<Expr>> {
+        self.note_overload(resolved.function.extension);
         self.needs.outbox |= resolved.function.name == "pg_notify";
         self.writes |= matches!(resolved.function.name, "pg_notify" | "nextval" | "setval")
             || resolved.function.name.contains("advisory_xact");

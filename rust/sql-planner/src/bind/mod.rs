@@ -27,6 +27,7 @@ mod mysql;
 mod names;
 mod needs;
 mod order;
+mod overloads;
 mod partial_index;
 mod presence;
 mod query;
@@ -102,6 +103,8 @@ struct Binder<'a> {
     view_count: usize,
     /// Whether the text will be stored as that of a view or a domain.
     keeps_text: bool,
+    /// Set while the overloads of extensions in a text are looked for.
+    overloads: Option<overloads::Overloads>,
     /// Whether `t.*` in a row or in parentheses is one value, as it was for the views of earlier releases.
     keeps_rows_whole: bool,
     /// The parts of the expressions that aliases and aggregates have repeated.
@@ -129,6 +132,7 @@ struct Binder<'a> {
 pub use changing::writable_columns;
 pub use column_name::name_for;
 pub use names::Namespace;
+pub use overloads::{marked_on_row, marked_query};
 pub use partial_index::{conjuncts, stored_form, unproven_parts};
 pub use user_types::{DomainRule, bind_domain_check, bind_domain_default, bind_domain_rules};
 
@@ -219,6 +223,7 @@ pub fn bind_converted(
     binder.level.scope = Scope::of(Relation::new(String::new(), visible));
     let name = ast::Expr::Identifier(ast::Ident::with_quote('`', &columns[position].name));
     let value = binder.expr_in(Clause::Plain("conversions"), &name)?;
+    let value = mysql::copied(value, to)?;
     Ok((binder.assign(value, to)?, binder.slot_names.len()))
 }
 
@@ -303,6 +308,7 @@ impl<'a> Binder<'a> {
             views: Vec::new(),
             view_count: 0,
             keeps_text: false,
+            overloads: None,
             keeps_rows_whole: false,
             copied_parts: 0,
             uses: Vec::new(),

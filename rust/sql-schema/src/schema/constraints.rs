@@ -445,7 +445,7 @@ impl Ddl<'_> {
             Vec::new()
         };
         let name = names.claim(name, &columns, "check")?;
-        names.note(&name, note::CONDITION, table.text_of(expr));
+        names.note(&name, note::CONDITION, self.stored_text(table, expr)?);
         Ok(CheckSpec { name, condition })
     }
 }

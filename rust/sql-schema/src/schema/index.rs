@@ -78,9 +78,9 @@ impl Ddl<'_> {
             &labels.iter().map(String::as_str).collect::<Vec<_>>(),
             "idx",
         )?;
-        predicate
-            .iter()
-            .for_each(|tree| names.note(&name, note::CONDITION, target.text_of(tree)));
+        if let Some(tree) = predicate {
+            names.note(&name, note::CONDITION, self.stored_text(&target, tree)?);
+        }
         target.note_included(&mut names, &name, &included);
         if let Some(text) = parameters {
             names.note(&name, tuning::OPTIONS, text);

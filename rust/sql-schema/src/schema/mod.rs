@@ -168,6 +168,13 @@ impl<'a> Ddl<'a> {
         bind(&Namespace::new(&self.catalog()?, self.path())?)
     }
 
+    /// The text that a table stores for an expression on its rows.
+    fn stored_text(&self, table: &constraints::Target<'_>, expr: &ast::Expr) -> Result<String> {
+        let marked = self
+            .binding(|names| crate::bind::marked_on_row(names, expr, table.name, table.columns))?;
+        Ok(table.text_of(marked.as_ref().unwrap_or(expr)))
+    }
+
     /// Binds a check, an index expression or a conversion. The slot of a column is its position.
     fn bind_on_row(
         &self,

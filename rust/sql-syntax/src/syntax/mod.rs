@@ -17,6 +17,7 @@ pub mod mysql;
 mod names;
 mod object_tree;
 mod objects;
+pub mod overloads;
 mod privileges;
 pub mod queries;
 mod reader;

@@ -13,6 +13,7 @@ use crate::catalog::{
     FullName, SqlColumn, TextCollation, constraint_name, declared_type, has_key, included_columns,
     is_unique_constraint, key_name, note, primary_index, visible_indexes,
 };
+use crate::syntax::overloads::without_marks;
 use crate::syntax::{called_function, with_column_names};
 
 impl Builder<'_> {
@@ -111,7 +112,9 @@ impl Builder<'_> {
             let own = of_column(part.column).unwrap_or_else(|| {
                 let ty = part.ty.or_else(|| Some(SqlColumn::of(tree, at).ok()?.ty));
                 Attribute::new(
-                    called_function(&part.text).as_deref().unwrap_or("expr"),
+                    called_function(&without_marks(&part.text))
+                        .as_deref()
+                        .unwrap_or("expr"),
                     ty.unwrap_or(Type::Unknown),
                     Modifier::None,
                 )

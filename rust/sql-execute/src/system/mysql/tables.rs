@@ -258,7 +258,10 @@ pub(super) fn create_view(listing: &Listing<'_>) -> Result<Rows> {
     let query = match view.is_mysql {
         true => view.query.clone(),
         // Its text could have another meaning in MySQL. No server has this function, so a restore fails there.
-        false => format!("SELECT postgresql_view({})", mysql_string(&view.query)),
+        false => format!(
+            "SELECT postgresql_view({})",
+            mysql_string(&crate::syntax::overloads::without_marks(&view.query))
+        ),
     };
     let text = format!(
         "CREATE ALGORITHM=UNDEFINED DEFINER={}@`%` SQL SECURITY DEFINER VIEW {} ({}) AS {query}",

@@ -66,10 +66,21 @@ pub fn bind_domain_rules(
 
 /// Validates a new check on values of a type.
 pub fn bind_domain_check(names: &Namespace<'_>, text: String, base: Type) -> Result<DomainExpr> {
-    new_expr(names, text, |binder, tree| {
+    let bind = |binder: &mut Binder<'_>, tree: &sqlparser::ast::Expr| {
         binder.in_domain.value = Some(Expr::slot(binder.new_slot("value"), base.base()));
         binder.condition(Clause::Plain("CHECK"), tree)
-    })
+    };
+    let marked = parse_expr(&text).and_then(|tree| {
+        crate::bind::overloads::marked_text(names, &tree, |binder| {
+            let tree = parse_expr(binder.text)?;
+            bind(binder, &tree).map(drop)
+        })
+    });
+    new_expr(
+        names,
+        marked.map_err(Error::without_position)?.unwrap_or(text),
+        bind,
+    )
 }
 
 /// Validates a new default for a column of a domain's base.

@@ -82,7 +82,7 @@ impl Ddl<'_> {
         })?;
         Ok(Arc::new(Generation {
             expr: stored.encode(),
-            text: table.text_of(tree),
+            text: self.stored_text(table, tree)?,
         }))
     }
 }

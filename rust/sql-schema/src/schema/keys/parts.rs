@@ -150,7 +150,10 @@ impl Ddl<'_> {
             notes.push((note::collation(at), collation.declaration()));
         }
         if value.as_slot().is_none() {
-            notes.push((note::expression(at), table.text_of(without_collation(expr))));
+            notes.push((
+                note::expression(at),
+                self.stored_text(table, without_collation(expr))?,
+            ));
             notes.push((
                 note::part_type(at),
                 type_declaration(value.ty, Modifier::None),

@@ -4,7 +4,7 @@ use aurora_datum::{Error, Result, SqlState, Type, quoted};
 use sqlparser::ast::{self, CreateTableOptions};
 
 use super::sequences::no_column;
-use crate::bind::{bind_view, writable_columns};
+use crate::bind::{bind_view, marked_query, writable_columns};
 use crate::catalog::{
     CheckOption, Guarded, Object, ObjectBody, Used, View, ViewColumn, declared_type,
     type_declaration,
@@ -169,6 +169,9 @@ impl Ddl<'_> {
             !parse_query(&text).is_ok_and(|again| *again == *query),
             "this form of a view's query",
         )])?;
+        let text = self
+            .binding(|names| marked_query(names, query))?
+            .unwrap_or(text);
         Ok(View {
             query: self.with_oids(&text)?,
             columns,

@@ -100,7 +100,7 @@ pub fn after_prefix<'t>(tree: &'t ast::Expr, word: &str) -> Option<&'t ast::Expr
 }
 
 /// A query as valid SQL.
-pub fn query_text(query: &ast::Query) -> String {
+pub fn query_text(query: &impl std::fmt::Display) -> String {
     // For each open parenthesis, the exclusion that belongs before its end.
     let mut open: Vec<Option<&str>> = Vec::new();
     edited(&query.to_string(), |pieces, at| {

@@ -1,0 +1,105 @@
+//! Finds the overloads of extensions in a text that will be stored. `syntax::overloads` says why.
+
+use aurora_datum::{Extension, Result, Type};
+use sqlparser::ast;
+
+use crate::bind::{Binder, Namespace, on_row};
+use crate::catalog::SqlColumn;
+use crate::plan::Expr;
+use crate::syntax::overloads::{Overload, with_marks, without_marks};
+use crate::syntax::{name_parts, parse_expr, parse_query, query_text};
+
+#[derive(Default)]
+pub(super) struct Overloads {
+    /// The extension that the node being bound has used, apart from its operands.
+    used: Option<&'static str>,
+    found: Vec<Overload>,
+}
+
+/// Whether a call would find a built-in function if the search path lacked the extension.
+fn is_overloaded(call: &ast::Function) -> bool {
+    matches!(name_parts(&call.name).as_deref(), Ok([name])
+        if Extension::with_function(name).is_some() && Extension::needed_for(name).is_none())
+}
+
+impl Binder<'_> {
+    pub(super) fn note_overload(&mut self, extension: Option<&'static str>) {
+        if let Some(overloads) = &mut self.overloads {
+            overloads.used = overloads.used.or(extension);
+        }
+    }
+
+    /// The comparisons of arrays are built in, whatever their elements are.
+    pub(super) fn note_comparison(&mut self, ty: Type) {
+        if let Type::Custom(_) = ty {
+            self.note_overload(ty.extension());
+        }
+    }
+
+    pub(super) fn value_noting_overloads(&mut self, tree: &ast::Expr) -> Result<Expr> {
+        let outer = self.overloads.as_mut().and_then(|of| of.used.take());
+        let value = self.value(tree);
+        if let Some(overloads) = &mut self.overloads
+            && let Some(extension) = std::mem::replace(&mut overloads.used, outer)
+            && self.views.is_empty()
+            && match tree {
+                ast::Expr::Function(call) => is_overloaded(call),
+                // Other nodes look at the syntax of these.
+                ast::Expr::Subquery(_) | ast::Expr::Exists { .. } | ast::Expr::Identifier(_) => {
+                    false
+                }
+                _ => true,
+            }
+        {
+            overloads
+                .found
+                .extend(Overload::of(self.text, tree, extension));
+        }
+        value
+    }
+}
+
+/// The printed text of a tree with marks, unless it needs none. `bind` parses and binds the binder's text.
+pub(super) fn marked_text(
+    names: &Namespace<'_>,
+    tree: &impl std::fmt::Display,
+    bind: impl FnOnce(&mut Binder<'_>) -> Result<()>,
+) -> Result<Option<String>> {
+    let mut installed = names.objects.extensions(&names.path.database);
+    if !installed.any(|of| of.as_type().is_some())
+        || names.path.dialect != crate::syntax::Dialect::Postgres
+    {
+        return Ok(None);
+    }
+    let text = without_marks(&query_text(tree));
+    let mut binder = Binder::new(&text, Some(names));
+    binder.overloads = Some(Overloads::default());
+    bind(&mut binder)?;
+    let found = binder.overloads.take().unwrap_or_default().found;
+    Ok((!found.is_empty()).then(|| with_marks(&text, found)))
+}
+
+/// The text of a view's query with marks, unless it needs none.
+pub fn marked_query(names: &Namespace<'_>, query: &ast::Query) -> Result<Option<String>> {
+    let text = marked_text(names, query, |binder| {
+        binder.is_statement = true;
+        binder.top_query(&*parse_query(binder.text)?).map(drop)
+    })?;
+    // The marks count towards the limit on nesting.
+    text.map(|text| parse_query(&text).map(|_| text))
+        .transpose()
+}
+
+/// An expression on a table's rows with marks, unless it needs none.
+pub fn marked_on_row(
+    names: &Namespace<'_>,
+    expr: &ast::Expr,
+    table: &str,
+    columns: &[SqlColumn],
+) -> Result<Option<ast::Expr>> {
+    let text = marked_text(names, expr, |binder| {
+        let tree = parse_expr(binder.text)?;
+        on_row(binder, &tree, table, columns, false).map(drop)
+    })?;
+    text.as_deref().map(parse_expr).transpose()
+}

@@ -1,0 +1,280 @@
+//! Marks the parts of a stored text whose operator or overloaded function belongs to an extension.
+//!
+//! Only the binder knows that `email = 'a'` compares as `citext`. The catalog must know it too, because PostgreSQL restores a
+//! dump with an empty search path, where a bare `=` compares as `text`. So that part is stored as
+//! `_aurora_of_citext(email = 'a')`. The binder reads a mark as parentheses, and the catalog never shows one.
+
+use sqlparser::ast::{self, Expr as Tree, Spanned};
+use sqlparser::tokenizer::Token;
+
+use super::queries::after_prefix;
+use super::stored::{edited, is_at, joined};
+use super::{parse_expr, position, query_text, with_large_stack};
+use crate::recurse;
+
+const MARK: &str = "_aurora_of_";
+/// IN and BETWEEN repeat their operand, so nested ones would grow exponentially.
+const REPEATED_BYTES_MAX: usize = 16 << 20;
+
+/// The bytes of a text that use an extension's overload.
+#[derive(PartialEq, Eq)]
+pub struct Overload {
+    start: usize,
+    end: usize,
+    extension: &'static str,
+}
+
+impl Overload {
+    /// Finds a node in the printed text from which it was parsed. Its span may leave out its first and last tokens.
+    pub fn of(text: &str, tree: &Tree, extension: &'static str) -> Option<Overload> {
+        let printed = query_text(tree);
+        let chars = position(text, tree.span())?.checked_sub(1)?;
+        let (within, _) = text.char_indices().nth(chars)?;
+        let start = (0..=within)
+            .rev()
+            .take(printed.len())
+            .find(|at| text.as_bytes()[*at..].starts_with(printed.as_bytes()))?;
+        Some(Overload {
+            start,
+            end: start + printed.len(),
+            extension,
+        })
+    }
+}
+
+/// A text with a mark around each overload.
+pub fn with_marks(text: &str, mut overloads: Vec<Overload>) -> String {
+    overloads.sort_by_key(|of| (of.start, std::cmp::Reverse(of.end)));
+    overloads.dedup();
+    let ends = overloads.iter().map(|of| (of.end, ")".to_owned()));
+    let starts = overloads
+        .iter()
+        .map(|of| (of.start, format!("{MARK}{}(", of.extension)));
+    let mut insertions = Vec::from_iter(ends.chain(starts));
+    insertions.sort_by_key(|(at, _)| *at);
+    let (mut out, mut done) = (String::new(), 0);
+    for (at, inserted) in insertions {
+        out.extend([&text[done..at], &inserted]);
+        done = at;
+    }
+    out + &text[done..]
+}
+
+/// What a call encloses, if it is a mark.
+pub fn marked(call: &ast::Function) -> Option<&Tree> {
+    let ([name], ast::FunctionArguments::List(list)) = (&call.name.0[..], &call.args) else {
+        return None;
+    };
+    let [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(inner))] = &list.args[..] else {
+        return None;
+    };
+    name.as_ident()?.value.starts_with(MARK).then_some(inner)
+}
+
+/// A stored text as it was written.
+pub fn without_marks(text: &str) -> String {
+    with_overload_schemas(text, &|_| None)
+}
+
+/// Removes the marks. `schema_of` gives the quoted schema of an extension whose overloads need it.
+pub fn with_overload_schemas(text: &str, schema_of: &dyn Fn(&str) -> Option<String>) -> String {
+    unmarked(text, schema_of, &mut { REPEATED_BYTES_MAX })
+}
+
+fn unmarked(text: &str, schema_of: &dyn Fn(&str) -> Option<String>, room: &mut usize) -> String {
+    if !text.contains(MARK) {
+        return text.to_owned();
+    }
+    edited(text, |pieces, at| {
+        let extension = pieces[at]
+            .text
+            .strip_prefix(MARK)
+            .filter(|_| is_at(pieces, Some(at + 1), &["("]))?;
+        let mut depth = 0;
+        let count = 2 + pieces[at + 1..].iter().position(|piece| {
+            depth +=
+                i32::from(piece.token == Token::LParen) - i32::from(piece.token == Token::RParen);
+            depth == 0
+        })?;
+        let inner = joined(&pieces[at + 2..at + count - 1]);
+        let spelled = schema_of(extension).and_then(|schema| {
+            with_large_stack(|| qualified(&parse_expr(&inner).ok()?, &schema, room))
+        });
+        Some((
+            count,
+            recurse(|| unmarked(&spelled.unwrap_or(inner), schema_of, room)),
+        ))
+    })
+}
+
+/// `OPERATOR(...)` has one precedence for all symbols, so a compound operand needs parentheses.
+fn operand(tree: &Tree) -> String {
+    match tree {
+        Tree::Identifier(_)
+        | Tree::CompoundIdentifier(_)
+        | Tree::Value(_)
+        | Tree::Nested(_)
+        | Tree::Tuple(_)
+        | Tree::Subquery(_) => query_text(tree),
+        Tree::Function(call) if marked(call).is_none() => query_text(tree),
+        _ => format!("({})", query_text(tree)),
+    }
+}
+
+fn is_row(tree: &Tree) -> bool {
+    match tree {
+        Tree::Nested(inner) => is_row(inner),
+        Tree::Function(call) => call.name.to_string().eq_ignore_ascii_case("row"),
+        _ => matches!(tree, Tree::Tuple(_)),
+    }
+}
+
+/// The symbol of an operator, without its schema.
+pub fn symbol_of(operator: &ast::BinaryOperator) -> String {
+    match operator {
+        ast::BinaryOperator::PGCustomBinaryOperator(path) => {
+            path.last().cloned().unwrap_or_default()
+        }
+        _ => operator.to_string(),
+    }
+}
+
+/// A node with the schema of its own operator or function. `None` if its syntax has no place for one.
+fn qualified(tree: &Tree, schema: &str, room: &mut usize) -> Option<String> {
+    let infix = |left: &Tree, symbol: &str, right: &str| {
+        format!("{} OPERATOR({schema}.{symbol}) {right}", operand(left))
+    };
+    let quantified = |word: &str, over: &Tree| match over {
+        Tree::Subquery(_) => format!("{word} {}", query_text(over)),
+        _ => format!("{word} ({})", query_text(over)),
+    };
+    let negated_if = |negated: bool, test: String| match negated {
+        true => format!("(NOT ({test}))"),
+        false => format!("({test})"),
+    };
+    let mut repeated = |left: &Tree, symbol: &str, right: &Tree| {
+        let test = infix(left, symbol, &operand(right));
+        *room = room.checked_sub(test.len())?;
+        Some(test)
+    };
+    Some(match tree {
+        Tree::BinaryOp { left, op, right } => infix(left, &symbol_of(op), &operand(right)),
+        Tree::AnyOp {
+            left,
+            compare_op,
+            right,
+            ..
+        } => infix(left, &symbol_of(compare_op), &quantified("ANY", right)),
+        Tree::AllOp {
+            left,
+            compare_op,
+            right,
+        } => infix(left, &symbol_of(compare_op), &quantified("ALL", right)),
+        Tree::In {
+            expr,
+            target: ast::InTarget::Subquery(query),
+            negated,
+            ..
+        } => negated_if(
+            *negated,
+            infix(expr, "=", &format!("ANY ({})", query_text(query))),
+        ),
+        Tree::In {
+            expr,
+            target: ast::InTarget::List(items),
+            negated,
+            ..
+        } => {
+            let tests: Option<Vec<_>> =
+                items.iter().map(|item| repeated(expr, "=", item)).collect();
+            negated_if(*negated, tests?.join(" OR "))
+        }
+        Tree::Between {
+            expr,
+            negated,
+            low,
+            high,
+        } => {
+            let symmetric = after_prefix(low, "symmetric");
+            let low = symmetric.or(after_prefix(low, "asymmetric")).unwrap_or(low);
+            let mut within = |low: &Tree, high: &Tree| {
+                Some(repeated(expr, ">=", low)? + " AND " + repeated(expr, "<=", high)?.as_str())
+            };
+            let test = match symmetric {
+                Some(_) => format!("{} OR {}", within(low, high)?, within(high, low)?),
+                None => within(low, high)?,
+            };
+            negated_if(*negated, test)
+        }
+        Tree::IsDistinctFrom(left, right) | Tree::IsNotDistinctFrom(left, right)
+            if !is_row(left) =>
+        {
+            let (equal, left, right) = (repeated(left, "=", right)?, operand(left), operand(right));
+            let same = format!("COALESCE({equal}, {left} IS NULL AND {right} IS NULL)");
+            negated_if(matches!(tree, Tree::IsDistinctFrom(..)), same)
+        }
+        Tree::Case {
+            operand: Some(value),
+            conditions,
+            else_result,
+            ..
+        } => {
+            let mut text = "CASE".to_owned();
+            for ast::CaseWhen { condition, result } in conditions {
+                text += &format!(
+                    " WHEN {} THEN {}",
+                    repeated(value, "=", condition)?,
+                    query_text(result)
+                );
+            }
+            text.extend(
+                else_result
+                    .iter()
+                    .map(|result| format!(" ELSE {}", query_text(result))),
+            );
+            text + " END"
+        }
+        Tree::Like {
+            negated,
+            any,
+            expr,
+            pattern,
+            escape_char,
+        }
+        | Tree::ILike {
+            negated,
+            any,
+            expr,
+            pattern,
+            escape_char,
+        } => {
+            let pattern = match escape_char {
+                Some(escape) => format!(
+                    "like_escape({}, {})",
+                    query_text(pattern),
+                    query_text(escape)
+                ),
+                None if *any => quantified("ANY", pattern),
+                None => operand(pattern),
+            };
+            // Only `citext` has patterns, and its LIKE is its ILIKE.
+            infix(expr, if *negated { "!~~" } else { "~~" }, &pattern)
+        }
+        Tree::SimilarTo {
+            negated,
+            expr,
+            pattern,
+            escape_char,
+        } => {
+            let arguments =
+                Vec::from_iter([pattern].into_iter().chain(escape_char).map(query_text));
+            infix(
+                expr,
+                if *negated { "!~" } else { "~" },
+                &format!("similar_to_escape({})", arguments.join(", ")),
+            )
+        }
+        Tree::Function(_) => format!("{schema}.{}", query_text(tree)),
+        _ => return None,
+    })
+}
