@@ -126,12 +126,23 @@ def test_options_switch_figures_on_and_off(db):
 
 @pytest.mark.parametrize(
     ("options", "state"),
-    [("TIMING", "22023"), ("FORMAT x", "22023"), ("FAST", "42601"), ("COSTS 7", "42601"), ("SETTINGS", "0A000")],
+    [("TIMING", "22023"), ("FORMAT x", "22023"), ("FAST", "42601"), ("COSTS 7", "42601"), ("WAL", "22023")],
 )
 def test_a_bad_option_is_refused(db, options, state):
     with pytest.raises(au.exceptions.SqlError) as raised:
         db.sql(f"EXPLAIN ({options}) SELECT 1")
     assert raised.value.sqlstate == state
+
+
+def test_settings_lists_those_for_queries_that_differ_from_their_defaults(db):
+    with db.sql_session() as session:
+        assert "Settings" not in text(session, "EXPLAIN (SETTINGS) SELECT 1")
+        assert document(session, "EXPLAIN (SETTINGS, FORMAT JSON) SELECT 1")["Settings"] == {}
+        for setting in ("aurora_access_paths = off", "work_mem = '8MB'", "application_name = 'shop'"):
+            session.sql(f"SET {setting}")
+        plan = text(session, "EXPLAIN (ANALYZE, SETTINGS, WAL) SELECT 1")
+        assert "\nSettings: aurora_access_paths = 'off', work_mem = '8MB'\n" in plan
+        assert document(session, "EXPLAIN (SETTINGS, FORMAT JSON) SELECT 1")["Settings"]["work_mem"] == "8MB"
 
 
 def test_explain_execute_shows_a_prepared_statement(db):

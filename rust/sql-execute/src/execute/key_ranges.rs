@@ -46,6 +46,10 @@ impl Interval {
         self.high.as_ref().is_some_and(|high| *high <= self.low)
     }
 
+    fn contains(&self, key: &KeyBuf) -> bool {
+        self.low <= *key && self.high.as_ref().is_none_or(|high| key < high)
+    }
+
     fn narrow(&mut self, to: Interval) {
         if to.low > self.low {
             self.low = to.low;
@@ -228,10 +232,13 @@ impl<'t> Tree<'t> {
     ) -> Result<()> {
         let mut prefixes: Keys = smallvec![KeyBuf::new()];
         for (place, point) in range.points.iter().enumerate() {
-            let Some(values) = unless_invalid(self.values(place, point, compute))? else {
+            let Some(mut values) = unless_invalid(self.values(place, point, compute))? else {
                 all.extend(prefixes.into_iter().map(Interval::beginning_with));
                 return Ok(());
             };
+            for (_, filter) in range.filters.iter().filter(|(own, _)| *own == place) {
+                unless_invalid(self.retain(place, filter, compute, &mut values))?;
+            }
             match (&values[..], prefixes.len()) {
                 ([], _) => return Ok(()),
                 ([only], _) => prefixes
@@ -266,7 +273,35 @@ impl<'t> Tree<'t> {
         Ok(())
     }
 
-    /// The encoded values that a point leaves for its part.
+    /// Drops the encoded values of a part that do not meet a restriction.
+    fn retain<'e>(
+        &self,
+        place: usize,
+        filter: &'e Restriction,
+        compute: &mut Compute<'_, 'e>,
+        values: &mut Keys,
+    ) -> Result<()> {
+        if filter.is_single() || matches!(filter, Restriction::Any(_)) {
+            let allowed = self.values(place, filter, compute)?;
+            values.retain(|value| allowed.binary_search(value).is_ok());
+            return Ok(());
+        }
+        let mut limits = SmallVec::new();
+        if !self.add_limits(place, filter, compute, &mut limits)? {
+            values.clear();
+        }
+        for limit in limits {
+            let allowed = limit.after(&[]);
+            values.retain(|value| {
+                allowed
+                    .as_ref()
+                    .is_some_and(|allowed| allowed.contains(value))
+            });
+        }
+        Ok(())
+    }
+
+    /// The encoded values that a point leaves for its part, in ascending order.
     fn values<'e>(
         &self,
         place: usize,
@@ -389,8 +424,11 @@ impl Limit {
     }
 }
 
-/// A number with the digits that a decimal column has.
+/// A number with the digits that a decimal or a `real` column has.
 fn rounded(stored: DataType, value: &Datum) -> Option<Datum> {
+    if let (DataType::Float32, Datum::Float8(wide)) = (stored, value) {
+        return Some(Datum::Float4(*wide as f32));
+    }
     let (DataType::Decimal { precision, scale }, Datum::Numeric(_)) = (stored, value) else {
         return None;
     };

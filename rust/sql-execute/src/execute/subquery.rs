@@ -78,11 +78,12 @@ impl<'p> Env<'_, 'p> {
         {
             return Ok(false);
         }
-        let built = self.members(subquery);
+        let built = self.take_state(subquery);
         self.caches
             .switches
             .insert(address(first), built.is_ok().then_some(after));
-        built.map(|_| true)
+        self.caches.subqueries.insert(address(subquery), built?);
+        Ok(true)
     }
 
     pub fn subquery(&mut self, subquery: &'p Subquery) -> Result<Datum> {

@@ -62,6 +62,8 @@ pub struct Range {
     pub points: Vec<Restriction>,
     /// Limits on the next part, whichever way the tree orders it.
     pub bounds: Vec<Restriction>,
+    /// Further restrictions that the values of a point must meet, each with the place of that point.
+    pub filters: Vec<(usize, Restriction)>,
 }
 
 /// What is known about one part of a key. Its expression is computed when the scan starts.
@@ -95,7 +97,10 @@ macro_rules! traversal {
     ($exprs:ident, $iter:ident $(, $mutable:tt)?) => {
         impl Search {
             pub fn $exprs(&$($mutable)? self) -> impl Iterator<Item = &$($mutable)? Expr> {
-                let all = self.ranges.$iter().flat_map(|range| range.points.$iter().chain(range.bounds.$iter()));
+                let all = self.ranges.$iter().flat_map(|range| {
+                    let filters = range.filters.$iter().map(|(_, filter)| filter);
+                    range.points.$iter().chain(range.bounds.$iter()).chain(filters)
+                });
                 all.filter_map(|restriction| match restriction {
                     Restriction::Compare(_, value)
                     | Restriction::Same(value)

@@ -21,6 +21,20 @@ impl Settings {
         }
     }
 
+    /// The settings for planning and running queries that differ from their defaults, with their values.
+    pub(crate) fn changed_for_queries(&self) -> Vec<(&'static str, String)> {
+        let defaults = Settings::default();
+        let is_for_queries = |of: &&Definition| {
+            of.category.starts_with("Query Tuning")
+                || ["aurora_query_memory", "search_path", "work_mem"].contains(&of.name)
+        };
+        Definition::listed()
+            .filter(is_for_queries)
+            .filter(|of| self.value_of(of) != defaults.value_of(of))
+            .map(|of| (of.name, self.value_of(of)))
+            .collect()
+    }
+
     fn other(&self, name: &str) -> Option<String> {
         self.others.get(&name.to_ascii_lowercase()).cloned()
     }

@@ -10,11 +10,11 @@ use crate::lower::lower;
 use crate::optimize::Optimizer;
 use crate::optimize::cost::{Estimate, Goal, ROW_COST, SEEK_COST, subquery_cost};
 use crate::optimize::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
-use crate::optimize::facts::{Choice, Fact, Facts};
-use crate::optimize::partial::implied_by;
+use crate::optimize::facts::{Choice, Fact, Facts, is_own};
+use crate::optimize::partial::{PROVEN_BRANCHES_MAX, implied_by};
 use crate::optimize::paths::{Found, Order, Path, key_columns};
 use crate::plan::{
-    Access, Comparison, Expr, ExprKind, Plan, Restriction, Scan, Search, Slot, SortKey,
+    Access, Comparison, Expr, ExprKind, Plan, Restriction, Scan, Search, SetKind, Slot, SortKey,
 };
 
 /// Reading the row of an index's entry. The pages of a small table are in the CPU's cache.
@@ -30,8 +30,6 @@ const USUAL_TESTS: usize = 4;
 const TEST_COST: f64 = 0.2;
 /// For a range of so few rows, trying the conditions on a sample takes longer than the scan.
 const FEW_ROWS: f64 = 200.0;
-/// Partial indexes are tried for each branch of an OR with at most so many.
-const PROVEN_BRANCHES_MAX: usize = 16;
 /// Sorting so many equal rows costs more than seeking the pieces of their range.
 const MANY_TIES: f64 = 16.0;
 /// The assumed share of rows between two unknown bounds, or with an unknown beginning.
@@ -90,9 +88,23 @@ pub(super) fn entry_columns(
 }
 
 /// The scan in a plan that reads the column of a slot, if its primary key or an index begins with that column.
+/// Each input of a union must have such a scan.
 pub(super) fn indexed_by(plan: &Plan, slot: Slot) -> Option<&Scan> {
     let mut found = None;
     plan.walk(&mut |plan| {
+        if let Plan::Set {
+            kind: SetKind::Union,
+            inputs,
+            slots,
+            ..
+        } = plan
+            && let Some(at) = slots.iter().position(|own| *own == slot)
+        {
+            let scans = inputs
+                .iter()
+                .map(|input| indexed_by(&input.plan, input.slots[at]));
+            found = crate::recurse(|| scans.reduce(Option::and)).flatten();
+        }
         if let Plan::Scan(scan) = plan
             && let Some(position) = scan.position_of(slot)
         {
@@ -176,7 +188,7 @@ impl Optimizer<'_> {
             .iter()
             .filter(|index| index.is_ready());
         for index in std::iter::once(None).chain(indexes.map(Some)) {
-            if index.is_some_and(|index| !self.has_all_rows(scan, &certain, index)) {
+            if index.is_some_and(|index| !self.covers(scan, &facts, index)) {
                 partial.extend((!facts.choices.is_empty()).then(|| Path::new(&table, index)));
                 continue;
             }
@@ -291,10 +303,18 @@ impl Optimizer<'_> {
         goal: &Goal,
     ) -> Result<Vec<Candidate>> {
         let (certain, mut all) = (Vec::from_iter(&facts.certain), Vec::new());
+        // A scan that runs for each outer row would encode a long list each time.
+        let runs_once = scan
+            .conditions
+            .iter()
+            .all(|condition| is_own(scan, condition));
         let tied_keys = self.tied_keys(table_rows, goal);
         for path in paths {
             let order = path.order(scan, &facts.certain, &goal.order, tied_keys);
-            let found = path.range(&certain);
+            let mut found = path.range(&certain);
+            if runs_once {
+                path.add_filters(&mut found, &certain);
+            }
             let is_partial = path
                 .index
                 .as_ref()

@@ -2,10 +2,14 @@
 
 use std::sync::LazyLock;
 
-use aurora_datum::{Body, Context, Datum, Function, Result, Type, cast};
+use aurora_datum::{Array, Body, Context, Datum, Function, Result, Type, cast, resolve_function};
 use aurora_page::TIME_US_END;
+use aurora_scan::collation;
 
 use crate::plan::{Expr, ExprKind};
+
+/// More than the relative error of a cast between a decimal and a float, which keeps 15 digits.
+const FLOAT_ERROR: f64 = 1e-13;
 
 static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     let mut functions = Vec::new();
@@ -22,34 +26,119 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
             "local_time_bound(timestamptz, bool) timestamp stable",
             Body::Scalar(local_time_bound),
         ),
+        ("decimal_bound(float8, bool) numeric", Body::Scalar(widened)),
+        (
+            "utf8_start(any) text",
+            Body::Scalar(|_, a| Ok(utf8_start(&a[0]))),
+        ),
+        (
+            "label_of_key(any, any, any) text",
+            Body::Scalar(|_, a| Ok(label_of_key(&a[0], &a[1..]))),
+        ),
+        (
+            "has_fixed_offset() bool stable",
+            Body::Scalar(|context, _| Ok(Datum::Bool(is_offset(context.zone.name())))),
+        ),
+        (
+            "labels_of_keys(any, any, any) text[]",
+            Body::Scalar(|_, a| Ok(labels_of_keys(&a[0], &a[1..]))),
+        ),
     ] {
         Function::declare(signature, body, &mut functions);
     }
     functions
 });
 
+fn call(name: &str, arguments: Vec<Expr>, ty: Type) -> Expr {
+    let Some(function) = FUNCTIONS.iter().find(|function| function.name == name) else {
+        unreachable!("this module declares {name}")
+    };
+    Expr::new(ExprKind::Call(function, arguments), ty)
+}
+
 /// The text with which every match of a pattern of LIKE begins.
 pub(super) fn start_of_like(pattern: &Expr) -> Expr {
-    Expr::new(
-        ExprKind::Call(&FUNCTIONS[0], vec![pattern.clone()]),
-        Type::Text,
+    call("like_start", vec![pattern.clone()], Type::Text)
+}
+
+/// The text with which every match of a regular expression begins.
+pub(super) fn start_of_regex(pattern: &Expr) -> Expr {
+    call("regex_start", vec![pattern.clone()], Type::Text)
+}
+
+/// The whole characters with which some bytes begin. The bytes may be a text with one character for each.
+pub(super) fn text_of_bytes(bytes: &Expr) -> Expr {
+    call("utf8_start", vec![bytes.clone()], Type::Text)
+}
+
+/// A lower or an upper bound of the decimals that a cast turns into `float`.
+pub(super) fn decimal_bound(float: &Expr, is_greatest: bool) -> Expr {
+    call(
+        "decimal_bound",
+        vec![float.clone(), Expr::boolean(is_greatest)],
+        Type::Numeric,
     )
 }
 
-/// The same for a regular expression.
-pub(super) fn start_of_regex(pattern: &Expr) -> Expr {
-    Expr::new(
-        ExprKind::Call(&FUNCTIONS[1], vec![pattern.clone()]),
-        Type::Text,
-    )
+/// The label that has a collation key, or the labels for an array of keys. `None` if two labels share a key.
+pub(super) fn label_with_key(key: &Expr, labels: &[String]) -> Option<Expr> {
+    let with_key = |label: &String| {
+        (
+            Datum::Bytes(collation::key(label).into()),
+            Datum::text(label.as_str()),
+        )
+    };
+    let mut pairs = Vec::from_iter(labels.iter().map(with_key));
+    pairs.sort();
+    let (keys, labels): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
+    if !keys.is_sorted_by(|a, b| a < b) {
+        return None;
+    }
+    let list = |items, ty| Expr::constant(Array::new(items).into(), Type::Array(ty));
+    let arguments = vec![
+        key.clone(),
+        list(keys, &Type::Bytea),
+        list(labels, &Type::Text),
+    ];
+    Some(match key.ty.element() {
+        Some(_) => call("labels_of_keys", arguments, Type::Array(&Type::Text)),
+        None => call("label_of_key", arguments, Type::Text),
+    })
+}
+
+/// The least and the greatest address within a network.
+pub(super) fn network_bounds(network: &Expr) -> Option<[Expr; 2]> {
+    let builtin = |name, arguments: Vec<Expr>| {
+        let found =
+            resolve_function(name, &Vec::from_iter(arguments.iter().map(|of| of.ty))).ok()?;
+        Some(Expr::new(
+            ExprKind::Call(found.function, arguments),
+            found.result,
+        ))
+    };
+    let first = builtin("network", vec![network.clone()])?;
+    let last = builtin("broadcast", vec![network.clone()])?;
+    let all_bits = Expr::constant(Datum::Int(-1), Type::Int4);
+    Some([
+        Expr::new(ExprKind::Cast(Box::new(first)), network.ty),
+        builtin("set_masklen", vec![last, all_bits])?,
+    ])
+}
+
+/// A condition that is true only if the clocks of the session's time zone never change.
+pub(super) fn has_fixed_offset() -> Expr {
+    call("has_fixed_offset", Vec::new(), Type::Bool)
 }
 
 /// The least or the greatest value of a date or timestamp column that its cast may turn into `moment`.
 pub(super) fn time_bound(moment: &Expr, is_greatest: bool, ty: Type) -> Expr {
     let mut bound = moment.clone();
     if moment.ty == Type::TimestampTz {
-        let call = ExprKind::Call(&FUNCTIONS[2], vec![bound, Expr::boolean(is_greatest)]);
-        bound = Expr::new(call, Type::Timestamp);
+        bound = call(
+            "local_time_bound",
+            vec![bound, Expr::boolean(is_greatest)],
+            Type::Timestamp,
+        );
     }
     match ty {
         Type::Date => Expr::new(ExprKind::Cast(Box::new(bound)), ty),
@@ -76,7 +165,12 @@ fn like_start(pattern: &str) -> String {
 
 fn regex_start(pattern: &str) -> String {
     let anchored = pattern.strip_prefix('^').filter(|rest| !rest.contains('|'));
-    let mut chars = anchored.unwrap_or_default().chars().peekable();
+    // SIMILAR TO puts its whole pattern into one group.
+    let group = anchored.and_then(|rest| rest.strip_prefix('(')?.strip_suffix(")$"));
+    let group = group
+        .filter(|inner| !inner.contains(['(', ')']))
+        .map(|inner| inner.strip_prefix("?:").unwrap_or(inner));
+    let mut chars = group.or(anchored).unwrap_or_default().chars().peekable();
     std::iter::from_fn(|| {
         let literal = match chars.next()? {
             '\\' => chars.next().filter(char::is_ascii_punctuation)?,
@@ -111,4 +205,58 @@ fn local_time_bound(context: &Context, arguments: &[Datum]) -> Result<Datum> {
         local(us)?,
         if is_greatest { Datum::max } else { Datum::min },
     ))
+}
+
+/// Whether a time zone is UTC, or a POSIX rule such as `<+0200>-2:00`.
+fn is_offset(zone: &str) -> bool {
+    let rule = zone.strip_prefix('<').and_then(|rest| rest.split_once('>'));
+    zone == "UTC"
+        || rule.is_some_and(|(_, offset)| offset.chars().all(|of| "+-:0123456789".contains(of)))
+}
+
+fn widened(context: &Context, arguments: &[Datum]) -> Result<Datum> {
+    let &[Datum::Float8(value), Datum::Bool(is_greatest)] = arguments else {
+        return Ok(Datum::Null);
+    };
+    let margin = if value.is_finite() {
+        value.abs() * FLOAT_ERROR
+    } else {
+        0.0
+    };
+    let bound = if is_greatest {
+        value + margin
+    } else {
+        value - margin
+    };
+    cast(context, Datum::Float8(bound), Type::Float8, Type::Numeric)
+}
+
+fn utf8_start(value: &Datum) -> Datum {
+    let bytes: Vec<u8> = match value {
+        Datum::Bytes(bytes) => bytes.to_vec(),
+        Datum::Text(wide) => wide
+            .chars()
+            .map_while(|byte| u8::try_from(byte).ok())
+            .collect(),
+        _ => return Datum::Null,
+    };
+    Datum::text(bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid()))
+}
+
+/// `table` has an array of ascending keys, and an array of their labels.
+fn label_of_key(key: &Datum, table: &[Datum]) -> Datum {
+    let [Datum::Array(keys), Datum::Array(labels)] = table else {
+        return Datum::Null;
+    };
+    keys.items()
+        .binary_search(key)
+        .map_or(Datum::Null, |at| labels.items()[at].clone())
+}
+
+fn labels_of_keys(keys: &Datum, table: &[Datum]) -> Datum {
+    let Datum::Array(keys) = keys else {
+        return Datum::Null;
+    };
+    let keys = keys.items().iter().filter(|key| !key.is_null());
+    Array::new(keys.map(|key| label_of_key(key, table)).collect()).into()
 }

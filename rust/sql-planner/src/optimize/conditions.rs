@@ -3,7 +3,8 @@
 use aurora_datum::{Datum, Type, Volatility};
 use aurora_page::TIME_US_END;
 
-use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Slot, SlotSet};
+use crate::optimize::facts::is_indexed;
+use crate::plan::{Comparison, Expr, ExprKind, Plan, Quantifier, Slot, SlotSet};
 use crate::recurse;
 
 /// An OR of more equalities is tested through a hash table.
@@ -80,16 +81,6 @@ fn as_lists(branches: &[Vec<Expr>]) -> Option<Vec<Expr>> {
         row.filter(|row| branch.len() == fields.len() && !row.is_empty())
     };
     let rows: Vec<Vec<Expr>> = branches.iter().map(row_of).collect::<Option<_>>()?;
-    let among = |value: Expr, items: Vec<Expr>| {
-        let list = Expr::new(ExprKind::Array(items), value.ty.array()?);
-        let test = ExprKind::CompareArray(
-            Comparison::Eq,
-            Quantifier::Any,
-            Box::new(value),
-            Box::new(list),
-        );
-        Some(Expr::new(test, Type::Bool))
-    };
     let column = |(place, field): (usize, &Expr)| {
         among(
             field.clone(),
@@ -112,6 +103,56 @@ fn as_lists(branches: &[Vec<Expr>]) -> Option<Vec<Expr>> {
         )?);
     }
     Some(lists)
+}
+
+fn among(value: Expr, items: Vec<Expr>) -> Option<Expr> {
+    let list = Expr::new(ExprKind::Array(items), value.ty.array()?);
+    let test = ExprKind::CompareArray(
+        Comparison::Eq,
+        Quantifier::Any,
+        Box::new(value),
+        Box::new(list),
+    );
+    Some(Expr::new(test, Type::Bool))
+}
+
+/// The lists that an OR implies for the columns that each branch fixes. `a = 1 AND b > 2 OR a = 3` implies `a IN (1, 3)`.
+pub(super) fn implied_lists(condition: &Expr) -> Vec<Expr> {
+    let ExprKind::Or(branches) = &condition.kind else {
+        return Vec::new();
+    };
+    let branches = Vec::from_iter(
+        branches
+            .iter()
+            .map(|branch| split_all(vec![branch.clone()])),
+    );
+    let list_for = |(field, _): (&Expr, &Expr)| {
+        let values = branches.iter().map(|branch| {
+            let (_, value) = branch
+                .iter()
+                .filter_map(equal_to_value)
+                .find(|(own, _)| *own == field)?;
+            Some(value.clone()).filter(|value| is_plain(value) && value.ty == field.ty)
+        });
+        among(field.clone(), values.collect::<Option<_>>()?)
+    };
+    let first = branches
+        .first()
+        .into_iter()
+        .flatten()
+        .filter_map(equal_to_value);
+    first
+        .filter(|(field, _)| is_plain(field))
+        .filter_map(list_for)
+        .collect()
+}
+
+/// Whether it is a scalar that is safe to compute without the conditions that precede it.
+fn is_plain(expr: &Expr) -> bool {
+    match &expr.kind {
+        ExprKind::Cast(operand) if matches!(expr.ty, Type::Text | Type::Name) => !can_fail(operand),
+        _ => !can_fail(expr) && expr.ty.element().is_none(),
+    }
 }
 
 /// The two sides of an equality between what a row has and a standalone value.
@@ -216,6 +257,9 @@ pub(super) fn rejects_nulls(condition: &Expr, nulls: &SlotSet) -> bool {
             true
         }
         ExprKind::CompareArray(_, Quantifier::Any, value, _) => is_null_with(value, nulls),
+        ExprKind::And(parts) => recurse(|| parts.iter().any(|part| rejects_nulls(part, nulls))),
+        ExprKind::Or(parts) => recurse(|| parts.iter().all(|part| rejects_nulls(part, nulls))),
+        ExprKind::Same(value, other) => other.is_non_null_constant() && is_null_with(value, nulls),
         _ => is_null_with(condition, nulls),
     }
 }
@@ -248,6 +292,30 @@ pub(super) fn take_independent(conditions: &mut Vec<Expr>, above: &SlotSet) -> V
         .collect()
 }
 
+/// Removes the conditions that read the slots `own` only through those of `keys` that are collation keys. Each has one
+/// result for all rows that are equal in the keys.
+pub(super) fn take_on_collation_keys(
+    conditions: &mut Vec<Expr>,
+    keys: &[&Expr],
+    own: &SlotSet,
+) -> Vec<Expr> {
+    fn is_decided(expr: &Expr, keys: &[&Expr], own: &SlotSet) -> bool {
+        if expr.collated().is_some() && keys.contains(&expr) {
+            return true;
+        }
+        let mut all = expr.as_slot().is_none_or(|slot| !own.contains(&slot));
+        expr.each_operand(&mut |operand| all = all && is_decided(operand, keys, own));
+        all
+    }
+    conditions
+        .extract_if(.., |condition| {
+            is_decided(condition, keys, own)
+                && !condition.has_subquery()
+                && !condition.is_volatile()
+        })
+        .collect()
+}
+
 /// Conditions do not grow beyond the size of one computed column each time they pass an operator.
 fn is_cheap_to_repeat(value: &Expr) -> bool {
     let mut operands_are_leaves = true;
@@ -261,12 +329,16 @@ fn is_cheap_to_repeat(value: &Expr) -> bool {
 pub(super) fn take_through(
     conditions: &mut Vec<Expr>,
     columns: &[(Slot, Expr)],
+    input: &Plan,
     mut blocked: SlotSet,
 ) -> Vec<Expr> {
+    if conditions.is_empty() {
+        return Vec::new();
+    }
     blocked.extend(
         columns
             .iter()
-            .filter(|(_, value)| !is_cheap_to_repeat(value))
+            .filter(|(_, value)| !is_cheap_to_repeat(value) && !is_indexed(input, value))
             .map(|(slot, _)| *slot),
     );
     let mut moved = take_independent(conditions, &blocked);

@@ -1,13 +1,15 @@
 //! What a scan's conditions say about single columns and expressions, in the terms of a key.
 
 use aurora_datum::{Array, Datum, Function, Type};
+use aurora_engine::IndexSource;
 use aurora_scan::expr::{ColumnName, Expr as Stored};
 
 use crate::bind::stored_form;
 use crate::catalog::SqlTable;
 use crate::collation::spelling_function;
-use crate::optimize::bounds::{start_of_like, start_of_regex, time_bound};
-use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Restriction, Scan};
+use crate::optimize::bounds::{network_bounds, start_of_like, start_of_regex, time_bound};
+use crate::optimize::implied::{implied, native_column};
+use crate::plan::{Comparison, Expr, ExprKind, Plan, Quantifier, Restriction, Scan};
 use crate::recurse;
 
 /// What a part of a key can hold.
@@ -77,6 +79,24 @@ pub(super) fn subject_of(scan: &Scan, expr: &Expr) -> Option<Subject> {
     )
 }
 
+/// Whether a scan in a plan has an index that holds the values of an expression for all rows.
+pub(super) fn is_indexed(plan: &Plan, expr: &Expr) -> bool {
+    let mut found = false;
+    plan.walk(&mut |plan| {
+        if let Plan::Scan(scan) = plan
+            && let Some(Subject::Computed(stored)) = subject_of(scan, expr)
+        {
+            let indexes = scan.table.table().indexes.iter();
+            let mut parts = indexes
+                .filter(|index| index.filter().is_none())
+                .flat_map(|index| index.parts());
+            found |= parts
+                .any(|(part, _)| matches!(part, IndexSource::Expr(of) if *of.expr() == stored));
+        }
+    });
+    found
+}
+
 impl Subject {
     pub fn of(table: &SqlTable, stored: Stored) -> Option<Subject> {
         match stored {
@@ -110,6 +130,9 @@ impl Reader<'_> {
     }
 
     fn push(&mut self, expr: &Expr, restriction: Restriction) {
+        for (other, restriction) in implied(self.scan, expr, &restriction) {
+            self.push(&other, restriction);
+        }
         self.found
             .extend(subject_of(self.scan, expr).map(|subject| Fact {
                 subject,
@@ -159,6 +182,9 @@ impl Reader<'_> {
             _ => return,
         };
         match (&subject.kind, subject.ty) {
+            (ExprKind::Slot(_), Type::Bool) if comparison == Ne => {
+                self.push(subject, Restriction::Compare(Eq, value.clone().negated()));
+            }
             _ if comparison == Ne => self.push(subject, Restriction::NotNull),
             // An enum is stored as text, so a range of it is a list of labels.
             (_, Type::Enum(of)) if comparison != Eq && value.is_non_null_constant() => {
@@ -184,9 +210,22 @@ impl Reader<'_> {
 
     fn call(&mut self, function: &Function, arguments: &[Expr]) {
         let [text, pattern] = arguments else { return };
-        if text.ty != Type::Text || !self.is_known(pattern) {
+        match function.name {
+            "<<" | "<<=" => return self.within_network(text, pattern),
+            ">>" | ">>=" => return self.within_network(pattern, text),
+            _ => {}
+        }
+        let is_padded = text.ty == Type::Char && native_column(self.scan, text).is_some();
+        if text.ty != Type::Text && !is_padded || !self.is_known(pattern) {
             return;
         }
+        // A pattern can match the padding, which is not stored. The cast makes a search ignore the last spaces.
+        let starts_with = |start| {
+            Restriction::StartsWith(match is_padded {
+                true => Expr::new(ExprKind::Cast(Box::new(start)), Type::Char),
+                false => start,
+            })
+        };
         match (function.name, &text.kind) {
             ("mysql__like", ExprKind::Call(inner, both)) if *inner == spelling_function() => {
                 self.push(
@@ -197,11 +236,21 @@ impl Reader<'_> {
             // The patterns of `citext` ignore case.
             _ if text.ty.extension().is_some() => {}
             ("~~" | "like" | "mysql__like", _) => {
-                self.push(text, Restriction::StartsWith(start_of_like(pattern)))
+                self.push(text, starts_with(start_of_like(pattern)))
             }
-            ("~", _) => self.push(text, Restriction::StartsWith(start_of_regex(pattern))),
-            ("starts_with" | "^@", _) => self.push(text, Restriction::StartsWith(pattern.clone())),
+            ("~", _) => self.push(text, starts_with(start_of_regex(pattern))),
+            ("starts_with" | "^@", _) => self.push(text, starts_with(pattern.clone())),
             _ => {}
+        }
+    }
+
+    fn within_network(&mut self, address: &Expr, network: &Expr) {
+        if address.ty == network.ty
+            && self.is_known(network)
+            && let Some([first, last]) = network_bounds(network)
+        {
+            self.compare(Comparison::Ge, address, &first);
+            self.compare(Comparison::Le, address, &last);
         }
     }
 

@@ -3,7 +3,8 @@
 use aurora_datum::{Datum, Result, Type};
 
 use crate::execute::SMALL_TABLE_ROWS;
-use crate::optimize::conditions::{take_independent, take_through};
+use crate::optimize::bounds::has_fixed_offset;
+use crate::optimize::conditions::{take_independent, take_on_collation_keys, take_through};
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST};
 use crate::optimize::{Optimizer, Source, take};
 use crate::plan::{
@@ -29,8 +30,8 @@ fn limited_to_one(input: Plan) -> Plan {
 /// The order in which the first row decides a call of `min` or `max`.
 fn extreme_order(call: &AggregateCall) -> Option<SortKey> {
     let (descending, value) = match (call.function.name, &call.arguments[..]) {
-        ("min", [value]) | ("mysql__min_by", [_, value]) => (false, value),
-        ("max", [value]) | ("mysql__max_by", [_, value]) => (true, value),
+        ("min" | "bool_and" | "every", [value]) | ("mysql__min_by", [_, value]) => (false, value),
+        ("max" | "bool_or", [value]) | ("mysql__max_by", [_, value]) => (true, value),
         _ => return None,
     };
     let is_plain = call.filter.is_none() && call.order.is_empty() && !value.is_volatile();
@@ -57,6 +58,14 @@ fn key_position(aggregate: &Aggregate, value: &Expr) -> Option<usize> {
     }
 }
 
+/// Replaces the collation key of the text that a group shows by the group's own key.
+fn use_collation_keys(expr: &mut Expr, aggregate: &Aggregate) {
+    match expr.collated().and_then(|_| key_position(aggregate, expr)) {
+        Some(position) => expr.kind = ExprKind::Slot(aggregate.keys[position].0),
+        None => expr.each_operand_mut(&mut |operand| use_collation_keys(operand, aggregate)),
+    }
+}
+
 impl Optimizer<'_> {
     pub(super) fn aggregate(
         &mut self,
@@ -70,11 +79,15 @@ impl Optimizer<'_> {
             true => {
                 let calls = aggregate.calls.iter().map(|call| call.slot);
                 let groupings = aggregate.groupings.iter().map(|(slot, _)| *slot);
-                take_through(
-                    conditions,
-                    &aggregate.keys,
-                    calls.chain(groupings).collect(),
-                )
+                let blocked: SlotSet = calls.chain(groupings).collect();
+                for condition in conditions.iter_mut().filter(|_| is_plain) {
+                    let mut on_keys = condition.clone();
+                    use_collation_keys(&mut on_keys, &aggregate);
+                    if on_keys.slots().is_disjoint(&blocked) {
+                        *condition = on_keys;
+                    }
+                }
+                take_through(conditions, &aggregate.keys, &aggregate.input, blocked)
             }
             false => Vec::new(),
         };
@@ -121,9 +134,16 @@ impl Optimizer<'_> {
     fn extremes(&mut self, aggregate: &Aggregate, source: &Source) -> Result<Option<Planned>> {
         let mut all: Option<Planned> = None;
         for call in &aggregate.calls {
-            let Some(key) = extreme_order(call) else {
+            let Some(mut key) = extreme_order(call) else {
                 return Ok(None);
             };
+            // MySQL reads a TIMESTAMP as a local time, which sorts as the instant does unless the clocks go back.
+            if let ExprKind::Cast(instant) = &key.value.kind
+                && (instant.ty, key.value.ty) == (Type::TimestampTz, Type::Timestamp)
+                && self.settled(vec![has_fixed_offset()]).is_empty()
+            {
+                key.value = (**instant).clone();
+            }
             let has_value = key.value.clone().tested_for_null().negated();
             let goal = Goal {
                 order: vec![key],
@@ -242,7 +262,13 @@ impl Optimizer<'_> {
             **unsorted = distinct(take(unsorted));
             return self.input(input, std::mem::take(conditions), goal);
         }
-        let moved = take_independent(conditions, &(&own - &key_set));
+        let blocked = &own - &key_set;
+        let mut moved = take_independent(conditions, &blocked);
+        if let Plan::Compute { columns, .. } = &input {
+            let computed = columns.iter().filter(|(slot, _)| key_set.contains(slot));
+            let computed = Vec::from_iter(computed.map(|(_, key)| key));
+            moved.extend(take_on_collation_keys(conditions, &computed, &blocked));
+        }
         let is_fixed = |key: &Slot| {
             moved.iter().any(|condition| match &condition.kind {
                 ExprKind::Compare(Comparison::Eq, a, b) => [(a, b), (b, a)]

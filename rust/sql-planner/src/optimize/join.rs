@@ -69,6 +69,7 @@ impl Optimizer<'_> {
         // The conditions of a subquery come first, because they may guard a cast or a division in those above.
         conditions.extend(above);
         let mut conditions = self.settled(conditions);
+        let insert_id = self.hoist_insert_id(&mut conditions);
         let mut last: Vec<Expr> = conditions
             .extract_if(.., |condition| varies_by_row(condition))
             .collect();
@@ -109,7 +110,7 @@ impl Optimizer<'_> {
             }
         };
         let Planned { mut plan, estimate } = self.filter(planned, last);
-        for row in unnested.first.into_iter().rev() {
+        for row in unnested.first.into_iter().rev().chain(insert_id) {
             plan = row.joined(JoinKind::Inner, plan, Vec::new());
             if let Plan::Join(join) = &mut plan {
                 join.rows = estimate.rows;

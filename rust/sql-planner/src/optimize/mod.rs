@@ -7,8 +7,8 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `conditions`, `equivalence`, `settle` | rewrites of conditions |
-//! | `facts`, `bounds`, `paths`, `partial`, `access`, `intersection` | what a scan reads |
+//! | `conditions`, `equivalence`, `settle`, `hoist` | rewrites of conditions |
+//! | `facts`, `implied`, `bounds`, `paths`, `partial`, `access`, `intersection` | what a scan reads |
 //! | `unnest`, `join`, `join_method` | subqueries as joins, the order of joins and the method of each |
 //! | `order`, `groups`, `union` | sorts and limits; aggregates and DISTINCT; set operations |
 //! | `cost`, `estimate`, `statistics`, `sample` | the numbers on which the choices rest |
@@ -25,6 +25,8 @@ mod equivalence;
 mod estimate;
 mod facts;
 mod groups;
+mod hoist;
+mod implied;
 mod intersection;
 mod join;
 mod join_method;
@@ -71,6 +73,8 @@ struct Optimizer<'a> {
     asked_for_parameter: bool,
     /// Whether the statement has no join, no subquery and no groups.
     is_simple: bool,
+    /// Whether MySQL's `LAST_INSERT_ID()` may be computed once.
+    keeps_insert_id: bool,
     slot_names: &'a mut Vec<String>,
     /// The slots that any part of the statement reads.
     read: SlotSet,
@@ -92,6 +96,7 @@ pub fn optimize(
 ) -> Result<Assumptions> {
     shared::inline(statement);
     let (is_simple, read) = (is_simple(statement), prune::read_slots(statement));
+    let keeps_insert_id = access_paths != AccessPaths::Off && hoist::keeps_insert_id(statement);
     let Statement {
         action,
         slot_names,
@@ -106,6 +111,7 @@ pub fn optimize(
         assumptions: Assumptions::default(),
         asked_for_parameter: false,
         is_simple,
+        keeps_insert_id,
         slot_names,
         read,
         columns: FxHashMap::default(),

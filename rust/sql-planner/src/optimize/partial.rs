@@ -6,10 +6,30 @@ use aurora_scan::expr::Expr as Stored;
 use crate::bind::{conjuncts, stored_form, unproven_parts};
 use crate::optimize::Optimizer;
 use crate::optimize::assumptions::{Assumption, FilterTest, is_immutable};
-use crate::optimize::facts::{Fact, Subject};
+use crate::optimize::facts::{Fact, Facts, Subject};
 use crate::plan::{Comparison, Restriction, Scan};
 
+/// Partial indexes are tried for each branch of an OR with at most so many.
+pub(super) const PROVEN_BRANCHES_MAX: usize = 16;
+
 impl Optimizer<'_> {
+    /// Whether an index has the rows of a scan, by what is certain or by each branch of one choice.
+    pub(super) fn covers(&mut self, scan: &Scan, facts: &Facts, index: &Index) -> bool {
+        let mut has_rows_of = |branch: &[Fact]| {
+            self.has_all_rows(
+                scan,
+                &Vec::from_iter(facts.certain.iter().chain(branch)),
+                index,
+            )
+        };
+        index.filter().is_none()
+            || has_rows_of(&[])
+            || facts.choices.iter().any(|choice| {
+                choice.branches.len() <= PROVEN_BRANCHES_MAX
+                    && choice.branches.iter().all(|branch| has_rows_of(branch))
+            })
+    }
+
     pub(super) fn has_all_rows(&mut self, scan: &Scan, facts: &[&Fact], index: &Index) -> bool {
         let column = |slot| scan.position_of(slot);
         let unproven = unproven_parts(&scan.table, index, &scan.conditions, &column);
@@ -18,7 +38,7 @@ impl Optimizer<'_> {
             .all(|wanted| self.follows(scan, facts, wanted))
     }
 
-    /// Whether a condition on one column holds for all values that a fact leaves to it.
+    /// Whether a condition on one column, or one in an OR of those, holds for all values that a fact leaves to it.
     fn follows(&mut self, scan: &Scan, facts: &[&Fact], wanted: &Stored) -> bool {
         use Comparison::{Eq, Ge, Gt, Le, Lt};
         if wanted.has_sql_call() {
@@ -35,7 +55,7 @@ impl Optimizer<'_> {
             return false;
         };
         let &[column] = filter.columns() else {
-            return false;
+            return matches!(wanted, Stored::Or(left, right) if self.follows(scan, facts, left) || self.follows(scan, facts, right));
         };
         let is_column = |expr: &Stored| matches!(expr, Stored::Column(_));
         let direction = match wanted {

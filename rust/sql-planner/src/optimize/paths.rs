@@ -9,6 +9,7 @@ use aurora_scan::expr::{ColumnName, Expr as Stored, Function};
 
 use crate::catalog::{SqlTable, TextPart};
 use crate::optimize::facts::{Fact, Subject, is_own, subject_of};
+use crate::optimize::implied::ordered_enum;
 use crate::plan::{Comparison, Expr, ExprKind, Range, Reordered, Restriction, Scan, SortKey};
 use crate::stored::KeyForm;
 
@@ -244,6 +245,25 @@ impl Path {
         Found { range, facts: used }
     }
 
+    /// Adds the other facts about the points of a range. `a IN (1, 2) AND a > 1` then reads only the entries of 2.
+    pub fn add_filters(&self, found: &mut Found<'_>, facts: &[&Fact]) {
+        for (place, part) in self.parts[..found.range.points.len()].iter().enumerate() {
+            for &fact in facts {
+                let applies = match fact.restriction {
+                    _ if std::ptr::eq(fact, found.facts[place]) => false,
+                    Restriction::Compare(Comparison::Eq, _)
+                    | Restriction::Same(_)
+                    | Restriction::Any(_) => part.has(fact),
+                    Restriction::Compare(..) => part.is_bounded_by(fact),
+                    _ => false,
+                };
+                if applies {
+                    found.range.filters.push((place, part.restriction(fact)));
+                }
+            }
+        }
+    }
+
     /// Whether a range has at most one row for each of its combinations of values. A unique index can have many nulls.
     pub fn is_unique(&self, range: &Range) -> bool {
         let may_find_many = |(point, part): (&Restriction, &Part)| match point {
@@ -262,7 +282,7 @@ impl Path {
         let mut varying = parts.filter(|(_, part)| !constants().any(|fact| part.has(fact)));
         let mut order = Order::default();
         for (position, key) in keys.iter().enumerate() {
-            let subject = subject_of(scan, &key.value);
+            let subject = subject_of(scan, ordered_enum(scan, &key.value).unwrap_or(&key.value));
             if key.value.is_standalone()
                 || constants().any(|fact| Some(&fact.subject) == subject.as_ref())
             {

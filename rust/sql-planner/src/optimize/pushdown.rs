@@ -3,7 +3,7 @@
 use aurora_datum::Result;
 
 use crate::optimize::conditions::{
-    split_all, substitute, take_independent, take_through, varies_by_row,
+    split_all, substitute, take_independent, take_on_collation_keys, take_through, varies_by_row,
 };
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST, SEEK_COST, subquery_cost};
 use crate::optimize::estimate::LIST_LENGTH;
@@ -72,7 +72,9 @@ impl Optimizer<'_> {
                 let mut own = split_all(own);
                 conditions.splice(
                     ..0,
-                    own.extract_if(.., |condition| varies_by_row(condition)),
+                    own.extract_if(.., |condition| {
+                        varies_by_row(condition) && !self.reads_fixed_insert_id(condition)
+                    }),
                 );
                 self.plan(*input, own, &self.goal_below(goal, &conditions))?
             }
@@ -109,7 +111,7 @@ impl Optimizer<'_> {
                 streamed(self.shared_rows.get(*index).copied().unwrap_or(LIST_LENGTH))
             }
             Plan::Compute { input, columns } => {
-                let moved = take_through(conditions, columns, SlotSet::new());
+                let moved = take_through(conditions, columns, input, SlotSet::new());
                 let cost = subquery_cost(columns.iter().map(|(_, value)| value));
                 let mut goal = self.goal_below(goal, conditions).translated(|key| {
                     let mut key = key.clone();
@@ -126,7 +128,12 @@ impl Optimizer<'_> {
                 let mut blocked = &window.input.slots()
                     - &window.partition.iter().filter_map(Expr::as_slot).collect();
                 blocked.extend(window.calls.iter().map(|call| call.slot));
-                let moved = take_independent(conditions, &blocked);
+                let mut moved = take_independent(conditions, &blocked);
+                moved.extend(take_on_collation_keys(
+                    conditions,
+                    &Vec::from_iter(&window.partition),
+                    &blocked,
+                ));
                 self.window(
                     window,
                     (moved, conditions),

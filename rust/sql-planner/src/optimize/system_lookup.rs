@@ -7,7 +7,9 @@
 use aurora_datum::{Error, Result, SqlState, Type};
 
 use crate::optimize::Optimizer;
-use crate::optimize::conditions::{rejects_nulls, split, split_all, take_independent};
+use crate::optimize::conditions::{
+    implied_lists, rejects_nulls, split, split_all, take_independent,
+};
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST};
 use crate::optimize::estimate::{LIST_LENGTH, written_length};
 use crate::optimize::join_method::Side;
@@ -368,6 +370,11 @@ impl Optimizer<'_> {
         flatten(plan, &mut inputs, &mut conditions);
         conditions.extend(above);
         let mut conditions = self.settled(conditions);
+        for list in Vec::from_iter(conditions.iter().flat_map(implied_lists)) {
+            if !conditions.contains(&list) {
+                conditions.push(list);
+            }
+        }
         tighten(&mut inputs, &mut conditions);
         let mut last: Vec<Expr> = conditions.extract_if(.., |of| of.is_volatile()).collect();
         let mut added = Vec::new();

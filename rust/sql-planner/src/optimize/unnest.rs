@@ -2,10 +2,9 @@
 
 use aurora_datum::{Datum, Result};
 
-use crate::catalog::AccessPaths;
 use crate::optimize::access::indexed_by;
 use crate::optimize::conditions::{
-    equality, is_null_with, split_all, substitute, take_independent,
+    equality, is_null_with, split, split_all, substitute, take_independent,
 };
 use crate::optimize::cost::{Goal, SEEK_COST};
 use crate::optimize::{Optimizer, take};
@@ -44,7 +43,7 @@ pub(super) fn existence(mut plan: &Plan) -> &Plan {
 }
 
 /// The scan among some inputs that has an index for an expression of one column.
-fn searchable_in<'p>(inputs: &'p [Plan], column: &Expr) -> Option<&'p Scan> {
+pub(super) fn searchable_in<'p>(inputs: &'p [Plan], column: &Expr) -> Option<&'p Scan> {
     let slot = column.slots().first().copied()?;
     inputs.iter().find_map(|input| indexed_by(input, slot))
 }
@@ -87,9 +86,10 @@ impl Optimizer<'_> {
                 conditions.push(condition);
                 continue;
             }
-            if let Some(row) = self.lookup_value(&mut condition, inputs, all) {
-                joins.first.push(row);
-                conditions.push(condition);
+            let rows = self.hoist_subqueries(&mut condition, inputs, all);
+            if !rows.is_empty() {
+                joins.first.extend(rows);
+                split(condition, conditions);
                 continue;
             }
             let mut values = self.distinct_values(&condition, all);
@@ -194,35 +194,6 @@ impl Optimizer<'_> {
         Ok(are_few
             .then(|| self.joined_values(plan, conditions, outer))
             .flatten())
-    }
-
-    /// Takes the subquery out of a condition like `x > (SELECT ...)` on an indexed column. Returns a row that computes it.
-    fn lookup_value(
-        &mut self,
-        condition: &mut Expr,
-        inputs: &[Plan],
-        outer: &SlotSet,
-    ) -> Option<Plan> {
-        let (column, value) = match &mut condition.kind {
-            ExprKind::Compare(Comparison::Ne, ..) => return None,
-            ExprKind::Compare(_, left, right) if left.has_subquery() => (right, left),
-            ExprKind::Compare(_, left, right)
-            | ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, left, right) => (left, right),
-            _ => return None,
-        };
-        let is_free = value.slots().is_disjoint(outer) && !column.has_subquery();
-        if !is_free
-            || self.access_paths == AccessPaths::Off
-            || searchable_in(inputs, column).is_none()
-        {
-            return None;
-        }
-        let slot = self.new_slot("value");
-        let computed = Expr::slot(slot, value.ty);
-        Some(Plan::Values {
-            rows: vec![vec![std::mem::replace(&mut **value, computed)]],
-            slots: vec![slot],
-        })
     }
 
     /// Replaces `(SELECT sum(v) FROM t WHERE t.k = outer.k)` by a left join with the sums of all `k`, unless an index

@@ -1,6 +1,6 @@
 //! Reads the options of `EXPLAIN`, and gives its result.
 
-use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
+use aurora_datum::{Context, Datum, Result, SqlState, Type};
 use sqlparser::ast;
 
 use super::outcome::Outcome;
@@ -49,7 +49,7 @@ pub(super) fn explained(
         },
         ..Explain::default()
     };
-    let (mut timing, mut summary) = (None, None);
+    let (mut timing, mut summary, mut wal) = (None, None, false);
     for option in options.iter().flatten() {
         let name = option.name.value.to_ascii_lowercase();
         let argument = option
@@ -65,7 +65,6 @@ pub(super) fn explained(
                 format!("{name} requires a Boolean value"),
             ),
         };
-        let unsupported = || Err(Error::unsupported(format!("EXPLAIN option {option}")));
         match name.as_str() {
             "analyze" | "analyse" => explain.analyze = flag()?,
             "verbose" => explain.verbose = flag()?,
@@ -73,8 +72,9 @@ pub(super) fn explained(
             "buffers" => explain.buffers = flag()?,
             "timing" => timing = Some(flag()?),
             "summary" => summary = Some(flag()?),
-            "settings" | "wal" if flag()? => return unsupported(),
-            "settings" | "wal" => {}
+            "settings" => explain.settings = flag()?,
+            // The commit writes the redo, so no operator has any to show.
+            "wal" => wal = flag()?,
             "format" => match argument.as_str() {
                 "text" => explain.format = ExplainFormat::Text,
                 "json" => explain.format = ExplainFormat::Json,
@@ -95,10 +95,11 @@ pub(super) fn explained(
             }
         }
     }
-    if timing == Some(true) && !explain.analyze {
+    if (wal || timing == Some(true)) && !explain.analyze {
+        let name = if wal { "WAL" } else { "TIMING" };
         return fail(
             SqlState::INVALID_PARAMETER_VALUE,
-            "EXPLAIN option TIMING requires ANALYZE",
+            format!("EXPLAIN option {name} requires ANALYZE"),
         );
     }
     explain.timing = timing.unwrap_or(explain.analyze);

@@ -68,6 +68,13 @@ impl Report {
                 if self.spilled_bytes > 0 {
                     document.value("Temporary File Bytes", self.spilled_bytes);
                 }
+                if let Some(settings) = &self.settings {
+                    document.nested("Settings", Within::Object, ['{', '}'], |document| {
+                        for (name, value) in settings {
+                            document.value(name, quoted(value));
+                        }
+                    });
+                }
                 for (label, time) in self.times(options) {
                     document.value(label, format_args!("{time:.3}"));
                 }

@@ -40,6 +40,7 @@ pub struct Explain {
     pub timing: bool,
     pub summary: bool,
     pub buffers: bool,
+    pub settings: bool,
     pub format: ExplainFormat,
 }
 
@@ -95,6 +96,7 @@ pub(super) fn statement(
         shared,
         threads: run.usage.threads.load(Ordering::Relaxed),
         spilled_bytes: run.usage.spilled_bytes.load(Ordering::Relaxed),
+        settings: options.settings.then(|| run.settings.changed_for_queries()),
         planning: explained.planning,
         execution: ran.map(|(cost, _)| cost.time),
     };

@@ -16,6 +16,7 @@ pub(super) struct Report {
     pub shared: Vec<(String, Entry)>,
     pub threads: usize,
     pub spilled_bytes: u64,
+    pub settings: Option<Details>,
     pub planning: Duration,
     pub execution: Option<Duration>,
 }
@@ -97,6 +98,12 @@ impl Report {
         if self.spilled_bytes > 0 {
             let size = self.spilled_bytes.div_ceil(1024);
             text.line(0, &format!("Temporary files: {size} kB"));
+        }
+        if let Some(settings) = self.settings.as_ref().filter(|all| !all.is_empty()) {
+            let pairs = settings
+                .iter()
+                .map(|(name, value)| format!("{name} = '{value}'"));
+            text.detail(0, "Settings", &Vec::from_iter(pairs).join(", "));
         }
         for (label, time) in self.times(options) {
             text.line(0, &format!("{label}: {time:.3} ms"));

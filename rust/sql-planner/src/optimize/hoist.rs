@@ -1,0 +1,214 @@
+//! Computes values before the scans that compare with them, so that those can search an index.
+//!
+//! `x > (SELECT ...)` becomes `x > value`, below a join with one row that has the value.
+
+use aurora_datum::{Type, Volatility};
+
+use crate::catalog::AccessPaths;
+use crate::optimize::Optimizer;
+use crate::optimize::conditions::substitute;
+use crate::optimize::unnest::searchable_in;
+use crate::plan::{
+    Action, Comparison, Expr, ExprKind, Plan, Quantifier, Slot, SlotSet, Statement, SubqueryKind,
+};
+use crate::recurse;
+
+/// Each value adds a level to the plan, so an OR keeps the subqueries beyond so many.
+const VALUES_MAX: usize = 32;
+
+/// Whether it calls MySQL's `LAST_INSERT_ID` with so many arguments. With one, it sets the value.
+fn is_insert_id(expr: &Expr, count: usize) -> bool {
+    matches!(&expr.kind, ExprKind::Call(function, of) if function.name == "mysql_last_insert_id" && of.len() == count)
+}
+
+/// Whether `LAST_INSERT_ID()` has one value throughout a statement.
+pub(super) fn keeps_insert_id(statement: &mut Statement) -> bool {
+    let sets = |expr: &Expr| is_insert_id(expr, 1);
+    let is_set = match &mut statement.action {
+        Action::Query(query) => query.plan.contains(&sets),
+        Action::Change(change) => {
+            change.source.plan.contains(&sets)
+                || change
+                    .exprs_mut()
+                    .into_iter()
+                    .any(|expr| expr.contains(&sets))
+        }
+    };
+    !is_set && statement.shared.is_empty()
+}
+
+/// Whether an index can serve a comparison of `column` with `value`, once that is computed.
+fn is_search(column: &Expr, value: &Expr, inputs: &[Plan], outer: &SlotSet) -> bool {
+    value.slots().is_disjoint(outer)
+        && !column.has_subquery()
+        && searchable_in(inputs, column).is_some()
+}
+
+/// Whether each branch of a condition restricts an indexed column.
+fn has_searches(condition: &Expr, inputs: &[Plan], outer: &SlotSet) -> bool {
+    let has = |part: &Expr| recurse(|| has_searches(part, inputs, outer));
+    match &condition.kind {
+        ExprKind::Or(parts) => parts.iter().all(has),
+        ExprKind::And(parts) => parts.iter().any(has),
+        ExprKind::Compare(Comparison::Ne, ..) => false,
+        ExprKind::Compare(_, a, b) => {
+            is_search(a, b, inputs, outer) || is_search(b, a, inputs, outer)
+        }
+        ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, column, list) => {
+            is_search(column, list, inputs, outer)
+        }
+        ExprKind::IsNull(column) => {
+            column.as_slot().is_some() && searchable_in(inputs, column).is_some()
+        }
+        _ => false,
+    }
+}
+
+/// Collects the slots among `own` that an expression reads, each once.
+fn add_columns(expr: &Expr, own: &SlotSet, columns: &mut Vec<(Slot, Expr)>) {
+    let is_new = |slot: &Slot| own.contains(slot) && columns.iter().all(|(known, _)| known != slot);
+    if let Some(slot) = expr.as_slot().filter(is_new) {
+        columns.push((slot, expr.clone()));
+    }
+    expr.each_operand(&mut |operand| add_columns(operand, own, columns));
+}
+
+impl Optimizer<'_> {
+    /// Replaces a value by a slot. Returns the row that computes it.
+    fn hoist(&mut self, value: &mut Expr) -> Plan {
+        let slot = self.new_slot("value");
+        let computed = Expr::slot(slot, value.ty);
+        Plan::Values {
+            rows: vec![vec![std::mem::replace(value, computed)]],
+            slots: vec![slot],
+        }
+    }
+
+    /// Takes the subqueries that indexed columns are compared with out of a condition. Returns the rows that compute them.
+    pub(super) fn hoist_subqueries(
+        &mut self,
+        condition: &mut Expr,
+        inputs: &[Plan],
+        outer: &SlotSet,
+    ) -> Vec<Plan> {
+        let mut rows = Vec::new();
+        // An OR may never come to a subquery, whose effects must then not happen.
+        let may_skip_effects = matches!(condition.kind, ExprKind::Or(_) | ExprKind::And(_))
+            && (condition.is_volatile()
+                || condition.has_operator(&|plan| matches!(plan, Plan::Lock { .. })));
+        if self.access_paths == AccessPaths::Off || may_skip_effects {
+            return rows;
+        }
+        match has_searches(condition, inputs, outer) {
+            true => self.hoist_compared(condition, inputs, outer, &mut rows),
+            false => rows.extend(self.hoist_row(condition, inputs, outer)),
+        }
+        rows
+    }
+
+    fn hoist_compared(
+        &mut self,
+        condition: &mut Expr,
+        inputs: &[Plan],
+        outer: &SlotSet,
+        rows: &mut Vec<Plan>,
+    ) {
+        let (column, value) = match &mut condition.kind {
+            ExprKind::And(_) | ExprKind::Or(_) => {
+                return condition
+                    .each_operand_mut(&mut |part| self.hoist_compared(part, inputs, outer, rows));
+            }
+            ExprKind::Compare(Comparison::Ne, ..) => return,
+            ExprKind::Compare(_, left, right) if left.has_subquery() => (right, left),
+            ExprKind::Compare(_, left, right)
+            | ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, left, right) => (left, right),
+            _ => return,
+        };
+        if rows.len() < VALUES_MAX
+            && value.has_subquery()
+            && is_search(column, value, inputs, outer)
+        {
+            rows.push(self.hoist(value));
+        }
+    }
+
+    /// `(a, b) < (SELECT x, y ...)` is bound as a subquery that computes the comparison. This makes the subquery give the
+    /// record `(x, y)`, and compares with its fields outside.
+    fn hoist_row(
+        &mut self,
+        condition: &mut Expr,
+        inputs: &[Plan],
+        outer: &SlotSet,
+    ) -> Option<Plan> {
+        if condition.is_volatile() {
+            return None;
+        }
+        let ExprKind::Subquery(subquery) = &mut condition.kind else {
+            return None;
+        };
+        let Plan::Compute { input, columns } = &mut subquery.query.plan else {
+            return None;
+        };
+        let [(slot, result)] = &mut columns[..] else {
+            return None;
+        };
+        let fits = subquery.kind == SubqueryKind::Scalar
+            && subquery.query.slots == [*slot]
+            && input.outer_slots().is_disjoint(outer)
+            && input.slots().is_disjoint(outer)
+            && !result.has_subquery()
+            && has_searches(result, inputs, outer);
+        if !fits {
+            return None;
+        }
+        let mut fields = Vec::new();
+        add_columns(result, &input.slots(), &mut fields);
+        let names = (1..=fields.len())
+            .map(|number| format!("f{number}"))
+            .collect();
+        let values = fields.iter().map(|(_, value)| value.clone()).collect();
+        let mut test = std::mem::replace(
+            result,
+            Expr::new(ExprKind::Record(names, values), Type::Record),
+        );
+        condition.ty = Type::Record;
+        let row = self.hoist(condition);
+        for (position, (_, field)) in fields.iter_mut().enumerate() {
+            field.kind = ExprKind::Field(Box::new(condition.clone()), position);
+        }
+        substitute(&mut test, &fields);
+        *condition = Expr::all(vec![condition.clone().tested_for_null().negated(), test]);
+        Some(row)
+    }
+
+    /// Whether a condition is volatile only by `LAST_INSERT_ID()`, which this statement does not change.
+    pub(super) fn reads_fixed_insert_id(&self, condition: &Expr) -> bool {
+        let is_other =
+            |part: &Expr| part.own_volatility() == Volatility::Volatile && !is_insert_id(part, 0);
+        self.keeps_insert_id
+            && condition.is_volatile()
+            && !condition.contains(&is_other)
+            && !condition.has_subquery()
+    }
+
+    /// Takes such calls out of the conditions. Returns the row that has their value.
+    pub(super) fn hoist_insert_id(&mut self, conditions: &mut [Expr]) -> Option<Plan> {
+        let mut found = None;
+        for condition in conditions {
+            if self.reads_fixed_insert_id(condition) {
+                self.replace_insert_id(condition, &mut found);
+            }
+        }
+        found.map(|(row, _)| row)
+    }
+
+    fn replace_insert_id(&mut self, expr: &mut Expr, found: &mut Option<(Plan, Expr)>) {
+        match found {
+            _ if !is_insert_id(expr, 0) => {
+                expr.each_operand_mut(&mut |operand| self.replace_insert_id(operand, found))
+            }
+            Some((_, value)) => expr.clone_from(value),
+            None => *found = Some((self.hoist(expr), expr.clone())),
+        }
+    }
+}
