@@ -99,6 +99,28 @@ def test_the_server_stops_a_function(db: au.Cluster, how: str) -> None:
         assert caught.value.sqlstate == ("57P01" if how == "stop" else "57014")
 
 
+SLOW_ON_LONG_VALUES = " OR ".join(f"upper(body) LIKE '%z{n}%'" for n in range(40))
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT count(*) FROM words WHERE word || repeat('y', 3000000) LIKE '%z_z%'",
+        f"SELECT count(*) FROM books WHERE {SLOW_ON_LONG_VALUES}",
+        f"SELECT id FROM books WHERE {SLOW_ON_LONG_VALUES}",
+    ],
+    ids=["a long constant", "groups of long values", "rows of long values"],
+)
+def test_a_timeout_stops_a_parallel_query_within_a_page(query: str) -> None:
+    with au.open(memory=True) as db, db.sql_session() as session:
+        session.sql("CREATE TABLE words AS SELECT n::text AS word FROM generate_series(1, 5000) n")
+        session.sql("CREATE TABLE books AS SELECT id, repeat('é', 30000) AS body FROM generate_series(1, 300) id")
+        session.sql("SET aurora_parallel_query = force")
+        session.sql("SET statement_timeout = 100")
+        with ends_soon(), pytest.raises(ex.SqlError, match="statement timeout"):
+            session.sql(query)
+
+
 def test_a_timeout_stops_a_cascade() -> None:
     rows = size(quick=30_000, full=300_000)
     with au.open(memory=True) as db, db.sql_session() as session:

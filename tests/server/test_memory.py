@@ -181,6 +181,23 @@ def test_many_scans_divide_the_memory_for_their_batches(tmp_path: Path, kind: st
             assert at_once(20, read) == [[(STORED_ROWS,)]] * 20
 
 
+def test_parallel_query_leaves_long_texts_to_the_executor(tmp_path: Path) -> None:
+    with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(BUDGET)) as served:
+        server = Watched(served)
+        with server.guest() as guest:
+            guest.execute("SET aurora_parallel_query = force")
+            guest.execute("INSERT INTO notes SELECT n, n::text FROM generate_series(1, 3000) n")
+            with server.within_budget():
+                query = "SELECT length(max(body || repeat('y', 200000))) FROM notes"
+                assert guest.execute(query).fetchone() == (200_001,)
+            guest.execute("TRUNCATE notes")
+            for row in range(40):
+                guest.execute("INSERT INTO notes VALUES (%s, repeat('x', 500000))", [row])
+            with server.within_budget():
+                query = f"SELECT length(max({' || '.join(['body'] * 10)})) FROM notes"
+                assert guest.execute(query).fetchone() == (5_000_000,)
+
+
 def test_connections_are_charged(tmp_path: Path) -> None:
     large = "SELECT length(repeat('x', 20000000))"
     with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(BUDGET)) as served, contextlib.ExitStack() as stack:

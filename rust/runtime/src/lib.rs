@@ -121,6 +121,7 @@ pub use meta::wal_layout::WalMode;
 pub use options::{MemberRole, OpenOptions, REPLICAS_MAX, RemoteOptions, SharedOptions};
 pub use query::batch_size::BatchSize;
 pub use query::leaf_batches::OrderedError;
+pub use query::long_reads::LongReads;
 pub use query::on_servers::Gather;
 pub use query::ordered::{OrderedScan, Walk};
 pub use query::pushdown::{Estimate, NotChosen, PqMode, Returns};

@@ -11,6 +11,7 @@ use crate::scan_cache::ScanCache;
 use crate::scan_cache::extent::CachedExtent;
 use crate::scan_cache::runs::CachedRun;
 use crate::util::cpu_yield::yield_cpu;
+use crate::util::interrupt::Interrupt;
 
 /// Why a query has no result.
 #[derive(Debug, thiserror::Error)]
@@ -37,6 +38,7 @@ pub(crate) struct Folder<'f> {
     pub(crate) cache: &'f ScanCache,
     pub(crate) job: &'f Job,
     pub(crate) table: ObjectId,
+    pub(crate) interrupt: Interrupt<'f>,
 }
 
 fn plain_leaf(page: &Page) -> Result<LeafRef<'_>, Error> {
@@ -53,7 +55,7 @@ impl Folder<'_> {
     ) -> Result<u64, Failed> {
         let mut bytes = 0;
         for columns in (extent.column_runs.iter()).filter(|run| run.head.object() == self.table) {
-            yield_cpu();
+            self.pause()?;
             match columns.refusing(self.job) {
                 Some(zones) => partial.skip(zones),
                 None => {
@@ -73,7 +75,7 @@ impl Folder<'_> {
             self.cache.make_columns(number, extent, self.job);
             let is_own = |run: &&Arc<CachedRun>| run.table == self.table;
             for run in extent.runs().iter().filter(is_own) {
-                yield_cpu();
+                self.pause()?;
                 bytes += run.bytes as u64;
                 match run.serving(self.job) {
                     Some(run) => partial.fold_run(run, &mut *long)?,
@@ -82,6 +84,14 @@ impl Folder<'_> {
             }
         }
         Ok(bytes)
+    }
+
+    fn pause(&self) -> Result<(), Error> {
+        yield_cpu();
+        match (self.interrupt)() {
+            true => Err(Error::Interrupted),
+            false => Ok(()),
+        }
     }
 
     fn fold_leaves(

@@ -197,7 +197,10 @@ impl BatchMaker {
                 .with_var_bytes_max(size.var_bytes),
         };
         let (mut extent, mut counters, mut bytes_scanned) = (None, Counters::default(), 0);
-        let long = |reference| source.long(reference, gone);
+        let long = |reference| match gone() {
+            true => Err(Error::Interrupted),
+            false => source.long(reference, gone),
+        };
         while !builder.is_full() {
             let (held, mut rows) = match part.open.take() {
                 Some(open) => open,

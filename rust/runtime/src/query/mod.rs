@@ -5,6 +5,7 @@ pub(crate) mod fold;
 pub(crate) mod head;
 mod hedge;
 pub(crate) mod leaf_batches;
+pub(crate) mod long_reads;
 pub(crate) mod on_servers;
 pub(crate) mod ordered;
 pub(crate) mod ordered_pages;

@@ -9,7 +9,6 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use arrow_array::RecordBatch;
@@ -219,8 +218,8 @@ impl OrderedScan {
 
 impl Work {
     /// Batches of a part, from a storage server or the owner if one gives them. It ends early when the reader has gone.
-    fn make(&self, part: Part, gone: &AtomicBool) -> Result<Made, OrderedError> {
-        let (head, gone) = (&*self.head, &|| gone.load(Ordering::Acquire));
+    fn make(&self, part: Part, gone: Interrupt<'_>) -> Result<Made, OrderedError> {
+        let head = &*self.head;
         if let Some(servers) = &self.servers
             && let Some(made) = servers.make(head, &self.maker, &part, gone)?
         {

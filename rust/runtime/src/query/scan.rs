@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Instant;
 
 use aurora_engine::Table;
@@ -25,7 +26,8 @@ use crate::link::scan::ScanReads;
 use crate::query::Query;
 use crate::query::fold::{Failed, Folder};
 use crate::query::head::Head;
-use crate::query::on_servers::{Caller, Gather};
+use crate::query::long_reads::LongReads;
+use crate::query::on_servers::{Caller, Gather, LOOK_EVERY};
 use crate::query::spill::{Scanned, Spill, spill_share};
 use crate::query::stats::{NodeReport, PqRequest, ScanReport};
 use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
@@ -115,15 +117,32 @@ impl Scan<'_> {
         let hand_in = |worker| workers.lock().push(worker);
         // The scope waits for their work. Joining them would wait until the system has taken them apart, too.
         std::thread::scope(|scope| {
+            let (running, ended) = channel::<()>();
             for _ in 1..threads {
                 // Where there are too many threads, the others do its parts.
                 let thread = std::thread::Builder::new().name("aurora-query".into());
-                let _ = thread.spawn_scoped(scope, || hand_in(self.work(&|| false, &|_, _| ())));
+                let running = running.clone();
+                let _ = thread.spawn_scoped(scope, move || {
+                    hand_in(self.work(&|| false, &|_, _| ()));
+                    drop(running);
+                });
             }
+            drop(running);
             // The calling thread works too; it alone can be interrupted.
             hand_in(self.work(interrupt, self.tell));
+            while ended.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
+                if !self.stop.load(Ordering::Acquire) && interrupt() {
+                    self.fail(Error::Interrupted.into());
+                }
+            }
         });
         workers.into_inner()
+    }
+
+    fn fail(&self, failed: Failed) {
+        // In this order: the threads that it stops fail too.
+        self.failed.lock().get_or_insert(failed);
+        self.stop.store(true, Ordering::Release);
     }
 
     fn work(&self, interrupt: &dyn Fn() -> bool, tell: &dyn Fn(u64, u64)) -> Worker {
@@ -152,9 +171,7 @@ impl Scan<'_> {
                 self.part(index, part, &mut worker, interrupt)
             };
             if let Err(failed) = done {
-                // In this order: the threads that it stops fail too.
-                self.failed.lock().get_or_insert(failed);
-                self.stop.store(true, Ordering::Release);
+                self.fail(failed);
             }
         }
         worker
@@ -177,16 +194,22 @@ impl Scan<'_> {
         worker.has_column_runs |= !extent.column_runs.is_empty();
         let loose = extent.loose_leaves(self.table);
         worker.loose.extend((loose.bits != 0).then_some(loose));
+        let interrupt = &|| self.stop.load(Ordering::Acquire) || interrupt();
+        let long_reads = LongReads::new(interrupt);
         let mut long = |reference: OverflowRef| {
-            let read = self.query.instances.read_long(reference, self.reads.at);
-            read.map_err(|error| error.to_string())
+            long_reads.read(reference, || {
+                self.query.instances.read_long(reference, self.reads.at)
+            })
         };
         let folder = Folder {
             cache: &self.query.instances.scans,
             job: self.job,
             table: self.table,
+            interrupt,
         };
-        worker.bytes += folder.fold((part.used.extent, &extent), &mut worker.partial, &mut long)?;
+        let folded = folder.fold((part.used.extent, &extent), &mut worker.partial, &mut long);
+        long_reads.finish()??;
+        worker.bytes += folded?;
         if worker.partial.is_over(self.share) {
             self.relieve(worker)?;
         }

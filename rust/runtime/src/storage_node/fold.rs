@@ -80,7 +80,13 @@ impl Scanner {
         (job, scan): (&Arc<Job>, u64),
     ) -> Result<Folded, Failed> {
         let (cache, table, at) = (&self.cache, task.table, task.at);
-        let (folder, mut partial) = (Folder { cache, job, table }, Partial::new(job.clone()));
+        let folder = Folder {
+            cache,
+            job,
+            table,
+            interrupt: &|| false,
+        };
+        let mut partial = Partial::new(job.clone());
         let (mut extents, mut pages, mut pages_read, mut bytes_scanned) = (0, 0, 0, 0);
         let mut loose = Vec::new();
         for extent in &task.extents {

@@ -7,6 +7,7 @@
 //! A helper ends when no part waits and is started again when some do, so work that nobody asks for on has no threads. Whoever drops it
 //! waits for its helpers.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
@@ -20,8 +21,8 @@ use crate::sync::{Condvar, Mutex, planted};
 /// A reader that waits for a helper is asked this often whether it still does.
 const INTERRUPT_EVERY: Duration = Duration::from_millis(50);
 
-/// What is done to a part; it may end early once the flag says that the reader has gone.
-type Make<P, M> = dyn Fn(P, &AtomicBool) -> M + Send + Sync;
+/// What is done to a part; it may end early once the function says that the reader has gone or is interrupted.
+type Make<P, M> = dyn Fn(P, &dyn Fn() -> bool) -> M + Send + Sync;
 
 enum Slot<P, M> {
     Waiting(P),
@@ -52,7 +53,9 @@ struct Shared<P, M> {
 pub(crate) struct Parts<P, M>(Arc<Shared<P, M>>);
 
 impl<P: Send + 'static, M: Send + 'static> Parts<P, M> {
-    pub(crate) fn new(make: impl Fn(P, &AtomicBool) -> M + Send + Sync + 'static) -> Parts<P, M> {
+    pub(crate) fn new(
+        make: impl Fn(P, &dyn Fn() -> bool) -> M + Send + Sync + 'static,
+    ) -> Parts<P, M> {
         let queue = Queue {
             slots: VecDeque::new(),
             first: 0,
@@ -108,9 +111,13 @@ impl<P: Send + 'static, M: Send + 'static> Parts<P, M> {
     /// What was made of the first part; none where there is no part. The reader works too as long as one waits.
     ///
     /// # Errors
-    /// [`Error::Interrupted`], after which it can go on.
+    /// [`Error::Interrupted`]. A part that the reader was making may have ended early.
     pub(crate) fn next(&self, interrupt: &dyn Fn() -> bool) -> Result<Option<M>, Error> {
-        let shared = &*self.0;
+        let (shared, is_interrupted) = (&*self.0, Cell::new(false));
+        let interrupt = || {
+            is_interrupted.set(is_interrupted.get() || interrupt());
+            is_interrupted.get()
+        };
         loop {
             let mut queue = shared.queue.lock();
             match queue.slots.pop_front() {
@@ -125,7 +132,7 @@ impl<P: Send + 'static, M: Send + 'static> Parts<P, M> {
             let works = !queue.only_waits || queue.helpers == 0;
             if let Some((number, part)) = works.then(|| queue.begin()).flatten() {
                 drop(queue);
-                let made = (shared.make)(part, &shared.stop);
+                let made = (shared.make)(part, &interrupt);
                 shared.end(number, Ok(made));
             } else {
                 shared.ready.wait_for(&mut queue, INTERRUPT_EVERY);
@@ -153,8 +160,9 @@ impl<P, M> Drop for Parts<P, M> {
 impl<P, M> Shared<P, M> {
     /// A helper's life.
     fn run(&self) {
+        let gone = || self.stop.load(Ordering::Acquire);
         while let Some((number, part)) = self.begin() {
-            let made = catch_unwind(AssertUnwindSafe(|| (self.make)(part, &self.stop)));
+            let made = catch_unwind(AssertUnwindSafe(|| (self.make)(part, &gone)));
             self.end(number, made);
         }
     }

@@ -7,7 +7,9 @@ use arrow_array::RecordBatch;
 use aurora_engine::{RowView, Table};
 use aurora_page::{KeyBuf, LeafRef, OverflowRef, Value};
 use aurora_runtime::Error::{Corrupt, Interrupted};
-use aurora_runtime::{Gather, RowsInOrder, ScanReport, Scanned, Spill, SpilledGroups, spill_share};
+use aurora_runtime::{
+    Gather, LongReads, RowsInOrder, ScanReport, Scanned, Spill, SpilledGroups, spill_share,
+};
 use aurora_scan::{BatchBuilder, Job, Partial, RowOrder, decode_row, encode_row, sort_key};
 
 use crate::backend::Backend;
@@ -104,24 +106,25 @@ pub(super) fn collect_here(
         if interrupt() {
             return Err(Interrupted.into());
         }
-        let at = source.at();
+        let (at, long_reads) = (source.at(), LongReads::new(interrupt));
         let mut long = |reference: OverflowRef| {
-            let bytes = cluster.read_long(reference, at, interrupt);
-            bytes.map_err(|error| error.to_string())
+            long_reads.read(reference, || cluster.read_long(reference, at, interrupt))
         };
         // The ranks of a leaf always ascend, so a reverse range is folded row by row.
-        if let Some((page, ranks)) = block.leaf().filter(|_| !block.is_reverse()) {
+        let folded = if let Some((page, ranks)) = block.leaf().filter(|_| !block.is_reverse()) {
             let leaf = LeafRef::new(page).map_err(|error| Corrupt {
                 detail: error.to_string(),
             })?;
-            partial.fold_leaf(&leaf, Some(ranks), &mut long)?;
+            partial.fold_leaf(&leaf, Some(ranks), &mut long)
         } else {
             let rows: Vec<_> = cluster.run(interrupt, |_| {
                 block.rows()?.iter().map(RowView::values).collect()
             })?;
             rows.iter()
-                .try_for_each(|row| partial.fold_row(row, &mut long))?;
-        }
+                .try_for_each(|row| partial.fold_row(row, &mut long))
+        };
+        long_reads.finish()??;
+        folded?;
         if partial.is_over(share) {
             spill
                 .get_or_insert_with(|| cluster.spill(job))

@@ -7,7 +7,7 @@ use aurora_engine::{Block, LeafWalk};
 use aurora_memory::Share;
 use aurora_page::{LeafRef, OverflowRef, Schema, Value};
 use aurora_runtime::Error::{Closed, Interrupted};
-use aurora_runtime::{BatchSize, OrderedError, OrderedScan, ScanReport};
+use aurora_runtime::{BatchSize, LongReads, OrderedError, OrderedScan, ScanReport};
 use aurora_scan::{AppendError, BatchBuilder, Job, PageView};
 
 use crate::backend::Backend;
@@ -170,7 +170,10 @@ impl BatchReader {
                 },
             };
             self.part = if let Some(job) = self.job.clone() {
-                self.append_query(part, &job, interrupt)?
+                let long_reads = LongReads::new(interrupt);
+                let rest = self.append_query(part, &job, &long_reads, interrupt);
+                long_reads.finish()??;
+                rest?
             } else {
                 self.append(part, interrupt)?
             };
@@ -191,14 +194,13 @@ impl BatchReader {
         &mut self,
         mut part: Part,
         job: &Job,
+        long_reads: &LongReads<'_>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Option<Part>> {
         let cluster = cluster_of(&self.txn)?;
         let at = self.source.at();
         let mut long = |reference: OverflowRef| {
-            cluster
-                .read_long(reference, at, interrupt)
-                .map_err(|error| error.to_string())
+            long_reads.read(reference, || cluster.read_long(reference, at, interrupt))
         };
         let mut fetch = |reference: OverflowRef| cluster.read_long(reference, at, interrupt);
         if let Some((page, ranks)) = part.block.leaf() {

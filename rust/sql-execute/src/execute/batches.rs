@@ -51,6 +51,7 @@ enum Values {
 impl Batches {
     /// Reads the first batch. `None` after an error in the data, because the rows must then decide: the storage
     /// layer also fails on a decimal of more than 38 digits, and on rows beyond a limit.
+    /// The same holds after a lack of memory, because single rows need less than the long values of a whole page.
     pub fn start(
         env: &Env<'_, '_>,
         scan: &Scan,
@@ -68,7 +69,9 @@ impl Batches {
             Ok::<_, Error>(batches)
         };
         match start() {
-            Err(error) if is_data_exception(&error) => Ok(None),
+            Err(error) if is_data_exception(&error) || error.state() == SqlState::OUT_OF_MEMORY => {
+                Ok(None)
+            }
             started => started.map(Some),
         }
     }

@@ -23,6 +23,10 @@ use digits::{Lowered, Scale, integer_digits};
 
 /// The most parts of a lowered expression. An operand that is used twice counts twice.
 const PARTS_MAX: usize = 10_000;
+/// A query computes a text for thousands of rows at once, and cannot stop meanwhile. The executor computes longer ones.
+const TEXT_BYTES_MAX: usize = 2048;
+/// What a column counts towards that.
+const COLUMN_BYTES: usize = 32;
 
 /// The same expression for the storage layer, or `None` unless it has SQL's meaning there.
 ///
@@ -32,8 +36,7 @@ pub fn lower(
     column: &dyn Fn(Slot) -> Option<SqlColumn>,
     constant: &mut dyn FnMut(&plan::Expr) -> Option<Datum>,
 ) -> Option<Expr> {
-    // Stored definitions are compared with this form, so its ORs stay as they are written.
-    lower_with(Expr::or, expr, column, &mut |need| match need {
+    lower_with(Purpose::Definition, expr, column, &mut |need| match need {
         Need::Value(part) => constant(part),
         Need::Members(_) | Need::Switch(_) => None,
     })
@@ -54,17 +57,24 @@ pub(crate) fn lower_with_subqueries(
     column: &dyn Fn(Slot) -> Option<SqlColumn>,
     compute: &mut dyn FnMut(Need<'_>) -> Option<Datum>,
 ) -> Option<Expr> {
-    lower_with(either, expr, column, compute)
+    lower_with(Purpose::Query, expr, column, compute)
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Purpose {
+    /// Stored definitions are compared with this form, so it stays as it is written.
+    Definition,
+    Query,
 }
 
 fn lower_with(
-    or: fn(Expr, Expr) -> Expr,
+    purpose: Purpose,
     expr: &plan::Expr,
     column: &dyn Fn(Slot) -> Option<SqlColumn>,
     compute: &mut dyn FnMut(Need<'_>) -> Option<Datum>,
 ) -> Option<Expr> {
     let mut lowering = Lowering {
-        or,
+        purpose,
         column,
         compute,
         bound: Vec::new(),
@@ -103,7 +113,7 @@ fn lower_with(
 }
 
 struct Lowering<'a> {
-    or: fn(Expr, Expr) -> Expr,
+    purpose: Purpose,
     column: &'a dyn Fn(Slot) -> Option<SqlColumn>,
     compute: &'a mut dyn FnMut(Need<'_>) -> Option<Datum>,
     /// The values of the enclosing `Let`s.
@@ -115,6 +125,16 @@ struct Lowering<'a> {
 
 impl Lowering<'_> {
     fn lower(&mut self, expr: &plan::Expr) -> Option<Lowered> {
+        let is_text = matches!(
+            expr.ty,
+            Type::Text | Type::Varchar | Type::Char | Type::Bytea
+        );
+        let must_be_short = is_text && self.purpose == Purpose::Query;
+        self.lower_any(expr)
+            .filter(|it| !must_be_short || is_short(&it.expr))
+    }
+
+    fn lower_any(&mut self, expr: &plan::Expr) -> Option<Lowered> {
         if self.is_constant(expr) {
             return Some(Expr::Literal(literal(&(self.compute)(Need::Value(expr))?)?).into());
         }
@@ -189,7 +209,10 @@ impl Lowering<'_> {
             },
             ExprKind::Not(operand) => not(self.expr(operand)?),
             ExprKind::And(operands) => balanced(&self.each(operands)?, Expr::and)?,
-            ExprKind::Or(operands) => balanced(&self.each(operands)?, self.or)?,
+            ExprKind::Or(operands) => match self.purpose {
+                Purpose::Definition => balanced(&self.each(operands)?, Expr::or)?,
+                Purpose::Query => balanced(&self.each(operands)?, either)?,
+            },
             ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, list) => {
                 let list = self.value_of(list)?;
                 self.is_in(value, &list)?
@@ -262,6 +285,23 @@ impl Lowering<'_> {
         };
         Some(expr.into())
     }
+}
+
+/// Whether the constants and columns of a text are short, even if it is the concatenation of them all.
+fn is_short(text: &Expr) -> bool {
+    if text.parts(PARTS_MAX) > PARTS_MAX {
+        return false;
+    }
+    let mut bytes = 0;
+    text.walk(&mut |part| {
+        bytes += match part {
+            Expr::Column(_) => COLUMN_BYTES,
+            Expr::Literal(Literal::Text(text)) => text.len(),
+            Expr::Literal(Literal::Bytes(bytes)) => bytes.len(),
+            _ => 0,
+        };
+    });
+    bytes <= TEXT_BYTES_MAX
 }
 
 /// Joins the operands in their order, as a tree of the least depth.
