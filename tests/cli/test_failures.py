@@ -37,6 +37,14 @@ def test_a_closed_cluster_passes_the_check_while_it_has_a_write_quorum(cluster_d
     assert main(["status", str(cluster_dir), "--check"]) == 1
 
 
+def test_a_command_says_where_to_ask_for_a_salvage(cluster_dir, capsys):
+    au.open(cluster_dir).close()
+    for zone in ("az1", "az2"):
+        remove(cluster_dir / zone)
+    assert main(["sql", str(cluster_dir), "-c", "SELECT 1"]) == 2
+    assert "salvage=True (an argument of aurora_engine.open in Python)" in capsys.readouterr().err
+
+
 @pytest.mark.slow
 @pytest.mark.crash
 @pytest.mark.parametrize("flags", [(), ("--replicas", "1")])

@@ -13,6 +13,7 @@ from typing import Any
 
 from aurora_engine._supervisor.channel import Channel
 from aurora_engine._supervisor.instance import InstanceOptions, open_instance, prepare_process
+from aurora_engine._util.text import for_commands
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import AuroraError
 from aurora_engine.server.options import ServerOptions
@@ -92,7 +93,7 @@ def _main() -> int:
     except KeyboardInterrupt:
         pass
     except (AuroraError, OSError) as error:
-        _log.error("%s cannot run: %s", instance["name"], error)
+        _log.error("%s cannot run: %s", instance["name"], for_commands(str(error)))
         return 2
     return 0
 

@@ -15,7 +15,7 @@ from typing import Literal
 
 from aurora_engine._supervisor.events import log_events
 from aurora_engine._util.paths import file_path
-from aurora_engine._util.text import printable, printable_lines
+from aurora_engine._util.text import for_commands, printable, printable_lines
 from aurora_engine._util.urls import is_url
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
@@ -127,5 +127,5 @@ def _join(options: InstanceOptions) -> tuple[Cluster, str]:
             if not is_url(options.directory):
                 raise
             if str(error) != logged:
-                _log.warning("waiting: %s", logged := str(error))
+                _log.warning("waiting: %s", for_commands(logged := str(error)))
             time.sleep(_RETRY_S)

@@ -6,6 +6,11 @@ def plural(count: int, noun: str) -> str:
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
+def for_commands(message: str) -> str:
+    """Says where to pass ``salvage=True``. It has no flag, which would accept a loss again at every restart."""
+    return message.replace(" salvage=True", " salvage=True (an argument of aurora_engine.open in Python)", 1)
+
+
 def printable(text: str) -> str:
     """Escapes control characters, which would act on a terminal or forge a line of output."""
     return text if text.isprintable() else "".join(c if c.isprintable() else repr(c)[1:-1] for c in text)

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import NoReturn
 
 from aurora_engine._engine import __version__
-from aurora_engine._util.text import printable_lines
+from aurora_engine._util.text import for_commands, printable_lines
 from aurora_engine.cli import backup, distributed, failover, load, regions, serve, sql, status, time_travel
 from aurora_engine.cli.flags import in_flags
 from aurora_engine.exceptions import AuroraError
@@ -44,7 +44,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         return int(options.run(options))
     except (AuroraError, OSError) as error:
-        message = printable_lines(in_flags(str(error), options.parser))
+        message = printable_lines(for_commands(in_flags(str(error), options.parser)))
         print(f"{type(error).__name__}: {message}", file=sys.stderr)
         return _NOT_DONE
     except KeyboardInterrupt:
