@@ -104,13 +104,13 @@ def test_the_first_connection_after_a_kill_reaches_the_new_writer(served):
 @pytest.mark.skipif(QUICK, reason="runs in the full tier")
 def test_a_writer_that_hangs_is_unhealthy_and_then_replaced(tmp_path):
     pings = growing(supervisor._UNANSWERED_PINGS_MAX)
-    program = command_with(supervisor.__name__, _UNANSWERED_PINGS_MAX=pings, _HOLD_S=growing(supervisor._HOLD_S))
+    program = command_with(supervisor.__name__, _UNANSWERED_PINGS_MAX=pings, HOLD_S=growing(supervisor.HOLD_S))
     with serving(tmp_path / "cluster", "--replicas", "2", "--trust", "--http-port", "0", program=program) as served:
         old = served.instances(*ROLES)[0]
         os.kill(old["pid"], signal.SIGSTOP)
         with deadline(pings * supervisor._PING_S):
             assert get(f"{served.http_url}/health")[0] == 503
-        with deadline(growing(supervisor._HOLD_S)):
+        with deadline(growing(supervisor.HOLD_S)):
             assert ask(served.url, IS_REPLICA) is False
         assert has_exited(old["pid"])
 

@@ -91,6 +91,19 @@ def test_an_instance_that_reaches_nothing_answers_at_once(cluster, own_etcd, fla
     assert eventually(lambda: is_told(served, 200), every_s=0.1)
 
 
+@pytest.mark.parametrize("flags", [(), ("--replicas", "0")])
+def test_a_server_that_waits_for_its_nodes_is_unhealthy(bare, flags):
+    (port,) = free_ports(1)
+    where = [bare.url, "--tls", str(bare.tls), "--pg-port", "0", "--http-port", str(port)]
+    process = bare.run("server", *COMMAND, "serve", *where, "--trust", "--json", *flags)
+    assert eventually(lambda: bare.survey()["writer"], every_s=0.1), bare.log("server")
+    code, body = get(f"http://127.0.0.1:{port}/health")
+    assert (code, "starting up" in body) == (503, True)
+    bare.start(*NAMES)
+    served = announced(process)
+    assert eventually(lambda: is_told(served, 200), every_s=0.1)
+
+
 def test_the_status_names_a_promoted_replica(cluster):
     cluster.open(shared=True, role="replica", name="first")
     cluster.open(shared=True, role="replica", name="second").failover("second")

@@ -116,13 +116,13 @@ class LocalCluster:
         }
 
     def refresh(self) -> None:
-        """Asks the server for its instances. They stay as they were if it does not answer."""
+        """Asks the server for its instances. They stay as they were if it is starting or does not answer."""
         if self.server is None:
             return
         with closing(HTTPConnection(urlsplit(self.served["http_url"]).netloc, timeout=_HEALTH_S)) as connection:
             try:
                 connection.request("GET", "/health")
-                instances = json.load(connection.getresponse())["instances"]
+                instances = json.load(connection.getresponse()).get("instances", self.instances)
             except (OSError, HTTPException):
                 return
         if instances != self.instances:

@@ -17,6 +17,7 @@ from aurora_engine._supervisor.instance import InstanceOptions
 from aurora_engine.exceptions import InstanceGone
 from aurora_engine.server.binding import Binding
 from aurora_engine.server.options import ServerOptions
+from aurora_engine.server.starting import HOLD_S
 from aurora_engine.status.metrics import Metric
 
 _TICK_S = 0.1
@@ -24,8 +25,6 @@ _PING_S = 1.0
 _PINGS_BEFORE_PASSED_OVER = 3
 _UNANSWERED_PINGS_MAX = 15
 """Counted in pings, so that a pause of the supervisor is not held against a member."""
-_HOLD_S = 30.0
-"""How long a connection waits for an instance. That outlasts the replacement of a writer that hangs."""
 _HELD_MAX = 1024
 """Further connections to an endpoint wait in the kernel's backlog."""
 _OFFERED_MAX = 32
@@ -153,9 +152,9 @@ class Supervisor:
                 child.offered.append(held.popleft())
                 self._offers += 1
                 self._last_offer[child] = self._offers
-            elif time.monotonic() - client.accepted > _HOLD_S:
+            elif time.monotonic() - client.accepted > HOLD_S:
                 wanted = "writer" if client.needs_writer else "instance"
-                _log.warning("closed a connection that waited %.0f s for a %s", _HOLD_S, wanted)
+                _log.warning("closed a connection that waited %.0f s for a %s", HOLD_S, wanted)
                 held.popleft().socket.close()
             else:
                 return

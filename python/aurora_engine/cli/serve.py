@@ -42,6 +42,7 @@ from aurora_engine.server.options import (
     ServerOptions,
 )
 from aurora_engine.server.password import VARIABLE, announcement, provide_password
+from aurora_engine.server.starting import starting
 from aurora_engine.status.server import live_status, owner_pid
 
 _SHARE_BYTES_MIN = 256 << 20
@@ -212,7 +213,10 @@ def _run_instance(
     http: Binding | None,
 ) -> None:
     prepare_process(options.log_level)
-    with open_instance(instance) as db, Server(db, server, endpoint[0], http, *endpoint[1:]):
+    with ExitStack() as stack:
+        with starting(endpoint, http, has_tls=server.tls_cert is not None):
+            db = stack.enter_context(open_instance(instance))
+        stack.enter_context(Server(db, server, endpoint[0], http, *endpoint[1:]))
         _announce_own(options, db, endpoint, http)
         while True:
             time.sleep(1)
@@ -246,10 +250,11 @@ def _run_supervisor(
         reader = _bind(stack, options.host, ports, server)
         prepare_process(options.log_level)
         supervisor = stack.enter_context(Supervisor(endpoint, reader, server, options.log_level))
-        supervisor.start([first])
-        supervisor.start(others)
-        with open_cluster(options.directory, create=False, shared=True) as db:
-            password = provide_password(db, None, trust=server.trust)
+        with starting(endpoint + reader, http, has_tls=server.tls_cert is not None):
+            supervisor.start([first])
+            supervisor.start(others)
+            with open_cluster(options.directory, create=False, shared=True) as db:
+                password = provide_password(db, None, trust=server.trust)
         if http is not None:
             from aurora_engine.server.monitor import monitoring  # noqa: PLC0415 - importing HTTP takes 20 ms
 

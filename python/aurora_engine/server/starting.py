@@ -1,0 +1,73 @@
+"""Answers on a server's ports while it opens its cluster, which may wait for etcd or for nodes without a limit."""
+
+from __future__ import annotations
+
+import selectors
+import socket
+import struct
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+
+from aurora_engine.server.binding import Binding
+
+HOLD_S = 30.0
+"""How long a connection waits for an instance. That outlasts the replacement of a writer that hangs."""
+_STARTING = "the database system is starting up; the server's log says what it waits for"
+_POLL_S = 0.1
+_CLIENT_S = 5.0
+_STARTUP_BYTES_MAX = 10_000
+_SSL_REQUEST, _GSS_REQUEST = (struct.pack("!II", 8, code) for code in (80877103, 80877104))
+_SERVER_ISNT_AVAILABLE = 3168
+
+
+@contextmanager
+def starting(
+    bindings: Sequence[Binding], http: Binding | None, *, has_tls: bool, hold_s: float = HOLD_S
+) -> Iterator[None]:
+    """Fails health checks within the block. SQL clients wait at first, and are refused after ``hold_s``."""
+    with ExitStack() as stack:
+        if http is not None:
+            from aurora_engine.server.monitor import monitoring  # noqa: PLC0415 - importing HTTP takes 20 ms
+
+            stack.enter_context(monitoring(http, lambda: {"status": _STARTING}, list))
+        started = threading.Event()
+        refuser = threading.Timer(hold_s, _refuse_until, (started, bindings, has_tls))
+        refuser.daemon = True
+        refuser.start()
+        stack.callback(refuser.join)
+        stack.callback(refuser.cancel)
+        stack.callback(started.set)
+        yield
+
+
+def _refuse_until(started: threading.Event, bindings: Sequence[Binding], has_tls: bool) -> None:
+    with selectors.DefaultSelector() as selector:
+        for binding in bindings:
+            for listening in binding.sockets:
+                selector.register(listening, selectors.EVENT_READ, (listening, binding.is_mysql))
+        while not started.is_set():
+            for key, _ in selector.select(_POLL_S):
+                listening, is_mysql = key.data
+                with suppress(OSError), listening.accept()[0] as client:
+                    client.settimeout(_CLIENT_S)
+                    if is_mysql:
+                        _refuse_mysql(client)
+                    else:
+                        _refuse_postgres(client, has_tls)
+
+
+def _refuse_mysql(client: socket.socket) -> None:
+    """An error in place of the greeting has no SQLSTATE."""
+    error = struct.pack("<BH", 0xFF, _SERVER_ISNT_AVAILABLE) + _STARTING.encode()
+    client.sendall(struct.pack("<I", len(error)) + error)
+
+
+def _refuse_postgres(client: socket.socket, has_tls: bool) -> None:
+    """A request for TLS gets the error itself if the server has TLS, or the client would report that it has none."""
+    declined = [_GSS_REQUEST] if has_tls else [_GSS_REQUEST, _SSL_REQUEST]
+    while (request := client.recv(_STARTUP_BYTES_MAX)) in declined:
+        declined.remove(request)
+        client.sendall(b"N")
+    fields = f"SFATAL\0VFATAL\0C57P03\0M{_STARTING}\0\0".encode()
+    client.sendall(b"E" + struct.pack("!I", len(fields) + 4) + fields)
