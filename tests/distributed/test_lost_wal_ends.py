@@ -19,12 +19,17 @@ from tests.distributed.deployment import (
     COMMAND,
     NAMES,
     Deployment,
+    Etcd,
     announced,
+    check_wide,
+    fill_wide,
     insert,
     keys,
     wait_for_event,
     wait_until_whole,
 )
+from tests.distributed.test_lost_manifest import recover
+from tests.distributed.test_moves import groups, wait_until_settled
 from tests.storage.test_wal import newest, used
 from tests.support import PATIENCE_S, eventually, remove
 
@@ -195,6 +200,57 @@ def test_a_full_copy_keeps_the_commits_of_a_cluster_with_tails(cluster: Deployme
         with contextlib.suppress(ex.QuorumLost), au.open(folder, salvage=True, read_only=True) as kept:
             found.append(keys(kept))
     assert found == [list(range(ALL))]
+
+
+def test_a_restart_and_a_lost_manifest_do_not_hide_a_loss(cluster: Deployment, own_etcd: Etcd, capsys) -> None:
+    crash_with_c_behind(cluster)
+    for name in A:
+        damage(cluster, name, "zeroed")
+    # A clean stop does not undo the crash.
+    cluster.start(*A, *C)
+    cluster.signal(signal.SIGTERM, *A, *C)
+    assert [cluster.nodes[name].wait() for name in (*A, *C)] == [0] * 4
+    own_etcd.lose_data()
+    cluster.start(*A, *C)
+    recover(cluster, capsys)
+    with cluster.open(recovery_wait=0.2) as db:
+        assert "node not heard" in {event.what for event in db.events()}
+    # Zone B meets the rebuild before it meets a writer.
+    own_etcd.lose_data()
+    cluster.start(*B)
+    recover(cluster, capsys)
+    db = cluster.open()
+    wait_for_event(db, "possible data loss", 2)
+    with au.open(db.status().discarded[0].split(":", 2)[2], salvage=True, read_only=True) as kept:
+        assert keys(kept) == list(range(ALL))
+
+
+def test_the_folders_of_seven_nodes_are_read_together(cluster: Deployment, own_etcd: Etcd, capsys) -> None:
+    added = "az2-c"
+    with cluster.open(segment_bytes=2 << 20, page_bytes=16 << 10) as db:
+        fill_wide(db)
+        cluster.start(added)
+        db.add_node("az2", cluster.addresses[added])
+        assert eventually(lambda: groups(db, cluster)[added], every_s=0.1)
+        wait_until_settled(db)
+    own_etcd.lose_data()
+    recover(cluster, capsys)
+    crash_with_c_behind(cluster)
+    cluster.kill(added)
+    for name in A:
+        damage(cluster, name, "rolled back")
+    cluster.start(*A, *C)
+    db = cluster.open(takeover=True, recovery_wait=0.2)
+    cluster.start(*B, added)
+    wait_for_event(db, "possible data loss", 2)
+    wait_until_whole(db)
+    first, *others = cluster.directory.glob("*/discarded-*")
+    for folder in others:
+        for node in folder.glob("node*"):
+            shutil.copytree(node, first / node.name)
+    with au.open(first, salvage=True, read_only=True) as kept:
+        assert keys(kept) == list(range(ALL))
+        check_wide(kept)
 
 
 def test_a_drop_removes_the_discarded_records(cluster: Deployment) -> None:

@@ -1,4 +1,4 @@
-"""The workloads of ``test_workloads`` while the network is cut, with each member in its own network namespace.
+"""The workloads of ``test_workloads``, and ``/health``, while the network is cut. Each member has its own namespace.
 
 The test runs this module in a new namespace, so the machine's own network is not touched. A bridge there joins the
 members and etcd.
@@ -17,8 +17,9 @@ import pytest
 
 from aurora_engine.cli import main
 from tests.distributed.deployment import NAMES, ZONES, Deployment, Etcd
+from tests.distributed.test_health import is_told, serve
 from tests.distributed.test_workloads import Faults
-from tests.support import QUICK
+from tests.support import QUICK, eventually
 
 ETCD_HOST = "192.0.2.1"
 ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
@@ -97,6 +98,25 @@ class Partitions(Faults):
             self.writer()
 
 
+def check_health(cluster: Hosts) -> None:
+    """Only the packets to an instance are dropped, so it gets no error from its own sends."""
+    served = {
+        name: serve(cluster, name, "--http-host", cluster.host(name), "--lease", "600")[1]
+        for name in ("writer", "replica")
+    }
+
+    def expect(**codes: int) -> None:
+        assert eventually(lambda: all(is_told(served[name], code) for name, code in codes.items()), every_s=0.1), codes
+
+    expect(writer=200, replica=200)
+    with cluster.cut([*NAMES, "writer"], ["replica"]):
+        expect(writer=200, replica=503)
+    expect(writer=200, replica=200)
+    with cluster.cut(NAMES, ["writer"]):
+        expect(writer=503, replica=503)
+    expect(writer=200, replica=200)
+
+
 def run(directory: Path, workload: str) -> None:
     ip("link set lo up", "link add hub type bridge", f"address add {ETCD_HOST}/24 dev hub", "link set hub up")
     tls = directory / "tls"
@@ -104,6 +124,9 @@ def run(directory: Path, workload: str) -> None:
     etcd = Etcd(directory / "etcd", tls, ETCD_HOST)
     with contextlib.closing(Hosts(directory, etcd, tls)) as cluster:
         cluster.start(*NAMES)
+        if workload == "health":
+            check_health(cluster)
+            return
         faults = Partitions(cluster, workload)
         faults.run(["cut_off_writer", "deafen_writer", "cut_writer_from_etcd", "cut_off_zone_and_kill_writer"], 2)
         faults.check()
@@ -114,9 +137,18 @@ def run(directory: Path, workload: str) -> None:
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("workload", ["bank", "append"])
 def test_no_acknowledged_commit_is_lost(tmp_path: Path, workload: str) -> None:
+    run_isolated(tmp_path, workload)
+
+
+@pytest.mark.skipif(QUICK, reason="the quick tier stops processes instead")
+def test_a_partitioned_instance_is_unhealthy(tmp_path: Path) -> None:
+    run_isolated(tmp_path, "health")
+
+
+def run_isolated(directory: Path, workload: str) -> None:
     if not shutil.which("ip") or subprocess.run([*ISOLATED, "true"], check=False).returncode:
         pytest.skip("it needs iproute2, and the permission to make namespaces")
-    command = [*ISOLATED, sys.executable, "-m", __name__, str(tmp_path), workload]
+    command = [*ISOLATED, sys.executable, "-m", __name__, str(directory), workload]
     subprocess.run(command, cwd=Path(__file__).parents[2], check=True)
 
 
