@@ -77,7 +77,7 @@ def test_a_dump_restores_here_too(twins, move):
     assert dump_of(twins, move(twins.ours, "ours", "plain", "--inserts")) == dump_of(twins, twins.ours)
 
 
-def test_extensions_move_in_both_directions(twins, move, tmp_path):
+def test_extensions_move_in_both_directions(twins, move):
     script = """
         ALTER SCHEMA public OWNER TO admin; CREATE SCHEMA ext; SET search_path = public, ext;
         CREATE EXTENSION citext; CREATE EXTENSION hstore SCHEMA ext; CREATE EXTENSION "uuid-ossp" SCHEMA ext;
@@ -92,11 +92,37 @@ def test_extensions_move_in_both_directions(twins, move, tmp_path):
         twins.psql(url, "--command", script)
     assert dump_of(twins, move(ours, "ours")) == dump_of(twins, ours)
     assert dump_of(twins, move(move(theirs, "ours"), "theirs")) == dump_of(twins, move(theirs, "theirs"))
-    # Operators are dumped as they were written, so PostgreSQL needs the search path that the manual describes.
-    target, file = twins.new_database("theirs"), tmp_path / "edited"
-    file.write_text(dump_of(twins, ours).replace("'search_path', ''", "'search_path', 'public, ext'"))
-    twins.psql(target, "--file", file)
-    assert dump_of(twins, target) == dump_of(twins, theirs)
+    assert dump_of(twins, move(ours, "theirs")) == dump_of(twins, theirs)
+
+
+def test_a_restored_dump_compares_citext_without_case(twins, move):
+    script = """
+        CREATE EXTENSION citext; CREATE EXTENSION hstore;
+        CREATE DOMAIN login AS citext CHECK (value ~ '^[a-z]+$');
+        CREATE TABLE t (e citext CHECK (e IN ('ANN', 'BOB')), l login, h hstore DEFAULT 'a=>1, b=>2',
+            g bool GENERATED ALWAYS AS (e = 'ANN') STORED);
+        CREATE UNIQUE INDEX ON t (replace(e, 'N', 'x'), (h -> 'a')) WHERE e <> 'BOB';
+        INSERT INTO t (e, l) VALUES ('ann', 'ANN'), ('Bob', 'X'), ('Bob', NULL);
+        CREATE VIEW forms AS SELECT 'é' AS a, NOT e = 'ANN' AS b, e NOT IN ('ANN', 'x') AS c, e = ANY ('{ANN}') AS d,
+            e <> ALL (SELECT 'BOB'::citext) AS f, e IN (SELECT l FROM t) AS i, e NOT LIKE 'A!%' ESCAPE '!' AS j,
+            e BETWEEN SYMMETRIC 'AZ' AND 'AA' AS k, e SIMILAR TO 'A%' AS m, e LIKE ANY (ARRAY['A%']) AS n,
+            e IS DISTINCT FROM l AS o, CASE e WHEN 'ANN' THEN 1 ELSE 2 END AS p, e::text = 'ANN' AS q,
+            (h - 'a'::text || 'c=>3') -> 'c' = '3' AS r, CAST(e || '' AS citext) = 'ANN' AS s, max(e) OVER () FROM t;
+        CREATE VIEW scopes AS SELECT e = 'ANN' AS x FROM t UNION ALL SELECT e = 'ANN' FROM (SELECT e::text FROM t) s;
+        CREATE VIEW groups AS SELECT s.min FROM (SELECT e = 'X', min(e) FROM t GROUP BY e = 'X') s;
+        CREATE VIEW sorted AS SELECT DISTINCT NOT e = 'ANN' AS x FROM t
+            WHERE 'a' IN (SELECT key FROM each(h)) ORDER BY (NOT e = 'ANN') LIMIT 1;
+        ALTER TABLE t RENAME e TO email; CREATE SCHEMA "Ext"; ALTER EXTENSION hstore SET SCHEMA "Ext";
+    """
+    ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
+    for url in (ours, theirs):
+        twins.psql(url, "--command", script)
+    checks = "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = 't_e_check'"
+    assert twins.query(ours, checks) == [("CHECK ((email IN ('ANN', 'BOB')))",)]
+    for url in (ours, move(ours, "ours"), move(ours, "theirs")):
+        for name in ("t", "forms", "scopes", "groups", "sorted"):
+            query = f"SELECT whole::text FROM {name} whole ORDER BY 1"
+            assert twins.query(url, query) == twins.query(theirs, query), name
 
 
 def test_keys_and_collations_move_in_both_directions(twins, move):

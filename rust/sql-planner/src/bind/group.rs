@@ -200,7 +200,10 @@ impl Binder<'_> {
             crate::bind::order::find_output(self.dialect, tree, outputs, "GROUP BY")?
         };
         let key = match output {
-            Some(position) => outputs[position].value.clone(),
+            Some(position) => {
+                self.note_repeated(outputs[position].tree, tree);
+                outputs[position].value.clone()
+            }
             None => self.expr_in(Clause::GroupBy, tree)?,
         };
         let (key, level) = (self.typed(key)?, &self.level);

@@ -3,6 +3,7 @@
 use aurora_datum::{Extension, Result, Type};
 use sqlparser::ast;
 
+use crate::bind::expr::without_parentheses;
 use crate::bind::{Binder, Namespace, on_row};
 use crate::catalog::SqlColumn;
 use crate::plan::Expr;
@@ -33,6 +34,27 @@ impl Binder<'_> {
     pub(super) fn note_comparison(&mut self, ty: Type) {
         if let Type::Custom(_) = ty {
             self.note_overload(ty.extension());
+        }
+    }
+
+    /// A key that repeats an output column is not bound again.
+    pub(super) fn note_repeated(&mut self, output: Option<&ast::Expr>, key: &ast::Expr) {
+        if let (Some(overloads), Some(output), true) =
+            (&mut self.overloads, output, self.views.is_empty())
+        {
+            Overload::repeat(
+                &mut overloads.found,
+                self.text,
+                without_parentheses(output),
+                without_parentheses(key),
+            );
+        }
+    }
+
+    /// What the FROM clause of a subquery has used says nothing about the operator before it.
+    pub(super) fn forget_overload(&mut self) {
+        if let Some(overloads) = &mut self.overloads {
+            overloads.used = None;
         }
     }
 

@@ -344,7 +344,10 @@ impl Binder<'_> {
         let position = match find_output(self.dialect, tree, outputs, clause)
             .map_err(|error| self.locate(error, tree))?
         {
-            Some(position) => position,
+            Some(position) => {
+                self.note_repeated(outputs[position].tree, tree);
+                position
+            }
             None => {
                 let value = self.expr(tree)?;
                 let value = self.with_collated_fields(value)?;

@@ -63,6 +63,7 @@ impl Binder<'_> {
 
     /// Applies an operator to a value and a row of a subquery.
     fn test_of(&mut self, value: Expr, symbol: &str, rows: &Rows) -> Result<Expr> {
+        self.forget_overload();
         let columns: Vec<Expr> = rows.columns.iter().map(Column::expr).collect();
         let other = match (&value.kind, &columns[..]) {
             (ExprKind::Record(_, fields), [_]) if matches!(&fields[..], [only] if only.ty == Type::Record) => {

@@ -24,21 +24,42 @@ pub struct Overload {
     extension: &'static str,
 }
 
+/// Finds a node in the printed text from which it was parsed. Its span may leave out its first and last tokens.
+fn extent(text: &str, tree: &Tree) -> Option<(usize, usize)> {
+    let printed = query_text(tree);
+    let chars = position(text, tree.span())?.checked_sub(1)?;
+    let (within, _) = text.char_indices().nth(chars)?;
+    let start = (0..=within)
+        .rev()
+        .take(printed.len())
+        .find(|at| text.as_bytes()[*at..].starts_with(printed.as_bytes()))?;
+    Some((start, start + printed.len()))
+}
+
 impl Overload {
-    /// Finds a node in the printed text from which it was parsed. Its span may leave out its first and last tokens.
+    /// That of a node which was parsed from a printed text.
     pub fn of(text: &str, tree: &Tree, extension: &'static str) -> Option<Overload> {
-        let printed = query_text(tree);
-        let chars = position(text, tree.span())?.checked_sub(1)?;
-        let (within, _) = text.char_indices().nth(chars)?;
-        let start = (0..=within)
-            .rev()
-            .take(printed.len())
-            .find(|at| text.as_bytes()[*at..].starts_with(printed.as_bytes()))?;
-        Some(Overload {
+        extent(text, tree).map(|(start, end)| Overload {
             start,
-            end: start + printed.len(),
+            end,
             extension,
         })
+    }
+
+    /// Gives a node the overloads that were found within an equal one.
+    pub fn repeat(found: &mut Vec<Overload>, text: &str, original: &Tree, copy: &Tree) {
+        if let (Some((from, end)), Some((to, copy_end))) =
+            (extent(text, original), extent(text, copy))
+            && text[from..end] == text[to..copy_end]
+        {
+            let within = found.iter().filter(|of| from <= of.start && of.end <= end);
+            let moved = Vec::from_iter(within.map(|of| Overload {
+                start: of.start - from + to,
+                end: of.end - from + to,
+                ..*of
+            }));
+            found.extend(moved);
+        }
     }
 }
 
