@@ -1,6 +1,7 @@
 """A cluster that follows a real MySQL has the same rows, or stops and says why."""
 
 import contextlib
+import dataclasses
 
 import pytest
 
@@ -22,6 +23,12 @@ FOLLOWED = {
         alter table t add id int auto_increment primary key; delete from t where k = 10""",
     "numbers in the order of a collation": f"""
         create table t (k varchar(5), primary key (k desc)); insert into t values ('a'), ('B'), ('c'); {ADD_ID}""",
+    "numbers for keys that all collations sort alike": f"""
+        create table t (k char(5) primary key) charset latin1; insert into t values ('a-1'), ('B'), ('a1'); {ADD_ID}""",
+    "conversions that are not assignments": """
+        create table t (n int, y year, d text, c time, j text);
+        insert into t values (2, 0, '2024-01-01 23:59:59.9', '00:20:10', '[1.50, "1e2", 12345678901234567]');
+        alter table t modify n enum('2', '1'), modify y text, modify d date, modify c year, modify j json""",
     "numbers for zeros": """
         create table t (k int primary key, id int); insert into t values (1, 0), (2, 7), (3, null);
         alter table t modify id int auto_increment unique""",
@@ -65,6 +72,12 @@ STOPPED = {
         insert into t values ('Ã©')""",
     "auto_increment_increment": f"{ONE_ROW}; set auto_increment_increment = 5, auto_increment_offset = 2; {ADD_ID}",
     "has no key": f"create table t (k int); insert into t values (2), (1); {ADD_ID}",
+    "sort these keys differently": f"""
+        create table t (k char(2) primary key) collate utf8mb4_general_ci; insert into t values ('a_'), ('ab');
+        {ADD_ID}""",
+    "'s' has a JSON number": """
+        create table t (s text); insert into t values ('[12345678901234567.89]'); alter table t modify s json""",
+    "'j' has a JSON number": "create table t (j json); insert into t values ('[1e20]'); alter table t modify j text",
     "cp1251": "set character_set_server = cp1251; create database eastern",
     "on a connection in ascii": """
         set character_set_connection = ascii; create table t (s varchar(5) default 'é')""",
@@ -139,10 +152,53 @@ def test_the_rows_of_a_dump_match_their_before_images(mysql, monkeypatch, tmp_pa
         (9, 1.2345678, json_array(1e15, 1e-7, 1.50, cast('2024-01-01' as date), 1.234567890123457e16))"""
     run(mysql, "create database shop", "use shop", TYPES, *TYPE_ROWS, spelled_differently)
     with follower(mysql, monkeypatch, dump=dumped(mysql, tmp_path / "dump")) as ours:
-        assert "six digits of the FLOAT column 'shop.types.single'" in caplog.text
+        assert "six digits" not in caplog.text
         run(mysql, "update shop.types set tiny = 5", "delete from shop.types where id = 9")
         catch_up(ours)
         assert contents(ours) == contents(mysql)
+
+
+def test_the_floats_of_a_dump_get_all_their_digits(mysql, monkeypatch, tmp_path, caplog):
+    play(
+        mysql,
+        """create table t (k bigint, s char(3) charset latin1 default 'é,', b binary(2) default 0xff, f float,
+            at timestamp default '2020-01-01' on update now(), primary key (k, s, b, at));
+        insert into t (k, f) values (1, 1.2345678), (2, 1.2345678), (3, 1.2345678), (4, null), (5, -1.2345678e-30),
+            (9007199254740992, 16777216), (9007199254740993, 16777218);
+        create table keyless (short float, cut float); insert into keyless values (1.1, 1.2345678)""",
+    )
+    dump = dumped(mysql, tmp_path / "dump")
+    run(mysql, "update shop.t set f = if(k = 2, 1.234569, 7.654321), at = at where k in (2, 3)")
+    with follower(mysql, monkeypatch, dump=dump) as ours:
+        catch_up(ours)
+        exact = "select k, at, f + 0e0 from shop.t order by k"
+        assert run(ours, exact) == run(mysql, exact)
+    assert caplog.text.count("six digits") == 1
+    assert "'shop.keyless.cut'" in caplog.text
+
+
+def test_floats_that_the_user_may_not_read_give_a_warning(mysql, monkeypatch, tmp_path, caplog):
+    play(mysql, f"{ONE_ROW}; alter table t add f float default 1.5")
+    run(mysql, "create user log_reader", "grant replication slave on *.* to log_reader")
+    try:
+        reader = dataclasses.replace(mysql, user="log_reader", password="")
+        with follower(reader, monkeypatch, dump=dumped(mysql, tmp_path / "dump")):
+            assert "six digits of the FLOAT column 'shop.t.f'" in caplog.text
+    finally:
+        run(mysql, "drop user log_reader")
+
+
+def test_a_promotion_warns_of_a_logged_row_that_a_cascade_would_miss(mysql, monkeypatch, caplog):
+    with follower(mysql, monkeypatch) as ours:
+        play(
+            mysql,
+            """create table p (k varchar(5) primary key); insert into p values ('a');
+            create table c (k varchar(5), foreign key (k) references p (k) on delete cascade);
+            insert into c values ('A')""",
+        )
+        catch_up(ours)
+        ours.db.promote()
+        assert "'c_ibfk_1' differently" in caplog.text
 
 
 @pytest.mark.parametrize(

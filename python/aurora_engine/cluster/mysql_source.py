@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime as dt
+import logging
 import os
 import time
 from pathlib import Path
@@ -10,13 +11,14 @@ from pathlib import Path
 from aurora_engine import _engine
 from aurora_engine._util.arguments import invalid_option, path_of, seconds_of
 from aurora_engine.cluster.regions import Regions
-from aurora_engine.exceptions import InvalidOption, ReplicaLag, ReplicationStopped, Retryable, UsageError
-from aurora_engine.replication import mysql_dump, state
+from aurora_engine.exceptions import AuroraError, InvalidOption, ReplicaLag, ReplicationStopped, Retryable, UsageError
+from aurora_engine.replication import mysql_dump, mysql_floats, state
 from aurora_engine.replication.links import LinkError
 from aurora_engine.replication.mysql_source import MySqlApplier, check_login, source_of
 
 _FOLLOWS_MYSQL = "it follows a MySQL server; write to that server, or promote() the cluster"
 _BATCH = 1024
+_log = logging.getLogger("aurora_engine")
 
 
 class MySqlFollowing(Regions):
@@ -37,7 +39,8 @@ class MySqlFollowing(Regions):
         a cluster that already follows keeps its position. Users and passwords cannot change until ``promote``.
 
         Args:
-            url: The server, as ``mysql://user@host:3306``. The user needs the privilege ``REPLICATION SLAVE``.
+            url: The server, as ``mysql://user@host:3306``. The user needs the privilege ``REPLICATION SLAVE``, and
+                ``SELECT`` on the dump's tables with ``FLOAT`` columns.
             dump: A file from ``mysqldump --single-transaction --source-data``, to restore first and to continue from.
             after: Without a dump, the source's position at which its data was equal to this cluster's: a GTID set, or
                 a file and an offset such as ``"binlog.000003:157"``.
@@ -78,6 +81,7 @@ class MySqlFollowing(Regions):
         if found is not None:
             check_login(self, source, found.position)
             mysql_dump.restore(self, found)
+            mysql_floats.complete(self, source, found.databases)
         if not state.update(self, changes, {state.READ_ONLY: stored.get(state.READ_ONLY)}):
             message = "the cluster was promoted or demoted during the call; check replication(), then retry"
             raise InvalidOption(
@@ -107,6 +111,18 @@ class MySqlFollowing(Regions):
         finally:
             self._start_following()
         return self._mysql_state()[state.BINLOG_POSITION]
+
+    def _end_replication(self, at: int | None) -> int | None:
+        follows_mysql = state.BINLOG_POSITION in state.read(self)
+        position = super()._end_replication(at)
+        if follows_mysql:
+            # The cluster is writable by now, so a failure of this check must not pass for one of the promotion.
+            try:
+                with self.sql_session(dialect="mysql") as session:
+                    mysql_dump.warn_of_references(session)
+            except AuroraError as error:
+                _log.warning("the spellings of foreign keys were not checked after the promotion: %r", str(error))
+        return position
 
     def _mysql_state(self) -> state.State:
         if not {state.SOURCE, state.BINLOG_POSITION} <= (stored := state.read(self)).keys():

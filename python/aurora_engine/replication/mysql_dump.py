@@ -30,10 +30,6 @@ _KEYS_WITH_ACTIONS = """
         AND (r.delete_rule IN ('CASCADE', 'SET NULL') OR r.update_rule IN ('CASCADE', 'SET NULL'))
     ORDER BY 1, 2, 3
 """
-_FLOATS = """
-    SELECT table_schema, table_name, column_name FROM information_schema.columns
-    WHERE data_type = 'float' AND numeric_scale IS NULL
-"""
 _log = logging.getLogger("aurora_engine")
 
 
@@ -119,43 +115,32 @@ def restore(cluster: _engine.Cluster, dump: Dump) -> None:
                     error.add_note(f"in the dump's statement: {text[:_SHOWN_CHARS]}")
                     error.add_note("the statements before it were restored; start again in a new cluster")
                     raise
-        _warn_of_floats(session, dump.databases)
-        _warn_of_references(session, dump.databases)
+        warn_of_references(session)
 
 
-def _name(*parts: str) -> str:
+def quoted(*parts: str) -> str:
+    """A name as MySQL reads it."""
     return ".".join("`" + part.replace("`", "``") + "`" for part in parts)
 
 
-def _warn_of_floats(session: _engine.SqlSession, databases: frozenset[str]) -> None:
-    """Nothing in a dump or in the log tells which values have lost digits."""
-    for database, table, column in session.sql(_FLOATS).to_list():
-        any_value = f"SELECT 1 FROM {_name(database, table)} WHERE {_name(column)} <> 0 LIMIT 1"
-        if database in databases and session.sql(any_value).to_list():
-            _log.warning(
-                "the dump has only six digits of the FLOAT column %r, so its values may differ from the source's; "
-                "for exact ones, make it DOUBLE there and dump again",
-                f"{database}.{table}.{column}",
-            )
-
-
-def _warn_of_references(session: _engine.SqlSession, databases: frozenset[str]) -> None:
+def warn_of_references(session: _engine.SqlSession) -> None:
     """The replica compares foreign keys as its source does, but the writes after a promotion compare text exactly."""
+    present = set(session.sql("SELECT table_schema, table_name FROM information_schema.tables").to_list())
     keys = itertools.groupby(session.sql(_KEYS_WITH_ACTIONS).to_list(), lambda row: row[:5])
     for (database, table, key, *parent), rows in keys:
         joined, differing = [], []
         for *_, column, referred, collation in rows:
-            own, other = _name("c", column), _name("p", referred)
+            own, other = quoted("c", column), quoted("p", referred)
             joined.append(f"RTRIM({own}) = RTRIM({other})" if collation else f"{own} = {other}")
             if collation:
                 differing.append(f"BINARY {own} <> BINARY {other}")
-        if database not in databases or parent[0] not in databases or not differing:
+        if not differing or tuple(parent) not in present:
             continue
-        tables = f"{_name(database, table)} c JOIN {_name(*parent)} p ON {' AND '.join(joined)}"
+        tables = f"{quoted(database, table)} c JOIN {quoted(*parent)} p ON {' AND '.join(joined)}"
         if session.sql(f"SELECT 1 FROM {tables} WHERE {' OR '.join(differing)} LIMIT 1").to_list():
             _log.warning(
                 "a row of %r spells its foreign key %r differently from its parent, so a cascade would miss it after "
-                "a promotion; make them equal at the source before that",
+                "a promotion; make them equal",
                 f"{database}.{table}",
                 key,
             )

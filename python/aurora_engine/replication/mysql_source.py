@@ -19,6 +19,7 @@ from aurora_engine.replication.links import LinkError
 
 SCHEME = "mysql://"
 _PORT = 3306
+_BATCH_ROWS = 1000
 _CONNECTION_FAILURE = "08006"
 _NO_TLS, _SYSTEM_TLS = "off", "system"
 
@@ -98,6 +99,13 @@ def check_login(cluster: _engine.Cluster, source: str, position: str) -> None:
         MySqlApplier(cluster, {state.SOURCE: source, state.BINLOG_POSITION: position}, waits=False)
     except LinkError as error:
         raise ReplicationStopped(f"the source cannot be reached: {error}", position=None) from error
+
+
+def query(source: str, text: str) -> Iterator[list[str]]:
+    """Runs a query of one column at a source, and yields its values in batches."""
+    rows = _engine.MySqlQuery(_login(source), text)
+    while values := rows.fetch(_BATCH_ROWS):
+        yield values
 
 
 class MySqlApplier:

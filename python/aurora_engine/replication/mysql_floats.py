@@ -1,0 +1,97 @@
+"""Completes the ``FLOAT`` values of a restored dump, which has only six of their digits, from the source.
+
+The source may have changed a row since the dump. Its log then replaces the whole row, so no snapshot is needed.
+"""
+
+from __future__ import annotations
+
+import itertools
+import logging
+import struct
+from decimal import Decimal
+from typing import NamedTuple
+
+from aurora_engine import _engine
+from aurora_engine.exceptions import AuroraError
+from aurora_engine.replication.mysql_dump import quoted
+from aurora_engine.replication.mysql_source import query
+
+_COLUMNS = """
+    SELECT table_schema, table_name, column_name, data_type, column_key = 'PRI', extra LIKE '%on update%'
+    FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name)
+    WHERE table_type = 'BASE TABLE' ORDER BY BINARY table_schema, BINARY table_name
+"""
+_log = logging.getLogger("aurora_engine")
+
+
+class _Column(NamedTuple):
+    name: str
+    type: str
+    is_key: bool
+    sets_on_update: bool
+
+    @property
+    def is_bytes(self) -> bool:
+        return self.type.endswith(("binary", "blob"))
+
+    @property
+    def is_number(self) -> bool:
+        return self.type.endswith(("int", "decimal", "bit", "year"))
+
+    def encoded(self) -> str:
+        """The expression for its value in hexadecimal digits."""
+        value = quoted(self.name) + " + 0" * self.is_number
+        return f"HEX({value})" if self.is_bytes else f"HEX(CONVERT({value} USING utf8mb4))"
+
+    def decoded(self, digits: str) -> bytes | str | Decimal:
+        value = bytes.fromhex(digits)
+        return value if self.is_bytes else Decimal(value.decode()) if self.is_number else value.decode()
+
+
+def complete(cluster: _engine.Cluster, source: str, databases: frozenset[str]) -> None:
+    """Warns of each column that it cannot complete."""
+    with cluster.sql_session(dialect="mysql") as session:
+        for path, rows in itertools.groupby(session.sql(_COLUMNS).to_list(), lambda row: row[:2]):
+            columns = [_Column(*row[2:]) for row in rows if path[0] in databases]
+            for name in (column.name for column in columns if column.type == "float"):
+                try:
+                    fault = _complete_column(session, source, quoted(*path), quoted(name), columns)
+                except (AuroraError, ArithmeticError, ValueError) as error:
+                    session.sql("ROLLBACK")
+                    fault = str(error)
+                if fault:
+                    _log.warning(
+                        "the dump has only six digits of the FLOAT column %r, and the others cannot be read (%r), so "
+                        "its values may differ from the source's; remove that cause, or make it DOUBLE, and dump again",
+                        ".".join((*path, name)),
+                        fault,
+                    )
+
+
+def _single(value: str) -> float:
+    return float(struct.unpack("f", struct.pack("f", float(value)))[0])
+
+
+def _complete_column(
+    session: _engine.SqlSession, source: str, table: str, name: str, columns: list[_Column]
+) -> str | None:
+    """Returns the reason if digits are still missing."""
+    if not session.sql(f"SELECT 1 FROM {table} WHERE {name} <> 0 LIMIT 1").to_list():
+        return None
+    key = [column for column in columns if column.is_key]
+    fields = ", ".join([f"COALESCE({name} + 0e0, 0)", *(column.encoded() for column in key)])
+    kept = "".join(f", {quoted(column.name)} = {quoted(column.name)}" for column in columns if column.sets_on_update)
+    found = "".join(f" AND {quoted(column.name)} = ?" for column in key)
+    for rows in query(source, f"SELECT CONCAT_WS(',', {fields}) FROM {table}"):
+        changes = []
+        for value, *parts in (row.split(",") for row in rows):
+            exact = _single(value)
+            if (dumped := _single(f"{exact:.5e}")) != exact:
+                changes.append([exact, dumped, *map(_Column.decoded, key, parts)])
+        if changes and (not key or any(column.type == "float" for column in key)):
+            return "the table needs a primary key without a FLOAT"
+        session.sql("BEGIN")
+        for parameters in changes:
+            session.sql(f"UPDATE {table} SET {name} = ?{kept} WHERE {name} = ?{found}", parameters)
+        session.sql("COMMIT")
+    return None
