@@ -43,6 +43,12 @@ def rows_read(db, query, parameters=(), dialect="postgresql"):
         ("SELECT relname FROM pg_class WHERE relname ~ ('^(' || $1 || ')$')", [("t77",)]),
         ("SELECT relname FROM pg_class WHERE relname LIKE $1 || '_p%'", [("t77_pkey",)]),
         ("SELECT relname FROM pg_class WHERE relname IN ($1, 'v', 'none')", [("t77",), ("v",)]),
+        ("SELECT relname FROM pg_class WHERE relname = $1 OR relname = 'v' OR relname = 'v'", [("t77",), ("v",)]),
+        (
+            """SELECT column_name FROM information_schema.columns
+            WHERE table_schema = 'other' AND table_name = $1 OR table_schema = 'public' AND table_name = 'v'""",
+            [("a",)],
+        ),
         ("SELECT conname FROM pg_constraint WHERE confrelid = $1::regclass", [("t78_up_fkey",)]),
         (
             """SELECT attname FROM pg_attribute
