@@ -35,6 +35,9 @@ def test_a_closed_cluster_passes_the_check_while_it_has_a_write_quorum(cluster_d
     remove(cluster_dir / "az1")
     remove(next((cluster_dir / "az2").glob("node*")))
     assert main(["status", str(cluster_dir), "--check"]) == 1
+    remove(cluster_dir / "az2")
+    assert main(["status", str(cluster_dir), "--check"]) == 1
+    assert main(["status", str(cluster_dir)]) == 2
 
 
 def test_a_command_says_where_to_ask_for_a_salvage(cluster_dir, capsys):

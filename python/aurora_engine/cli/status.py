@@ -15,7 +15,7 @@ from aurora_engine._util.text import printable
 from aurora_engine._util.urls import is_url, tls_directory
 from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, add_tls, is_directory, show
 from aurora_engine.cluster.open import open as open_cluster
-from aurora_engine.exceptions import MissingExtra
+from aurora_engine.exceptions import MissingExtra, QuorumLost
 from aurora_engine.status import standard_event
 from aurora_engine.status.server import live_status, problems_of, view_of
 from aurora_engine.status.survey import survey
@@ -41,10 +41,22 @@ def _status(options: argparse.Namespace) -> int:
         return _survey(options)
     if options.watch:
         return _watch(options)
-    view = live_status(options.directory, open_cluster)
+    try:
+        view = _view_of_directory(options.directory)
+    except QuorumLost as error:
+        if not options.check:
+            raise
+        view = {"text": "The cluster cannot be opened.", "events": [], "problems": [str(error)]}
+    events = view["events"][-options.events :] if options.events else ()
+    show(options, view, "\n".join([view["text"], *map(_line, events)]))
+    return _verdict(options, view)
+
+
+def _view_of_directory(directory: str) -> dict[str, Any]:
+    view = live_status(directory, open_cluster)
     if view is None:
         # Nobody has it open, or a shared cluster is between two owners. A read-only open changes nothing either way.
-        with open_cluster(options.directory, read_only=True) as db:
+        with open_cluster(directory, read_only=True) as db:
             view = json.loads(json.dumps(view_of(db), default=str))
             kept = db._kept_replicas()  # noqa: SLF001 - made for this
             is_open = db._is_member  # noqa: SLF001
@@ -56,9 +68,7 @@ def _status(options: argparse.Namespace) -> int:
             named = ", ".join(f"{name} (tier {tier}, {size})" for name, tier, size in kept)
             waiting = f" Replicas that start when it is opened: {named}." if kept else ""
             view["text"] = f"The cluster is not open.{waiting} Status from a read-only open:\n{view['text']}"
-    events = view["events"][-options.events :] if options.events else ()
-    show(options, view, "\n".join([view["text"], *map(_line, events)]))
-    return _verdict(options, view)
+    return view
 
 
 def _survey(options: argparse.Namespace) -> int:
