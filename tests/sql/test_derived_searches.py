@@ -117,9 +117,18 @@ def test_an_or_that_accepts_nulls_keeps_the_unmatched_rows_of_a_left_join(db):
     assert db.sql(query).to_list() == [(2,)]
 
 
-def test_a_guarded_subquery_does_not_run(db):
-    query = "SELECT id FROM t WHERE id = 1 AND ((SELECT count(*) FROM t) > 1 OR a = (SELECT a FROM t))"
-    assert db.sql(query).to_list() == [(1,)]
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "id = 1 AND ((SELECT count(*) FROM t) > 1 OR a = (SELECT a FROM t))",
+        "id = 1 AND (hot = 0 OR a = (SELECT a FROM t))",
+        "id = 1 AND (hot = 0 OR a = (SELECT 1 / hot FROM t WHERE id = 1))",
+        "id = 1 OR (SELECT hot FROM t WHERE id = 1) <> 0 AND a = 10 / (SELECT hot FROM t WHERE id = 1)",
+        "id = 0 AND (a, id) < (SELECT a, id FROM t) UNION ALL SELECT 1",
+    ],
+)
+def test_a_guarded_subquery_does_not_run(db, condition):
+    assert db.sql(f"SELECT id FROM t WHERE {condition}").to_list() == [(1,)]
 
 
 def test_an_exact_comparison_does_not_split_a_partition(db):

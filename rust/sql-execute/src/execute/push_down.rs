@@ -13,7 +13,7 @@ use super::scan_method::fixed_range;
 use crate::catalog::SqlColumn;
 use crate::error::is_data_exception;
 use crate::lower::{Need, lower_with_subqueries};
-use crate::plan::{Expr, ExprKind, Scan, Slot};
+use crate::plan::{Expr, ExprKind, Plan, Scan, Slot};
 
 /// The smallest memory limit that a scan accepts.
 const MEMORY_BYTES_MIN: usize = 64 << 10;
@@ -84,9 +84,10 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
             };
             match computed {
                 Ok(value) => return value,
-                // Perhaps no row needs the hashed subquery.
+                // Perhaps no row needs the subquery. One that has locked rows must not run again.
                 Err(error)
-                    if !matches!(need, Need::Value(_))
+                    if (!matches!(need, Need::Value(_))
+                        || !part.has_operator(&|plan| matches!(plan, Plan::Lock { .. })))
                         && (is_data_exception(&error)
                             || [SqlState::CARDINALITY_VIOLATION, SqlState::OUT_OF_MEMORY]
                                 .contains(&error.state())) => {}

@@ -208,7 +208,7 @@ pub(super) fn implied_for(condition: &Expr, slots: &SlotSet) -> Option<Expr> {
         .map(Expr::any)
 }
 
-fn can_fail(expr: &Expr) -> bool {
+pub(super) fn can_fail(expr: &Expr) -> bool {
     expr.contains(&|part| {
         matches!(
             part.kind,

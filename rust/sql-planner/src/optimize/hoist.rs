@@ -2,11 +2,12 @@
 //!
 //! `x > (SELECT ...)` becomes `x > value`, below a join with one row that has the value.
 
-use aurora_datum::{Type, Volatility};
+use aurora_datum::{Datum, Type, Volatility};
 
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
-use crate::optimize::conditions::substitute;
+use crate::optimize::conditions::{can_fail, substitute};
+use crate::optimize::prune::has_unique_key;
 use crate::optimize::unnest::searchable_in;
 use crate::plan::{
     Action, Comparison, Expr, ExprKind, Plan, Quantifier, Slot, SlotSet, Statement, SubqueryKind,
@@ -64,6 +65,65 @@ fn has_searches(condition: &Expr, inputs: &[Plan], outer: &SlotSet) -> bool {
     }
 }
 
+/// Collects the columns that a condition compares with a value from outside `own`.
+fn add_fixed<'e>(condition: &'e Expr, own: &SlotSet, fixed: &mut Vec<&'e Expr>) {
+    match &condition.kind {
+        ExprKind::And(parts) => parts
+            .iter()
+            .for_each(|part| recurse(|| add_fixed(part, own, fixed))),
+        ExprKind::Compare(Comparison::Eq, a, b) if b.slots().is_disjoint(own) => fixed.push(a),
+        ExprKind::Compare(Comparison::Eq, a, b) if a.slots().is_disjoint(own) => fixed.push(b),
+        _ => {}
+    }
+}
+
+fn has_one_row_at_most(mut plan: &Plan) -> bool {
+    let mut fixed = Vec::new();
+    loop {
+        plan = match plan {
+            Plan::Limit {
+                count: Some(count),
+                ties,
+                ..
+            } if ties.is_empty() && count.kind == ExprKind::Constant(Datum::Int(1)) => return true,
+            Plan::Compute { input, .. } | Plan::Sort { input, .. } | Plan::Limit { input, .. } => {
+                input
+            }
+            Plan::Filter { input, conditions } if matches!(**input, Plan::Scan(_)) => {
+                let own = input.slots();
+                conditions
+                    .iter()
+                    .for_each(|it| add_fixed(it, &own, &mut fixed));
+                input
+            }
+            Plan::Scan(scan) => {
+                let own = plan.slots();
+                scan.conditions
+                    .iter()
+                    .for_each(|it| add_fixed(it, &own, &mut fixed));
+                return has_unique_key(scan, &fixed);
+            }
+            Plan::Aggregate(of) => return of.keys.is_empty() && of.sets.len() == 1,
+            Plan::Values { rows, .. } => return rows.len() < 2,
+            _ => return false,
+        };
+    }
+}
+
+/// Whether nobody can tell if a value was computed. No row may need it, as in `true OR a = (SELECT 1 / 0)`.
+fn is_harmless(value: &Expr) -> bool {
+    let may_have_many_rows = |part: &Expr| matches!(&part.kind, ExprKind::Subquery(of) if of.kind == SubqueryKind::Scalar && !has_one_row_at_most(&of.query.plan));
+    !can_fail(value)
+        && !value.is_volatile()
+        && !value.contains(&may_have_many_rows)
+        && !value.has_operator(&|plan| {
+            matches!(
+                plan,
+                Plan::Lock { .. } | Plan::Functions { .. } | Plan::Shared { .. }
+            )
+        })
+}
+
 /// Collects the slots among `own` that an expression reads, each once.
 fn add_columns(expr: &Expr, own: &SlotSet, columns: &mut Vec<(Slot, Expr)>) {
     let is_new = |slot: &Slot| own.contains(slot) && columns.iter().all(|(known, _)| known != slot);
@@ -92,10 +152,15 @@ impl Optimizer<'_> {
         outer: &SlotSet,
     ) -> Vec<Plan> {
         let mut rows = Vec::new();
-        // An OR may never come to a subquery, whose effects must then not happen.
+        // An OR may never come to a subquery, whose effects and errors must then not happen.
+        let has_effects = |part: &Expr| match &part.kind {
+            ExprKind::Compare(_, a, b) | ExprKind::CompareArray(_, _, a, b) => [a, b]
+                .iter()
+                .any(|it| it.has_subquery() && !is_harmless(it)),
+            _ => false,
+        };
         let may_skip_effects = matches!(condition.kind, ExprKind::Or(_) | ExprKind::And(_))
-            && (condition.is_volatile()
-                || condition.has_operator(&|plan| matches!(plan, Plan::Lock { .. })));
+            && (condition.is_volatile() || condition.contains(&has_effects));
         if self.access_paths == AccessPaths::Off || may_skip_effects {
             return rows;
         }
@@ -140,7 +205,7 @@ impl Optimizer<'_> {
         inputs: &[Plan],
         outer: &SlotSet,
     ) -> Option<Plan> {
-        if condition.is_volatile() {
+        if !is_harmless(condition) {
             return None;
         }
         let ExprKind::Subquery(subquery) = &mut condition.kind else {

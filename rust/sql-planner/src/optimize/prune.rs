@@ -8,7 +8,7 @@ use crate::optimize::access::entry_columns;
 use crate::optimize::paths::key_columns;
 use crate::optimize::{Optimizer, take};
 use crate::plan::{
-    Action, Aggregate, Comparison, Expr, ExprKind, Join, JoinKind, Plan, Quantifier, Search,
+    Action, Aggregate, Comparison, Expr, ExprKind, Join, JoinKind, Plan, Quantifier, Scan, Search,
     SetKind, Slot, SlotSet, Statement,
 };
 use crate::recurse;
@@ -110,7 +110,11 @@ fn has_one_match(join: &Join) -> bool {
         }
         _ => return false,
     };
-    let fixed = fixed_by(join, &scan.conditions);
+    has_unique_key(scan, &fixed_by(join, &scan.conditions))
+}
+
+/// Whether the columns among these expressions include a unique key of the table.
+pub(super) fn has_unique_key(scan: &Scan, fixed: &[&Expr]) -> bool {
     let fixed: Vec<_> = fixed
         .iter()
         .filter_map(|column| scan.position_of(column.as_slot()?))
