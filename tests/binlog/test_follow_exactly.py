@@ -78,6 +78,8 @@ STOPPED = {
     "'s' has a JSON number": """
         create table t (s text); insert into t values ('[12345678901234567.89]'); alter table t modify s json""",
     "'j' has a JSON number": "create table t (j json); insert into t values ('[1e20]'); alter table t modify j text",
+    "default_week_format": f"{ONE_ROW}; set default_week_format = 1; alter table t add w int default (week(20240107))",
+    "div_precision_increment": f"{ONE_ROW}; alter table t add third varchar(20) default (1 / 3)",
     "cp1251": "set character_set_server = cp1251; create database eastern",
     "on a connection in ascii": """
         set character_set_connection = ascii; create table t (s varchar(5) default 'é')""",

@@ -191,11 +191,11 @@ def test_parallel_query_leaves_long_texts_to_the_executor(tmp_path: Path) -> Non
                 query = "SELECT length(max(body || repeat('y', 200000))) FROM notes"
                 assert guest.execute(query).fetchone() == (200_001,)
             guest.execute("TRUNCATE notes")
-            for row in range(40):
-                guest.execute("INSERT INTO notes VALUES (%s, repeat('x', 500000))", [row])
+            for row in range(100):
+                guest.execute("INSERT INTO notes VALUES (%s, repeat('x', 100000))", [row])
             with server.within_budget():
-                query = f"SELECT length(max({' || '.join(['body'] * 10)})) FROM notes"
-                assert guest.execute(query).fetchone() == (5_000_000,)
+                query = f"SELECT length(max({' || '.join(['body'] * 20)})) FROM notes"
+                assert guest.execute(query).fetchone() == (2_000_000,)
 
 
 def test_connections_are_charged(tmp_path: Path) -> None:

@@ -87,10 +87,13 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
     scalar("_store_date(any, text) date", |c, a| {
         let read = read_value(c, &a[0]).filter(|read| read.is_whole);
-        let rounded = read.map(|read| round_time(&Datum::Timestamp(read.us), 0));
-        rounded
-            .filter(|value| !value.is_null())
-            .map(|value| Datum::Date(split(value.micros()).0 as i32))
+        // The last moment of 9999, such as Python's `datetime.max`, has no next day.
+        let round = |us| {
+            round_time(&Datum::Timestamp(us), 0)
+                .non_null()
+                .map_or(us, Datum::micros)
+        };
+        read.map(|read| Datum::Date(split(round(read.us)).0 as i32))
             .ok_or_else(|| incorrect(c, a, "date", 1292))
     }),
     scalar("_store_time(any, text, int8) time", |c, a| {

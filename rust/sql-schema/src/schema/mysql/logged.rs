@@ -26,6 +26,11 @@ fn is_instant(ty: &MySqlType) -> bool {
     matches!(ty, MySqlType::Timestamp(_))
 }
 
+fn may_read_unlogged_setting(expression: &str) -> bool {
+    let mut between_strings = expression.split('\'').step_by(2);
+    between_strings.any(|part| part.contains('/') || part.to_ascii_lowercase().contains("week("))
+}
+
 /// Why the source may have converted a column's values to others than this server would.
 fn conversion_fault(
     old: &SqlColumn,
@@ -105,6 +110,8 @@ impl Ddl<'_> {
             UNKNOWN_ZONE
         } else if logged.has_other_time_names && is_expression {
             "has a default that may depend on lc_time_names; set that to en_US at the source"
+        } else if is_expression && may_read_unlogged_setting(text) {
+            "has a default that may depend on default_week_format or div_precision_increment, which the log lacks; use a literal at the source"
         } else if logged.is_transcoded && !text.is_ascii() && !column.ty.is_text() {
             "has a default whose bytes depend on the client's character set; use utf8mb4 at the source"
         } else if logged.cuts_fractions && has_fraction {
