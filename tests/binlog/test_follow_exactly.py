@@ -179,6 +179,19 @@ def test_the_floats_of_a_dump_get_all_their_digits(mysql, monkeypatch, tmp_path,
     assert "'shop.keyless.cut'" in caplog.text
 
 
+def test_a_float_whose_key_a_cascade_has_changed_gives_a_warning(mysql, monkeypatch, tmp_path, caplog):
+    play(
+        mysql,
+        """create table p (k int primary key); insert into p values (1);
+        create table c (k int primary key, f float, foreign key (k) references p (k) on update cascade);
+        insert into c values (1, 1.2345678)""",
+    )
+    dump = dumped(mysql, tmp_path / "dump")
+    run(mysql, "update shop.p set k = 2")
+    with follower(mysql, monkeypatch, dump=dump):
+        assert "a cascade may have changed" in caplog.text
+
+
 def test_floats_that_the_user_may_not_read_give_a_warning(mysql, monkeypatch, tmp_path, caplog):
     play(mysql, f"{ONE_ROW}; alter table t add f float default 1.5")
     run(mysql, "create user log_reader", "grant replication slave on *.* to log_reader")

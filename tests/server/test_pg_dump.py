@@ -107,6 +107,7 @@ def test_a_restored_dump_compares_citext_without_case(twins, move):
             e <> ALL (SELECT 'BOB'::citext) AS f, e IN (SELECT l FROM t) AS i, e NOT LIKE 'A!%' ESCAPE '!' AS j,
             e BETWEEN SYMMETRIC 'AZ' AND 'AA' AS k, e SIMILAR TO 'A%' AS m, e LIKE ANY (ARRAY['A%']) AS n,
             e IS DISTINCT FROM l AS o, CASE e WHEN 'ANN' THEN 1 ELSE 2 END AS p, e::text = 'ANN' AS q,
+            h -> 'a' || 'b' AS u, h -> 'a' ~ '1' AS v, '1' BETWEEN h -> 'a' AND h -> 'b' AS w,
             (h - 'a'::text || 'c=>3') -> 'c' = '3' AS r, CAST(e || '' AS citext) = 'ANN' AS s, max(e) OVER () FROM t;
         CREATE VIEW scopes AS SELECT e = 'ANN' AS x FROM t UNION ALL SELECT e = 'ANN' FROM (SELECT e::text FROM t) s;
         CREATE VIEW groups AS SELECT s.min FROM (SELECT e = 'X', min(e) FROM t GROUP BY e = 'X') s;

@@ -42,3 +42,14 @@ def test_a_short_start_leaves_its_clients_to_the_server():
         accepted, address = postgres.sockets[0].accept()
         accepted.close()
         assert address == client.getsockname()
+
+
+def test_a_silent_client_delays_no_other(monkeypatch):
+    monkeypatch.setattr("aurora_engine.server.starting._CLIENT_S", None)
+    with (
+        Binding(HOST, 0) as postgres,
+        starting([postgres], None, has_tls=False, hold_s=0),
+        socket.create_connection((HOST, postgres.port)),
+        pytest.raises(psycopg.OperationalError, match="is starting up"),
+    ):
+        psycopg.connect(postgres.url, connect_timeout=int(PATIENCE_S))

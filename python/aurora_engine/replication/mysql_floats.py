@@ -1,6 +1,7 @@
 """Completes the ``FLOAT`` values of a restored dump, which has only six of their digits, from the source.
 
 The source may have changed a row since the dump. Its log then replaces the whole row, so no snapshot is needed.
+The exception is a cascade that changes the row's key, because the log lacks it.
 """
 
 from __future__ import annotations
@@ -21,6 +22,11 @@ _COLUMNS = """
     FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name)
     WHERE table_type = 'BASE TABLE' ORDER BY BINARY table_schema, BINARY table_name
 """
+_CASCADING_COLUMNS = """
+    SELECT k.table_schema, k.table_name, column_name FROM information_schema.key_column_usage k
+    JOIN information_schema.referential_constraints USING (constraint_schema, constraint_name)
+    WHERE update_rule = 'CASCADE'
+"""
 _log = logging.getLogger("aurora_engine")
 
 
@@ -29,6 +35,7 @@ class _Column(NamedTuple):
     type: str
     is_key: bool
     sets_on_update: bool
+    cascades: bool
 
     @property
     def is_bytes(self) -> bool:
@@ -51,8 +58,9 @@ class _Column(NamedTuple):
 def complete(cluster: _engine.Cluster, source: str, databases: frozenset[str]) -> None:
     """Warns of each column that it cannot complete."""
     with cluster.sql_session(dialect="mysql") as session:
+        cascading = set(session.sql(_CASCADING_COLUMNS).to_list())
         for path, rows in itertools.groupby(session.sql(_COLUMNS).to_list(), lambda row: row[:2]):
-            columns = [_Column(*row[2:]) for row in rows if path[0] in databases]
+            columns = [_Column._make((*row[2:], row[:3] in cascading)) for row in rows if path[0] in databases]
             for name in (column.name for column in columns if column.type == "float"):
                 try:
                     fault = _complete_column(session, source, quoted(*path), quoted(name), columns)
@@ -82,6 +90,7 @@ def _complete_column(
     fields = ", ".join([f"COALESCE({name} + 0e0, 0)", *(column.encoded() for column in key)])
     kept = "".join(f", {quoted(column.name)} = {quoted(column.name)}" for column in columns if column.sets_on_update)
     found = "".join(f" AND {quoted(column.name)} = ?" for column in key)
+    update, fault = f"UPDATE {table} SET {name} = ?{kept} WHERE {name} = ?{found}", None
     for rows in query(source, f"SELECT CONCAT_WS(',', {fields}) FROM {table}"):
         changes = []
         for value, *parts in (row.split(",") for row in rows):
@@ -92,6 +101,7 @@ def _complete_column(
             return "the table needs a primary key without a FLOAT"
         session.sql("BEGIN")
         for parameters in changes:
-            session.sql(f"UPDATE {table} SET {name} = ?{kept} WHERE {name} = ?{found}", parameters)
+            if not session.sql(update, parameters).rowcount and any(column.cascades for column in key):
+                fault = "a cascade may have changed a row's key since the dump"
         session.sql("COMMIT")
-    return None
+    return fault

@@ -7,6 +7,7 @@ import socket
 import struct
 import threading
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 
 from aurora_engine.server.binding import Binding
@@ -16,6 +17,7 @@ HOLD_S = 30.0
 _STARTING = "the database system is starting up; the server's log says what it waits for"
 _POLL_S = 0.1
 _CLIENT_S = 5.0
+_CLIENTS_AT_ONCE = 32
 _STARTUP_BYTES_MAX = 10_000
 _SSL_REQUEST, _GSS_REQUEST = (struct.pack("!II", 8, code) for code in (80877103, 80877104))
 _SERVER_ISNT_AVAILABLE = 3168
@@ -42,6 +44,8 @@ def starting(
 
 
 def _refuse_until(started: threading.Event, bindings: Sequence[Binding], has_tls: bool) -> None:
+    # A silent client must delay neither the others nor the start.
+    pool = ThreadPoolExecutor(_CLIENTS_AT_ONCE, "aurora-starting")
     with selectors.DefaultSelector() as selector:
         for binding in bindings:
             for listening in binding.sockets:
@@ -49,12 +53,18 @@ def _refuse_until(started: threading.Event, bindings: Sequence[Binding], has_tls
         while not started.is_set():
             for key, _ in selector.select(_POLL_S):
                 listening, is_mysql = key.data
-                with suppress(OSError), listening.accept()[0] as client:
-                    client.settimeout(_CLIENT_S)
-                    if is_mysql:
-                        _refuse_mysql(client)
-                    else:
-                        _refuse_postgres(client, has_tls)
+                with suppress(OSError):
+                    pool.submit(_refuse, listening.accept()[0], is_mysql, has_tls)
+    pool.shutdown(wait=False)
+
+
+def _refuse(client: socket.socket, is_mysql: bool, has_tls: bool) -> None:
+    with suppress(OSError), client:
+        client.settimeout(_CLIENT_S)
+        if is_mysql:
+            _refuse_mysql(client)
+        else:
+            _refuse_postgres(client, has_tls)
 
 
 def _refuse_mysql(client: socket.socket) -> None:

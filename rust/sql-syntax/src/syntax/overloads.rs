@@ -163,7 +163,7 @@ pub fn symbol_of(operator: &ast::BinaryOperator) -> String {
 /// A node with the schema of its own operator or function. `None` if its syntax has no place for one.
 fn qualified(tree: &Tree, schema: &str, room: &mut usize) -> Option<String> {
     let infix = |left: &Tree, symbol: &str, right: &str| {
-        format!("{} OPERATOR({schema}.{symbol}) {right}", operand(left))
+        format!("({} OPERATOR({schema}.{symbol}) {right})", operand(left))
     };
     let quantified = |word: &str, over: &Tree| match over {
         Tree::Subquery(_) => format!("{word} {}", query_text(over)),
