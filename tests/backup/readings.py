@@ -20,7 +20,11 @@ class Photo(au.Row, key="id"):
 
 
 def add_photos(db: au.Cluster) -> list[Photo]:
-    """Commits enough incompressible rows for an object of two parts."""
+    """Commits enough incompressible rows for an object of two parts.
+
+    The cluster needs a long ``backup_interval``, because an upload during the commit would split the object.
+    """
+    db.backup_now()
     photos = [Photo(number, random.Random(number).randbytes(2_000)) for number in range(5_000)]
     db.insert_many(db.create_table("photos", Photo), photos)
     return photos

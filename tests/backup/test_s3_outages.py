@@ -80,7 +80,7 @@ def test_every_kind_of_restore_waits_out_503s(s3: S3, moto: int, tmp_path: Path)
 
 def test_large_objects_wait_out_503s(s3: S3, tmp_path: Path) -> None:
     """One part of a multipart upload is repeated. A read of a lazy restore waits, unless the store is gone."""
-    with au.open(tmp_path / "db", backup=tmp_path / "backup") as db:
+    with au.open(tmp_path / "db", backup=tmp_path / "backup", backup_interval=3600) as db:
         photos = add_photos(db)
         db.snapshot("kept")
         db.backup_now()

@@ -40,7 +40,7 @@ def test_an_object_lock_bucket_gets_checksums(s3: S3) -> None:
     message = "Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests with Object Lock"
     refusal = s3_error(400, "InvalidRequest", message)
     s3.fault = lambda request: refusal if request.method == "PUT" and not has_checksum(request) else None
-    with au.open(memory=True, backup=s3.url()) as db:
+    with au.open(memory=True, backup=s3.url(), backup_interval=3600) as db:
         fill(db)
         add_photos(db)
         db.snapshot("kept")
