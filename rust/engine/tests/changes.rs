@@ -10,7 +10,7 @@ use aurora_engine::{
 };
 use aurora_page::{Geometry, Value};
 
-use crate::common::{Db, Random, check, config, people};
+use crate::common::{Db, Random, check, config, people, person};
 use crate::load_over::{Model, link, merge, now, row, write};
 
 fn open(config: EngineConfig) -> (Db, Arc<Table>) {
@@ -228,4 +228,36 @@ fn the_images_of_a_commit_are_limited() {
         Err(EngineError::TransactionTooLarge { .. })
     ));
     assert_eq!(now(&db, &table).len(), ids.len());
+}
+
+#[test]
+fn a_commit_does_not_start_again_for_each_page_of_the_long_values_that_it_logs() {
+    const ROWS: i64 = 20;
+    const VALUE_PAGES: usize = 30;
+    let (mut db, table) = open(EngineConfig {
+        cache_bytes: 8 << 20,
+        ..config()
+    });
+    db.evict_percent = 0;
+    let begin = || db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
+    let (mut txn, name) = (begin(), "x".repeat(VALUE_PAGES << 10));
+    for id in 0..ROWS {
+        db.run(|engine| engine.insert(&mut txn, &table, person(id, &name, 1)))
+            .unwrap();
+    }
+    db.run(|engine| engine.commit(&mut txn, db.now(), None))
+        .unwrap();
+    let mut txn = begin();
+    for id in 0..ROWS {
+        let key = table.key(&[Value::Int(id)]).unwrap();
+        db.run(|engine| engine.update(&mut txn, &table, &key, vec![(2, Value::Int(2))]))
+            .unwrap();
+    }
+    db.engine.evict_all();
+    let before = db.engine.cache_stats().hits;
+    db.run(|engine| engine.commit(&mut txn, db.now(), None))
+        .unwrap();
+    // With an attempt for each missing page, each page is read hundreds of times.
+    let reads = (db.engine.cache_stats().hits - before) as usize / VALUE_PAGES / ROWS as usize;
+    assert!((1..100).contains(&reads), "{reads} reads of each page");
 }

@@ -10,11 +10,14 @@
 //!
 //! A commit looks ahead without its lock and waits there for what is missing, so that it is not begun anew for each page. What
 //! cannot be known by then, such as a neighbour to merge with, stops it under the lock. Its keys in indexes and in the tables
-//! of foreign keys follow from the rows, so the attempt that misses one of their pages lists them all ([`Probes`]).
+//! of foreign keys follow from the rows, so the attempt that misses one of their pages lists them all (`Probes`).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use aurora_page::{InnerRef, KeyBuf, LeafRef, Lsn, ObjectId, OverflowView, Page, PageId, PageKind};
+use aurora_page::{
+    InnerRef, KeyBuf, LeafRef, Lsn, ObjectId, OverflowView, Page, PageId, PageKind, chunk_capacity,
+};
 use aurora_proto::Volume;
 use smallvec::SmallVec;
 
@@ -24,15 +27,13 @@ use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::storage::btree::{Fences, LEVELS_MAX, Pages, descend_within, tree_page};
 use crate::storage::edit::View;
-use crate::storage::overflow::outside;
-use crate::txn::{Gathering, Probes, Txn, Write, Writes};
+use crate::storage::overflow::{VALUE_BYTES_MAX, outside};
+use crate::txn::{Gathering, Txn, Write};
 
 /// Leaves that a cursor looks ahead.
 pub(crate) const LEAVES_AHEAD: usize = 8;
 /// Pages that a commit tells of at one time: the shell keeps room for other readers.
 const COMMIT_AHEAD: usize = 64;
-/// Pages of a long value that are looked for before it is dropped. The rest is walked by the commit, which keeps its place.
-const CHAIN_AHEAD: usize = 8;
 
 /// Pages that are wanted soon.
 pub(crate) type Coming = SmallVec<[PageId; LEAVES_AHEAD]>;
@@ -98,6 +99,8 @@ struct Search<'v> {
     missing: Vec<PageId>,
     /// Where the last way ended. Keys come in order, so the next one often ends there too.
     last: Option<Reached>,
+    /// The pages of the longest value. A chain that is half old and half new may have no end.
+    chain_pages_max: u64,
 }
 
 /// A leaf, or a page that is missing, and the keys that lead to it.
@@ -141,12 +144,12 @@ impl Search<'_> {
         self.last.as_ref()?.leaf.clone()
     }
 
-    /// The same for a key that is changed, and on to the long values that the row loses.
-    fn look_at_change(&mut self, table: &Table, key: &[u8], write: &Write) {
+    /// The same for a key that is changed, and on to the long values that the commit reads.
+    fn look_at_change(&mut self, table: &Table, key: &[u8], write: &Write, is_logged: bool) {
         let Some(leaf) = self.look(table, key) else {
             return;
         };
-        for first in dropped_values(table, &leaf, key, write) {
+        for first in values_read(table, &leaf, key, write, is_logged) {
             self.look_through(first);
         }
     }
@@ -154,7 +157,7 @@ impl Search<'_> {
     /// Goes through the pages of a long value. Nobody has read them to replace it, so they are often the ones that are missing.
     fn look_through(&mut self, first: PageId) {
         let mut next = first;
-        for _ in 0..CHAIN_AHEAD {
+        for _ in 0..self.chain_pages_max {
             let page = self.heads.page(next);
             let Some(page) = self.note(page) else {
                 return;
@@ -167,8 +170,14 @@ impl Search<'_> {
     }
 }
 
-/// Where the long values begin that a change takes from the row in its leaf.
-fn dropped_values(table: &Table, page: &Page, key: &[u8], write: &Write) -> Vec<PageId> {
+/// Where the long values begin that a change takes from the row in its leaf. The change log needs all of them.
+fn values_read(
+    table: &Table,
+    page: &Page,
+    key: &[u8],
+    write: &Write,
+    is_logged: bool,
+) -> Vec<PageId> {
     // The columns of a leaf that is to be upgraded are others.
     if page.schema_version() != table.schema.version {
         return Vec::new();
@@ -181,11 +190,11 @@ fn dropped_values(table: &Table, page: &Page, key: &[u8], write: &Write) -> Vec<
     };
     let first = |column: usize| Some(outside(leaf.value_at(rank, column))?.first);
     match write {
-        Write::Update { changes, .. } => {
+        Write::Update { changes, .. } if !is_logged => {
             let changed = changes.iter().map(|(column, _)| usize::from(*column));
             changed.filter_map(first).collect()
         }
-        Write::Put { .. } | Write::Delete => {
+        Write::Update { .. } | Write::Put { .. } | Write::Delete => {
             let columns = 0..table.schema.columns().len();
             columns.filter_map(first).collect()
         }
@@ -205,7 +214,10 @@ impl<V: Volume> Engine<V> {
                 self.check_memory(txn.pins.count(), gathering)?;
             }
             self.await_next(gathering)?;
-            let missing = self.missing_for(&txn.writes, &txn.probes.lock());
+            let mut missing = self.missing_after(&gathering.missing);
+            if missing.is_empty() {
+                missing = self.missing_for(txn);
+            }
             if missing.is_empty() {
                 txn.gathering = None;
                 txn.probes.lock().clear();
@@ -213,10 +225,10 @@ impl<V: Volume> Engine<V> {
             }
             let pins = txn.pins.of(&self.pool);
             missing.iter().for_each(|page| pins.add(*page));
-            **gathering = Gathering {
+            txn.gathering = Some(Box::new(Gathering {
                 missing,
                 ..Gathering::default()
-            };
+            }));
         }
         Ok(())
     }
@@ -259,22 +271,48 @@ impl<V: Volume> Engine<V> {
 
     /// The pages that are missing on the ways to what a commit of these changes looks at. Of what is below them nothing is known
     /// yet.
-    fn missing_for(&self, writes: &Writes, probes: &Probes) -> Vec<PageId> {
-        let mut search = Search {
-            heads: self.view(Lsn::MAX),
-            missing: Vec::new(),
-            last: None,
-        };
+    fn missing_for(&self, txn: &Txn) -> Vec<PageId> {
+        let (mut search, writes, probes) = (self.search(), &txn.writes, &*txn.probes.lock());
+        let is_logged = txn.has_missed_image.load(Ordering::Relaxed);
         // An attempt that has listed probes has had the pages of the rows.
         for table in writes.applied_tables().filter(|_| probes.is_empty()) {
             for (key, write) in writes.of(table.id) {
-                search.look_at_change(table, key, write);
+                search.look_at_change(table, key, write, is_logged);
             }
         }
         for (tree, key) in probes {
             search.look(tree, key);
         }
-        let mut missing = search.missing;
+        self.still_missing(search.missing)
+    }
+
+    /// The next missing pages of long values, if only such pages have come. Walking each value from its start again would
+    /// cost the square of its length.
+    fn missing_after(&self, come: &[PageId]) -> Vec<PageId> {
+        let mut search = self.search();
+        let is_of_value = |id: &PageId| {
+            search
+                .heads
+                .page(*id)
+                .is_ok_and(|page| page.kind() == PageKind::Overflow)
+        };
+        if come.iter().all(is_of_value) {
+            come.iter().for_each(|page| search.look_through(*page));
+        }
+        self.still_missing(search.missing)
+    }
+
+    fn search(&self) -> Search<'_> {
+        Search {
+            heads: self.view(Lsn::MAX),
+            missing: Vec::new(),
+            last: None,
+            chain_pages_max: VALUE_BYTES_MAX
+                .div_ceil(chunk_capacity(self.geometry.page_bytes) as u64),
+        }
+    }
+
+    fn still_missing(&self, mut missing: Vec<PageId>) -> Vec<PageId> {
         missing.sort_unstable();
         missing.dedup();
         // What another reader has fetched since is not waited for.

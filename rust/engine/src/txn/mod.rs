@@ -98,6 +98,8 @@ pub struct Txn {
     pub(crate) gathering: Option<Box<Gathering>>,
     /// Left for that by an attempt that missed a page after it had changed the rows.
     pub(crate) probes: Mutex<Probes>,
+    /// Set for that by an attempt that missed a page of a row's image for the change log.
+    pub(crate) has_missed_image: AtomicBool,
     /// Set by a batch write.
     pub(crate) spares: Option<SpareKeeper>,
     pub(crate) locks: Held,
@@ -147,6 +149,7 @@ impl Txn {
             pins,
             gathering: None,
             probes: Mutex::default(),
+            has_missed_image: AtomicBool::new(false),
             spares: None,
             branch,
             locks,

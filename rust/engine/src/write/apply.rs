@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use aurora_page::{
     KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageError, Value, ValueRef, encode_changes,
@@ -69,7 +70,8 @@ impl<V: Volume> Engine<V> {
             });
             let before = before.transpose()?;
             let old = is_logged.then(|| edit.image(table, &found, Some(chains)));
-            let old = old.transpose()?;
+            let note_miss = |_: &_| txn.has_missed_image.store(true, Ordering::Relaxed);
+            let old = old.transpose().inspect_err(note_miss)?;
             let mut change = Change {
                 edit: &mut *edit,
                 table,
