@@ -19,6 +19,12 @@ def test_the_answers_are_those_of_postgresql(connection, path):
     assert not reports, "\n".join(reports)
 
 
+def test_a_literal_takes_its_unit_from_the_fields_of_an_interval(connection):
+    connection.execute("create domain days as interval day; create table terms (a interval year to month, b days)")
+    assert connection.execute("insert into terms (a) values ('14') returning a::text").fetchone() == ("1 year 2 mons",)
+    assert connection.execute("insert into terms (b) values ('3') returning b::text").fetchone() == ("3 days",)
+
+
 def test_statements_that_differ_in_their_literals_get_their_own_answers(served, connection):
     connection.execute("create table t (a bigint primary key, b varchar(5), c date)")
     for key in (1, -2147483648, 2147483648, 10**12):

@@ -183,7 +183,9 @@ impl Session {
         let has_strings = parameters
             .iter()
             .any(|parameter| parameter.ty == Type::Unknown);
-        (prepared.fits_all_values && (!has_strings || is_valid().is_ok()))
+        // As a literal, '14' takes its unit from a type such as `interval year to month`. As a parameter it is seconds.
+        let has_interval = prepared.statement.parameters.contains(&Type::Interval);
+        (prepared.fits_all_values && (!has_strings || !has_interval && is_valid().is_ok()))
             .then_some((shape, parameters))
     }
 
