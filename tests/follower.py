@@ -127,11 +127,12 @@ def opening_followers(patch: pytest.MonkeyPatch, scratch: Path, storage: Storage
             path, options["tls"] = storage.url_for(path), storage.tls
         # No lease ends, however busy the machine is.
         options.setdefault("lease", PATIENCE_S)
-        owner = real_open(path, shared=True, **options)
+        options["shared"] = True
+        owner = real_open(path, **options)
         opened.append(owner)
         if owns:
             return owner
-        follower = real_open(path, shared=True, **options)
+        follower = real_open(path, **options)
         opened.append(follower)
         close = follower.close
 
