@@ -10,7 +10,7 @@ use aurora_engine::{
 };
 use aurora_page::{Geometry, Value};
 
-use crate::common::{Db, Random, check, config, people, person};
+use crate::common::{Db, Random, check, config, people};
 use crate::load_over::{Model, link, merge, now, row, write};
 
 fn open(config: EngineConfig) -> (Db, Arc<Table>) {
@@ -234,15 +234,16 @@ fn the_images_of_a_commit_are_limited() {
 fn a_commit_does_not_start_again_for_each_page_of_the_long_values_that_it_logs() {
     const ROWS: i64 = 20;
     const VALUE_PAGES: usize = 30;
-    let (mut db, table) = open(EngineConfig {
+    let (db, table) = open(EngineConfig {
         cache_bytes: 8 << 20,
         ..config()
     });
-    db.evict_percent = 0;
+    switch_on(&db);
     let begin = || db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
     let (mut txn, name) = (begin(), "x".repeat(VALUE_PAGES << 10));
     for id in 0..ROWS {
-        db.run(|engine| engine.insert(&mut txn, &table, person(id, &name, 1)))
+        let row = vec![Value::Int(id), Value::Text(name.clone()), Value::Int(1)];
+        db.run(|engine| engine.insert(&mut txn, &table, row.clone()))
             .unwrap();
     }
     db.run(|engine| engine.commit(&mut txn, db.now(), None))
