@@ -121,10 +121,13 @@ fn unmarked(text: &str, schema_of: &dyn Fn(&str) -> Option<String>, room: &mut u
         let spelled = schema_of(extension).and_then(|schema| {
             with_large_stack(|| qualified(&parse_expr(&inner).ok()?, &schema, room))
         });
-        Some((
-            count,
-            recurse(|| unmarked(&spelled.unwrap_or(inner), schema_of, room)),
-        ))
+        // Otherwise each dump and restore would add a pair of parentheses.
+        let is_enclosed = count == pieces.len()
+            || is_at(pieces, at.checked_sub(1), &["("]) && is_at(pieces, Some(at + count), &[")"]);
+        let bare = (spelled.as_deref().filter(|_| is_enclosed))
+            .and_then(|text| text.strip_prefix('(')?.strip_suffix(')'));
+        let text = bare.or(spelled.as_deref()).unwrap_or(&inner);
+        Some((count, recurse(|| unmarked(text, schema_of, room))))
     })
 }
 
@@ -161,6 +164,7 @@ pub fn symbol_of(operator: &ast::BinaryOperator) -> String {
 }
 
 /// A node with the schema of its own operator or function. `None` if its syntax has no place for one.
+/// If the text begins with a parenthesis, that encloses all of it.
 fn qualified(tree: &Tree, schema: &str, room: &mut usize) -> Option<String> {
     let infix = |left: &Tree, symbol: &str, right: &str| {
         format!("({} OPERATOR({schema}.{symbol}) {right})", operand(left))
