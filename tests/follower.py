@@ -46,6 +46,7 @@ FULL_DISTRIBUTED = (
 EMBEDDED_ONLY = {
     # They use the cluster's directory.
     "test_large_and_small_commits_in_one_table_lose_nothing",
+    "test_staged_commits_are_atomic_beside_writers_and_schema_changes",
     "test_a_conflict_in_a_large_commit_leaves_no_row_and_no_page",
     "test_a_process_that_is_killed_in_the_middle_of_a_build_leaves_nothing_of_it",
     "test_what_does_not_fit_into_memory_is_sorted_in_files_that_are_gone",

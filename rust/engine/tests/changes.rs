@@ -14,11 +14,15 @@ use crate::common::{Db, Random, check, config, people};
 use crate::load_over::{Model, link, merge, now, row, write};
 
 fn open(config: EngineConfig) -> (Db, Arc<Table>) {
+    open_with(Geometry::new(1024, 64), config)
+}
+
+fn open_with(geometry: Geometry, config: EngineConfig) -> (Db, Arc<Table>) {
     let config = EngineConfig {
         replication: true,
         ..config
     };
-    let db = Db::with(Geometry::new(1024, 64), config);
+    let db = Db::with(geometry, config);
     let create = db.run(|engine| engine.create_table("t", people(), false, db.now()));
     (db, create.unwrap().0)
 }
@@ -234,10 +238,14 @@ fn the_images_of_a_commit_are_limited() {
 fn a_commit_does_not_start_again_for_each_page_of_the_long_values_that_it_logs() {
     const ROWS: i64 = 20;
     const VALUE_PAGES: usize = 30;
-    let (db, table) = open(EngineConfig {
-        cache_bytes: 8 << 20,
-        ..config()
-    });
+    // One segment holds everything, because a commit also starts again for each new one.
+    let (db, table) = open_with(
+        Geometry::new(1024, 8192),
+        EngineConfig {
+            cache_bytes: 8 << 20,
+            ..config()
+        },
+    );
     switch_on(&db);
     let begin = || db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
     let (mut txn, name) = (begin(), "x".repeat(VALUE_PAGES << 10));
